@@ -10,10 +10,10 @@ add_library(net_transport
 target_link_libraries(net_transport PUBLIC warnings basics resp net_tls PkgConfig::libuv Threads::Threads PRIVATE spdlog::spdlog)
 
 # What a client says and hears through a proxy port, without sockets; and the port, a client of all nodes.
-add_library(conversation proxy/connection_state.cc proxy/conversation.cc proxy/reply_scanner.cc)
+add_library(conversation proxy/connection_state.cc proxy/conversation.cc proxy/failover.cc proxy/reply_scanner.cc)
 target_link_libraries(conversation PUBLIC warnings basics commands resp)
 add_library(proxy proxy/own_node.cc proxy/proxy_client.cc proxy/proxy_port.cc proxy/stream.cc)
-target_link_libraries(proxy PUBLIC conversation net_transport)
+target_link_libraries(proxy PUBLIC conversation net_transport PRIVATE spdlog::spdlog)
 
 # The tool that loads an RDB file through the log of a running cluster.
 # and what REPLICAOF has of it.

@@ -33,6 +33,9 @@ struct ClientAddress {
 
 // What a proxied client is told before this node closes its connection on purpose.
 inline constexpr std::string_view kDismissed = "CLOSED by the server";
+// An empty attribute before the redirect of a proxied client's script, by which its proxy tells that from an error that
+// the script has returned.
+inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
 
 // Why a session's next request stays unparsed in its buffer. Several may hold at once.
 enum class Hold : std::uint8_t {

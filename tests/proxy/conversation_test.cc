@@ -201,6 +201,35 @@ TEST_F(ConversationTest, AWriteWithAnIdIsSentAgainAndRunsOnce) {
   EXPECT_TRUE(conversation_.to_client().ends_with("\r\n:4\r\n")) << "no id is left";
 }
 
+TEST_F(ConversationTest, AWriteWithAnIdThatFindsNoLeaderAgainIsInDoubt) {
+  settle();
+  ask({"CLIENT", "ONCE", "1-a"});
+  ask({"INCR", "x"});
+  kill_leader();
+  conversation_.give_up("nobody");
+  EXPECT_TRUE(conversation_.to_client().starts_with("+OK\r\n-INDOUBT ")) << conversation_.to_client();
+}
+
+TEST_F(ConversationTest, NothingRunsBehindASelectThatDidNot) {
+  settle();
+  ask({"SELECT", "3"});
+  ask({"INCR", "x"});
+  kill_leader();
+  EXPECT_EQ(replies().size(), 2U);
+  EXPECT_TRUE(conversation_.over());
+}
+
+TEST_F(ConversationTest, AMessageIsNotTheReplyToUnsubscribe) {
+  ask({"SUBSCRIBE", "news"});
+  settle();
+  ask({"UNSUBSCRIBE"});
+  ask({"INCR", "x"});
+  conversation_.from_leader(resp::encode_request({"message", "news", "late"}) +
+                            resp::encode_request({"unsubscribe", "news", "0"}));
+  kill_leader();
+  EXPECT_TRUE(replies().back().text.starts_with("INDOUBT "));
+}
+
 TEST_F(ConversationTest, AnOpenTransactionGoesOnAtTheNextLeader) {
   ask({"MULTI"});
   ask({"INCR", "x"});

@@ -76,6 +76,7 @@ class FakeNode final : public Actions {
   }
 
   NodeView view() const override { return node; }
+  std::uint64_t term() const override { return node.term; }
   Settings& settings() override { return settings_value; }
   Statistics& statistics() override { return statistics_value; }
   CommandLog& command_log(CommandLog::Kind kind) override { return command_logs[static_cast<std::size_t>(kind)]; }

@@ -54,14 +54,28 @@ std::size_t ConnectionState::replies_to(const commands::Command& command, Argume
   }
 }
 
+bool ConnectionState::queues(const commands::Command& command) const {
+  using enum CommandId;
+  return in_transaction_ && command.id != kExec && command.id != kDiscard && command.id != kReset &&
+         command.id != kQuit;
+}
+
+void ConnectionState::failed(const commands::Command& command) {
+  skips_one_ = false;
+  if (!in_transaction_) return forget_id();
+  if (command.id == CommandId::kExec) return end_transaction();
+  transaction_spoiled_ = true;
+}
+
 void ConnectionState::apply(const commands::Command& command, Arguments arguments) {
-  const bool ends_transaction = command.id == CommandId::kExec || command.id == CommandId::kDiscard;
   skips_one_ = false;
   if (!in_transaction_ && command.id != CommandId::kMulti) forget_id();
   has_id_ = has_id_ || command.id == CommandId::kClientOnce;
   if (command.id == CommandId::kReset) {
     *this = ConnectionState();
-  } else if (ends_transaction) {
+  } else if (command.id == CommandId::kExec) {
+    run_transaction();
+  } else if (command.id == CommandId::kDiscard) {
     end_transaction();
   } else if (in_transaction_) {
     queue(command, arguments);
@@ -136,6 +150,8 @@ void ConnectionState::apply_client(std::string_view subcommand, Arguments argume
     once_ = resp::encode_request(arguments);
   } else if (subcommand == "tracking") {
     tracking_ = equals_ignoring_case(arguments[2], "on") ? resp::encode_request(arguments) : std::string();
+    tracks_for_another_ =
+        std::ranges::any_of(arguments, [](auto word) { return equals_ignoring_case(word, "redirect"); });
   } else if (subcommand == "setname" || subcommand == "setinfo" || subcommand == "no-evict" ||
              subcommand == "no-touch" || subcommand == "maint_notifications") {
     const std::string name = std::string(subcommand) + (subcommand == "setinfo" ? lower(arguments[2]) : "");
@@ -157,6 +173,9 @@ void ConnectionState::unsubscribe(Kind kind, Arguments names) {
 
 void ConnectionState::queue(const commands::Command& command, Arguments arguments) {
   transaction_changes_ = transaction_changes_ || !command.is(commands::kReadonly);
+  if ((command.categories & commands::kConnection) != 0 && command.id != CommandId::kClientOnce) {
+    queued_changes_.emplace_back(arguments.begin(), arguments.end());
+  }
   if (transaction_spoiled_) return;
   transaction_.push_back(resp::encode_request(arguments));
   transaction_bytes_ += transaction_.back().size();
@@ -164,7 +183,18 @@ void ConnectionState::queue(const commands::Command& command, Arguments argument
   if (transaction_spoiled_) transaction_.clear();
 }
 
+void ConnectionState::run_transaction() {
+  const std::vector<std::vector<std::string>> changes = std::exchange(queued_changes_, {});
+  end_transaction();
+  for (const std::vector<std::string>& change : changes) {
+    const std::vector<std::string_view> words(change.begin(), change.end());
+    apply(*commands::find_command(words), words);
+  }
+}
+
 void ConnectionState::end_transaction() {
+  if (!in_transaction_) return;
+  queued_changes_.clear();
   in_transaction_ = transaction_changes_ = transaction_spoiled_ = watches_ = watch_broken_ = false;
   transaction_.clear();
   transaction_bytes_ = 0;
@@ -190,13 +220,15 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild() {
     words.insert(words.end(), names_[kind].begin(), names_[kind].end());
     add(resp::encode_request(words), names_[kind].size());
   }
+  if (monitors_) add(resp::encode_request({"MONITOR"}));
   add(once_);
   if (in_transaction_) add(resp::encode_request({"MULTI"}));
-  for (const std::string& request : transaction_) add(request);
+  for (const std::string& request : transaction_) steps.push_back({.request = request, .may_fail = true});
   // Refused by every server, so that EXEC discards what is left of the transaction.
-  if (transaction_spoiled_) add(resp::encode_request({"EXEC", "spoiled"}));
+  if (transaction_spoiled_)
+    steps.push_back({.request = resp::encode_request({"DISCARD", "spoiled"}), .may_fail = true});
   if (silent_) add(resp::encode_request({"CLIENT", "REPLY", "OFF"}), 0);
-  if (monitors_) add(resp::encode_request({"MONITOR"}));
+  if (skips_one_) add(resp::encode_request({"CLIENT", "REPLY", "SKIP"}), 0);
   return steps;
 }
 

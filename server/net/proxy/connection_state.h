@@ -22,6 +22,7 @@ class ConnectionState {
   struct Step {
     std::string request;
     std::size_t replies = 1;
+    bool may_fail = false;
   };
 
   // Whether this command is any of this object's business: else `apply` may be left out.
@@ -37,19 +38,19 @@ class ConnectionState {
   // It is told when what it has read changes (CLIENT TRACKING).
   [[nodiscard]] bool tracks() const { return !tracking_.empty(); }
   [[nodiscard]] bool in_transaction() const { return in_transaction_; }
+  // The command would wait for EXEC.
+  [[nodiscard]] bool queues(const commands::Command& command) const;
   [[nodiscard]] bool transaction_changes() const { return transaction_changes_; }
   // What it watched was lost with the connection: its next EXEC runs nothing.
   [[nodiscard]] bool watch_broken() const { return watch_broken_; }
   // The next command or transaction runs once, however often it is sent (CLIENT ONCE). What was watched makes another
-  // one of it.
-  [[nodiscard]] bool has_id() const { return has_id_ && !watches_; }
-  // A command was answered with an error, and is not applied.
-  void failed() {
-    if (!in_transaction_) forget_id();
-  }
-  // An EXEC will fail as after a command that was refused.
-  void spoil_transaction() { transaction_spoiled_ = in_transaction_; }
+  // one of it, and so does a transaction that is too long to be remembered.
+  [[nodiscard]] bool has_id() const { return has_id_ && !watches_ && !transaction_spoiled_; }
+  // Instead of `apply`: it was answered with an error, or is an EXEC that ran nothing.
+  void failed(const commands::Command& command);
 
+  // Not if it names another connection of the last leader (CLIENT TRACKING with REDIRECT).
+  [[nodiscard]] bool can_rebuild() const { return !tracks_for_another_; }
   // The connection is lost, and these make another one like it.
   [[nodiscard]] std::vector<Step> rebuild();
 
@@ -62,6 +63,7 @@ class ConnectionState {
   void subscribe(Kind kind, Arguments names);
   void unsubscribe(Kind kind, Arguments names);
   void queue(const commands::Command& command, Arguments arguments);
+  void run_transaction();
   void end_transaction();
   void forget_id() {
     has_id_ = false;
@@ -73,6 +75,7 @@ class ConnectionState {
   std::string database_;
   std::set<std::pair<std::string, std::string>> details_;  // CLIENT subcommands by their names, as requests
   std::string tracking_;
+  bool tracks_for_another_ = false;
   std::array<Names, kKinds> names_;
   bool silent_ = false;     // CLIENT REPLY OFF
   bool skips_one_ = false;  // CLIENT REPLY SKIP was the last command
@@ -85,6 +88,7 @@ class ConnectionState {
   bool transaction_changes_ = false;
   bool transaction_spoiled_ = false;
   std::vector<std::string> transaction_;
+  std::vector<std::vector<std::string>> queued_changes_;  // those of its commands that are about the connection
   std::size_t transaction_bytes_ = 0;
   bool watches_ = false;
   bool watch_broken_ = false;

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <array>
 #include <utility>
-#include <vector>
+
+#include "resp/request.h"
+#include "server/commands/scripts.h"
 
 namespace redraft::proxy {
 namespace {
@@ -12,15 +14,15 @@ using commands::CommandId;
 using Arguments = std::span<const std::string_view>;
 
 constexpr std::size_t kUnreadMax = std::size_t{1} << 20;
-// Replies are looked at whole; of longer ones the beginning tells enough.
-constexpr std::size_t kWholeMax = std::size_t{64} << 10;
-constexpr std::string_view kDismissed = "-CLOSED by the server";  // server/replica/session.h
-constexpr std::string_view kInDoubt =
-    "-INDOUBT outcome unknown: the leader went away, and the write may or may not take effect\r\n";
-constexpr std::string_view kOvertaken =
-    "-CLUSTERDOWN The leader changed before this command ran, and what was sent behind it may have run\r\n";
+constexpr std::string_view kDismissed = "-CLOSED by the server";  // server/replica/session.h, as the next
+constexpr std::string_view kNodeSpeaks = "|0\r\n";
 
-constexpr std::string_view kTooLate = "The leader changed before this ran, and its client had hung up";
+// It may be a write by another name (rename-command), or of a newer release.
+constexpr commands::Command kUnknown{.name = "unknown", .flags = commands::kWrite};
+
+bool is_redirect(std::string_view reply) {
+  return reply.starts_with("-MOVED ") || reply.starts_with("-CLUSTERDOWN ");
+}
 
 // Whether it may run twice without anybody seeing that: it reads, or is about the connection.
 bool is_repeatable(const commands::Command& command) {
@@ -39,6 +41,15 @@ std::string_view kind_of(std::string_view reply) {
 
 }  // namespace
 
+Conversation::Conversation(bool local) : local_(local), parser_(new_parser()) {}
+
+// The limits are the leader's to apply: it sees each request as it comes.
+resp::RequestParser Conversation::new_parser() {
+  resp::RequestParser parser({.bulk_max = std::int64_t{1} << 40});
+  parser.set_authenticated(true);
+  return parser;
+}
+
 // ---- The client's side
 
 void Conversation::from_client(std::string_view bytes) {
@@ -52,11 +63,6 @@ void Conversation::from_client(std::string_view bytes) {
   send_requests();
 }
 
-void Conversation::hang_up() {
-  hung_up_ = true;
-  if (searching_) give_up(kTooLate);
-}
-
 bool Conversation::full(std::size_t bytes_max) const {
   const bool much = requests_.size() - done_ > bytes_max;
   return to_leader_.size() > bytes_max || (much && (!open_ || !queue_.empty()));
@@ -66,8 +72,15 @@ bool Conversation::unread() const {
   return to_client_.size() > std::max<std::uint64_t>(kUnreadMax, bytes_in_ - bytes_in_when_read_);
 }
 
+// Nothing of the client's leaves before the leader has accepted its user and its database.
+bool Conversation::may_send() const {
+  const bool rebuilding = !queue_.empty() && queue_.front().command == nullptr;
+  return open_ && !over_ && settled_ == 0 && !mistaken_ && !rebuilding;
+}
+
 void Conversation::send_requests() {
-  while (open_ && !raw_ && settled_ == 0) {
+  if (raw_ || !may_send()) return;
+  while (!raw_) {
     const std::string_view left = std::string_view(requests_).substr(parsed_);
     const resp::RequestParser::Outcome outcome = parser_.parse(left);
     const std::string_view taken = left.substr(0, parser_.consumed());
@@ -76,45 +89,54 @@ void Conversation::send_requests() {
       break;
     }
     const bool whole = outcome == resp::RequestParser::Outcome::kRequest;
+    if (!whole && ahead_ < taken.size()) to_leader_.append(taken.substr(ahead_));
     if (!whole || !send(parser_.arguments(), taken)) {  // line ends, or what is answered by no reply
       (queue_.empty() ? done_ : queue_.back().size) += taken.size();
     }
     parsed_ += taken.size();
+    ahead_ -= std::min(ahead_, taken.size());
     drop_silent();
     if (!whole) break;
   }
-  if (raw_) to_leader_.append(requests_, parsed_, std::string::npos);
+  send_unfinished();
   drop_answered();
+}
+
+// The leader's bounds on long requests reach the client this way. Only what may be an EXEC that is to be replaced
+// waits.
+void Conversation::send_unfinished() {
+  const std::size_t size = requests_.size() - parsed_;
+  if (!raw_ && sent_.watch_broken() && size <= kWholeMax) return;
+  to_leader_.append(requests_, parsed_ + ahead_);
+  ahead_ = size;
 }
 
 // False for a replica that asks for the data: what it gets from here on are no replies.
 bool Conversation::send(Arguments arguments, std::string_view raw) {
+  Request request = describe(arguments, raw.size());
+  to_leader_.append(request.part == Part::kBroken ? "*1\r\n$7\r\nDISCARD\r\n" : raw.substr(ahead_));
+  raw_ = streams_ = request.command->name == "sync" || request.command->name == "psync";
+  if (!streams_) queue_.push_back(std::move(request));
+  return !streams_;
+}
+
+// What it is behind all that was sent, to which it belongs from now on.
+Conversation::Request Conversation::describe(Arguments arguments, std::size_t size) {
   const commands::Command* command = commands::find_command(arguments);
-  if (command != nullptr && !commands::arity_fits(*command, arguments.size())) command = nullptr;
-  raw_ = command != nullptr && (command->name == "sync" || command->name == "psync");
-  if (raw_) {
-    streams_ = true;
-    to_leader_.append(raw);
-    return false;
-  }
-  Request request{.command = command, .size = raw.size()};
-  const bool runs_all = command != nullptr && command->id == CommandId::kExec;
+  if (command == nullptr || !commands::arity_fits(*command, arguments.size())) command = &kUnknown;
+  Request request{.command = command, .size = size};
+  const bool runs_all = command->id == CommandId::kExec;
   const bool broken = runs_all && sent_.in_transaction() && sent_.watch_broken();
-  const bool ends = runs_all || (command != nullptr && command->id == CommandId::kDiscard);
-  request.queued = sent_.in_transaction() && !ends;
-  request.in_doubt = !request.queued && (command == nullptr || !is_repeatable(*command));
-  if (runs_all) request.in_doubt = sent_.transaction_changes() && !broken;
+  request.queued = sent_.queues(*command);
+  request.in_doubt = runs_all ? sent_.transaction_changes() && !broken : !request.queued && !is_repeatable(*command);
   request.has_id = request.in_doubt && sent_.has_id() && !old_;
-  request.in_doubt = request.in_doubt && !request.has_id;
   if (broken) request.part = Part::kBroken;
-  if (command != nullptr && sent_.concerns(*command)) {
+  if (sent_.concerns(*command)) {
     request.stateful = true;
     request.replies = sent_.replies_to(*command, arguments);
     sent_.apply(*command, arguments);
   }
-  to_leader_.append(broken ? std::string_view("*1\r\n$7\r\nDISCARD\r\n") : raw);
-  queue_.push_back(std::move(request));
-  return true;
+  return request;
 }
 
 void Conversation::send_own(Part part, const std::string& request, std::size_t replies) {
@@ -131,7 +153,7 @@ void Conversation::connected() {
 }
 
 void Conversation::from_leader(std::string_view bytes) {
-  while (!bytes.empty() && !wants_another_) {
+  while (!bytes.empty() && !wants_another_ && !over_) {
     if (streams_ && queue_.empty()) {
       to_client_.append(bytes);
       return;
@@ -152,6 +174,11 @@ void Conversation::from_leader(std::string_view bytes) {
       }
     }
   }
+  if (mistaken_ && queue_.empty()) {
+    sent_ = answered_;
+    mistaken_ = false;
+  }
+  send_requests();
 }
 
 // A long reply goes on to the client as it comes, unless earlier ones are missing.
@@ -165,7 +192,7 @@ void Conversation::pass_on() {
 }
 
 void Conversation::end_passing() {
-  if (!passing_unasked_ && --queue_.front().replies == 0) finish_front(true);
+  if (!passing_unasked_ && --queue_.front().replies == 0) finish_front({});
   drop_silent();
 }
 
@@ -174,7 +201,7 @@ bool Conversation::is_unasked(std::string_view reply) const {
   if (settled_ == queue_.size()) return true;
   if (reply.front() == '+') return answered_.monitors() && reply.size() > 1 && reply[1] >= '0' && reply[1] <= '9';
   if (reply.front() == '>') return !kind_of(reply).ends_with("subscribe");
-  return reply.front() == '*' && sent_.subscribed() && !sent_.resp3() && kind_of(reply).ends_with("message");
+  return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() && kind_of(reply).ends_with("message");
 }
 
 void Conversation::take(std::string_view reply) {
@@ -188,8 +215,10 @@ void Conversation::take(std::string_view reply) {
   }
   Request& request = queue_[settled_];
   if (request.part == Part::kGreeting) return take_greeting(reply);
+  if (reply.front() == '-') request.replies = 1;  // however many channels it names
   if (refuses(request, reply)) {
     note_leader(reply);
+    request.in_doubt = reply.starts_with("-INDOUBT ");
     request.fate = Fate::kRefused;
     ++settled_;
   } else if (settled_ > 0) {
@@ -203,15 +232,16 @@ void Conversation::take(std::string_view reply) {
   if (settled_ == queue_.size()) start_over();
 }
 
-// The next leader knows whether a command with an id has run.
-bool Conversation::refuses(const Request& request, std::string_view reply) {
-  return reply.starts_with("-MOVED ") || reply.starts_with("-CLUSTERDOWN ") ||
-         (request.has_id && reply.starts_with("-INDOUBT "));
+// The next leader knows whether a command with an id has run. A script may return any error, also after it has written.
+bool Conversation::refuses(const Request& request, std::string_view reply) const {
+  if (reply.front() != '-') return reply.starts_with(kNodeSpeaks) && is_redirect(reply.substr(kNodeSpeaks.size()));
+  if (!is_redirect(reply)) return request.has_id && reply.starts_with("-INDOUBT ");
+  return old_ || request.command == nullptr || !commands::is_script_call(*request.command);
 }
 
 void Conversation::take_greeting(std::string_view reply) {
   queue_.pop_front();
-  if (refuses({}, reply) || reply.starts_with("-LOADING ")) {
+  if (is_redirect(reply) || reply.starts_with("-LOADING ")) {
     note_leader(reply);
     return start_over();
   }
@@ -220,21 +250,18 @@ void Conversation::take_greeting(std::string_view reply) {
     over_ = true;
     return;
   }
+  old_ = reply.front() == '-';
+  over_ = over_ || (std::exchange(closed_, false) && !old_ && reply == term_);
+  term_ = reply;
   open_ = true;
   searching_ = false;
-  old_ = reply.front() == '-';
-  parser_.set_authenticated(reply != ":0\r\n");
-  // Nobody knows what has changed since the last connection went.
-  if (answered_.tracks() && answered_.resp3()) to_client_.append(">2\r\n$10\r\ninvalidate\r\n_\r\n");
-  for (const ConnectionState::Step& step : answered_.rebuild()) send_own(Part::kRebuild, step.request, step.replies);
-  sent_ = answered_;
-  drop_silent();
-  send_requests();
+  rebuild();
 }
 
 // "-MOVED 1234 host:port"; whoever knows no leader names none.
 void Conversation::note_leader(std::string_view reply) {
   leader_.clear();
+  if (reply.starts_with(kNodeSpeaks)) reply.remove_prefix(kNodeSpeaks.size());
   if (!reply.starts_with("-MOVED ")) return;
   reply = reply.substr(0, reply.find('\r'));
   leader_ = reply.substr(reply.rfind(' ') + 1);
@@ -242,116 +269,52 @@ void Conversation::note_leader(std::string_view reply) {
 
 std::string_view Conversation::for_client(const Request& request, std::string_view reply) const {
   if (request.part == Part::kClients) return reply;
-  if (request.part == Part::kRebuild) return {};
+  if (request.part != Part::kBroken) return {};
   return answered_.resp3() ? "_\r\n" : "*-1\r\n";
 }
 
 void Conversation::answer(Request& request, std::string_view reply) {
   to_client_.append(for_client(request, reply));
   if (--request.replies > 0) return;
-  finish_front(reply.front() != '-');
+  finish_front(reply);
   drop_silent();
 }
 
-void Conversation::finish_front(bool succeeded) {
-  const Request& request = queue_.front();
-  if (request.stateful) {
-    resp::RequestParser parser;
-    parser.set_authenticated(true);
-    static_cast<void>(parser.parse(std::string_view(requests_).substr(done_, request.size)));
-    const CommandId id = request.command->id;
-    if (succeeded || id == CommandId::kExec) {
-      answered_.apply(*request.command, parser.arguments());
-    } else {
-      answered_.failed();
-    }
-    if (succeeded && (id == CommandId::kAuth || id == CommandId::kHello)) parser_.set_authenticated(true);
-    over_ = over_ || id == CommandId::kQuit;
-  }
-  if (!succeeded && request.queued) answered_.spoil_transaction();
-  done_ += request.size;
+// No reply: it has succeeded.
+void Conversation::finish_front(std::string_view reply) {
+  finish(queue_.front(), reply);
   queue_.pop_front();
+}
+
+void Conversation::finish(const Request& request, std::string_view reply) {
+  if (request.stateful) remember(request, reply);
+  // Its password has changed, for example: it must not go on as somebody else.
+  if (request.part == Part::kRebuild && reply.starts_with('-')) over_ = true;
+  done_ += request.size;
+}
+
+void Conversation::remember(const Request& request, std::string_view reply) {
+  const CommandId id = request.command->id;
+  const bool discarded =
+      id == CommandId::kExec && (request.part == Part::kBroken || reply == "*-1\r\n" || reply == "_\r\n");
+  if (discarded || reply.starts_with('-')) {
+    answered_.failed(*request.command);
+    mistaken_ = mistaken_ || !request.queued;
+    return;
+  }
+  resp::RequestParser parser = new_parser();
+  static_cast<void>(parser.parse(std::string_view(requests_).substr(done_, request.size)));
+  answered_.apply(*request.command, parser.arguments());
+  over_ = over_ || id == CommandId::kQuit;
 }
 
 // Requests without a reply are done as soon as they are the first.
 void Conversation::drop_silent() {
-  while (settled_ == 0 && !queue_.empty() && queue_.front().replies == 0) finish_front(true);
-}
-
-// ---- Another leader
-
-bool Conversation::ends_with_leader() const {
-  const auto shuts_down = [](const Request& request) {
-    return request.command != nullptr && request.command->name == "shutdown";
-  };
-  return raw_ || passing_ || sent_all() || std::ranges::any_of(queue_, shuts_down);
-}
-
-void Conversation::lost() {
-  if (ends_with_leader()) {
-    over_ = true;
-    return;
-  }
-  leader_.clear();
-  bool repeats = false;  // something that would see what a command with an id behind it has done
-  for (; settled_ < queue_.size(); ++settled_) {
-    Request& request = queue_[settled_];
-    request.in_doubt = request.in_doubt || (request.has_id && repeats);
-    const bool brings_id = request.command != nullptr && request.command->id == CommandId::kClientOnce;
-    repeats = repeats || !(request.has_id || brings_id || request.part != Part::kClients);
-    request.fate = request.in_doubt ? Fate::kAnswered : Fate::kRefused;
-    if (request.in_doubt) request.reply = kInDoubt;
-  }
-  start_over();
-}
-
-// All that the last leader was sent has its fate. What it refused is sent to the next one, but for what would run
-// behind something later.
-void Conversation::start_over() {
-  const auto last = std::find_if(queue_.rbegin(), queue_.rend(), [](const Request& request) {
-    return request.fate == Fate::kAnswered && request.part != Part::kRebuild;
-  });
-  settled_ = 0;
-  for (auto left = queue_.rend() - last; left > 0 && !queue_.empty(); --left) {
-    Request& request = queue_.front();
-    if (request.part != Part::kRebuild) to_client_.append(text_for(request));
-    finish_front(request.fate == Fate::kAnswered ? !request.reply.starts_with('-') : request.queued);
-  }
-  queue_.clear();
-  parsed_ = done_;
-  drop_answered();
-  parser_ = resp::RequestParser();
-  scanner_ = ReplyScanner();
-  partial_.clear();
-  to_leader_.clear();
-  open_ = false;
-  wants_another_ = searching_ = true;
-  if (hung_up_) give_up(kTooLate);
-}
-
-std::string_view Conversation::text_for(const Request& request) {
-  if (request.fate == Fate::kAnswered) return request.reply;
-  if (request.has_id) return kInDoubt;
-  if (request.queued) return "+QUEUED\r\n";
-  return request.command != nullptr && request.command->id == CommandId::kMulti ? "+OK\r\n" : kOvertaken;
-}
-
-void Conversation::give_up(std::string_view why) {
-  resp::RequestParser parser;
-  parser.set_authenticated(true);
-  while (!open_ &&
-         parser.parse(std::string_view(requests_).substr(parsed_)) == resp::RequestParser::Outcome::kRequest) {
-    to_client_.append("-CLUSTERDOWN ").append(why).append("\r\n");
-    answered_.spoil_transaction();
-    parsed_ += parser.consumed();
-    done_ = parsed_;
-  }
-  drop_answered();
-  over_ = over_ || (hung_up_ && !open_);
+  while (settled_ == 0 && !queue_.empty() && queue_.front().replies == 0) finish_front({});
 }
 
 void Conversation::drop_answered() {
-  if (done_ < requests_.size() && done_ < kUnreadMax / 4) return;
+  if (done_ < requests_.size() - done_) return;  // so that each byte is moved a few times at most
   requests_.erase(0, done_);
   parsed_ -= done_;
   done_ = 0;

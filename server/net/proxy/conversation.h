@@ -19,7 +19,7 @@ namespace redraft::proxy {
 class Conversation {
  public:
   // `local`: the client is on this machine, for protected-mode.
-  explicit Conversation(bool local) : local_(local) {}
+  explicit Conversation(bool local);
 
   // ---- The client's side
   void from_client(std::string_view bytes);
@@ -28,7 +28,7 @@ class Conversation {
   void hang_up();
   [[nodiscard]] bool hung_up() const { return hung_up_; }
   // All that it sent is with the leader, which is to know that nothing follows: it ends waits of such clients.
-  [[nodiscard]] bool sent_all() const { return hung_up_ && open_ && settled_ == 0 && to_leader_.empty(); }
+  [[nodiscard]] bool sent_all() const { return hung_up_ && may_send() && to_leader_.empty(); }
   [[nodiscard]] std::string& to_client() { return to_client_; }
   // The client's next bytes have to wait: more than so many are not answered yet.
   [[nodiscard]] bool full(std::size_t bytes_max) const;
@@ -44,8 +44,11 @@ class Conversation {
   // A new connection to whom this node takes for the leader.
   void connected();
   void from_leader(std::string_view bytes);
-  // The connection is gone, or was silent for too long.
+  // The connection was given up, since it was silent for too long.
   void lost();
+  // The other end has closed it. If that node turns out to lead still, it meant the client: for idling, or for its
+  // buffers.
+  void closed();
   [[nodiscard]] std::string& to_leader() { return to_leader_; }
   // It said that another node leads: close it and connect there. Empty: where the last one was, or to whoever knows.
   [[nodiscard]] bool wants_another() const { return wants_another_; }
@@ -62,11 +65,12 @@ class Conversation {
     kClients,   // the client's own
     kGreeting,  // says who the client is, and that the other end leads
     kRebuild,   // brings the connection to where the last one was
+    kReplay,    // the same for its open transaction, where an error is for EXEC to tell
     kBroken,    // DISCARD in place of an EXEC whose WATCH was lost
   };
   enum class Fate : std::uint8_t { kOpen, kRefused, kAnswered };
   struct Request {
-    const commands::Command* command = nullptr;  // nullptr: none that this node knows
+    const commands::Command* command = nullptr;  // nullptr: not the client's
     std::size_t size = 0;                        // in requests_
     std::size_t replies = 1;                     // that are still to come
     Part part = Part::kClients;
@@ -78,24 +82,36 @@ class Conversation {
     std::string reply = {};  // while an earlier one was refused
   };
 
+  static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // of longer replies the beginning tells enough
+
+  [[nodiscard]] static resp::RequestParser new_parser();
+  [[nodiscard]] bool may_send() const;
   void send_requests();
+  void send_unfinished();
   [[nodiscard]] bool send(std::span<const std::string_view> arguments, std::string_view raw);
+  [[nodiscard]] Request describe(std::span<const std::string_view> arguments, std::size_t size);
   void send_own(Part part, const std::string& request, std::size_t replies);
   void pass_on();
   void end_passing();
   void take(std::string_view reply);
-  [[nodiscard]] static bool refuses(const Request& request, std::string_view reply);
+  [[nodiscard]] bool refuses(const Request& request, std::string_view reply) const;
   [[nodiscard]] bool is_unasked(std::string_view reply) const;
   void take_greeting(std::string_view reply);
   void note_leader(std::string_view moved);
   [[nodiscard]] std::string_view for_client(const Request& request, std::string_view reply) const;
   void answer(Request& request, std::string_view reply);
-  void finish_front(bool succeeded);
+  void finish_front(std::string_view reply);
+  void finish(const Request& request, std::string_view reply);
+  void remember(const Request& request, std::string_view reply);
   void drop_silent();
-  [[nodiscard]] bool ends_with_leader() const;
-  void start_over();
-  [[nodiscard]] static std::string_view text_for(const Request& request);
   void drop_answered();
+
+  // failover.cc
+  void rebuild();
+  [[nodiscard]] bool ends_with_leader() const;
+  void doubt_what_would_be_overtaken();
+  void start_over();
+  void answer_unsent(const Request& request, std::string_view refusal);
 
   bool local_;
   bool hung_up_ = false;
@@ -107,15 +123,19 @@ class Conversation {
   bool wants_another_ = false;
   bool searching_ = false;  // the last leader refused or went, and no other has said yet that it leads
   std::string leader_;
+  std::string term_;     // in which the last leader greeted
+  bool closed_ = false;  // by that one
 
   std::string requests_;    // those sent and not answered, then what is not parsed yet
   std::size_t done_ = 0;    // bytes in front that are answered
   std::size_t parsed_ = 0;  // up to there they are sent
+  std::size_t ahead_ = 0;   // and so much of the next one, which has not come whole
   std::deque<Request> queue_;
   std::size_t settled_ = 0;  // so many in front have a fate, and the first was refused
   resp::RequestParser parser_;
   ConnectionState sent_;      // with all that was sent
   ConnectionState answered_;  // with all that was answered
+  bool mistaken_ = false;     // sent_ has something that failed: nothing is sent until all is answered
 
   ReplyScanner scanner_;
   std::string partial_;   // of a reply that has not come whole

@@ -5,6 +5,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "server/net/connector.h"
 #include "server/net/proxy/conversation.h"
@@ -12,6 +13,8 @@
 #include "server/net/tls/context.h"
 
 namespace redraft::proxy {
+
+class ProxyClient;
 
 // Where connections to leaders begin. Shared by all clients of a port, and outlives them.
 struct Upstream {
@@ -22,6 +25,7 @@ struct Upstream {
   std::optional<std::string> leader;  // as this node said last: host:port, or empty for itself; none before that
   std::shared_ptr<const net::tls::Context> tls;  // null: nothing is encrypted
   bool leaders_by_tls = false;                   // the nodes have no plain port
+  std::vector<ProxyClient*> unsettled = {};      // something happened to them in this turn
 };
 
 // One client of a proxy port with the sockets of its conversation.
@@ -35,7 +39,10 @@ class ProxyClient final : public Stream::Owner {
 
   // Ten times a second: whoever is silent for too long is given up.
   void advance(std::uint64_t now_ms);
-  [[nodiscard]] bool done() const { return done_; }
+  // Does what follows from all that happened to it, once in a turn and outside of its sockets' callbacks.
+  void settle() noexcept;
+  // It may be destroyed now.
+  [[nodiscard]] bool done() const { return done_ && !unsettled_; }
 
  private:
   void came(Stream& stream, std::string_view bytes) override;
@@ -43,12 +50,14 @@ class ProxyClient final : public Stream::Owner {
   void failed(Stream& stream) override;
   void written(Stream& stream) override;
 
-  void settle();
+  void unsettle();
+  void give_up(std::string_view why);
   void follow_leader();
   void connect(const std::string& leader);
   void connected(int status, net::UniqueStream socket);
   void exchange();
   void exchange_with_client();
+  [[nodiscard]] bool takes_requests() const;
 
   Upstream& upstream_;
   Conversation conversation_;
@@ -64,9 +73,11 @@ class ProxyClient final : public Stream::Owner {
   std::uint64_t settling_ms_ = 0;    // since then some fate is missing of what a leader refused
   std::uint64_t agreed_ms_ = 0;      // when this node last took the other end for the leader
   std::uint64_t heard_ms_ = 0;       // when that last said anything
-  bool settling_now_ = false;
+  std::uint32_t hops_ = 0;           // redirects in a row
+  bool unsettled_ = false;
   bool leader_gone_ = false;
-  bool client_gone_ = false;
+  bool client_ended_ = false;  // it sends no more
+  bool client_gone_ = false;   // and reads no more
   bool done_ = false;
 };
 

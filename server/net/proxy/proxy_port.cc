@@ -3,9 +3,9 @@
 #include <pthread.h>
 
 #include <algorithm>
-#include <list>
 #include <system_error>
 #include <thread>
+#include <unordered_map>
 #include <utility>
 
 #include "server/net/listener.h"
@@ -38,7 +38,9 @@ class ProxyPort::Thread {
   void accept_here(net::UniqueStream socket);
   [[nodiscard]] bool full(const net::UniqueStream& socket, bool by_tls) const;
   [[nodiscard]] Status read_certificates();
+  ProxyClient& add(net::UniqueStream socket, bool local, std::unique_ptr<net::tls::Codec> codec);
   void tick();
+  void settle();
 
   std::vector<char> scratch_bytes_;
   net::Loop loop_;
@@ -50,9 +52,9 @@ class ProxyPort::Thread {
   std::uint64_t certificates_read_ms_ = 0;
   net::UniqueHandle<uv_async_t> stop_;
   net::UniqueHandle<uv_timer_t> ticks_;
-  net::UniqueHandle<uv_check_t> sweep_;
+  net::UniqueHandle<uv_prepare_t> turn_end_;
   std::vector<std::unique_ptr<net::Listener>> listeners_;
-  std::list<ProxyClient> clients_;
+  std::unordered_map<const ProxyClient*, std::unique_ptr<ProxyClient>> clients_;
   std::thread thread_;
 };
 
@@ -74,8 +76,8 @@ ProxyPort::Thread::Thread(const Options& options)
   });
   ticks_ =
       net::make_handle<uv_timer_t>(this, [this](uv_timer_t* handle) { return uv_timer_init(loop_.get(), handle); });
-  sweep_ =
-      net::make_handle<uv_check_t>(this, [this](uv_check_t* handle) { return uv_check_init(loop_.get(), handle); });
+  turn_end_ = net::make_handle<uv_prepare_t>(
+      this, [this](uv_prepare_t* handle) { return uv_prepare_init(loop_.get(), handle); });
 }
 
 ProxyPort::Thread::~Thread() {
@@ -129,10 +131,7 @@ Status ProxyPort::Thread::listen(const std::vector<net::ListenAddress>& addresse
 bool ProxyPort::Thread::start() {
   uv_timer_start(
       ticks_.get(), [](uv_timer_t* timer) { static_cast<Thread*>(timer->data)->tick(); }, 0, kTick_ms);
-  // Between two callbacks nobody uses a client that is done.
-  uv_check_start(sweep_.get(), [](uv_check_t* check) {
-    static_cast<Thread*>(check->data)->clients_.remove_if([](const ProxyClient& client) { return client.done(); });
-  });
+  uv_prepare_start(turn_end_.get(), [](uv_prepare_t* prepare) { static_cast<Thread*>(prepare->data)->settle(); });
   try {
     thread_ = std::thread([this] { uv_run(loop_.get(), UV_RUN_DEFAULT); });
   } catch (const std::system_error&) {
@@ -151,7 +150,7 @@ bool ProxyPort::Thread::full(const net::UniqueStream& socket, bool by_tls) const
 }
 
 void ProxyPort::Thread::accept_here(net::UniqueStream socket) {
-  if (!full(socket, false)) clients_.emplace_back(std::move(socket), true, upstream_);
+  if (!full(socket, false)) add(std::move(socket), true, nullptr);
 }
 
 void ProxyPort::Thread::accept(net::UniqueStream socket, bool by_tls) {
@@ -167,13 +166,30 @@ void ProxyPort::Thread::accept(net::UniqueStream socket, bool by_tls) {
     if (ssl == nullptr) return;
     codec = std::make_unique<net::tls::Codec>(std::move(ssl));
   }
-  clients_.emplace_back(std::move(socket), net::is_loopback(peer), upstream_, std::move(codec));
+  add(std::move(socket), net::is_loopback(peer), std::move(codec));
+}
+
+ProxyClient& ProxyPort::Thread::add(net::UniqueStream socket, bool local, std::unique_ptr<net::tls::Codec> codec) {
+  auto owned = std::make_unique<ProxyClient>(std::move(socket), local, upstream_, std::move(codec));
+  ProxyClient& client = *owned;
+  clients_.emplace(&client, std::move(owned));
+  return client;
+}
+
+// The list grows meanwhile, by those whose writes fail.
+void ProxyPort::Thread::settle() {
+  for (std::size_t i = 0; i < upstream_.unsettled.size(); ++i) {
+    ProxyClient* const client = upstream_.unsettled[i];
+    client->settle();
+    if (client->done()) clients_.erase(client);
+  }
+  upstream_.unsettled.clear();
 }
 
 void ProxyPort::Thread::tick() {
   node_.ask();
   if (tls_ && uv_now(loop_.get()) > certificates_read_ms_ + kCertificates_ms) static_cast<void>(read_certificates());
-  for (ProxyClient& client : clients_) client.advance(uv_now(loop_.get()));
+  for (const auto& [address, client] : clients_) client->advance(uv_now(loop_.get()));
 }
 
 Result<std::unique_ptr<ProxyPort>> ProxyPort::open(const Options& options) {

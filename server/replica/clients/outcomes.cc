@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "server/commands/scripts.h"
 #include "server/replica/clients/clients.h"
 #include "server/replica/slice.h"
 #include "server/store/slot.h"
@@ -15,7 +16,7 @@ using commands::Command;
 // time is over.
 bool Clients::take_elsewhere(Session& session, const Command& command, Arguments arguments) {
   const bool nobody_leads = !group_.leader_known() && !group_.leading();
-  if (!group_.removed() && nobody_leads && !session.leaderless_over) {
+  if (!group_.removed() && nobody_leads && !session.leaderless_over && !session.redirected) {
     if (!session.held(Hold::kNoLeader)) {
       session.hold(Hold::kNoLeader);
       parked_.push_back({now_.monotonic_us + settings_.values().leaderless_wait_ms * 1000, session.id()});
@@ -33,6 +34,7 @@ bool Clients::take_elsewhere(Session& session, const Command& command, Arguments
 
 // Only for a command that certainly did not run and will not: clients send it again when they read this.
 void Clients::redirect(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
+  if (session.proxied && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
   if (group_.removed())
     return reply.error("CLUSTERDOWN This node was removed from the cluster and serves nothing any more");
   session.redirected = session.proxied;

@@ -67,6 +67,8 @@ class Actions {
 
   // Facts.
   [[nodiscard]] virtual NodeView view() const = 0;
+  // As `view` has it, at no cost.
+  [[nodiscard]] virtual std::uint64_t term() const = 0;
   [[nodiscard]] virtual Settings& settings() = 0;
   [[nodiscard]] virtual Statistics& statistics() = 0;
   [[nodiscard]] virtual CommandLog& command_log(CommandLog::Kind kind) = 0;

@@ -2,8 +2,8 @@
 
 namespace redraft::replica::local {
 
-// The first command of every connection that a proxy port makes for one of its clients (server/net/proxy). Says whether
-// the client needs no password.
+// The first command of every connection that a proxy port makes for one of its clients (server/net/proxy). Answers the
+// term in which this node leads.
 void client_proxied(LocalContext& context) {
   Session& session = context.session;
   if (!session.address().certified_users.empty()) context.actions.forget_connection_state(session);
@@ -18,7 +18,7 @@ void client_proxied(LocalContext& context) {
   } else if (!argument_is(context, 2, "local")) {
     return context.reply.error(kSyntaxError);
   }
-  context.reply.integer(session.authenticated ? 1 : 0);
+  context.reply.integer(static_cast<std::int64_t>(context.actions.term()));
 }
 
 }  // namespace redraft::replica::local

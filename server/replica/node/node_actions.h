@@ -27,6 +27,7 @@ class NodeActions final : public local::Actions {
 
   // local::Actions
   [[nodiscard]] local::NodeView view() const override;  // node_view.cc
+  [[nodiscard]] std::uint64_t term() const override;
   [[nodiscard]] Settings& settings() override;
   [[nodiscard]] Statistics& statistics() override;
   [[nodiscard]] local::CommandLog& command_log(local::CommandLog::Kind kind) override;

@@ -37,6 +37,10 @@ local::NodeView NodeActions::view() const {
   return view;
 }
 
+std::uint64_t NodeActions::term() const {
+  return node_.group().raft() == nullptr ? 0 : node_.group().raft()->term().value;
+}
+
 void NodeActions::view_raft(local::NodeView& view) const {
   switch (node_.group().raft()->role()) {
     case raft::Role::kLeader:

@@ -1,0 +1,86 @@
+"""The proxy port keeps a connection's database, user and transaction through a change of leader, or ends it: nothing
+runs elsewhere, as somebody else or by halves."""
+
+import unittest
+
+from cluster import Proxied, wait_for
+from resp import Connection, command
+
+
+class State(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Proxied())
+
+    def setUp(self):
+        self.cluster.start()
+        self.node = self.cluster.followers()[-1]
+        self.client = self.connect()
+        self.client.ask("FLUSHALL")
+
+    def connect(self):
+        return self.enterContext(Connection(self.node.proxy_port, timeout=30))
+
+    def test_a_database_that_a_transaction_selected(self):
+        for words in ("MULTI",), ("SELECT", 3), ("SET", "k", "three"), ("EXEC",):
+            self.client.ask(*words)
+        self.cluster.hand_over()
+        self.assertEqual(self.client.ask("GET", "k"), b"three")
+
+    def test_the_rest_of_a_spoiled_transaction_does_not_run(self):
+        self.client.ask("MULTI")
+        self.assertTrue(self.client.call("INCR").is_error)
+        self.cluster.hand_over()
+        self.assertEqual(self.client.ask("INCR", "n"), b"QUEUED")
+        self.assertIn(b"EXECABORT", self.client.call("EXEC").value)
+        self.assertIsNone(self.client.ask("GET", "n"))
+
+    def test_who_cannot_log_in_again_does_not_become_the_default_user(self):
+        self.client.ask("ACL", "SETUSER", "reader", "reset", "on", ">old", "+get", "~*")
+        self.client.ask("AUTH", "reader", "old")
+        self.connect().ask("ACL", "SETUSER", "reader", "resetpass", ">new")
+        self.cluster.hand_over()
+        self.client.send("SET", "k", "v")
+        self.assertTrue(self.client.at_end())
+        self.assertIsNone(self.connect().ask("GET", "k"))
+
+    def test_a_refused_subscription_has_one_reply(self):
+        self.client.ask("ACL", "SETUSER", "deaf", "reset", "on", "nopass", "+@all", "~*")
+        self.client.ask("AUTH", "deaf", "")
+        self.assertIn(b"NOPERM", self.client.call("SUBSCRIBE", "a", "b").value)
+        self.assertEqual(self.client.ask("INCR", "n"), 1)
+        self.cluster.hand_over()
+        self.assertEqual(self.client.ask("GET", "n"), b"1")
+
+    def test_a_scripts_error_is_no_redirect(self):
+        script = "redis.call('INCR', KEYS[1]) return redis.error_reply('CLUSTERDOWN says the script')"
+        for count in b"1", b"2":
+            self.assertEqual(self.client.call("EVAL", script, 1, "n").value, b"CLUSTERDOWN says the script")
+            self.assertEqual(self.client.ask("GET", "n"), count)
+            self.cluster.hand_over()
+
+    def test_the_leaders_limit_on_requests_counts(self):
+        with self.cluster.connect() as leader:
+            leader.ask("CONFIG", "SET", "client-query-buffer-limit", "1mb")
+            try:
+                self.client.send_raw(command("SET", "k", bytes(3 << 20))[:(1 << 20) + 1000])
+                self.assertTrue(self.client.at_end())
+            finally:
+                leader.ask("CONFIG", "SET", "client-query-buffer-limit", "1gb")
+
+    def test_a_transaction_that_begins_while_nobody_leads_stays_whole(self):
+        for node in self.cluster.nodes:
+            if node is not self.node:
+                node.kill()
+        self.assertIn(b"CLUSTERDOWN", self.client.call("GET", "n").value)
+        self.client.ask("MULTI")
+        self.client.ask("INCR", "n")
+        self.cluster.start()
+        other = self.connect()
+        wait_for(lambda: other.ask("CLIENT", "LIST").count(b" multi=1 ") == 1, "transaction at the leader")
+        self.assertEqual(self.client.ask("INCR", "n"), b"QUEUED")
+        self.assertEqual(self.client.ask("EXEC"), [1, 2])
+
+
+if __name__ == "__main__":
+    unittest.main()
