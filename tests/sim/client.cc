@@ -24,6 +24,13 @@ std::string encode(const Command& command) {
   return bytes;
 }
 
+std::optional<std::size_t> node_at(std::string_view address, std::size_t nodes) {
+  const std::string_view digits = address.substr(address.rfind(':') + 1);
+  std::size_t port = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), port);
+  return port > 7000 && port <= 7000 + nodes ? std::optional(port - 7001) : std::nullopt;
+}
+
 Client::Client(std::uint64_t id, std::uint64_t seed, Schedule& schedule, Trace& trace, Ledger& ledger,
                std::vector<Node*> nodes)
     : id_(id), random_(seed), schedule_(schedule), trace_(trace), ledger_(ledger), nodes_(std::move(nodes)) {
@@ -58,6 +65,11 @@ void Client::run(std::vector<Command> commands, const Options& options, Done don
 }
 
 void Client::connect() {
+  if (proxy_) {
+    proxy_->client_connects(++token_);
+    connected_ = true;
+    return transmit();
+  }
   if (connecting_) return;
   connecting_ = true;
   const std::uint64_t token = ++token_;
@@ -110,6 +122,7 @@ void Client::transmit() {
 
 void Client::send(const Command& command, std::string& bytes) {
   bytes += encode(command);
+  if (proxy_) return;
   ledger_.sent(target_ + 1, number_, {.command = command, .client = id_, .begin_us = schedule_.now_us()});
 }
 
@@ -117,6 +130,10 @@ void Client::to_node(std::string bytes) {
   Node& node = *nodes_[target_];
   last_arrival_us_ = std::max(
       last_arrival_us_, schedule_.now_us() + random_.between(node.client_delay_low_us, node.client_delay_high_us));
+  if (proxy_) {
+    schedule_.at(last_arrival_us_, [this, token = token_, bytes] { proxy_->client_sends(token, bytes); });
+    return;
+  }
   schedule_.at(last_arrival_us_, [&node, number = number_, bytes = std::move(bytes)]() mutable {
     node.client_sends(number, std::move(bytes));
   });
@@ -135,15 +152,12 @@ void Client::take_replies() {
     ensure(read.outcome != resp::ReplyRead::Outcome::kError, "a node answers in RESP");
     if (read.outcome == resp::ReplyRead::Outcome::kIncomplete) break;
     begin += read.consumed;
-    Operation& operation = ledger_.find(target_ + 1, number_, ++replies_)->operation;
-    operation.end_us = schedule_.now_us();
-    operation.fate = judge(read.reply);
-    operation.reply = read.reply;
+    if (!proxy_) ledger_.answered(target_ + 1, number_, ++replies_, schedule_.now_us(), read.reply);
     if (skip_replies_ > 0) {
       --skip_replies_;
       continue;
     }
-    answers_[answered_].fate = operation.fate;
+    answers_[answered_].fate = fate_of(read.reply);
     answers_[answered_].reply = read.reply;
     ++answered_;
   }
@@ -151,7 +165,7 @@ void Client::take_replies() {
   if (busy() && sent_ && answered_ == commands_.size()) answered();
 }
 
-Fate Client::judge(const resp::Reply& reply) {
+Fate fate_of(const resp::Reply& reply) {
   if (reply.type != resp::Reply::Type::kError) return Fate::kDone;
   const std::string_view text = reply.text;
   if (text.starts_with("INDOUBT")) return Fate::kUnknown;
@@ -171,11 +185,10 @@ void Client::answered() {
   if (elsewhere != answers_.end()) {
     const std::string text = elsewhere->reply.text;
     const bool moved = text.starts_with("MOVED ");
-    std::size_t port = 0;
-    if (moved) std::from_chars(text.data() + text.rfind(':') + 1, text.data() + text.size(), port);
-    const bool known = port > 7000 && port <= 7000 + nodes_.size();
+    ensure(!moved || !proxy_, "a proxy port redirects nobody");
+    const std::optional<std::size_t> known = moved ? node_at(text, nodes_.size()) : std::nullopt;
     end_connection();
-    target_ = known ? port - 7001 : random_.below(nodes_.size());
+    target_ = known ? *known : random_.below(nodes_.size());
     if (refused && options_.follow && options_.connection == 0) {
       try_again(known ? random_.between(0, 3'000) : random_.between(10'000, 60'000));
       return;
@@ -225,7 +238,9 @@ void Client::aim_at(std::uint64_t node) {
 }
 
 void Client::end_connection() {
-  if (connected_) {
+  if (proxy_) {
+    proxy_->client_closes();
+  } else if (connected_) {
     Node& node = *nodes_[target_];
     const std::uint64_t at = std::max(last_arrival_us_, schedule_.now_us() + node.client_delay_low_us);
     schedule_.at(at, [&node, number = number_] { node.client_closes(number); });

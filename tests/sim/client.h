@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "resp/reply_reader.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/node.h"
+#include "tests/sim/proxy.h"
 
 namespace redraft::sim {
 
@@ -16,6 +18,9 @@ struct Answer {
   Fate fate = Fate::kUnknown;
   resp::Reply reply = {};
 };
+
+// Of the node whose port ends `address`, counted from 0.
+[[nodiscard]] std::optional<std::size_t> node_at(std::string_view address, std::size_t nodes);
 
 // A client as libraries are: one connection, follows MOVED, tries another node when there is no leader, and never sends
 // again what may have been executed. Runs one request (a command or a pipeline) at a time.
@@ -44,6 +49,8 @@ class Client final : public ClientEnd {
   void hang_up();
   // Of the next connection.
   void aim_at(std::uint64_t node);
+  // Before its first request: it speaks to a proxy port.
+  void use_proxy() { proxy_.emplace(*this, id_, random_.next(), schedule_, ledger_, nodes_); }
   // READONLY on every new connection: followers serve its reads at the leader's read index.
   bool follower_reads = false;
   // Workloads ask it for no writes; where nobody answers it gives up soon and asks the same node again.
@@ -66,7 +73,6 @@ class Client final : public ClientEnd {
   void try_again(std::uint64_t delay_us);
   void end_connection();
   void finish();
-  [[nodiscard]] Fate judge(const resp::Reply& reply);
 
   const std::uint64_t id_;
   Random random_;
@@ -76,6 +82,7 @@ class Client final : public ClientEnd {
   std::vector<Node*> nodes_;  // index 0 is node 1
 
   // The connection.
+  std::optional<Proxy> proxy_;
   std::size_t target_;
   std::uint64_t token_ = 0;
   bool connecting_ = false;

@@ -34,6 +34,13 @@ class Ledger {
   void sent(std::uint64_t node, std::uint64_t number, Operation operation) {
     connections_[{node, number}].push_back({.operation = std::move(operation), .read = {}});
   }
+  void answered(std::uint64_t node, std::uint64_t number, std::uint64_t place, std::uint64_t now_us,
+                const resp::Reply& reply) {
+    Operation& operation = find(node, number, place)->operation;
+    operation.end_us = now_us;
+    operation.fate = fate_of(reply);
+    operation.reply = reply;
+  }
   // `place`: from 1, the how manieth command of the connection.
   [[nodiscard]] Record* find(std::uint64_t node, std::uint64_t number, std::uint64_t place) {
     const auto found = connections_.find({node, number});

@@ -23,6 +23,8 @@ enum class Fate : std::uint8_t {
   kUnknown,  // INDOUBT, or the connection ended first
 };
 
+[[nodiscard]] Fate fate_of(const resp::Reply& reply);
+
 // One command as it went over a connection, and what came back.
 struct Operation {
   Command command;

@@ -267,6 +267,15 @@ Plan draw_copies(std::uint64_t seed) {
   return plan;
 }
 
+Plan draw_proxies(std::uint64_t seed) {
+  Plan plan = seed % 2 == 0 ? draw_all(seed) : draw_crashes(seed);
+  plan.proxied = true;
+  for (const WorkloadKind kind : {WorkloadKind::kBank, WorkloadKind::kCompareAndSet, WorkloadKind::kRetries}) {
+    if (std::ranges::find(plan.workloads, kind) == plan.workloads.end()) plan.workloads.push_back(kind);
+  }
+  return plan;
+}
+
 // What a snapshot may cost beside clients: from less than what is written to no bound. Drawn apart from all else, so
 // that the other draws of a seed are what they were without it.
 void draw_snapshot_rate(std::uint64_t seed, Plan& plan) {
@@ -284,8 +293,8 @@ void draw_wrong_clocks(std::uint64_t seed, Plan& plan) {
 }  // namespace
 
 Plan Plan::draw(std::uint64_t seed, Aim aim) {
-  constexpr std::array kDraws{&draw_all, &draw_crashes, &draw_elections, &draw_reads,
-                              &draw_rot, &draw_members, &draw_audits,    &draw_copies};
+  constexpr std::array kDraws{&draw_all,     &draw_crashes, &draw_elections, &draw_reads,  &draw_rot,
+                              &draw_members, &draw_audits,  &draw_copies,    &draw_proxies};
   static_assert(kDraws.size() == kAimNames.size());
   Plan plan = kDraws[static_cast<std::size_t>(aim)](seed);
   draw_snapshot_rate(seed, plan);

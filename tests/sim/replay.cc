@@ -20,6 +20,10 @@ bool is(const Command& command, std::string_view name) {
   return command.front() == name;
 }
 
+bool ends_watch(const Command& command) {
+  return is(command, "EXEC") || command == Command{"DISCARD"};
+}
+
 // EVALSHA's EVAL.
 Command with_body(Command command, std::string_view body) {
   command[0] = "EVAL";
@@ -259,7 +263,7 @@ resp::Reply Replay::run_transaction(Ledger::Connection& connection, std::size_t 
 }
 
 bool Replay::watch_collides(const Ledger::Connection& connection, std::size_t exec) const {
-  for (std::size_t i = exec; i-- > 0 && !is(connection[i].operation.command, "EXEC");) {
+  for (std::size_t i = exec; i-- > 0 && !ends_watch(connection[i].operation.command);) {
     const Command& command = connection[i].operation.command;
     if (!is(command, "WATCH") || !connection[i].read) continue;
     const std::set<std::string>& absent = connection[i].watched_absent;
@@ -274,7 +278,7 @@ bool Replay::watch_broken(Ledger::Connection& connection, std::size_t exec) {
   for (std::size_t i = exec; i-- > 0;) {
     const Record& record = connection[i];
     const Command& command = record.operation.command;
-    if (is(command, "EXEC")) break;
+    if (ends_watch(command)) break;
     if (!is(command, "WATCH") || !record.read) continue;
     for (std::size_t k = 1; k < command.size(); ++k) {
       if (record.watched_absent.contains(command[k])) continue;  // its end is no change

@@ -57,6 +57,7 @@ World::World(const Plan& plan)
   for (std::uint64_t id = 1; id <= plan.clients; ++id) {
     clients_.push_back(std::make_unique<Client>(id, random_.next(), schedule_, trace_, ledger_, node_list()));
     clients_.back()->follower_reads = plan.follower_reads && random_.chance(1, 2);
+    if (plan.proxied && id > 1) clients_.back()->use_proxy();
   }
   operator_ = std::make_unique<Client>(plan.clients + 1, random_.next(), schedule_, trace_, ledger_, node_list());
   for (std::uint64_t from = 1; from <= nodes_.size() && plan.path_delay_max_us != 0; ++from) {

@@ -33,9 +33,10 @@ enum class Aim : std::uint8_t {
   kMembers,    // nodes join, are promoted, demoted and forgotten, and their directories emptied
   kAudits,     // a value in one node's memory is another one
   kCopies,     // directories are replaced by old copies
+  kProxies,    // clients come through proxy ports
 };
-inline constexpr std::array<std::string_view, 8> kAimNames{"all", "crashes", "elections", "reads",
-                                                           "rot", "members", "audits",    "copies"};
+inline constexpr std::array<std::string_view, 9> kAimNames{"all",     "crashes", "elections", "reads",  "rot",
+                                                           "members", "audits",  "copies",    "proxies"};
 
 // What happens again and again, by the words of the summary.
 inline constexpr std::array<std::string_view, 29> kFaultNames{
@@ -92,6 +93,7 @@ struct Plan {
   std::vector<WorkloadKind> workloads;
   std::uint64_t think_max_us = 10'000;
   std::uint64_t restless = 40;  // a client goes to another node once in so many requests
+  bool proxied = false;         // all but the first come through a proxy port
   std::uint64_t readers = 0;    // so many clients only read, and stay where they are
 
   // Milliseconds between two faults of a kind, on average; 0: none.

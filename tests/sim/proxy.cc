@@ -1,0 +1,130 @@
+#include "tests/sim/proxy.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "tests/sim/client.h"
+
+namespace redraft::sim {
+
+Proxy::Proxy(ClientEnd& client, std::uint64_t client_id, std::uint64_t seed, Schedule& schedule, Ledger& ledger,
+             std::vector<Node*> nodes)
+    : client_(client),
+      client_id_(client_id),
+      random_(seed),
+      schedule_(schedule),
+      ledger_(ledger),
+      nodes_(std::move(nodes)) {}
+
+void Proxy::client_connects(std::uint64_t token) {
+  client_token_ = token;
+  conversation_.emplace(true);
+  target_ = random_.below(nodes_.size());
+  connect_later();
+  watch_later();
+}
+
+void Proxy::client_sends(std::uint64_t token, std::string_view bytes) {
+  if (token != client_token_) return;
+  conversation_->from_client(bytes);
+  settle();
+}
+
+void Proxy::client_closes() {
+  client_token_ = 0;
+  disconnect();
+}
+
+void Proxy::connect_later() {
+  schedule_.after(random_.skewed(100, 30'000), [this, token = token_] {
+    if (token != token_) return;
+    number_ = nodes_[target_]->client_connects(*this, token_);
+    if (number_ == 0) {
+      target_ = random_.below(nodes_.size());
+      return connect_later();
+    }
+    heard_ = true;
+    conversation_->connected();
+    settle();
+  });
+}
+
+void Proxy::disconnect() {
+  if (number_ != 0) {
+    schedule_.at(std::max(last_arrival_us_, schedule_.now_us()),
+                 [node = nodes_[target_], number = number_] { node->client_closes(number); });
+  }
+  ++token_;
+  number_ = answered_ = 0;
+  requests_.clear();
+  replies_.clear();
+}
+
+void Proxy::watch_later() {
+  schedule_.after(random_.skewed(5'000, 2'000'000), [this, token = client_token_] {
+    if (token != client_token_) return;
+    watch_later();
+    if (number_ != 0 && !std::exchange(heard_, false)) conversation_->lost();
+    if (random_.chance(1, 4)) conversation_->give_up("Nobody leads the cluster");
+    settle();
+  });
+}
+
+void Proxy::on_bytes(std::uint64_t token, std::string_view bytes) {
+  if (token != token_) return;
+  heard_ = true;
+  note_replies(bytes);
+  conversation_->from_leader(bytes);
+  settle();
+}
+
+void Proxy::on_closed(std::uint64_t token) {
+  if (token != token_) return;
+  conversation_->closed();
+  settle();
+}
+
+void Proxy::settle() {
+  const bool over = conversation_->over();
+  schedule_.after(50, [this, over, token = client_token_, bytes = std::exchange(conversation_->to_client(), {})] {
+    if (!bytes.empty()) client_.on_bytes(token, bytes);
+    if (over) client_.on_closed(token);
+  });
+  if (over) return client_closes();
+  if (number_ == 0) return;
+  if (!conversation_->wants_another()) return send(std::exchange(conversation_->to_leader(), {}));
+  disconnect();
+  target_ = node_at(conversation_->leader(), nodes_.size()).value_or(random_.below(nodes_.size()));
+  connect_later();
+}
+
+void Proxy::send(std::string bytes) {
+  if (bytes.empty()) return;
+  requests_ += bytes;
+  resp::RequestParser parser;
+  parser.set_authenticated(true);
+  while (parser.parse(requests_) == resp::RequestParser::Outcome::kRequest) {
+    const Command command(parser.arguments().begin(), parser.arguments().end());
+    ledger_.sent(target_ + 1, number_, {.command = command, .client = client_id_, .begin_us = schedule_.now_us()});
+    requests_.erase(0, parser.consumed());
+  }
+  Node& node = *nodes_[target_];
+  const std::uint64_t delay_us = random_.between(node.client_delay_low_us, node.client_delay_high_us);
+  last_arrival_us_ = std::max(last_arrival_us_, schedule_.now_us() + delay_us);
+  schedule_.at(last_arrival_us_,
+               [&node, number = number_, bytes = std::move(bytes)] { node.client_sends(number, bytes); });
+}
+
+void Proxy::note_replies(std::string_view bytes) {
+  replies_ += bytes;
+  for (;;) {
+    if (replies_.starts_with(replica::kNodeSpeaks)) replies_.erase(0, replica::kNodeSpeaks.size());
+    const resp::ReplyRead read = resp::read_reply(replies_);
+    ensure(read.outcome != resp::ReplyRead::Outcome::kError, "a node answers in RESP");
+    if (read.outcome == resp::ReplyRead::Outcome::kIncomplete || read.reply.text == replica::kDismissed) return;
+    replies_.erase(0, read.consumed);
+    ledger_.answered(target_ + 1, number_, ++answered_, schedule_.now_us(), read.reply);
+  }
+}
+
+}  // namespace redraft::sim
