@@ -1,5 +1,6 @@
 #include "server/net/client.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -205,6 +206,16 @@ void Client::close() {
     static_cast<void>(uv_try_write(&socket_->stream, &farewell, 1));
   }
   socket_.reset();
+}
+
+std::unique_ptr<PassedClient> Client::pass() {
+  auto passed = std::make_unique<PassedClient>();
+  passed->fd = fcntl(descriptor(), F_DUPFD_CLOEXEC, 0);
+  passed->tls = std::move(tls_);
+  passed->input = session_.input.unparsed();
+  passed->local = session_.address().loopback;
+  passed->hung_up = session_.hung_up;
+  return passed;
 }
 
 void Client::rest() {

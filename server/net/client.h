@@ -10,6 +10,7 @@
 #include "server/net/handle.h"
 #include "server/net/io/socket.h"
 #include "server/net/io/thread.h"
+#include "server/net/passed_client.h"
 #include "server/net/tls/codec.h"
 #include "server/replica/session.h"
 #include "server/replica/settings.h"
@@ -52,6 +53,9 @@ class Client {
   void close_after_output();
   // No more input or output, now. The session is told by `Clients`.
   void close();
+
+  // The connection for somebody else to go on with; this object is to be closed then.
+  [[nodiscard]] std::unique_ptr<PassedClient> pass();
 
   [[nodiscard]] bool closed() const { return socket_ == nullptr; }
 

@@ -19,7 +19,7 @@ void Client::move() {
   if (away()) return clients_.threads().order(*away_, io::Order::Kind::kGiveBack);
   const bool speaks_tls = tls_ != nullptr && (tls_->has_input() || !tls_->unsent().empty());
   if (closed() || closing_ || session_.hung_up || session_.deaf || !all_written() || speaks_tls) return;
-  if (session_.address().own_process) return;
+  if (session_.address().own_process || session_.may_pass) return;
   if (reading_) uv_read_stop(&socket_->stream);
   reading_ = false;
   away_ = clients_.threads().adopt(*this, descriptor(), std::move(tls_));

@@ -1,7 +1,6 @@
 #include "server/net/clients.h"
 
 #include <spdlog/spdlog.h>
-#include <sys/resource.h>
 
 #include <algorithm>
 #include <string>
@@ -9,6 +8,7 @@
 
 #include "server/net/listen_address.h"
 #include "server/net/listener.h"
+#include "server/net/process.h"
 
 namespace redraft::net {
 namespace {
@@ -25,9 +25,6 @@ constexpr std::uint32_t kCrowdPatience_s = 5;
 // Emptied output buffers that are kept for up to a second: one, and all together.
 constexpr std::size_t kKeptOutputMax = std::size_t{1} << 20;
 constexpr std::size_t kKeptOutputsMax = std::size_t{32} << 20;
-
-// For a few operators, and for the files that the node opens meanwhile.
-constexpr rlim_t kSpareDescriptors = 16;
 
 // From one client with TLS at once; as much for all.
 constexpr std::size_t kSealedInput = std::size_t{256} << 10;
@@ -76,12 +73,6 @@ replica::ClientAddress Clients::address_of(const UniqueStream& socket, const std
   return address;
 }
 
-// The kernel gives the lowest descriptor that is free, so a high one tells that few are left, whoever has the others.
-bool Clients::descriptors_are_scarce(int fd) {
-  rlimit limit{};
-  return getrlimit(RLIMIT_NOFILE, &limit) == 0 && static_cast<rlim_t>(fd) + kSpareDescriptors >= limit.rlim_cur;
-}
-
 void Clients::accept(UniqueStream socket, const std::string& unix_path) {
   sink_.begin_turn();
   replica::ClientAddress address = address_of(socket, unix_path);
@@ -111,6 +102,7 @@ Client* Clients::admit(UniqueStream socket, replica::ClientAddress address, std:
   if (!address.unix_socket) tune_tcp(address.fd, settings_.tcp_keepalive_s);
   replica::Session& session = sink_.client_connected(std::move(address));
   session.admin = admin;
+  session.may_pass = pass_ && !session.address().unix_socket;
   // A session that is authenticated from the start needs no password: the one that counts is in the log, not in the
   // settings.
   if (settings_.protected_mode && !local && session.authenticated && session.user == "default") {
@@ -127,6 +119,13 @@ void Clients::accept_own(UniqueStream socket) {
   if (address.fd < 0) return;
   address.own_process = true;
   add(std::move(socket), sink_.client_connected(std::move(address)), nullptr);
+}
+
+void Clients::accept_proxied(UniqueStream socket, bool by_tls) {
+  sink_.begin_turn();
+  replica::ClientAddress address = address_of(socket, "proxy");
+  address.tls = by_tls;
+  admit(std::move(socket), std::move(address), nullptr);
 }
 
 Client* Clients::add(UniqueStream socket, replica::Session& session, std::unique_ptr<tls::Codec> tls) {
@@ -319,6 +318,10 @@ void Clients::count_unsent(Client& client) {
 
 void Clients::flush(Client& client) {
   client.flush();
+  if (client.session().held(replica::Hold::kPassing) && client.all_written()) {
+    pass_(client.pass());
+    return drop(client);
+  }
   count_unsent(client);
   const bool unread = client.session().held(replica::Hold::kUnread);
   if (unread && client.counted_unsent <= replica::Session::kUnsentMin) relieved_.push_back(&client);
@@ -335,6 +338,7 @@ void Clients::flush(std::uint64_t now_us) {
     if (client->closed()) continue;
     const bool had_unsent = client->counted_unsent > 0;
     flush(*client);
+    if (client->closed()) continue;
     if (settings_.maxmemory_clients != 0) eviction_.count(*client);
     if (client->finished()) {
       drop(*client);

@@ -3,6 +3,7 @@
 #include <uv.h>
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <span>
@@ -41,6 +42,11 @@ class Clients {
 
   // One of a thread of this process, such as the HTTP port's. It is always let in.
   void accept_own(UniqueStream socket);
+  // One of this process's proxy port. `by_tls`: it is to be told the leader's TLS port.
+  void accept_proxied(UniqueStream socket, bool by_tls);
+  // From now on clients that come by TCP go there with their first request, but for other nodes' proxies.
+  using Pass = std::function<void(std::unique_ptr<PassedClient>)>;
+  void pass_to(Pass pass) { pass_ = std::move(pass); }
 
   // From replica::Host. A session whose socket is gone already is ignored.
   void output_ready(replica::Session& session);
@@ -96,7 +102,6 @@ class Clients {
  private:
   [[nodiscard]] Client* find(const replica::Session& session);
   [[nodiscard]] replica::ClientAddress address_of(const UniqueStream& socket, const std::string& unix_path) const;
-  [[nodiscard]] static bool descriptors_are_scarce(int fd);
   Client* admit(UniqueStream socket, replica::ClientAddress address, std::unique_ptr<tls::Codec> tls);
   void refuse(const UniqueStream& socket, tls::Codec* tls, std::string_view reason);
   Client* add(UniqueStream socket, replica::Session& session, std::unique_ptr<tls::Codec> tls);
@@ -135,6 +140,7 @@ class Clients {
   std::size_t first_bytes_ = 0;  // what it had when it was looked at last, second by second
   std::uint32_t first_idle_s_ = 0;
   std::vector<char> sealed_input_;  // empty before the first client with TLS
+  Pass pass_;
   ClientEviction eviction_;
   std::vector<std::unique_ptr<Client>> gone_;  // closed; their sessions are told at the next turn's beginning
 

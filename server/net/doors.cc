@@ -108,10 +108,11 @@ Result<std::string> Server::listen_to_own_threads() {
   return name;
 }
 
-Result<std::string> Server::listen_to_proxy() {
+Result<std::string> Server::listen_to_proxy(bool leaders_by_tls) {
   std::string name;
-  auto listener = Listener::own_threads(main_loop_.get(), name,
-                                        [this](UniqueStream socket) { clients_.accept(std::move(socket), "proxy"); });
+  auto listener = Listener::own_threads(main_loop_.get(), name, [=, this](UniqueStream socket) {
+    clients_.accept_proxied(std::move(socket), leaders_by_tls);
+  });
   if (!listener.ok()) return listener.error();
   listeners_.push_back(std::move(listener).value());
   return name;

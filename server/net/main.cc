@@ -126,7 +126,7 @@ Result<std::unique_ptr<redraft::http::HttpPort>> open_http_port(const redraft::r
   return redraft::http::HttpPort::open(doors, *node);
 }
 
-// Nothing without a port or a socket for it.
+// Nothing without a port or a socket for it, or `redirect-mode proxy`.
 Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft::replica::Settings& settings,
                                                                    redraft::net::Server& server) {
   namespace tls = redraft::net::tls;
@@ -144,19 +144,25 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
       addresses->push_back(std::move(address).value());
     }
   }
-  if (options.addresses.empty() && options.tls_addresses.empty() && options.unix_socket.empty()) {
+  const bool has_main_port = *settings.find("redirect-mode") == "proxy";
+  if (!has_main_port && options.addresses.empty() && options.tls_addresses.empty() && options.unix_socket.empty()) {
     return std::unique_ptr<redraft::proxy::ProxyPort>();
   }
-  options.leaders_by_tls = settings.values().port == 0 && settings.values().tls_port != 0;
+  const bool plain = settings.values().port != 0 && *settings.find("tls-cluster") == "no";
+  options.leaders_by_tls = !plain && settings.values().tls_port != 0;
   if (options.leaders_by_tls || !options.tls_addresses.empty()) {
     options.tls = tls::options_of(settings);
     options.tls->needs_ca = options.tls->needs_ca || options.leaders_by_tls;
     options.proof = tls::proof_of_clients(settings);
   }
-  auto node = server.listen_to_proxy();
+  auto node = server.listen_to_proxy(options.leaders_by_tls);
   if (!node.ok()) return node.error();
   options.node = std::move(node).value();
-  return redraft::proxy::ProxyPort::open(options);
+  auto opened = redraft::proxy::ProxyPort::open(options);
+  if (opened.ok() && has_main_port) {
+    server.pass_clients_to([proxy = opened->get()](auto client) { proxy->take(std::move(client)); });
+  }
+  return opened;
 }
 
 // Nothing without an archive-dir.

@@ -125,6 +125,21 @@ PidFile::~PidFile() {
   if (!path_.empty()) unlink(path_.c_str());
 }
 
+// The kernel gives the lowest descriptor that is free, so a high one tells that few are left, whoever has the others.
+bool descriptors_are_scarce(int fd) {
+  constexpr rlim_t kSpare = 16;  // for a few operators, and for the files that the node opens meanwhile
+  rlimit limit{};
+  return getrlimit(RLIMIT_NOFILE, &limit) == 0 && static_cast<rlim_t>(fd) + kSpare >= limit.rlim_cur;
+}
+
+std::uint64_t take_all_descriptors() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return 0;
+  const rlimit all{limit.rlim_max, limit.rlim_max};
+  if (setrlimit(RLIMIT_NOFILE, &all) == 0) limit = all;
+  return limit.rlim_cur - std::min<rlim_t>(limit.rlim_cur, kReservedDescriptors);
+}
+
 Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients) {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {

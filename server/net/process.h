@@ -34,6 +34,10 @@ class PidFile {
 // Raises RLIMIT_NOFILE so that `maxclients` connections fit beside our own files, and returns how many fit: fewer when
 // the hard limit forbids it. An error when not even one would.
 [[nodiscard]] Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients);
+// Raises it as far as the system allows; returns how many descriptors clients may have.
+[[nodiscard]] std::uint64_t take_all_descriptors();
+// Judged by one that was just opened.
+[[nodiscard]] bool descriptors_are_scarce(int fd);
 
 // SIGPIPE and SIGHUP end nothing: a write to a closed socket is an error like others, and a lost terminal is none.
 void ignore_signals();

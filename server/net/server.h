@@ -63,7 +63,8 @@ class Server final : public replica::Host, private ClientSink {
   // user's where it is applied. Returns its name (listener.h).
   [[nodiscard]] Result<std::string> listen_to_own_threads();
   // The same for the clients of a proxy port: they are judged by all rules.
-  [[nodiscard]] Result<std::string> listen_to_proxy();
+  [[nodiscard]] Result<std::string> listen_to_proxy(bool leaders_by_tls);
+  void pass_clients_to(Clients::Pass pass) { clients_.pass_to(std::move(pass)); }
   // Loads, serves, and returns the exit status when the replica is done.
   [[nodiscard]] int run();
   // `run` came back before the data was loaded; the server's destructor would wait for that.

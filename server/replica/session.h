@@ -47,6 +47,7 @@ enum class Hold : std::uint8_t {
   kFragments = 16,    // a command larger than an entry is being proposed piece by piece
   kPaused = 32,       // CLIENT PAUSE
   kUnread = 64,       // the client does not read what it has asked for
+  kPassing = 128,     // see Session::may_pass
 };
 
 // A request whose reply is still to come, in the order of the connection's requests. Nothing overtakes the head.
@@ -196,6 +197,9 @@ class Session {
   // Once it was sent elsewhere with one request, it is with all behind that, so that their order stays.
   bool proxied = false;
   bool redirected = false;
+  // `redirect-mode proxy`: its first request tells whether it is another node's proxy, which stays. Anybody else is
+  // held for the host to pass on to this node's.
+  bool may_pass = false;
   enum class ReplyMode : std::uint8_t { kOn, kOff, kSkip } reply_mode = ReplyMode::kOn;
   std::string name;
   std::string library_name;

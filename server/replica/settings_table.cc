@@ -378,8 +378,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     special("http-bind", Type::kWords, kOurs | kAtStart | kMulti, "127.0.0.1 -::1"),
     choice("log-format", kOurs, "legacy", "legacy logfmt json"),
     choice("log-timestamp-format", kOurs, "legacy", "legacy iso8601 milliseconds"),
-    // `proxy` joins these words when followers learn to pass commands on.
-    choice("redirect-mode", kOurs | kAtStart, "redirect", "redirect"),
+    choice("redirect-mode", kOurs | kAtStart, "redirect", "redirect proxy"),
 });
 // clang-format on
 

@@ -37,6 +37,11 @@ ProxyClient::ProxyClient(net::UniqueStream socket, bool local, Upstream& upstrea
   unsettle();
 }
 
+void ProxyClient::begin_with(std::string_view input, bool hung_up) {
+  came(client_, input);
+  if (hung_up) ended(client_);
+}
+
 // ---- What happens on the sockets
 
 void ProxyClient::came(Stream& stream, std::string_view bytes) {

@@ -24,8 +24,8 @@ struct Upstream {
   std::size_t held = 0;               // bytes, by all clients
   std::optional<std::string> leader;  // as this node said last: host:port, or empty for itself; none before that
   std::shared_ptr<const net::tls::Context> tls;  // null: nothing is encrypted
-  bool leaders_by_tls = false;                   // the nodes have no plain port
-  std::vector<ProxyClient*> unsettled = {};      // something happened to them in this turn
+  bool leaders_by_tls = false;
+  std::vector<ProxyClient*> unsettled = {};  // something happened to them in this turn
 };
 
 // One client of a proxy port with the sockets of its conversation.
@@ -37,6 +37,8 @@ class ProxyClient final : public Stream::Owner {
   ProxyClient(const ProxyClient&) = delete;
   ProxyClient& operator=(const ProxyClient&) = delete;
 
+  // What it has sent before it came here.
+  void begin_with(std::string_view input, bool hung_up);
   // Ten times a second: whoever is silent for too long is given up.
   void advance(std::uint64_t now_ms);
   // Does what follows from all that happened to it, once in a turn and outside of its sockets' callbacks.

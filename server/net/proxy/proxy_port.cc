@@ -3,12 +3,14 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <mutex>
 #include <system_error>
 #include <thread>
 #include <unordered_map>
 #include <utility>
 
 #include "server/net/listener.h"
+#include "server/net/process.h"
 #include "server/net/proxy/own_node.h"
 #include "server/net/proxy/proxy_client.h"
 
@@ -19,6 +21,7 @@ constexpr std::size_t kScratchBytes = std::size_t{256} << 10;
 constexpr std::uint64_t kTick_ms = 100;
 constexpr std::uint64_t kCertificates_ms = 60'000;
 constexpr std::uint32_t kClientKeepalive_s = 300;
+constexpr std::uint64_t kDescriptorsPerClient = 3;  // its own, and both ends of a connection to this node
 
 }  // namespace
 
@@ -31,11 +34,13 @@ class ProxyPort::Thread {
 
   [[nodiscard]] Status listen(const Options& options);
   [[nodiscard]] bool start();
+  void take(std::unique_ptr<net::PassedClient> client);
 
  private:
   [[nodiscard]] Status listen(const std::vector<net::ListenAddress>& addresses, bool by_tls, std::uint32_t backlog);
   void accept(net::UniqueStream socket, bool by_tls);
   void accept_here(net::UniqueStream socket);
+  void accept_passed();
   [[nodiscard]] bool full(const net::UniqueStream& socket, bool by_tls) const;
   [[nodiscard]] Status read_certificates();
   ProxyClient& add(net::UniqueStream socket, bool local, std::unique_ptr<net::tls::Codec> codec);
@@ -50,6 +55,9 @@ class ProxyPort::Thread {
   std::optional<net::tls::Options> tls_;
   net::tls::Proof proof_;
   std::uint64_t certificates_read_ms_ = 0;
+  std::mutex passed_mutex_;
+  std::vector<std::unique_ptr<net::PassedClient>> passed_;
+  net::UniqueHandle<uv_async_t> passed_signal_;
   net::UniqueHandle<uv_async_t> stop_;
   net::UniqueHandle<uv_timer_t> ticks_;
   net::UniqueHandle<uv_prepare_t> turn_end_;
@@ -68,9 +76,13 @@ ProxyPort::Thread::Thread(const Options& options)
                 .leaders_by_tls = options.leaders_by_tls},
       node_(loop_.get(), options.node, scratch_bytes_,
             [this](const std::string& leader) { upstream_.leader = leader; }),
-      clients_max_(options.clients_max),
+      clients_max_(std::min<std::uint64_t>(options.clients_max, net::take_all_descriptors() / kDescriptorsPerClient)),
       tls_(options.tls),
       proof_(options.proof) {
+  passed_signal_ = net::make_handle<uv_async_t>(this, [this](uv_async_t* handle) {
+    return uv_async_init(loop_.get(), handle,
+                         [](uv_async_t* signal) { static_cast<Thread*>(signal->data)->accept_passed(); });
+  });
   stop_ = net::make_handle<uv_async_t>(this, [this](uv_async_t* handle) {
     return uv_async_init(loop_.get(), handle, [](uv_async_t* signal) { uv_stop(signal->loop); });
   });
@@ -142,7 +154,9 @@ bool ProxyPort::Thread::start() {
 }
 
 bool ProxyPort::Thread::full(const net::UniqueStream& socket, bool by_tls) const {
-  if (clients_.size() < clients_max_) return false;
+  uv_os_fd_t fd = -1;
+  const bool scarce = uv_fileno(&socket->handle, &fd) != 0 || net::descriptors_are_scarce(fd);
+  if (clients_.size() < clients_max_ && !scarce) return false;
   std::string refusal = "-ERR max number of clients reached\r\n";
   const uv_buf_t line = uv_buf_init(refusal.data(), static_cast<unsigned>(refusal.size()));
   if (!by_tls) static_cast<void>(uv_try_write(&socket->stream, &line, 1));
@@ -167,6 +181,25 @@ void ProxyPort::Thread::accept(net::UniqueStream socket, bool by_tls) {
     codec = std::make_unique<net::tls::Codec>(std::move(ssl));
   }
   add(std::move(socket), net::is_loopback(peer), std::move(codec));
+}
+
+void ProxyPort::Thread::take(std::unique_ptr<net::PassedClient> client) {
+  const std::lock_guard lock(passed_mutex_);
+  passed_.push_back(std::move(client));
+  uv_async_send(passed_signal_.get());
+}
+
+void ProxyPort::Thread::accept_passed() {
+  std::unique_lock lock(passed_mutex_);
+  const auto passed = std::exchange(passed_, {});
+  lock.unlock();
+  for (const auto& client : passed) {
+    net::UniqueStream socket = net::make_stream(loop_.get(), false);
+    if (client->fd < 0 || uv_tcp_open(&socket->tcp, client->fd) != 0) continue;
+    client->fd = -1;
+    if (full(socket, client->tls != nullptr)) continue;
+    add(std::move(socket), client->local, std::move(client->tls)).begin_with(client->input, client->hung_up);
+  }
 }
 
 ProxyClient& ProxyPort::Thread::add(net::UniqueStream socket, bool local, std::unique_ptr<net::tls::Codec> codec) {
@@ -202,5 +235,9 @@ Result<std::unique_ptr<ProxyPort>> ProxyPort::open(const Options& options) {
 ProxyPort::ProxyPort(std::unique_ptr<Thread> thread) : thread_(std::move(thread)) {}
 
 ProxyPort::~ProxyPort() = default;
+
+void ProxyPort::take(std::unique_ptr<net::PassedClient> client) {
+  thread_->take(std::move(client));
+}
 
 }  // namespace redraft::proxy

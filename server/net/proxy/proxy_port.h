@@ -8,6 +8,7 @@
 
 #include "base/result.h"
 #include "server/net/listen_address.h"
+#include "server/net/passed_client.h"
 #include "server/net/tls/context.h"
 
 namespace redraft::proxy {
@@ -25,7 +26,7 @@ class ProxyPort {
     // Read here, and again every minute, so that renewed certificates count; none: nothing is encrypted.
     std::optional<net::tls::Options> tls;
     net::tls::Proof proof = net::tls::Proof::kRequired;
-    bool leaders_by_tls = false;  // the nodes have no plain port
+    bool leaders_by_tls = false;
     std::uint32_t backlog = 511;
     std::uint32_t clients_max = 10000;
     std::string node;  // what net::Server::listen_to_proxy gave
@@ -35,6 +36,9 @@ class ProxyPort {
   ~ProxyPort();
   ProxyPort(const ProxyPort&) = delete;
   ProxyPort& operator=(const ProxyPort&) = delete;
+
+  // From any thread.
+  void take(std::unique_ptr<net::PassedClient> client);
 
  private:
   class Thread;

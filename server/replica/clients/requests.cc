@@ -235,7 +235,12 @@ bool Clients::take(Session& session, Arguments arguments) {
   }
   if (command != nullptr && command->id == CommandId::kClientProxied) {
     session.proxied = true;
-    session.redirected = false;
+    session.redirected = session.may_pass = false;
+  }
+  if (session.may_pass) {
+    session.hold(Hold::kPassing);
+    session.host_looks = true;
+    return false;
   }
   if (command != nullptr && session.proxied && (session.redirected || !group_.leading())) {
     return take_elsewhere(session, *command, arguments);
