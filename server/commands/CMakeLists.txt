@@ -12,7 +12,8 @@ add_library(commands
   field_deadlines.cc field_exchange.cc geo.cc geo_search.cc geohash.cc hashes.cc scores.cc sorted_set_algebra.cc
   sorted_set_pops.cc sorted_set_ranges.cc sorted_set_results.cc sorted_sets.cc sphere.cc
   # streams
-  streams.cc streams_deletion.cc streams_groups.cc streams_info.cc streams_kit.cc streams_pending.cc streams_reading.cc
+  streams.cc streams_deletion.cc streams_groups.cc streams_info.cc streams_kit.cc streams_pending.cc
+  streams_producers.cc streams_reading.cc
   # scripts and functions
   function_dump.cc functions.cc script_calls.cc script_host.cc script_run.cc scripts.cc
   # the families

@@ -14,7 +14,8 @@ enum FeatureLevel : std::uint8_t {
   // is split as an inline request; a script's SORT gives sets an order, its numbers become arguments with the fewest
   // digits, what its user may not is ERR; RESTORE believes a stream's entries, counts what old
   // groups have read and takes 7.4's payloads; users and settings change in transactions; LREM takes the least number;
-  // HSCAN knows NOVALUES, SET IFEQ and its like, XADD and XTRIM KEEPREF, DELREF and ACKED, XREADGROUP CLAIM.
+  // HSCAN knows NOVALUES, SET IFEQ and its like, XADD and XTRIM KEEPREF, DELREF and ACKED, XADD IDMP,
+  // XREADGROUP CLAIM.
   kSecondLevel = 2,
 };
 inline constexpr std::uint8_t kNewestLevel = kSecondLevel;

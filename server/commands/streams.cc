@@ -8,6 +8,7 @@
 #include "server/commands/keyspace.h"
 #include "server/commands/streams_deletion.h"
 #include "server/commands/streams_kit.h"
+#include "server/commands/streams_producers.h"
 #include "server/commands/table/streams.h"
 
 namespace redraft::commands {
@@ -104,11 +105,14 @@ void xadd(Context& context) {
   Stream* stream = nullptr;
   if (!find_stream_for_change(context, key, stream)) return;
   if (stream == nullptr && options->no_create) return context.reply.null();
+  const bool once = !options->producer.empty();
+  if (once && stream != nullptr && answer_if_added(context, *stream, *options)) return;
   const Stream::Fields fields = context.arguments.subspan(first_field);
   const std::optional<StreamId> id = checked_id(context, *options, stream, fields);
   if (!id) return;
   if (stream == nullptr) stream = &create_stream(context, key);
   stream->append(*id, fields);
+  if (once) remember_added(context, *stream, *options, *id);
   answer_id(context, *id);
   changed(context, key);
   context.notify(Event::kStream, "xadd", key);

@@ -108,6 +108,9 @@ class EntryOptionsReader {
         options_.references = *references;
       } else if (adds_ && option_is(context_, i, "nomkstream")) {
         options_.no_create = true;
+      } else if (const std::size_t words = producer_words(i); words != 0) {
+        if (!read_producer(i, words)) return std::nullopt;
+        i += words;
       } else if (adds_) {
         if (!read_id(i)) return std::nullopt;
         break;
@@ -154,6 +157,23 @@ class EntryOptionsReader {
     return true;
   }
 
+  // How many follow IDMP or IDMPAUTO; 0: it is neither.
+  [[nodiscard]] std::size_t producer_words(std::size_t i) const {
+    if (!adds_ || context_.level < kSecondLevel) return 0;
+    const std::size_t words = option_is(context_, i, "idmp") ? 2 : option_is(context_, i, "idmpauto") ? 1 : 0;
+    return i + words < context_.argument_count() ? words : 0;
+  }
+
+  bool read_producer(std::size_t i, std::size_t words) {
+    if (!options_.producer.empty()) return fail("ERR syntax error, IDMP/IDMPAUTO specified multiple times");
+    options_.producer = context_.argument(i + 1);
+    if (words == 1)
+      return !options_.producer.empty() || fail("ERR syntax error, IDMPAUTO requires a non-empty producer ID");
+    if (options_.producer.empty()) return fail("ERR syntax error, IDMP requires a non-empty producer ID");
+    options_.message = context_.argument(i + 2);
+    return !options_.message.empty() || fail("ERR syntax error, IDMP requires a non-empty idempotent ID");
+  }
+
   bool read_limit(std::size_t i) {
     limit_ = integer_argument(context_, i);
     if (!limit_) return false;
@@ -170,7 +190,9 @@ class EntryOptionsReader {
     const std::optional<StreamId> id = plain ? parse_id(text) : std::nullopt;
     if (!id) return fail(kInvalidId);
     options_.id = *id;
-    return true;
+    // A Redis tells its replicas the id that it chose.
+    return options_.producer.empty() || context_.store.follows() ||
+           fail("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
   }
 
   bool settle_limit() {

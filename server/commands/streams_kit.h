@@ -42,6 +42,8 @@ struct EntryOptions {
   std::optional<store::StreamTrim> trim;
   References references = References::kKeep;
   bool no_create = false;
+  std::string_view producer;  // IDMP and IDMPAUTO; empty without them
+  std::string_view message;   // IDMP's name for the entry
   bool id_given = false;
   bool seq_given = false;
   store::StreamId id;

@@ -67,6 +67,14 @@ Answers::Use Answers::look_up(const Id& id, std::uint64_t now_ms, Answer& answer
   return id.made_ms > now_ms + kAhead_ms ? Use::kTooNew : Use::kNever;
 }
 
+// The more ids come in a second, the fewer seconds are kept: so this costs kIdsMax lookups a second at most.
+std::optional<Answers::Id> Answers::find(std::uint64_t hash, std::uint64_t since_ms) const {
+  for (auto second = seconds_.rbegin(); second != seconds_.rend() && second->first >= since_ms / 1000; ++second) {
+    if (second->second.places.contains(hash)) return Id{second->first * 1000, hash};
+  }
+  return std::nullopt;
+}
+
 void Answers::add(const Id& id, std::uint64_t index, bool resp3, std::string_view reply) {
   Second& made = seconds_[id.made_ms / 1000];
   if (!made.places.emplace(id.hash, made.dropped + made.replies.size()).second) return;

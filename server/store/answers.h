@@ -35,9 +35,12 @@ class Answers {
     bool resp3 = false;
     std::optional<std::string> reply;  // none: it was too large, or had to make room
   };
+  static constexpr std::string_view kReplyNotKept = "ONCEDONE The command has run, and its reply is not kept";
   enum class Use : std::uint8_t { kNever, kAnswered, kForgotten, kTooNew };
   // `answer` is filled in for kAnswered.
   [[nodiscard]] Use look_up(const Id& id, std::uint64_t now_ms, Answer& answer) const;
+  // For an id that has no time of its own, and was added with that of its use: the newest one since then.
+  [[nodiscard]] std::optional<Id> find(std::uint64_t hash, std::uint64_t since_ms) const;
   void add(const Id& id, std::uint64_t index, bool resp3, std::string_view reply);
   // What is too old or too many. For every entry, before its commands.
   void forget(std::uint64_t now_ms);

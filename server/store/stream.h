@@ -51,6 +51,10 @@ class Stream final : public Object {
   [[nodiscard]] StreamId max_deleted_id() const { return max_deleted_id_; }
   [[nodiscard]] std::uint64_t entries_added() const { return entries_added_; }
   void set_ids(StreamId last_id, std::uint64_t entries_added, StreamId max_deleted_id);
+  // Tells its producers' ids (XADD IDMP) from those of other streams, also of earlier ones by the same name. 0 before
+  // the first, and in a copy.
+  [[nodiscard]] std::uint64_t identity() const { return identity_; }
+  void set_identity(std::uint64_t identity) { identity_ = identity; }
   [[nodiscard]] std::size_t node_count() const { return nodes_.size(); }
   // Calls visit(StreamId) with the first id of every node, in order.
   template <class Visit>
@@ -131,6 +135,7 @@ class Stream final : public Object {
   StreamId first_;
   StreamId max_deleted_id_;
   std::uint64_t entries_added_ = 0;
+  std::uint64_t identity_ = 0;
   std::int64_t bytes_ = 0;
   std::uint64_t next_group_ = 1;
   Groups groups_;

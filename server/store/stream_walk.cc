@@ -29,6 +29,7 @@ std::string Stream::header() const {
         std::uint64_t{nodes_.size()}, std::uint64_t{groups_.size()}, consumers, pending}) {
     put_number(body, number);
   }
+  if (identity_ != 0) put_number(body, identity_);
   return body;
 }
 
@@ -90,6 +91,7 @@ Status Stream::restore_header(std::string_view from) {
         &restoring_->nodes, &restoring_->groups, &restoring_->consumers, &restoring_->pending}) {
     if (!take_number(from, *number)) return malformed("stream header");
   }
+  if (!from.empty() && !take_number(from, identity_)) return malformed("stream header");
   return from.empty() ? Status(Done{}) : Status(malformed("stream header"));
 }
 

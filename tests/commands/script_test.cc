@@ -57,7 +57,7 @@ INSTANTIATE_TEST_SUITE_P(Families, Script,
                                          "lists", "sets", "hashes", "sorted_sets", "geo", "sort", "blocking",
                                          "blocking_sorted_sets", "resp3", "events", "streams", "redis72", "time",
                                          "conditional_strings", "increx", "stream_deletion", "clusterscan", "claiming",
-                                         "hash_deadlines"),
+                                         "producers", "hash_deadlines"),
                          [](const auto& script) { return std::string(script.param); });
 
 }  // namespace

@@ -69,14 +69,17 @@ inline constexpr Record kStreamCommands[] = {
      .tips = "nondeterministic_output",
      .arguments = "key:key@0 nomkstream?:pure-token=NOMKSTREAM>6.2.0 "
                   "condition?:oneof>8.2.0{keepref:pure-token=KEEPREF delref:pure-token=DELREF acked:pure-token=ACKED} "
+                  "idmp?:oneof>8.6.0{pid:string=IDMPAUTO idmp:block=IDMP{pid:string iid:string}} "
                   "trim?:block{strategy:oneof{maxlen:pure-token=MAXLEN minid:pure-token=MINID>6.2.0} "
                   "operator?:oneof{equal:pure-token== approximately:pure-token=~} threshold:string "
                   "count?:integer=LIMIT>6.2.0} id-selector:oneof{auto-id:pure-token=* id:string} "
                   "data*:block{field:string value:string}",
      .history = "6.2.0 Added the `NOMKSTREAM` option, `MINID` trimming strategy and the `LIMIT` option.\n"
                 "7.0.0 Added support for the `<ms>-*` explicit ID form.\n"
-                "8.2.0 `KEEPREF`, `DELREF` and `ACKED`.",
-     .differs = "`*` is an id of the log's clock. KEEPREF, DELREF and ACKED are those of Redis 8.2."},
+                "8.2.0 `KEEPREF`, `DELREF` and `ACKED`.\n"
+                "8.6.0 `IDMP` and `IDMPAUTO`.",
+     .differs = "`*` is an id of the log's clock. KEEPREF, DELREF and ACKED are those of Redis 8.2, IDMP and IDMPAUTO "
+                "those of 8.6 ([retries.md](retries.md#streams))."},
     {.id = CommandId{415},
      .name = "xautoclaim",
      .arity = -6,

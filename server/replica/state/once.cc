@@ -61,7 +61,7 @@ void StateMachine::answer_again(const Answers::Answer& answer, resp::Writer& rep
   if (kept && (!answer.resp3 || reply.resp3() || kSimple.find(answer.reply->front()) != std::string_view::npos)) {
     return reply.raw(*answer.reply);
   }
-  reply.error("ONCEDONE The command has run, and its reply is not kept");
+  reply.error(Answers::kReplyNotKept);
 }
 
 }  // namespace redraft::replica

@@ -1,0 +1,51 @@
+#include "server/commands/streams_producers.h"
+
+#include <algorithm>
+
+#include "server/store/store.h"
+
+namespace redraft::commands {
+namespace {
+
+constexpr std::uint64_t kProducersKnown_ms = 100'000;  // Redis's default for stream-idmp-duration
+
+std::uint64_t wall_clock_ms(const Context& context) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(context.store.to_wall_ms(context.clock_ms), 0));
+}
+
+// IDMPAUTO goes by the fields, in whatever order.
+std::uint64_t hash_of_message(const Context& context, const store::Stream& stream, const EntryOptions& options) {
+  const std::uint64_t producer = store::hash_of(stream.identity(), options.producer);
+  if (!options.message.empty()) return store::hash_of(producer, options.message);
+  std::uint64_t sum = 0;
+  for (std::size_t i = options.id_at + 1; i + 1 < context.argument_count(); i += 2) {
+    sum += store::hash_of(store::hash_of(producer, context.argument(i)), context.argument(i + 1));
+  }
+  return sum;
+}
+
+}  // namespace
+
+bool answer_if_added(Context& context, const store::Stream& stream, const EntryOptions& options) {
+  // A Redis that is followed has judged already: it leaves "*" in what it did not add.
+  if (context.store.follows()) {
+    if (!options.id_given) context.reply.null();
+    return !options.id_given;
+  }
+  const store::Answers& answers = context.store.answers();
+  const std::uint64_t now_ms = wall_clock_ms(context);
+  const auto id =
+      answers.find(hash_of_message(context, stream, options), now_ms - std::min(now_ms, kProducersKnown_ms));
+  store::Answers::Answer answer;
+  if (!id || answers.look_up(*id, now_ms, answer) != store::Answers::Use::kAnswered) return false;
+  answer.reply ? context.reply.bulk(*answer.reply) : context.reply.error(store::Answers::kReplyNotKept);
+  return true;
+}
+
+void remember_added(Context& context, store::Stream& stream, const EntryOptions& options, store::StreamId id) {
+  if (stream.identity() == 0) stream.set_identity(context.random.next() | 1);
+  context.store.answers().add({wall_clock_ms(context), hash_of_message(context, stream, options)}, context.index, false,
+                              id_text(id));
+}
+
+}  // namespace redraft::commands
