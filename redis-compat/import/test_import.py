@@ -1,9 +1,10 @@
-"""--import with files as people have them. Each is made here, with a checksum of 0, which says that there is none."""
+"""--import with files as people have them. Most are made here, with a checksum of 0, which says that there is none."""
 
 import gzip
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 
 from cluster import SERVER, Cluster, RedisServer, free_ports, wait_for
 from resp import command
@@ -69,6 +70,19 @@ class Import(unittest.TestCase):
         self.assertEqual(status, 1)
         self.assertIn("the server refuses", error)
 
+    def test_a_dump_that_redis_8_8_wrote(self):
+        status, error = self.load(Path(__file__).with_name("redis-8.8.rdb").read_bytes())
+        self.assertEqual((status, error), (1, "array: left out, an array\n"))
+        self.assertEqual(self.node.ask("XLEN", "stream"), 3)
+        pending = self.node.ask("XPENDING", "stream", "group", "-", "+", 10)
+        self.assertEqual([entry[:2] for entry in pending], [[b"1-1", b"consumer"], [b"2-1", b""]])
+        self.assertEqual(self.node.ask("HPEXPIRETIME", "hash", "FIELDS", 1, "field"), [LATER])
+
+    def test_a_logged_command_without_its_arguments_is_named(self):
+        status, error = self.load(command("HSET", "h") + command("SET", "k", "v"))
+        self.assertEqual((status, error), (1, "h: left out, its arguments are too few or too many\n"))
+        self.assertEqual(self.node.ask("GET", "k"), b"v")
+
     def test_what_cannot_be_kept_is_named_and_the_rest_is_there(self):
         module = MODULE + text(b"doc") + bytes.fromhex("8145e25238df912c0305") + text(b"{}") + b"\x00"
         status, error = self.load(dump(string(b"a", b"1"), module, string(b"b", b"2"), version=12))
@@ -111,7 +125,7 @@ class Import(unittest.TestCase):
         for content, sentence in ((b"\x28\xb5\x2f\xfd" + whole, "zstd -dc FILE | redraft-server --import /dev/stdin"),
                                   (gzip.compress(whole)[:-12], "packed by gzip, and it is cut off"),
                                   (whole[:-4], "cut off"), (b"", "empty"), (b"k,v\n", "no RDB file"),
-                                  (dump(b"\x1c" + text(b"new") + b"\x01"), "new has a value of type 28")):
+                                  (dump(b"\x30" + text(b"new") + b"\x01"), "new has a value of type 48")):
             status, error = self.load(content)
             self.assertEqual(status, 1)
             self.assertIn(sentence, error)

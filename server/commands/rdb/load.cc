@@ -56,6 +56,9 @@ class Loader {
       case ValueType::kStreamListpacks2:
       case ValueType::kStreamListpacks3:
         return load_stream(store_, type, from_, steps_, level_, into.object);
+      case ValueType::kStreamListpacks4:
+      case ValueType::kStreamListpacks5:
+        return level_ >= commands::kSecondLevel && load_stream(store_, type, from_, steps_, level_, into.object);
     }
     return false;
   }

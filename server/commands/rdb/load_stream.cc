@@ -3,6 +3,7 @@
 
 #include "server/commands/feature_level.h"
 #include "server/commands/rdb/listpack.h"
+#include "server/commands/rdb/skip.h"
 #include "server/commands/rdb/streams.h"
 
 namespace redraft::rdb {
@@ -127,6 +128,7 @@ class GroupLoader {
     for (std::uint64_t left = from_.count(); left > 0; --left) {
       if (!load_consumer(group)) return false;
     }
+    if (type_ >= ValueType::kStreamListpacks5 && !load_released(group)) return false;
     // Whatever is pending is some consumer's.
     return from_.ok() && pending_.empty();
   }
@@ -160,11 +162,23 @@ class GroupLoader {
     const std::string_view name = from_.string(scratch);
     const std::uint64_t seen_ms = time();
     auto active_ms = static_cast<std::int64_t>(seen_ms);
-    if (type_ == ValueType::kStreamListpacks3) active_ms = activity();
+    if (type_ >= ValueType::kStreamListpacks3) active_ms = activity();
     if (!from_.ok() || group.find_consumer(name) != nullptr) return false;
     store::Consumer& consumer = group.create_consumer(name, seen_ms);
     consumer.active_ms = active_ms;
-    for (std::uint64_t left = from_.count(16); left > 0; --left) {
+    return load_deliveries(group, consumer, from_.count(16));
+  }
+
+  // What XNACK gave back is nobody's, and XPENDING shows it under an empty name: here that is a consumer.
+  bool load_released(store::ConsumerGroup& group) {
+    const std::uint64_t count = from_.count(16);
+    if (count == 0) return true;
+    store::Consumer* const nobody = group.find_consumer("");
+    return load_deliveries(group, nobody != nullptr ? *nobody : group.create_consumer("", store_.clock_ms()), count);
+  }
+
+  bool load_deliveries(store::ConsumerGroup& group, store::Consumer& consumer, std::uint64_t count) {
+    for (; count > 0; --count) {
       const auto found = pending_.find(raw_id(from_));
       if (!from_.ok() || found == pending_.end()) return false;
       group.deliver(found->first, consumer, found->second.delivered_ms, found->second.count);
@@ -218,6 +232,7 @@ bool load_stream(store::Store& store, ValueType type, Reader& from, store::Steps
   for (std::uint64_t left = from.count(); left > 0; --left) {
     if (!GroupLoader(store, *stream, type, from, steps).load()) return false;
   }
+  if (type >= ValueType::kStreamListpacks4) skip_producers(from);
   if (!from.ok()) return false;
   into = std::move(stream);
   return true;

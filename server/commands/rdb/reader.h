@@ -8,9 +8,9 @@
 namespace redraft::rdb {
 
 // The newest format of Redis whose values are read, and the one that DUMP writes unless a value needs a newer
-// (redis/redis:src/rdb.h). Redis 7.0 reads 10, 7.2 reads 11, 7.4 reads 12. Valkey went on from 11 with numbers of its
-// own.
-inline constexpr std::uint16_t kVersionMax = 12;
+// (redis/redis:src/rdb.h). Redis 7.0 reads 10, 7.2 reads 11, 7.4 reads 12, 8.8 reads 14. Valkey went on from 11 with
+// numbers of its own.
+inline constexpr std::uint16_t kVersionMax = 14;
 inline constexpr std::uint16_t kVersionWritten = 10;
 inline constexpr std::uint16_t kVersionOfActivity = 11;   // since then consumers of streams have two times
 inline constexpr std::uint16_t kVersionOfDeadlines = 12;  // and fields of hashes deadlines
@@ -42,7 +42,9 @@ enum class ValueType : std::uint8_t {
   kHashListpackDeadlinesEarly = 23,
   kHashDeadlines = 24,
   kHashListpackDeadlines = 25,
-  kHashOfValkey = 242,  // likewise; 22 in what Valkey writes
+  kStreamListpacks4 = 26,  // with what producers have sent
+  kStreamListpacks5 = 27,  // and with pending entries that nobody has
+  kHashOfValkey = 242,     // with deadlines; 22 in what Valkey writes
 };
 inline constexpr std::uint8_t kHashInValkey = 22;
 

@@ -25,12 +25,13 @@ void skip_group(ValueType type, Reader& from) {
     std::ignore = from.bytes(kRawId + kMilliseconds);
     skip_lengths(from, 1);
   }
-  const std::size_t times = type == ValueType::kStreamListpacks3 ? 2 : 1;
+  const std::size_t times = type >= ValueType::kStreamListpacks3 ? 2 : 1;
   for (std::uint64_t left = from.count(); left > 0 && from.ok(); --left) {
     skip_string(from);
     std::ignore = from.bytes(times * kMilliseconds);
     std::ignore = from.bytes(from.count(kRawId) * kRawId);
   }
+  if (type >= ValueType::kStreamListpacks5) std::ignore = from.bytes(from.count(kRawId) * kRawId);
 }
 
 void skip_stream(ValueType type, Reader& from) {
@@ -40,6 +41,24 @@ void skip_stream(ValueType type, Reader& from) {
   }
   skip_lengths(from, type == ValueType::kStreamListpacks ? 3 : 8);
   for (std::uint64_t left = from.count(); left > 0 && from.ok(); --left) skip_group(type, from);
+  if (type >= ValueType::kStreamListpacks4) skip_producers(from);
+}
+
+// Where the next one is inserted, if anywhere; then each element with its index and its kind.
+bool skip_array(Reader& from) {
+  enum : std::uint64_t { kInteger = 1, kDouble = 2 };
+  std::uint64_t left = from.count();
+  if (from.length() != 0) skip_lengths(from, 1);
+  for (; left > 0 && from.ok(); --left) {
+    skip_lengths(from, 1);
+    const std::uint64_t kind = from.length();
+    if (kind == kInteger || kind == kDouble) {
+      std::ignore = from.bytes(8);
+    } else {
+      from.skip_string();
+    }
+  }
+  return from.ok();
 }
 
 void skip_elements(ValueType type, Reader& from) {
@@ -104,13 +123,26 @@ bool skip_module_pieces(Reader& from) {
   return false;
 }
 
+void skip_producers(Reader& from) {
+  skip_lengths(from, 2);
+  for (std::uint64_t producers = from.count(); producers > 0 && from.ok(); --producers) {
+    from.skip_string();
+    for (std::uint64_t sent = from.count(); sent > 0 && from.ok(); --sent) {
+      from.skip_string();
+      skip_lengths(from, 2);
+    }
+  }
+  skip_lengths(from, 2);
+}
+
 bool knows(std::uint8_t type) {
-  return type <= static_cast<std::uint8_t>(ValueType::kHashListpackDeadlines) && type != kModule2 - 1 &&
+  return type <= static_cast<std::uint8_t>(ValueType::kStreamListpacks5) && type != kModule2 - 1 &&
          type != kModule2 + 1;
 }
 
 bool skip_value(std::uint8_t type, Reader& from) {
   if (type == kModule2) return skip_module(from);
+  if (type == kArray) return skip_array(from);
   const auto known = static_cast<ValueType>(type);
   switch (known) {
     case ValueType::kString:
@@ -135,6 +167,8 @@ bool skip_value(std::uint8_t type, Reader& from) {
     case ValueType::kStreamListpacks:
     case ValueType::kStreamListpacks2:
     case ValueType::kStreamListpacks3:
+    case ValueType::kStreamListpacks4:
+    case ValueType::kStreamListpacks5:
       skip_stream(known, from);
       return from.ok();
     case ValueType::kHashDeadlinesEarly:

@@ -13,8 +13,11 @@ bool skip_string(Reader& from);
 // What a module has saved: numbered pieces up to an end mark.
 bool skip_module(Reader& from);
 bool skip_module_pieces(Reader& from);
+// What stands behind a stream's groups since Redis 8.6.
+void skip_producers(Reader& from);
 [[nodiscard]] bool knows(std::uint8_t type);
 
 inline constexpr std::uint8_t kModule2 = 7;
+inline constexpr std::uint8_t kArray = 28;  // a type of Redis 8.8
 
 }  // namespace redraft::rdb

@@ -108,6 +108,7 @@ void AppendOnlyFile::run(Words words) {
     return;
   }
   if (command == nullptr) return leave_out(words, "the command " + std::string(words[0]) + " is unknown here");
+  if (!commands::arity_fits(*command, words.size())) return leave_out(words, "its arguments are too few or too many");
   if (command->handler == nullptr) return;  // of no data
   std::string output;
   resp::Writer reply(output, resp::Writer::Protocol::kResp2);

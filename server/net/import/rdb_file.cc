@@ -32,9 +32,6 @@ enum Opcode : std::uint8_t {
   kEof = 255,
 };
 
-// A stream of Redis 8.6, with what producers have sent twice behind it.
-constexpr std::uint8_t kStreamListpacks4 = 26;
-
 Error invalid(const std::string& message) {
   return {ErrorCode::kInvalid, message};
 }
@@ -53,18 +50,6 @@ std::string module_name(std::uint64_t id) {
   std::string name;
   for (int shift = 58; shift > 4; shift -= 6) name += kLetters[id >> shift & 63];
   return name;
-}
-
-void skip_producers(rdb::Reader& from) {
-  for (int i = 0; i < 2; ++i) std::ignore = from.length();
-  for (std::uint64_t producers = from.count(); producers > 0 && from.ok(); --producers) {
-    rdb::skip_string(from);
-    for (std::uint64_t sent = from.count(); sent > 0 && from.ok(); --sent) {
-      rdb::skip_string(from);
-      for (int i = 0; i < 2; ++i) std::ignore = from.length();
-    }
-  }
-  for (int i = 0; i < 2; ++i) std::ignore = from.length();
 }
 
 // An old fault of Redis left such keys, and Redis skips them.
@@ -211,9 +196,9 @@ void RdbFile::take_value(std::uint8_t type, RdbItem& item) {
     rdb::skip_module(reader_);
   } else if (type == rdb::kHashInValkey && valkey_) {
     cut_value(rdb::ValueType::kHashOfValkey, item);
-  } else if (type == kStreamListpacks4 && !valkey_) {
-    cut_value(rdb::ValueType::kStreamListpacks3, item);
-    skip_producers(reader_);
+  } else if (type == rdb::kArray && !valkey_) {
+    item.reason = "an array";
+    rdb::skip_value(type, reader_);
   } else if (!rdb::knows(type) || (type > rdb::kHashInValkey && valkey_)) {
     newer_ = true;
     reader_.fail();
