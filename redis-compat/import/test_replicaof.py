@@ -211,6 +211,21 @@ class OneNode(unittest.TestCase):
         self.follow()
         wait_for(lambda: self.node.ask("KEYS", "*") == [b"new"], "everything anew")
 
+    def test_readers_and_replicas_see_the_old_data_until_the_new_are_whole(self):
+        self.there.ask("SET", "old", "1")
+        self.follow()
+        wait_up(self.cluster)
+        replica = self.enterContext(RedisServer("--replicaof", f"127.0.0.1 {self.node.port}"))
+        behind = self.enterContext(replica.connect())
+        wait_for(lambda: behind.ask("DBSIZE") == 1, "copy")
+        with start_source() as other, other.connect() as there:
+            there.ask("DEBUG", "POPULATE", 100000)
+            self.follow(other)
+            seen = set()
+            wait_for(lambda: seen.add(self.node.ask("DBSIZE")) or 100000 in seen, "the new data", 60, step=0.001)
+            self.assertLessEqual(seen, {1, 100000})
+            wait_for(lambda: behind.ask("DBSIZE") == 100000, "the new copy", 60)
+
     def test_what_cannot_work_is_told(self):
         self.there.ask("CONFIG", "SET", "requirepass", "secret")
         self.there.ask("SELECT", "20")

@@ -168,6 +168,7 @@ void Effects::end() {
 }
 
 void Effects::ran(Context& context, std::size_t reply_begin) {
+  if (!watching()) return;  // the command has ended it
   const std::string_view reply = std::string_view(context.reply.out()).substr(reply_begin);
   const bool sent = !reply.starts_with('-') && !context.blocked && put_command(context, reply);
   if (!sent) {

@@ -1,4 +1,4 @@
-#include "server/commands/table/generic.h"
+#include "server/commands/serialization.h"
 
 #include <optional>
 #include <string>
@@ -7,6 +7,7 @@
 #include "server/commands/keyspace.h"
 #include "server/commands/rdb/values.h"
 #include "server/commands/streams_kit.h"
+#include "server/commands/table/generic.h"
 #include "server/commands/table/server.h"
 
 namespace redraft::commands {
@@ -69,6 +70,20 @@ void place_groups(store::Stream& stream) {
   }
 }
 
+// Leader-local, as all access data: what the other nodes remember of the key decides nothing.
+void set_access(Context& context, std::string_view key, const RestoreOptions& options) {
+  const store::AccessClock& clock = context.store.access_clock();
+  const store::Key* made = context.store.find(context.db, key);
+  if (made == nullptr) return;
+  if (options.frequency && clock.counts_frequency()) {
+    made->set_access(clock.of_frequency(static_cast<std::uint32_t>(*options.frequency)));
+  } else if (options.idle_seconds && !clock.counts_frequency()) {
+    made->set_access(clock.of_idle_seconds(static_cast<std::uint64_t>(*options.idle_seconds)));
+  }
+}
+
+}  // namespace
+
 std::optional<rdb::Loaded> load_payload(Context& context, std::string_view payload) {
   const Result<std::string_view> opened = rdb::open_payload(payload, &context.breather, context.level);
   if (!opened) {
@@ -91,19 +106,11 @@ std::optional<rdb::Loaded> load_payload(Context& context, std::string_view paylo
   return std::move(*loaded);
 }
 
-// Leader-local, as all access data: what the other nodes remember of the key decides nothing.
-void set_access(Context& context, std::string_view key, const RestoreOptions& options) {
-  const store::AccessClock& clock = context.store.access_clock();
-  const store::Key* made = context.store.find(context.db, key);
-  if (made == nullptr) return;
-  if (options.frequency && clock.counts_frequency()) {
-    made->set_access(clock.of_frequency(static_cast<std::uint32_t>(*options.frequency)));
-  } else if (options.idle_seconds && !clock.counts_frequency()) {
-    made->set_access(clock.of_idle_seconds(static_cast<std::uint64_t>(*options.idle_seconds)));
-  }
+void put_loaded(store::Store& store, std::uint32_t db, std::string_view key, rdb::Loaded loaded,
+                std::uint64_t deadline_ms) {
+  loaded.object != nullptr ? store.put_object(db, key, std::move(loaded.object), deadline_ms)
+                           : store.set_string(db, key, loaded.string, deadline_ms);
 }
-
-}  // namespace
 
 void dump(Context& context) {
   const store::Key* key = context.store.find(context.db, context.argument(1));
@@ -133,8 +140,7 @@ void restore(Context& context) {
     }
     return context.reply.ok();
   }
-  loaded->object != nullptr ? context.store.put_object(context.db, key, std::move(loaded->object), *deadline_ms)
-                            : context.store.set_string(context.db, key, loaded->string, *deadline_ms);
+  put_loaded(context.store, context.db, key, std::move(*loaded), *deadline_ms);
   set_access(context, key, options);
   // A list may be what somebody waits for.
   context.notify(Event::kNew, "new", key);

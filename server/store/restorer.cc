@@ -152,6 +152,10 @@ Result<Key*> Restorer::read_key(std::string_view& body) {
   return KeyBlock::make(name, KeyBlock::object_value(object.release()), deadline, access);
 }
 
+bool Restorer::may_have(std::uint64_t db) const {
+  return db < std::uint64_t{store_->database_count()} * (store_->follows() ? 2 : 1);
+}
+
 Status Restorer::leaf_record(std::string_view body) {
   std::uint64_t db = 0;
   std::uint64_t slot = 0;
@@ -159,10 +163,11 @@ Status Restorer::leaf_record(std::string_view body) {
   std::uint64_t prefix = 0;
   std::uint64_t count = 0;
   if (!take_number(body, db) || !take_number(body, slot) || !take_number(body, depth) || !take_number(body, prefix) ||
-      !take_number(body, count) || db >= store_->database_count() || slot >= kSlotCount || depth > KeyTrie::kDepthMax ||
-      count == 0 || count > body.size()) {
+      !take_number(body, count) || !may_have(db) || slot >= kSlotCount || depth > KeyTrie::kDepthMax || count == 0 ||
+      count > body.size()) {
     return malformed("leaf");
   }
+  if (db >= store_->database_count()) static_cast<void>(store_->staged(0));
   Database& database = *store_->databases_[db];
   KeyTrie::Leaf* leaf = database.slot(static_cast<std::uint32_t>(slot))
                             .restore_leaf(prefix, static_cast<std::uint32_t>(depth), static_cast<std::uint32_t>(count),

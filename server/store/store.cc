@@ -20,7 +20,7 @@ std::uint64_t KeyTraits::hash(std::uint64_t seed, const Key* key) {
   return hash_of(seed, key->name());
 }
 
-Store::Store(Options options) : watch_table_(options.databases) {
+Store::Store(Options options) : database_count_(options.databases), watch_table_(options.databases) {
   shared_.hash_seed = options.hash_seed;
   for (std::uint32_t db = 0; db < options.databases; ++db) databases_.push_back(std::make_unique<Database>());
 }
@@ -339,6 +339,23 @@ void Store::flush_all() {
 
 void Store::swap(std::uint32_t a, std::uint32_t b) {
   std::swap(databases_[a], databases_[b]);
+}
+
+std::uint32_t Store::staged(std::uint32_t db) {
+  while (databases_.size() < std::size_t{2} * database_count_) databases_.push_back(std::make_unique<Database>());
+  return database_count_ + db;
+}
+
+void Store::adopt_staged() {
+  for (std::uint32_t db = 0; db < database_count_; ++db) {
+    swap(db, staged(db));
+    touch_database(db);
+  }
+  drop_staged();
+}
+
+void Store::drop_staged() {
+  for (std::uint32_t db = database_count_; db < databases_.size(); ++db) flush(db);
 }
 
 // ---- WATCH

@@ -90,7 +90,7 @@ class Store {
   [[nodiscard]] std::uint64_t take_read_misses() { return std::exchange(read_misses_, 0); }
 
   // ---- Keys
-  [[nodiscard]] std::uint32_t database_count() const { return static_cast<std::uint32_t>(databases_.size()); }
+  [[nodiscard]] std::uint32_t database_count() const { return database_count_; }
   [[nodiscard]] const Key* find(std::uint32_t db, std::string_view name) const;
   // Brings what lookups of these names will read into the processor's caches, for all of them at once; then, where the
   // name is a collection's, what the lookup of its element will. At most kPrefetchMax of them; has no other effect.
@@ -212,6 +212,12 @@ class Store {
   [[nodiscard]] bool follows() const { return clock_.follows; }
   // Whether any database has a key that has not expired; the same on every node.
   [[nodiscard]] bool has_data() const;
+  // Its dump comes into a second set of databases, which no client sees. Snapshots have them; digests do not.
+  // The number under which keys for database `db` are put there.
+  [[nodiscard]] std::uint32_t staged(std::uint32_t db);
+  // They take the place of the first set.
+  void adopt_staged();
+  void drop_staged();
 
   // ---- Cluster-wide settings, by redis.conf's names
   [[nodiscard]] std::optional<std::string> setting(std::string_view name) const;
@@ -318,7 +324,8 @@ class Store {
 
   Shared shared_;
   DeadlineClock& clock_ = shared_.clock;
-  std::vector<std::unique_ptr<Database>> databases_;
+  std::uint32_t database_count_;
+  std::vector<std::unique_ptr<Database>> databases_;  // twice as many once something was staged
   std::int64_t wall_offset_ms_ = 0;
   std::uint64_t index_ = 0;
   std::uint8_t feature_level_ = 1;
@@ -375,6 +382,7 @@ class Restorer {
   [[nodiscard]] Status record(Record record, std::string_view body);
   [[nodiscard]] Status store_record(std::string_view body);
   [[nodiscard]] Status users_of(std::string_view& body);
+  [[nodiscard]] bool may_have(std::uint64_t db) const;
   [[nodiscard]] Status leaf_record(std::string_view body);
   [[nodiscard]] Status object_record(std::string_view body);
   [[nodiscard]] Result<Key*> read_key(std::string_view& body);

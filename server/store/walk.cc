@@ -14,7 +14,7 @@ void Store::begin_walk() {
   ++shared_.epoch;
   shared_.walking = true;
   walk_databases_.clear();
-  for (std::uint32_t db = 0; db < database_count(); ++db) {
+  for (std::uint32_t db = 0; db < databases_.size(); ++db) {
     databases_[db]->walk_number = db;
     walk_databases_.push_back(databases_[db].get());
   }

@@ -88,7 +88,7 @@ Status WalkedKeys::leaf(std::string_view body) {
   std::uint64_t count = 0;
   std::uint64_t skipped = 0;  // where in the table the leaf was
   if (!take_number(body, db) || !take_number(body, skipped) || !take_number(body, skipped) ||
-      !take_number(body, skipped) || !take_number(body, count) || db >= restorer_.store_->database_count()) {
+      !take_number(body, skipped) || !take_number(body, count) || !restorer_.may_have(db)) {
     return malformed("leaf");
   }
   for (; count > 0; --count) {
@@ -107,7 +107,7 @@ Status WalkedKeys::leaf(std::string_view body) {
 
 void WalkedKeys::give(const Place& place) {
   const std::unique_ptr<Object> object(place.key->object());
-  visit_(place.db, *place.key);
+  if (place.db < restorer_.store_->database_count()) visit_(place.db, *place.key);
   KeyBlock::free(place.key);
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "resp/reply_reader.h"
 #include "tests/replica/lone_host.h"
 
 namespace redraft::replica {
@@ -40,6 +41,27 @@ TEST_F(Following, ABatchCountsOnceAndInItsPlace) {
   EXPECT_EQ(host_.ask(*link_, batch("a 1 0", "a 2 0", {"INCR", "n"})), kQueued + "*2\r\n+OK\r\n:2\r\n");
   EXPECT_EQ(host_.ask(*link_, request({"CLUSTER", "REPLICATED"})), "$5\r\na 2 0\r\n");
   EXPECT_EQ(host_.ask(*client_, request({"GET", "n"})), "$1\r\n2\r\n");
+}
+
+TEST_F(Following, ADumpIsSeenWholeOrNotAtAll) {
+  int position = 0;
+  const auto send = [&](const std::vector<std::string>& words) {
+    const std::string from = position == 0 ? "" : std::to_string(position);
+    EXPECT_EQ(host_.ask(*link_, batch(from, std::to_string(++position), words)), kQueued + "*2\r\n+OK\r\n+OK\r\n");
+  };
+  const auto keys = [&] { return host_.ask(*client_, request({"KEYS", "*"})); };
+  send({"SET", "old", "v"});
+  const std::string payload = resp::read_reply(host_.ask(*client_, request({"DUMP", "old"}))).reply.text;
+  for (const char* name : {"of a dump that broke off", "new"}) {
+    send({"CLUSTER", "REPLICATED", "BEGIN"});
+    send({"CLUSTER", "REPLICATED", "KEY", name, "0", payload});
+    EXPECT_EQ(keys(), request({"old"}));
+  }
+  send({"CLUSTER", "REPLICATED", "END"});
+  EXPECT_EQ(keys(), request({"new"}));
+  send({"CLUSTER", "REPLICATED", "KEY", "too late", "0", payload});
+  EXPECT_EQ(host_.ask(*client_, request({"REPLICAOF", "NO", "ONE"})), "+OK\r\n");
+  EXPECT_EQ(keys(), request({"new"}));
 }
 
 TEST_F(Following, ClientsWriteAgainWhenItEnds) {

@@ -30,7 +30,8 @@ std::string Batch::describe(std::size_t i) const {
   parser.set_authenticated(true);
   if (parser.parse(std::string_view(bytes_).substr(begin, ends_[i] - begin)) != resp::RequestParser::Outcome::kRequest)
     return "?";
-  const auto words = parser.arguments();
+  auto words = parser.arguments();
+  if (words.size() > 2 && words[0] == "CLUSTER") words = words.subspan(2);  // a key of a dump
   return std::string(words[0]) + (words.size() > 1 ? " " + std::string(words[1].substr(0, 100)) : std::string());
 }
 

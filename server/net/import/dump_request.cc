@@ -8,11 +8,7 @@
 
 namespace redraft::net {
 
-std::string request_for(const RdbItem& item) {
-  if (item.kind == RdbItem::Kind::kFunctions) {
-    return encode_request({"FUNCTION", "LOAD", "REPLACE", RdbItem::text(item.value)});
-  }
-  const std::string key = RdbItem::text(item.key);
+std::string payload_of(const RdbItem& item) {
   const bool valkey = item.type == static_cast<std::uint8_t>(rdb::ValueType::kHashOfValkey);
   const bool expires = item.type >= static_cast<std::uint8_t>(rdb::ValueType::kHashDeadlinesEarly);
   std::string payload(1, static_cast<char>(valkey ? rdb::kHashInValkey : item.type));
@@ -21,6 +17,15 @@ std::string request_for(const RdbItem& item) {
   rdb::seal_payload(payload, valkey    ? rdb::kVersionOfValkey
                              : expires ? rdb::kVersionOfDeadlines
                                        : rdb::kVersionOfActivity);
+  return payload;
+}
+
+std::string request_for(const RdbItem& item) {
+  if (item.kind == RdbItem::Kind::kFunctions) {
+    return encode_request({"FUNCTION", "LOAD", "REPLACE", RdbItem::text(item.value)});
+  }
+  const std::string key = RdbItem::text(item.key);
+  const std::string payload = payload_of(item);
   const std::string deadline = std::to_string(item.deadline_ms);
   std::vector<std::string_view> words{"RESTORE", key, deadline, payload, "REPLACE", "ABSTTL"};
   const std::string use = std::to_string(item.idle_seconds >= 0 ? item.idle_seconds : item.frequency);

@@ -100,7 +100,8 @@ Status Replication::load() {
                                           " databases, and this cluster has " + std::to_string(options_.databases) +
                                           ": found it with as many as `databases` says there"};
   }
-  spdlog::info("REPLICAOF: a dump of {} bytes takes the place of what is here", dump->bytes().size());
+  spdlog::info("REPLICAOF: a dump of {} bytes comes in, and then takes the place of what is here",
+               dump->bytes().size());
   view_.sync_bytes = dump->bytes().size();
   Status loaded = load_items(*file);
   view_.syncing = false;
@@ -112,12 +113,16 @@ Status Replication::load_items(RdbFile& file) {
   const std::string mine = "load " + std::to_string(Clock::now().time_since_epoch().count()) + " ";
   std::uint32_t db = 0;
   batch_.begin(db);
-  batch_.add(encode_request({"FLUSHALL"}));
-  batch_.add(encode_request({"FUNCTION", "FLUSH"}));
+  batch_.add(encode_request({"CLUSTER", "REPLICATED", "BEGIN"}));
+  std::vector<RdbItem> libraries;
   for (std::uint64_t number = 1;; ++number) {
     const Result<RdbItem> item = file.next();
     if (!item) return item.error();
-    if (item->kind == RdbItem::Kind::kEnd) return log_batch(position_->text());
+    if (item->kind == RdbItem::Kind::kEnd) return end_dump(libraries);
+    if (item->kind == RdbItem::Kind::kFunctions) {
+      libraries.push_back(*item);
+      continue;
+    }
     if (item->kind == RdbItem::Kind::kLeftOut) {
       if (!item->reason.empty()) note_left_out(RdbItem::text(item->key) + " is left out: " + item->reason);
       continue;
@@ -129,12 +134,21 @@ Status Replication::load_items(RdbFile& file) {
       batch_.add(encode_request({"SELECT", std::to_string(wanted)}));
     }
     db = wanted;
-    batch_.add(request_for(*item));
+    batch_.add(encode_request({"CLUSTER", "REPLICATED", "KEY", RdbItem::text(item->key),
+                               std::to_string(item->deadline_ms), payload_of(*item)}));
     if (!batch_.full()) continue;
     if (Status logged = log_batch(mine + std::to_string(number)); !logged) return logged;
     view_.sync_bytes_read = file.position();
     report();
   }
+}
+
+// Keys and functions change in one transaction.
+Status Replication::end_dump(std::span<const RdbItem> libraries) {
+  batch_.add(encode_request({"CLUSTER", "REPLICATED", "END"}));
+  batch_.add(encode_request({"FUNCTION", "FLUSH"}));
+  for (const RdbItem& library : libraries) batch_.add(request_for(library));
+  return log_batch(position_->text());
 }
 
 // ---- The stream

@@ -47,6 +47,7 @@ class Replication {
   [[nodiscard]] Status check_other();
   [[nodiscard]] Status load();
   [[nodiscard]] Status load_items(RdbFile& file);
+  [[nodiscard]] Status end_dump(std::span<const RdbItem> libraries);
   [[nodiscard]] Status stream();
   [[nodiscard]] Status take_commands();
   [[nodiscard]] Status take_command(std::span<const std::string_view> words, std::string_view request);

@@ -166,6 +166,7 @@ void RedisReplicas::end_dump(Replica& replica) {
 void RedisReplicas::turn() {
   if (replicas_.empty() && !effects_.watching()) return;
   effects_.settle();
+  if (!effects_.watching()) end_stream();
   begin_snapshot();
   if (now_.monotonic_us >= last_second_us_ + kSecond_us) each_second();
   for (auto& [id, replica] : replicas_) go_on(replica);
@@ -265,6 +266,13 @@ void RedisReplicas::shorten_backlog() {
   if (read || !over) return;
   effects_.end();
   backlog_ = {};
+}
+
+// A dump has taken the place of the data (REPLICAOF).
+void RedisReplicas::end_stream() {
+  for (const auto& [id, replica] : replicas_) {
+    if (replica.stage > Stage::kWaiting && !replica.dump_only) cut_off(replica, "this node has taken over a dump");
+  }
 }
 
 // The next full copy begins another stream.

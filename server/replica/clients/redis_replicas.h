@@ -89,6 +89,7 @@ class RedisReplicas {
   [[nodiscard]] bool too_slow(Replica& replica);
   void cut_off(const Replica& replica, std::string_view why);
   void shorten_backlog();
+  void end_stream();
   [[nodiscard]] std::string random_name();
 
   Clients& clients_;

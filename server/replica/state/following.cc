@@ -12,7 +12,10 @@ bool StateMachine::is_read_only(const commands::Command& command) const {
 
 // False when it was answered with an error: nobody's data are thrown away for another's.
 bool StateMachine::follow(commands::Context& context, std::string_view source) {
-  if (source.empty() && store_->follows()) store_->set_setting(store::Store::kSourcePosition, {});
+  if (source.empty() && store_->follows()) {
+    store_->set_setting(store::Store::kSourcePosition, {});
+    store_->drop_staged();
+  }
   if (source.empty() || store_->follows()) return true;
   if (store_->has_data() || !store_->scripts().libraries().empty()) {
     context.reply.error(
