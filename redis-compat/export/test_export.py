@@ -85,13 +85,21 @@ class Export(unittest.TestCase):
         self.expect_loaded()
 
     def test_deadlines_of_fields_come_out_and_in_again(self):
-        """In the form of Redis 7.4, which Debian's does not load."""
+        """In the forms of Redis 7.4 and Valkey 9, which Debian's does not load."""
         self.node.ask("HSETEX", "small", "PXAT", "4102444800000", "FIELDS", "1", "ends", "1")
         self.node.ask("EVAL", "for i = 1, 2000 do redis.call('HSETEX', KEYS[1], 'PXAT', 4102444800000 + i, "
                       "'FIELDS', 1, i, i) end redis.call('HSET', KEYS[1], 'stays', 1)", "1", "large")
+        self.out_and_in(b"REDIS0012")
+        self.out_and_in(b"VALKEY080", "--for", "valkey")
         self.cluster.wait_equal()
-        self.assertEqual(self.export().returncode, 0)
-        self.assertEqual(self.file.read_bytes()[:9], b"REDIS0012")
+        self.assertEqual(self.export("--for", "redis-7.0").returncode, 0)
+        with RedisServer("--dir", self.file.parent) as redis, redis.connect() as there:
+            self.assertEqual(there.ask("HLEN", "large"), 2001)
+
+    def out_and_in(self, magic, *options):
+        self.cluster.wait_equal()
+        self.assertEqual(self.export(*options).returncode, 0)
+        self.assertEqual(self.file.read_bytes()[:9], magic)
         self.node.ask("FLUSHALL")
         leader = self.cluster.wait_leader()
         done = subprocess.run([SERVER, "--import", self.file, f"127.0.0.1:{leader.port}"], capture_output=True,

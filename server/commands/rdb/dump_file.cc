@@ -16,15 +16,15 @@ constexpr char kOpDeadline = '\xfc';
 constexpr char kOpDatabase = '\xfe';
 constexpr char kOpEnd = '\xff';
 
-static_assert(kVersionWritten == 10 && kVersionOfDeadlines == 12);
+static_assert(kVersionWritten == 10 && kVersionOfDeadlines == 12 && kVersionOfValkey == 80);
 
 }  // namespace
 
 DumpFile::DumpFile() : bytes_("REDIS0010") {}
 
-void DumpFile::keep_field_deadlines() {
-  bytes_ = "REDIS0012";
-  version_ = kVersionOfDeadlines;
+void DumpFile::keep_field_deadlines(bool for_valkey) {
+  bytes_ = for_valkey ? "VALKEY080" : "REDIS0012";
+  version_ = for_valkey ? kVersionOfValkey : kVersionOfDeadlines;
 }
 
 void DumpFile::note(std::string_view name, std::string_view value) {

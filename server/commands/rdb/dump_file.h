@@ -16,8 +16,8 @@ namespace redraft::rdb {
 class DumpFile {
  public:
   DumpFile();
-  // Before all others: version 12, of Redis 7.4.
-  void keep_field_deadlines();
+  // Before all others: version 12, of Redis 7.4, or Valkey 9's own. Neither reads the other's.
+  void keep_field_deadlines(bool for_valkey);
 
   // A line about the file; those that a reader does not know it skips.
   void note(std::string_view name, std::string_view value);

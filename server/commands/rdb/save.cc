@@ -112,6 +112,17 @@ void save_hash_with_deadlines(const store::Store& store, const store::Hash& hash
   });
 }
 
+void save_hash_for_valkey(const store::Store& store, const store::Hash& hash, std::string& to, store::Steps& steps) {
+  to.push_back(static_cast<char>(kHashInValkey));
+  put_length(to, hash.size());
+  hash.for_each_with_deadline([&](std::string_view field, std::string_view value, std::uint64_t deadline_ms) {
+    put_string(to, field);
+    put_string(to, value);
+    append_little(to, deadline_ms == 0 ? std::int64_t{-1} : store.to_wall_ms(deadline_ms));
+    steps.step(value.size());
+  });
+}
+
 void save_hash(const store::Hash& hash, std::string& to, store::Steps& steps) {
   if (hash.encoding().starts_with("listpack")) {
     ListpackWriter writer;
@@ -227,8 +238,9 @@ std::uint16_t save_value(const store::Store& store, const store::Key& key, std::
     case store::Type::kHash: {
       const auto& hash = static_cast<const store::Hash&>(*key.object());
       if (version_max >= kVersionOfDeadlines && hash.expires() && hash.expiring().size() > 0) {
-        save_hash_with_deadlines(store, hash, to, steps);
-        return kVersionOfDeadlines;
+        const bool valkey = version_max == kVersionOfValkey;
+        (valkey ? save_hash_for_valkey : save_hash_with_deadlines)(store, hash, to, steps);
+        return valkey ? kVersionOfValkey : kVersionOfDeadlines;
       }
       save_hash(hash, to, steps);
       break;

@@ -33,19 +33,6 @@ class Pace {
   steady_clock::time_point begin_ = steady_clock::now();
 };
 
-// Taken out of the options that all tools have. kInvalid when it is no number.
-Result<std::uint64_t> take_rate(std::vector<std::string>& options) {
-  for (std::size_t i = 0; i < options.size(); ++i) {
-    if (options[i] != "--rate") continue;
-    const auto rate = resp::parse_uint64(i + 1 < options.size() ? options[i + 1] : "");
-    if (!rate || *rate >> 40 != 0) return Error{ErrorCode::kInvalid, "--rate takes megabytes a second"};
-    options.erase(options.begin() + static_cast<std::ptrdiff_t>(i),
-                  options.begin() + static_cast<std::ptrdiff_t>(i) + 2);
-    return *rate << 20;
-  }
-  return kRateDefault_mb << 20;
-}
-
 Status ask_for_snapshot(BlockingClient& client) {
   if (Status sent = client.send(encode_request({"REPLCONF", "capa", "pieces", "snapshot-only", "1"})); !sent) {
     return sent;
@@ -95,14 +82,14 @@ std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
         "Usage: redraft-server --backup HOST:PORT FILE|- [--rate MEGABYTES-A-SECOND] [--user NAME] [--pass PASSWORD]\n"
         "       [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]");
   }
-  std::vector<std::string> rest(arguments.begin() + 3, arguments.end());
-  const Result<std::uint64_t> rate = take_rate(rest);
-  if (!rate) return fail(rate.error().message);
-  const Result<ToolOptions> options = ToolOptions::read(rest);
+  std::string megabytes = std::to_string(kRateDefault_mb);
+  const Result<ToolOptions> options = ToolOptions::read(arguments.subspan(3), {{"--rate", &megabytes}});
   if (!options) return fail(options.error().message);
+  const std::optional<std::uint64_t> rate = resp::parse_uint64(megabytes);
+  if (!rate || *rate >> 40 != 0) return fail("--rate takes megabytes a second");
   OutputFile output(arguments[2]);
   snapshot::StreamCheck check;
-  if (const Status done = back_up(*options, *server, Pace(*rate), output, check); !done) {
+  if (const Status done = back_up(*options, *server, Pace(*rate << 20), output, check); !done) {
     return fail(done.error().message);
   }
   std::fprintf(stderr, "index %llu, %llu bytes, checked\n", static_cast<unsigned long long>(check.key().index),

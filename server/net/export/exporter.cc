@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <string_view>
+#include <vector>
 
 #include "base/little_endian.h"
 #include "server/commands/rdb/crc64.h"
@@ -30,12 +31,10 @@ class Checked {
 };
 
 // Lines that say nothing come while the node makes its snapshot.
-Status receive_dump(BlockingClient& client, OutputFile& target) {
-  if (Status sent =
-          client.send(encode_request({"REPLCONF", "capa", "pieces", "rdb-only", "1"}) + encode_request({"SYNC"}));
-      !sent) {
-    return sent;
-  }
+Status receive_dump(BlockingClient& client, std::string_view reader, OutputFile& target) {
+  std::vector<std::string_view> wishes{"REPLCONF", "capa", "pieces", "rdb-only", "1"};
+  if (!reader.empty()) wishes.insert(wishes.end(), {"rdb-for", reader});
+  if (Status sent = client.send(encode_request(wishes) + encode_request({"SYNC"})); !sent) return sent;
   Checked checked;
   for (;;) {
     const Result<resp::Reply> reply = client.receive();
@@ -49,11 +48,11 @@ Status receive_dump(BlockingClient& client, OutputFile& target) {
   return checked.right() ? Status(Done{}) : Error{ErrorCode::kCorrupt, "the checksum at the end is wrong"};
 }
 
-Status export_to(const ToolOptions& options, const ServerAddress& server, OutputFile& target) {
+Status export_to(const ToolOptions& options, const ServerAddress& server, std::string_view reader, OutputFile& target) {
   BlockingClient client(options.tls.get());
   if (Status in = options.log_in(client, server); !in) return in;
   if (Status opened = target.open(); !opened) return opened;
-  if (Status received = receive_dump(client, target); !received) return received;
+  if (Status received = receive_dump(client, reader, target); !received) return received;
   return target.finish();
 }
 
@@ -68,13 +67,14 @@ std::optional<int> run_export_tool(std::span<const std::string> arguments) {
   const Result<ServerAddress> server = ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
   if (!server) {
     return fail(
-        "Usage: redraft-server --export HOST:PORT FILE|- [--user NAME] [--pass PASSWORD]\n"
+        "Usage: redraft-server --export HOST:PORT FILE|- [--for valkey|redis-7.0] [--user NAME] [--pass PASSWORD]\n"
         "       [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]");
   }
-  const Result<ToolOptions> options = ToolOptions::read(arguments.subspan(3));
+  std::string reader;
+  const Result<ToolOptions> options = ToolOptions::read(arguments.subspan(3), {{"--for", &reader}});
   if (!options) return fail(options.error().message);
   OutputFile target(arguments[2]);
-  if (const Status done = export_to(*options, *server, target); !done) return fail(done.error().message);
+  if (const Status done = export_to(*options, *server, reader, target); !done) return fail(done.error().message);
   std::fprintf(stderr, "%llu bytes, checked\n", static_cast<unsigned long long>(target.size()));
   return 0;
 }

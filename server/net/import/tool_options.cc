@@ -1,19 +1,21 @@
 #include "server/net/import/tool_options.h"
 
 #include <cstdlib>
-#include <map>
 #include <string_view>
 #include <utility>
 
 namespace redraft::net {
 
-Result<ToolOptions> ToolOptions::read(std::span<const std::string> arguments) {
+Result<ToolOptions> ToolOptions::read(std::span<const std::string> arguments, Texts texts) {
   ToolOptions options;
   if (const char* password = std::getenv("REDISCLI_AUTH")) options.password = password;
   tls::Options files;
-  const std::map<std::string_view, std::string*> texts{
-      {"--user", &options.user},           {"--pass", &options.password}, {"--cacert", &files.ca_cert_file},
-      {"--cacertdir", &files.ca_cert_dir}, {"--cert", &files.cert_file},  {"--key", &files.key_file}};
+  texts.insert({{"--user", &options.user},
+                {"--pass", &options.password},
+                {"--cacert", &files.ca_cert_file},
+                {"--cacertdir", &files.ca_cert_dir},
+                {"--cert", &files.cert_file},
+                {"--key", &files.key_file}});
   bool by_tls = false;
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     const auto text = texts.find(arguments[i]);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -18,8 +19,9 @@ struct ToolOptions {
   std::string password;
   std::unique_ptr<const tls::Context> tls;  // null: without TLS
 
-  // kInvalid for an option that is none of these.
-  [[nodiscard]] static Result<ToolOptions> read(std::span<const std::string> arguments);
+  // `texts`: the tool's own options, and where their values go. kInvalid for any other.
+  using Texts = std::map<std::string_view, std::string*>;
+  [[nodiscard]] static Result<ToolOptions> read(std::span<const std::string> arguments, Texts texts = {});
   // Connects and logs in. kInvalid: the server refuses.
   [[nodiscard]] Status log_in(BlockingClient& client, const ServerAddress& address) const;
 };

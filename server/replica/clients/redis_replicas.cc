@@ -43,8 +43,13 @@ void RedisReplicas::configure(Session& session, std::span<const std::string_view
       replica.takes_pieces = replica.takes_pieces || value == "pieces";
     } else if (is("rdb-only")) {
       replica.dump_only = value == "1";
+      replica.form = replica.dump_only ? SnapshotDump::Form::kRdbAlone : SnapshotDump::Form::kRdb;
     } else if (is("snapshot-only")) {
-      replica.dump_only = replica.own_form = value == "1";
+      replica.dump_only = value == "1";
+      replica.form = replica.dump_only ? SnapshotDump::Form::kOwn : SnapshotDump::Form::kRdb;
+    } else if (is("rdb-for")) {
+      if (value != "valkey" && value != "redis-7.0") return reply.error("ERR A dump can be for valkey or redis-7.0");
+      replica.form = value == "valkey" ? SnapshotDump::Form::kValkey : SnapshotDump::Form::kRdb;
     } else if (!is("version")) {
       return reply.error("ERR Unrecognized REPLCONF option: " + std::string(options[i]));
     }
@@ -179,9 +184,7 @@ void RedisReplicas::go_on(Replica& replica) {
     BulkRequest next{.kind = BulkRequest::Kind::kDump, .node = replica.session->id()};
     next.index = replica.snapshot;
     next.size = kPieceOfDump;
-    next.dump_form = replica.own_form    ? SnapshotDump::Form::kOwn
-                     : replica.dump_only ? SnapshotDump::Form::kRdbAlone
-                                         : SnapshotDump::Form::kRdb;
+    next.dump_form = replica.form;
     host_.submit(std::move(next));
   }
   if (replica.stage != Stage::kOnline || replica.offset == backlog_.end()) return;

@@ -66,7 +66,7 @@ class RedisReplicas {
     bool takes_pieces = false;  // capa pieces, which is ours: bulk strings, an empty one at the end, errors at any time
     bool resumes = false;       // PSYNC, not SYNC
     bool dump_only = false;
-    bool own_form = false;  // snapshot-only: the dump is the snapshot itself, for a backup
+    SnapshotDump::Form form = SnapshotDump::Form::kRdb;
     std::string port;
     std::string address;
     std::uint64_t offset = 0;  // of the stream, from where on it has nothing

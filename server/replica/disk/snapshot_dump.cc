@@ -69,7 +69,7 @@ Status SnapshotDump::survey(const snapshot::Chunk* chunk) {
   if (chunk != nullptr) return chunk->kind == kStoreChunk ? keys_.survey(chunk->bytes) : Status(Done{});
   surveyed_ = true;
   reader_->rewind();
-  if (form_ == Form::kRdbAlone && keys_.fields_expire()) file_.keep_field_deadlines();
+  if (form_ != Form::kRdb && keys_.fields_expire()) file_.keep_field_deadlines(form_ == Form::kValkey);
   return Done{};
 }
 

@@ -20,6 +20,7 @@ class SnapshotDump {
   enum class Form : std::uint8_t {
     kRdb,       // a stream of changes follows, which ends the fields of hashes whose time is over
     kRdbAlone,  // their deadlines are in it, if there are any, and Redis before 7.4 refuses it
+    kValkey,    // the same for Valkey 9
     kOwn        // the snapshot as it is
   };
   [[nodiscard]] static Result<std::unique_ptr<SnapshotDump>> open(FileSystem& files, const std::string& directory,
