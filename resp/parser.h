@@ -41,6 +41,13 @@ class RequestParser {
 
   explicit RequestParser(const RequestLimits& limits = {}) : limits_(limits) {}
 
+  // For requests whose limits are somebody else's to apply: a Redis has taken them, or a leader will judge them.
+  [[nodiscard]] static RequestParser without_limits() {
+    RequestParser parser({.bulk_max = std::int64_t{1} << 40});
+    parser.set_authenticated(true);
+    return parser;
+  }
+
   [[nodiscard]] Outcome parse(std::string_view buffer);
 
   // After kRequest: at least one argument. Views into the buffer given to `parse` (or, for inline requests with quotes,

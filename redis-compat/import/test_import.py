@@ -78,6 +78,15 @@ class Import(unittest.TestCase):
         self.assertEqual([entry[:2] for entry in pending], [[b"1-1", b"consumer"], [b"2-1", b""]])
         self.assertEqual(self.node.ask("HPEXPIRETIME", "hash", "FIELDS", 1, "field"), [LATER])
 
+    def test_a_value_that_the_server_would_not_take_is_named(self):
+        self.node.ask("CONFIG", "SET", "proto-max-bulk-len", "1mb")
+        self.addCleanup(self.node.ask, "CONFIG", "SET", "proto-max-bulk-len", "512mb")
+        large = b"\x00" + text(b"large") + b"\x80" + (2 << 20).to_bytes(4, "big") + bytes(2 << 20)
+        status, error = self.load(dump(large, string(b"k", b"v")))
+        self.assertEqual(status, 1)
+        self.assertIn("large: left out, it takes 3mb for proto-max-bulk-len", error)
+        self.assertEqual(self.node.ask("GET", "k"), b"v")
+
     def test_a_logged_command_without_its_arguments_is_named(self):
         status, error = self.load(command("HSET", "h") + command("SET", "k", "v"))
         self.assertEqual((status, error), (1, "h: left out, its arguments are too few or too many\n"))

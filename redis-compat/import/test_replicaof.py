@@ -226,6 +226,14 @@ class OneNode(unittest.TestCase):
             self.assertLessEqual(seen, {1, 100000})
             wait_for(lambda: behind.ask("DBSIZE") == 100000, "the new copy", 60)
 
+    def test_limits_for_clients_are_none_for_the_source(self):
+        self.node.ask("CONFIG", "SET", "proto-max-bulk-len", "1mb")
+        self.addCleanup(self.node.ask, "CONFIG", "SET", "proto-max-bulk-len", "512mb")
+        self.there.ask("RPUSH", "large", *(random.Random(seed).randbytes(100000) for seed in range(30)))
+        self.follow()
+        wait_up(self.cluster)
+        self.assertEqual(self.node.ask("LLEN", "large"), 30)
+
     def test_what_cannot_work_is_told(self):
         self.there.ask("CONFIG", "SET", "requirepass", "secret")
         self.there.ask("SELECT", "20")

@@ -90,7 +90,7 @@ std::optional<rdb::Loaded> load_payload(Context& context, std::string_view paylo
     context.reply.error("ERR " + opened.error().message);
     return std::nullopt;
   }
-  rdb::Reader reader(*opened);
+  rdb::Reader reader(*opened, &context.breather);
   std::uint8_t type = reader.byte();
   if (type == rdb::kHashInValkey && rdb::version_of(payload) == rdb::kVersionOfValkey) {
     type = static_cast<std::uint8_t>(rdb::ValueType::kHashOfValkey);

@@ -196,7 +196,7 @@ void Clients::check_input(Client& client) {
   } else if (is_crowded(client)) {
     hold_back(client);
   }
-  if (unparsed <= settings_.client_query_buffer_limit) return;
+  if (unparsed <= settings_.client_query_buffer_limit || session.address().own_process) return;
   spdlog::warn("Closing client that reached max query buffer length: id={} addr={} ({} bytes)", session.id(),
                session.address().peer, unparsed);
   drop(client);

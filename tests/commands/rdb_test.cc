@@ -165,6 +165,19 @@ TEST_F(Payloads, LzfGivesBackWhatItPacked) {
   EXPECT_TRUE(small.empty());
 }
 
+TEST(Lzf, LongWorkBreathes) {
+  struct Counting final : store::Breather {
+    void breathe() override { ++breaths; }
+    int breaths = 0;
+  } packing, expanding;
+  const std::string bytes(4 << 20, 'x');
+  std::string packed;
+  std::string whole;
+  ASSERT_TRUE(lzf_pack(bytes, bytes.size(), packed, &packing));
+  ASSERT_TRUE(lzf_expand(packed, bytes.size(), whole, &expanding));
+  EXPECT_GE(std::min(packing.breaths, expanding.breaths), 3);
+}
+
 TEST_F(Payloads, EveryTypeIsKept) {
   fill_all();
   for (const std::string& name : names()) expect_kept(name);

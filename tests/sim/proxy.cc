@@ -101,8 +101,7 @@ void Proxy::settle() {
 void Proxy::send(std::string bytes) {
   if (bytes.empty()) return;
   requests_ += bytes;
-  resp::RequestParser parser;
-  parser.set_authenticated(true);
+  auto parser = resp::RequestParser::without_limits();
   while (parser.parse(requests_) == resp::RequestParser::Outcome::kRequest) {
     const Command command(parser.arguments().begin(), parser.arguments().end());
     ledger_.sent(target_ + 1, number_, {.command = command, .client = client_id_, .begin_us = schedule_.now_us()});

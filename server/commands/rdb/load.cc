@@ -24,8 +24,7 @@ class Loader {
   [[nodiscard]] bool load(ValueType type, Loaded& into) {
     switch (type) {
       case ValueType::kString:
-        into.string = from_.string(scratch_);
-        return from_.ok();
+        return load_string(into);
       case ValueType::kList:
       case ValueType::kListZiplist:
       case ValueType::kListQuicklist:
@@ -116,6 +115,18 @@ class Loader {
       return visit(std::string_view(first), element);
     });
     return read && !has_first;
+  }
+
+  bool load_string(Loaded& into) {
+    const std::string_view bytes = from_.string(scratch_);
+    if (bytes.size() <= store::Key::kInlineMax) {
+      into.string = bytes;
+    } else {
+      auto pages = store_.make_object<store::LongString>();
+      pages->write(0, bytes);
+      into.object = std::move(pages);
+    }
+    return from_.ok();
   }
 
   bool load_list(ValueType type, store::List& list) {

@@ -16,12 +16,28 @@ std::size_t byte_at(std::string_view bytes, std::size_t at) {
   return static_cast<unsigned char>(bytes[at]);
 }
 
+// Breathes once in a megabyte.
+class Progress {
+ public:
+  explicit Progress(store::Breather* breather) : breather_(breather) {}
+  void reach(std::size_t bytes) {
+    if (bytes < next_) return;
+    next_ = bytes + kStep;
+    if (breather_ != nullptr) breather_->breathe();
+  }
+
+ private:
+  static constexpr std::size_t kStep = std::size_t{1} << 20;
+  store::Breather* breather_;
+  std::size_t next_ = kStep;
+};
+
 class Packer {
  public:
   Packer(std::string_view bytes, std::size_t size_max, std::string& to)
       : bytes_(bytes), begin_(to.size()), size_max_(size_max), to_(to) {}
 
-  [[nodiscard]] bool run() {
+  [[nodiscard]] bool run(Progress progress) {
     while (at_ + kMatchMin <= bytes_.size()) {
       const std::uint32_t three = static_cast<std::uint32_t>(byte_at(bytes_, at_) << 16 |
                                                              byte_at(bytes_, at_ + 1) << 8 | byte_at(bytes_, at_ + 2));
@@ -30,6 +46,7 @@ class Packer {
       seen = static_cast<std::uint32_t>(at_ + 1);
       if (candidate == 0 || !take_match(candidate - 1)) ++at_;
       if (too_long()) return false;
+      progress.reach(at_);
     }
     at_ = bytes_.size();
     put_literals();
@@ -78,11 +95,13 @@ class Packer {
 
 }  // namespace
 
-bool lzf_expand(std::string_view packed, std::size_t size, std::string& to) {
+bool lzf_expand(std::string_view packed, std::size_t size, std::string& to, store::Breather* breather) {
   if (size > packed.size() * kMatchMax) return false;
   const std::size_t begin = to.size();
   to.reserve(begin + size);
+  Progress progress(breather);
   for (std::size_t at = 0; at < packed.size();) {
+    progress.reach(to.size());
     const std::size_t control = byte_at(packed, at++);
     if (control < kLiteralsMax) {
       const std::size_t count = control + 1;
@@ -107,9 +126,9 @@ bool lzf_expand(std::string_view packed, std::size_t size, std::string& to) {
   return to.size() - begin == size;
 }
 
-bool lzf_pack(std::string_view bytes, std::size_t size_max, std::string& to) {
+bool lzf_pack(std::string_view bytes, std::size_t size_max, std::string& to, store::Breather* breather) {
   const std::size_t begin = to.size();
-  if (bytes.size() < std::size_t{1} << 31 && Packer(bytes, size_max, to).run()) return true;
+  if (bytes.size() < std::size_t{1} << 31 && Packer(bytes, size_max, to).run(Progress(breather))) return true;
   to.resize(begin);
   return false;
 }

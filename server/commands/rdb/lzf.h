@@ -4,6 +4,8 @@
 #include <string>
 #include <string_view>
 
+#include "server/store/breather.h"
+
 namespace redraft::rdb {
 
 // LZF (Marc Lehmann's LibLZF, whose format Redis uses for long strings): literals and references to what was written up
@@ -12,8 +14,10 @@ namespace redraft::rdb {
 
 // Appends exactly `size` bytes to `to`; false when the input is malformed or gives another size. Reserves nothing that
 // the input could not produce.
-[[nodiscard]] bool lzf_expand(std::string_view packed, std::size_t size, std::string& to);
+[[nodiscard]] bool lzf_expand(std::string_view packed, std::size_t size, std::string& to,
+                              store::Breather* breather = nullptr);
 // Appends the packed bytes; false, and `to` as it was, when they would not be fewer than `size_max`.
-[[nodiscard]] bool lzf_pack(std::string_view bytes, std::size_t size_max, std::string& to);
+[[nodiscard]] bool lzf_pack(std::string_view bytes, std::size_t size_max, std::string& to,
+                            store::Breather* breather = nullptr);
 
 }  // namespace redraft::rdb

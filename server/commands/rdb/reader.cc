@@ -68,7 +68,8 @@ std::string_view Reader::string(std::string& scratch) {
       const std::uint64_t packed = length();
       const std::uint64_t size = length();
       scratch.clear();
-      return expect(lzf_expand(bytes(packed), size, scratch) && ok_) ? std::string_view(scratch) : std::string_view();
+      return expect(lzf_expand(bytes(packed), size, scratch, breather_) && ok_) ? std::string_view(scratch)
+                                                                                : std::string_view();
     }
     default:
       fail();

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "server/store/breather.h"
+
 namespace redraft::rdb {
 
 // The newest format of Redis whose values are read, and the one that DUMP writes unless a value needs a newer
@@ -53,7 +55,8 @@ inline constexpr std::uint8_t kHashInValkey = 22;
 // reserves memory by a number that was read.
 class Reader {
  public:
-  explicit Reader(std::string_view bytes) : rest_(bytes) {}
+  // `breather`: for while long strings are unpacked.
+  explicit Reader(std::string_view bytes, store::Breather* breather = nullptr) : rest_(bytes), breather_(breather) {}
 
   [[nodiscard]] bool ok() const { return ok_; }
   [[nodiscard]] bool at_end() const { return rest_.empty(); }
@@ -96,6 +99,7 @@ class Reader {
   [[nodiscard]] std::string_view integer_text(std::int64_t value, std::string& scratch);
 
   std::string_view rest_;
+  store::Breather* breather_;
   bool ok_ = true;
 };
 

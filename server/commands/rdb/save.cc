@@ -166,10 +166,10 @@ void save_sorted_set(const store::SortedSet& sorted, std::string& to, store::Ste
   });
 }
 
-void save_string(const store::Key& key, std::string& to) {
+void save_string(const store::Key& key, std::string& to, store::Breather& breather) {
   put_type(to, ValueType::kString);
   std::string scratch;
-  put_string(to, key.string(scratch));
+  put_string(to, key.string(scratch), &breather);
 }
 
 std::uint64_t checksum(std::string_view bytes, store::Breather* breather) {
@@ -202,7 +202,7 @@ void put_length(std::string& to, std::uint64_t length) {
   }
 }
 
-void put_string(std::string& to, std::string_view bytes) {
+void put_string(std::string& to, std::string_view bytes, store::Breather* breather) {
   constexpr std::size_t kSmallIntegerText = 11;
   if (bytes.size() <= kSmallIntegerText) {
     const std::optional<std::int64_t> integer = resp::parse_int64(bytes);
@@ -210,7 +210,7 @@ void put_string(std::string& to, std::string_view bytes) {
   }
   if (bytes.size() >= kPackedFrom) {
     std::string packed;
-    if (lzf_pack(bytes, bytes.size() - 4, packed)) {
+    if (lzf_pack(bytes, bytes.size() - 4, packed, breather)) {
       to.push_back('\xc3');
       put_length(to, packed.size());
       put_length(to, bytes.size());
@@ -227,7 +227,7 @@ std::uint16_t save_value(const store::Store& store, const store::Key& key, std::
   store::Steps steps(breather);
   switch (key.type()) {
     case store::Type::kString:
-      save_string(key, to);
+      save_string(key, to, breather);
       break;
     case store::Type::kList:
       save_list(static_cast<const store::List&>(*key.object()), to, steps);

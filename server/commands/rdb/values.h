@@ -15,7 +15,7 @@ namespace redraft::rdb {
 
 // Values of keys in RDB's forms (redis/redis:src/rdb.c), as DUMP shows and RESTORE takes them.
 
-// A value that no key has yet: a string, or else an object of the store it was made for.
+// A value that no key has yet: a short string, or else an object of the store it was made for.
 struct Loaded {
   std::string string;
   std::unique_ptr<store::Object> object;
@@ -34,7 +34,7 @@ struct Loaded {
 
 // RDB's length and string, for FUNCTION DUMP too.
 void put_length(std::string& to, std::uint64_t length);
-void put_string(std::string& to, std::string_view bytes);
+void put_string(std::string& to, std::string_view bytes, store::Breather* breather = nullptr);
 
 // DUMP's frame: version and checksum behind the bytes. `open_payload` gives the bytes in front of them, or kCorrupt.
 void seal_payload(std::string& payload, std::uint16_t version, store::Breather* breather = nullptr);

@@ -47,8 +47,7 @@ Status AppendOnlyFile::load(RdbFile& dump) {
     }
     db_ = static_cast<std::uint32_t>(item->db);
     const std::string request = request_for(*item);
-    resp::RequestParser parser;
-    parser.set_authenticated(true);
+    auto parser = resp::RequestParser::without_limits();
     if (parser.parse(request) == resp::RequestParser::Outcome::kRequest) run(parser.arguments());
   }
   db_ = 0;
@@ -57,8 +56,7 @@ Status AppendOnlyFile::load(RdbFile& dump) {
 
 Status AppendOnlyFile::replay(std::string_view commands, bool last) {
   const std::size_t size = commands.size();
-  resp::RequestParser parser;
-  parser.set_authenticated(true);
+  auto parser = resp::RequestParser::without_limits();
   for (;;) {
     const auto outcome = parser.parse(commands);
     const std::string_view request = commands.substr(0, parser.consumed());
@@ -88,8 +86,7 @@ void AppendOnlyFile::take(Words words, std::string_view request) {
   } else if (is("exec")) {
     in_transaction_ = false;
     for (const std::string_view queued : std::exchange(queued_, {})) {
-      resp::RequestParser parser;
-      parser.set_authenticated(true);
+      auto parser = resp::RequestParser::without_limits();
       if (parser.parse(queued) == resp::RequestParser::Outcome::kRequest) run(parser.arguments());
     }
   } else if (in_transaction_) {

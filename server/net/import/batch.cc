@@ -26,8 +26,7 @@ std::string Batch::encode(std::string_view from, std::string_view to) const {
 // Its name and first argument.
 std::string Batch::describe(std::size_t i) const {
   const std::size_t begin = i == 0 ? 0 : ends_[i - 1];
-  resp::RequestParser parser;
-  parser.set_authenticated(true);
+  auto parser = resp::RequestParser::without_limits();
   if (parser.parse(std::string_view(bytes_).substr(begin, ends_[i] - begin)) != resp::RequestParser::Outcome::kRequest)
     return "?";
   auto words = parser.arguments();

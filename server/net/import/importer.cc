@@ -48,7 +48,7 @@ Status Importer::load(Items& items) {
     if (!item) return item.error();
     if (item->kind == RdbItem::Kind::kEnd) return settle(0);
     if (item->kind == RdbItem::Kind::kLeftOut) {
-      leave_out(*item);
+      leave_out(RdbItem::text(item->key), item->reason);
       continue;
     }
     add(*item);
@@ -58,10 +58,10 @@ Status Importer::load(Items& items) {
 }
 
 // Without a reason: an empty key, which Redis would not have either.
-void Importer::leave_out(const RdbItem& item) {
-  if (item.reason.empty()) return;
+void Importer::leave_out(const std::string& name, const std::string& reason) {
+  if (reason.empty()) return;
   if (++left_out_ > kErrorsShown) return;
-  std::fprintf(stderr, "%s: left out, %s\n", RdbItem::text(item.key).c_str(), item.reason.c_str());
+  std::fprintf(stderr, "%s: left out, %s\n", name.c_str(), reason.c_str());
 }
 
 Status Importer::check_server(const Items& items) {
@@ -72,15 +72,20 @@ Status Importer::check_server(const Items& items) {
     restart(connected.error().message);
     if (std::chrono::steady_clock::now() - last_answer_ > kPatience) return give_up();
   }
-  const Result<resp::Reply> reply = ask({"CONFIG", "GET", "databases"});
+  request_max_ = std::min(setting("proto-max-bulk-len").value_or(request_max_),
+                          setting("client-query-buffer-limit").value_or(request_max_));
   // A user who may not ask learns it from SELECT, before the first key of that database.
-  if (!reply || reply->elements.size() != 2) return Done{};
-  const std::optional<std::uint64_t> databases = resp::parse_uint64(reply->elements[1].text);
+  const std::optional<std::uint64_t> databases = setting("databases");
   const std::uint64_t needed = items.databases();
   if (!databases || *databases >= needed) return check_room(items.bytes());
   return Error{ErrorCode::kInvalid, "nothing was imported: the file needs " + std::to_string(needed) +
                                         " databases, and the server has " + std::to_string(*databases) +
                                         ". A cluster is founded with as many as `databases` says"};
+}
+
+std::optional<std::uint64_t> Importer::setting(std::string_view name) {
+  const Result<resp::Reply> reply = ask({"CONFIG", "GET", name});
+  return reply && reply->elements.size() == 2 ? resp::parse_uint64(reply->elements[1].text) : std::nullopt;
 }
 
 // The data are no smaller here than their dump, but for the most unusual ones.
@@ -116,6 +121,10 @@ void Importer::add(const RdbItem& item) {
     request.name = RdbItem::text(item.key);
   }
   request.bytes = request_for(item);
+  if (request.bytes.size() > request_max_) {
+    return leave_out(request.name, "it takes " + std::to_string((request.bytes.size() >> 20) + 1) +
+                                       "mb for proto-max-bulk-len and client-query-buffer-limit");
+  }
   bytes_ += request.bytes.size();
   requests_.push_back(std::move(request));
 }

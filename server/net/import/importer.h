@@ -45,7 +45,8 @@ class Importer {
   // Before the first key: whether the server has as many databases as are needed, and room.
   [[nodiscard]] Status check_server(const Items& items);
   [[nodiscard]] Status check_room(std::uint64_t bytes);
-  void leave_out(const RdbItem& item);
+  [[nodiscard]] std::optional<std::uint64_t> setting(std::string_view name);
+  void leave_out(const std::string& name, const std::string& reason);
   void add(const RdbItem& item);
   // Until no more than so many bytes are unanswered.
   [[nodiscard]] Status settle(std::size_t bytes_max);
@@ -68,6 +69,7 @@ class Importer {
   std::deque<Request> requests_;  // unanswered, in order
   std::size_t sent_ = 0;          // of those, on this connection
   std::size_t bytes_ = 0;
+  std::uint64_t request_max_ = ~std::uint64_t{0};  // that the server takes
   std::optional<std::uint64_t> db_;  // selected on this connection
   std::chrono::steady_clock::time_point last_answer_;
   std::chrono::steady_clock::time_point last_shown_;

@@ -34,9 +34,7 @@ Replication::Replication(const Options& options, int interrupt, Report report)
       report_(std::move(report)),
       source_(options_.source, interrupt),
       node_(options_.node_door, interrupt),
-      beside_{.fd = [this] { return source_.fd(); }, .look = [this] { look(); }} {
-  parser_.set_authenticated(true);
-}
+      beside_{.fd = [this] { return source_.fd(); }, .look = [this] { look(); }} {}
 
 Error Replication::run() {
   const Result<std::string> there = ask_position();

@@ -67,7 +67,7 @@ class Replication {
   std::string logged_;                      // the position that the log has, as its text
   std::optional<StreamPosition> position_;  // of what was read
   Batch batch_;
-  resp::RequestParser parser_;
+  resp::RequestParser parser_ = resp::RequestParser::without_limits();
   std::string input_;
   bool in_transaction_ = false;  // the other server's, which stays whole
   bool asked_ = false;           // it wants to know how far we are

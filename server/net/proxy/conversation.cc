@@ -41,15 +41,6 @@ std::string_view kind_of(std::string_view reply) {
 
 }  // namespace
 
-Conversation::Conversation(bool local) : local_(local), parser_(new_parser()) {}
-
-// The limits are the leader's to apply: it sees each request as it comes.
-resp::RequestParser Conversation::new_parser() {
-  resp::RequestParser parser({.bulk_max = std::int64_t{1} << 40});
-  parser.set_authenticated(true);
-  return parser;
-}
-
 // ---- The client's side
 
 void Conversation::from_client(std::string_view bytes) {
@@ -302,7 +293,7 @@ void Conversation::remember(const Request& request, std::string_view reply) {
     mistaken_ = mistaken_ || !request.queued;
     return;
   }
-  resp::RequestParser parser = new_parser();
+  auto parser = resp::RequestParser::without_limits();
   static_cast<void>(parser.parse(std::string_view(requests_).substr(done_, request.size)));
   answered_.apply(*request.command, parser.arguments());
   over_ = over_ || id == CommandId::kQuit;

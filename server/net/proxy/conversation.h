@@ -19,7 +19,7 @@ namespace redraft::proxy {
 class Conversation {
  public:
   // `local`: the client is on this machine, for protected-mode.
-  explicit Conversation(bool local);
+  explicit Conversation(bool local) : local_(local) {}
 
   // ---- The client's side
   void from_client(std::string_view bytes);
@@ -84,7 +84,6 @@ class Conversation {
 
   static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // of longer replies the beginning tells enough
 
-  [[nodiscard]] static resp::RequestParser new_parser();
   [[nodiscard]] bool may_send() const;
   void send_requests();
   void send_unfinished();
@@ -132,7 +131,7 @@ class Conversation {
   std::size_t ahead_ = 0;   // and so much of the next one, which has not come whole
   std::deque<Request> queue_;
   std::size_t settled_ = 0;  // so many in front have a fate, and the first was refused
-  resp::RequestParser parser_;
+  resp::RequestParser parser_ = resp::RequestParser::without_limits();
   ConnectionState sent_;      // with all that was sent
   ConnectionState answered_;  // with all that was answered
   bool mistaken_ = false;     // sent_ has something that failed: nothing is sent until all is answered

@@ -108,7 +108,7 @@ void Conversation::start_over() {
   parsed_ = done_;
   drop_answered();
   sent_ = answered_;
-  parser_ = new_parser();
+  parser_ = resp::RequestParser::without_limits();
   scanner_ = ReplyScanner();
   partial_.clear();
   to_leader_.clear();
@@ -134,7 +134,7 @@ void Conversation::answer_unsent(const Request& request, std::string_view refusa
 void Conversation::give_up(std::string_view why) {
   if (open_) return;
   const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
-  resp::RequestParser parser = new_parser();
+  auto parser = resp::RequestParser::without_limits();
   while (!over_ && parser.parse(std::string_view(requests_).substr(done_)) == resp::RequestParser::Outcome::kRequest) {
     answer_unsent(describe(parser.arguments(), parser.consumed()), refusal);
   }

@@ -168,7 +168,9 @@ void Clients::settings_changed() {
   if (const auto bulk = text("proto-max-bulk-len")) {
     if (const auto bytes = resp::parse_int64(*bulk)) {
       settings_.values().proto_max_bulk_len = static_cast<std::uint64_t>(*bytes);
-      sessions_.for_each([&](Session& session) { session.parser.set_bulk_max(*bytes); });
+      sessions_.for_each([&](Session& session) {
+        if (!session.address().own_process) session.parser.set_bulk_max(*bytes);
+      });
     }
   }
 }

@@ -56,6 +56,7 @@ Session& Clients::connected(ClientAddress address) {
   session.connected_ms = session.active_ms = now_.monotonic_us / 1000;
   users_.log_out(session);
   session.parser.set_bulk_max(static_cast<std::int64_t>(settings_.values().proto_max_bulk_len));
+  if (session.address().own_process) session.parser = resp::RequestParser::without_limits();
   return session;
 }
 
