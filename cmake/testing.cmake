@@ -8,6 +8,8 @@ function(redraft_test name)
   target_link_libraries(${name} PRIVATE ${arg_LINK} warnings GTest::gtest GTest::gmock GTest::gtest_main)
   if(REDRAFT_SANITIZE)
     target_compile_options(${name} PRIVATE -O0)  # half the time to compile, and the product's code is optimized
+  else()
+    target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:-Og>)
   endif()
   add_test(NAME ${name} COMMAND ${name} --gtest_brief=1)
 endfunction()
