@@ -4,6 +4,7 @@ Every wait polls a condition and has a bound; processes are ended by their own p
 REDRAFT_BUILD names the build directory (default build/release), REDRAFT_SERVER another binary to test.
 """
 
+import collections
 import ctypes
 import os
 import random
@@ -23,6 +24,7 @@ SERVER = Path(os.environ.get("REDRAFT_SERVER", BUILD / "redraft-server"))
 PEER_PORT_OFFSET = 10000
 THREADS = ("--io-threads", "3", "--events-per-io-thread", "0")  # every client's socket is another thread's
 _libc = ctypes.CDLL(None)
+_claims = collections.deque(maxlen=200)  # a port looks free before its server starts, and while that is down
 
 
 def build(*targets):
@@ -47,7 +49,7 @@ def wait_for(condition, what, timeout=20.0, step=0.02):
 
 
 def free_ports(count):
-    """Ports below the ephemeral range whose peer port is free too."""
+    """Ports below the ephemeral range whose peer port is free too, and which no suite beside this one was given."""
     ports = []
     while len(ports) < count:
         port = random.SystemRandom().randrange(12000, 22000)
@@ -56,10 +58,12 @@ def free_ports(count):
                 with socket.socket() as probe:
                     probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                     probe.bind(("127.0.0.1", candidate))
+            claim = socket.socket(socket.AF_UNIX)
+            claim.bind(f"\0redraft-test-port-{port}")
         except OSError:
             continue
-        if port not in ports:
-            ports.append(port)
+        _claims.append(claim)
+        ports.append(port)
     return ports
 
 
