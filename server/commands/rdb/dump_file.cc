@@ -57,14 +57,17 @@ void DumpFile::key(const store::Store& store, std::uint32_t db, const store::Key
   bytes_.append(value, 1);
 }
 
-std::string DumpFile::take() {
-  checksum_ = crc64(checksum_, bytes_);
-  return std::exchange(bytes_, {});
+std::string DumpFile::take(std::size_t size_max) {
+  std::string piece = bytes_.substr(taken_, size_max);
+  checksum_ = crc64(checksum_, piece);
+  taken_ += piece.size();
+  if (size() < size_max) bytes_ = bytes_.substr(std::exchange(taken_, 0));
+  return piece;
 }
 
 void DumpFile::finish() {
   bytes_.push_back(kOpEnd);
-  append_little(bytes_, crc64(checksum_, bytes_));
+  append_little(bytes_, crc64(checksum_, std::string_view(bytes_).substr(taken_)));
 }
 
 }  // namespace redraft::rdb

@@ -26,11 +26,13 @@ class DumpFile {
   void key(const store::Store& store, std::uint32_t db, const store::Key& key);
   void finish();
 
-  [[nodiscard]] std::size_t size() const { return bytes_.size(); }
-  [[nodiscard]] std::string take();
+  [[nodiscard]] std::size_t size() const { return bytes_.size() - taken_; }
+  // The oldest bytes, so many at most.
+  [[nodiscard]] std::string take(std::size_t size_max);
 
  private:
   std::string bytes_;
+  std::size_t taken_ = 0;  // of those
   std::uint16_t version_ = kVersionWritten;
   std::uint64_t checksum_ = 0;       // of what was taken
   std::optional<std::uint32_t> db_;  // of the key before

@@ -61,7 +61,7 @@ Result<std::string> SnapshotDump::next(std::size_t size) {
     const snapshot::Chunk* const found = chunk->has_value() ? &**chunk : nullptr;
     if (Status read = surveyed_ ? write(found) : survey(found); !read) return read.error();
   }
-  return surveyed_ ? file_.take() : std::string();
+  return surveyed_ ? file_.take(size) : std::string();
 }
 
 // nullptr: that was the last.

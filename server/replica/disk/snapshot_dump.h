@@ -26,11 +26,11 @@ class SnapshotDump {
   [[nodiscard]] static Result<std::unique_ptr<SnapshotDump>> open(FileSystem& files, const std::string& directory,
                                                                   std::uint64_t index, Form form);
 
-  // The next bytes, about `size` of them or more, but none while the file is looked through for the first time. Each
+  // The next bytes, `size` of them at most, but none while the file is looked through for the first time. Each
   // call reads a few megabytes at most.
   [[nodiscard]] Result<std::string> next(std::size_t size);
   // There are no more.
-  [[nodiscard]] bool ended() const { return ended_; }
+  [[nodiscard]] bool ended() const { return ended_ && (form_ == Form::kOwn || file_.size() == 0); }
 
  private:
   SnapshotDump(std::unique_ptr<snapshot::SnapshotReader> reader, Form form);

@@ -18,7 +18,7 @@ class Fragments {
   // `size` of the whole command, where it is known: growing by doubling would copy hundreds of megabytes at once.
   void append(const commands::Origin& origin, std::string_view piece, std::size_t size = 0) {
     std::string& whole = unfinished_[origin];
-    if (whole.empty()) whole.reserve(size);
+    if (whole.capacity() < size) whole.reserve(size);
     whole.append(piece);
     bytes_ += piece.size();
   }

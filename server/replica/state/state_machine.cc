@@ -20,7 +20,7 @@ using commands::CommandId;
 
 namespace {
 
-constexpr std::uint64_t kReserveMax = std::uint64_t{1} << 30;
+constexpr std::uint64_t kReserveMax = std::uint64_t{16} << 30;
 
 // Replicated state under a name that is no directive: the range that the nodes disagree on without a majority, as its
 // words. It goes when a majority agrees on that range.
