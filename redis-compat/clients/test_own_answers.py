@@ -235,3 +235,16 @@ class Doors(unittest.TestCase):
         with Cluster(1, options=["--databases", "4"]) as one, one.connect() as connection:
             self.assertEqual(connection.ask("SELECT", "3"), b"OK")
             self.assertEqual(connection.call("SELECT", "4").raw, b"-ERR DB index is out of range\r\n")
+
+
+class BusyPoll(unittest.TestCase):
+    def test_the_loop_sleeps_only_without_it(self):
+        def all_sleep():
+            return not any(") R " in (task / "stat").read_text() for task in tasks.iterdir())
+
+        with Cluster(1, ["--busy-poll", "1000000"]) as cluster, cluster.connect() as node:
+            tasks = Path(f"/proc/{cluster.nodes[0].pid}/task")
+            self.assertEqual(node.ask("INCR", "n"), 1)
+            wait_for(lambda: not any(all_sleep() for _ in range(200)), "polling")
+            node.ask("CONFIG", "SET", "busy-poll", 0)
+            wait_for(all_sleep, "sleep")

@@ -1,5 +1,6 @@
 #include "server/net/server.h"
 
+#include <sched.h>
 #include <signal.h>
 #include <spdlog/spdlog.h>
 #include <unistd.h>
@@ -280,10 +281,18 @@ LoopRelay::Turn Server::turn() {
   if (put_off_) {  // the sync is another thread's
     begin_turn();
     end_turn();
+  } else if (polls()) {
+    sched_yield();  // whom we wait for may need this processor
+    uv_run(main_loop_.get(), UV_RUN_NOWAIT);
   } else {
     uv_run(main_loop_.get(), UV_RUN_ONCE);
   }
   return finished_ ? LoopRelay::Turn::kDone : LoopRelay::Turn::kGoOn;
+}
+
+bool Server::polls() const {
+  const std::uint32_t busy_poll_us = settings_.values().busy_poll_us;
+  return busy_poll_us != 0 && monotonic_us() < now_.monotonic_us + busy_poll_us;
 }
 
 // A leader has clients to read while its disk works, unless that takes no longer than the way to the log's thread and

@@ -140,6 +140,7 @@ class Server final : public replica::Host, private ClientSink {
   void deliver(PeerEvent event);
   void send_out();
   [[nodiscard]] LoopRelay::Turn turn();
+  [[nodiscard]] bool polls() const;
   [[nodiscard]] bool syncs_itself() const;
   [[nodiscard]] LoopRelay::Turn sync_itself();
   void own_sync_done(std::vector<replica::DiskDone> done);

@@ -84,6 +84,7 @@ struct Values {
   std::uint32_t heartbeat_interval_ms = 100;
   std::uint32_t max_clock_drift_ppm = 500;
   std::uint32_t leaderless_wait_ms = 1000;
+  std::uint32_t busy_poll_us = 0;
   std::uint32_t feature_level_max = 0;  // the cluster's does not rise past it; 0: as far as all members know
   std::uint64_t log_segment_size = 67108864;
   std::uint64_t disk_reserve = 16777216;         // kept free for a full disk to recover with; 0: none
