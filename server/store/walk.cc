@@ -8,6 +8,20 @@
 // on.
 
 namespace redraft::store {
+namespace {
+
+constexpr std::size_t kUsualKeyBytes = 192;
+
+// Each lies somewhere else. To fetch them together costs a fraction of waiting for one after the other. GCC drops the
+// call of a function that only prefetches.
+[[gnu::always_inline]] inline void prefetch_keys(KeyTrie::Leaf& leaf) {
+  for (std::uint32_t i = 0; i < leaf.count; ++i) {
+    const char* const bytes = reinterpret_cast<const char*>(leaf.items()[i]);
+    for (std::size_t at = 0; at < kUsualKeyBytes; at += 64) __builtin_prefetch(bytes + at);
+  }
+}
+
+}  // namespace
 
 void Store::begin_walk() {
   end_walk();
@@ -95,8 +109,10 @@ void Store::write_store_record() {
 // A leaf with all its keys. Small objects travel along; of the others the header comes before, and their parts follow
 // whenever the walk or a change comes to them.
 void Store::write_leaf(const Database& database, std::uint32_t slot, KeyTrie::Leaf& leaf) {
-  const std::uint64_t hash = KeyTraits::hash(shared_.hash_seed, leaf.items()[0]);
+  prefetch_keys(leaf);
   std::string body;
+  body.reserve(leaf.count * kUsualKeyBytes);
+  const std::uint64_t hash = KeyTraits::hash(shared_.hash_seed, leaf.items()[0]);
   put_number(body, database.walk_number);
   put_number(body, slot);
   put_number(body, database.slot(slot).depth_of(hash));
