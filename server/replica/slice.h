@@ -14,7 +14,7 @@ class Slice {
   [[nodiscard]] bool over() const { return host_.monotonic_us() >= end_us_; }
 
  private:
-  static constexpr std::uint64_t kLength_us = 5000;
+  static constexpr std::uint64_t kLength_us = 2000;
 
   const Host& host_;
   std::uint64_t end_us_;

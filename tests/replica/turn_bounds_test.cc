@@ -39,6 +39,21 @@ TEST(TurnBounds, WhatIsCommittedIsAppliedInTurnsThatOthersShare) {
   EXPECT_FALSE(host.wants_turn_at_once());
 }
 
+TEST(TurnBounds, ALongPipelineIsNotKeptWhole) {
+  LoneHost host;
+  host.settle();
+  Session& writer = host.connect();
+  std::string thousand;
+  for (int i = 0; i < 1000; ++i) thousand += request({"INCR", "n"});
+  EXPECT_TRUE(host.ask(writer, thousand).ends_with(":1000\r\n"));
+  host.begin_turn();
+  for (int i = 0; i < 49; ++i) host.say(writer, thousand);
+  EXPECT_LE(writer.pending.size(), 32768U);
+  host.replica().end_turn();
+  host.settle();
+  EXPECT_TRUE(host.hear(writer).ends_with(":50000\r\n"));
+}
+
 // A follower with much left to apply acknowledges what is committed, and the rest later.
 TEST(TurnBounds, ASlowFollowerSlowsItsLeader) {
   const auto reply = [](std::uint64_t term, std::uint64_t match) {

@@ -25,6 +25,8 @@ constexpr std::size_t kAdminClients = 4;
 constexpr std::size_t kTakenPerTurn = std::size_t{256} << 10;
 // Unsent replies past which a client's next request waits, however few all clients have; one may be of any length.
 constexpr std::size_t kUnsentMax = std::size_t{4} << 20;
+// Unanswered requests past which a client's next write waits: their queue grows by moving all of them.
+constexpr std::size_t kPendingMax = 32768;
 constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset in memory";
 
 // A browser that was made to send a form here (cross-protocol scripting): its request's lines begin like this, and what
@@ -418,7 +420,7 @@ bool Clients::refuse_write(Session& session) {
 
 bool Clients::propose(Session& session, CommandId id, const Command& command, Arguments arguments) {
   // A script before it may still become a write, or what is under way may bring more than anybody reads.
-  if (session.tries != 0 || may_be_answered_much(session)) {
+  if (session.tries != 0 || may_be_answered_much(session) || session.pending.size() >= kPendingMax) {
     session.hold(Hold::kOrder);
     return false;
   }
