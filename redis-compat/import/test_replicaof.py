@@ -1,13 +1,14 @@
 """REPLICAOF: a cluster takes the data of a redis-server that is written to all the time, and takes over from it."""
 
 import random
+import socket
 import tempfile
 import threading
 import unittest
 from pathlib import Path
 
 from cluster import Cluster, RedisServer, wait_for
-from resp import Connection
+from resp import Connection, command
 
 READERS = {b"string": ("GET",), b"list": ("LRANGE", "0", "-1"), b"set": ("SMEMBERS",), b"hash": ("HGETALL",),
            b"zset": ("ZRANGE", "0", "-1", "WITHSCORES"), b"stream": ("XRANGE", "-", "+")}
@@ -233,6 +234,29 @@ class OneNode(unittest.TestCase):
         self.follow()
         wait_up(self.cluster)
         self.assertEqual(self.node.ask("LLEN", "large"), 30)
+
+    def test_a_source_that_is_a_replica_itself(self):
+        with start_source("--replicaof", f"127.0.0.1 {self.source.port}") as middle, middle.connect() as between:
+            wait_for(lambda: between.info("replication")["master_link_status"] == "up", "replica")
+            self.there.ask("SELECT", 3)
+            self.there.ask("INCR", "n")
+            self.assertEqual(self.there.ask("WAIT", 1, 0), 1)
+            self.follow(middle)
+            wait_up(self.cluster)
+            self.there.ask("INCR", "n")
+            wait_caught_up(self.cluster, self.source)
+            self.assertEqual(contents(self.node), contents(self.there))
+
+    def test_a_valkey_is_told_which_dumps_are_read_here(self):
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(30)
+            self.node.ask("REPLICAOF", *listener.getsockname())
+            with listener.accept()[0] as link:
+                said = b""
+                while b"PSYNC" not in said:
+                    said += link.recv(1000)
+                    link.sendall(b"+OK\r\n")
+        self.assertIn(command("REPLCONF", "version", "9.0.0"), said)
 
     def test_what_cannot_work_is_told(self):
         self.there.ask("CONFIG", "SET", "requirepass", "secret")

@@ -102,6 +102,7 @@ Result<RdbFile> RdbFile::check(std::string_view bytes) {
   RdbFile fresh(bytes, kHeaderSize);
   fresh.valkey_ = valkey;
   fresh.databases_ = file.databases_;
+  fresh.stream_db_ = file.stream_db_;
   fresh.behind_ = file.behind_;
   return fresh;
 }
@@ -141,8 +142,9 @@ std::string_view RdbFile::raw_string() {
 bool RdbFile::attribute(std::uint8_t opcode, RdbItem& item) {
   switch (opcode) {
     case kAux:
-      rdb::skip_string(reader_);
-      return rdb::skip_string(reader_);
+      if (RdbItem::text(raw_string()) != "repl-stream-db") return rdb::skip_string(reader_);
+      stream_db_ = resp::parse_uint64(RdbItem::text(raw_string())).value_or(0);
+      return true;
     case kResizeDb:
       std::ignore = reader_.length();
       std::ignore = reader_.length();

@@ -32,6 +32,9 @@ class RdbFile {
   [[nodiscard]] static Result<RdbFile> check(std::string_view bytes);
   // How many databases its keys need.
   [[nodiscard]] std::uint64_t databases() const { return databases_; }
+  // The one in which the commands behind it begin. A replica passes its master's on as they are, with no SELECT of its
+  // own.
+  [[nodiscard]] std::uint64_t stream_db() const { return stream_db_; }
 
   // What follows its end: a log of commands, or what nobody looks at.
   [[nodiscard]] std::string_view behind() const { return behind_; }
@@ -56,6 +59,7 @@ class RdbFile {
   rdb::Reader reader_;
   std::uint64_t db_ = 0;
   std::uint64_t databases_ = 0;
+  std::uint64_t stream_db_ = 0;
   std::string_view behind_;
   bool valkey_ = false;  // its own format, which began as Redis's 11
   bool newer_ = false;   // something came that nobody knew when this was written

@@ -93,14 +93,16 @@ Status Replication::load() {
   look();  // from now on the server has a replica that reads
   Result<RdbFile> file = RdbFile::check(dump->bytes());
   if (!file) return file.error();
-  if (file->databases() > options_.databases) {
-    return Error{ErrorCode::kInvalid, "it uses " + std::to_string(file->databases()) +
-                                          " databases, and this cluster has " + std::to_string(options_.databases) +
+  const std::uint64_t databases = std::max(file->databases(), file->stream_db() + 1);
+  if (databases > options_.databases) {
+    return Error{ErrorCode::kInvalid, "it uses " + std::to_string(databases) + " databases, and this cluster has " +
+                                          std::to_string(options_.databases) +
                                           ": found it with as many as `databases` says there"};
   }
   spdlog::info("REPLICAOF: a dump of {} bytes comes in, and then takes the place of what is here",
                dump->bytes().size());
   view_.sync_bytes = dump->bytes().size();
+  position_->db = static_cast<std::uint32_t>(file->stream_db());
   Status loaded = load_items(*file);
   view_.syncing = false;
   return loaded;

@@ -90,10 +90,11 @@ Status Source::connect() {
   const Result<std::string> alive = ask({"PING"});
   if (!alive) return alive.error();
   if (alive->starts_with("-")) return Error{ErrorCode::kIo, alive->substr(1)};
-  // Old servers know less, and say so.
+  // Old servers know less, and say so. Valkey sends fields that expire only to whom it takes for version 9.
   const std::string port = std::to_string(options_.port);
   for (const auto& words : {std::vector<std::string_view>{"REPLCONF", "listening-port", port},
-                            std::vector<std::string_view>{"REPLCONF", "capa", "eof", "capa", "psync2"}}) {
+                            std::vector<std::string_view>{"REPLCONF", "capa", "eof", "capa", "psync2"},
+                            std::vector<std::string_view>{"REPLCONF", "version", "9.0.0"}}) {
     const Result<std::string> reply = ask(words);
     if (!reply) return reply.error();
   }
