@@ -108,9 +108,9 @@ void ProxyClient::follow_leader() {
 
 void ProxyClient::exchange() {
   if (leader_ != nullptr) leader_->write(conversation_.to_leader());
+  exchange_with_client();
   if (leader_ != nullptr && !leader_gone_) leader_->read(!conversation_.unread());
   if (leader_ != nullptr && !leader_gone_ && conversation_.sent_all()) leader_->finish();
-  exchange_with_client();
   upstream_.held += conversation_.held() - held_;
   held_ = conversation_.held();
 }
