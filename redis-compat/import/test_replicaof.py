@@ -66,8 +66,8 @@ class Load(threading.Thread):
             if self.count % 50 == 0:
                 self.connection.call("SELECT", self.random.choice([0, 3]))
             if self.count % 20 == 0:
-                for command in ("MULTI",), self.one(), self.one(), ("EXEC",):
-                    self.connection.call(*command)
+                for words in ("MULTI",), self.one(), self.one(), ("EXEC",):
+                    self.connection.call(*words)
             self.connection.call(*self.one())
             self.count += 1
 
