@@ -2,6 +2,7 @@
 
 import sys
 
+import redis
 from celery import Celery, chord
 
 from common import HERE, JOBS, PORTS, SERVICE, insist, judge, master, record, recorded, tell_half, until, workers
@@ -38,6 +39,15 @@ def restore():
         connection.default_channel.qos.restore_visible(interval=1)
 
 
+def judge_results(done):
+    """A worker that loses its connection while it stores a result stores that error instead: once for each."""
+    results = {number: app.AsyncResult(f"job-{number}") for number in done}
+    until(lambda: all(result.ready() for result in results.values()), "results")
+    others = {number: result.result for number, result in results.items() if result.result != number * 2}
+    if len(others) > WORKERS or not all(isinstance(other, redis.ConnectionError) for other in others.values()):
+        sys.exit(f"tasks gave {others}")
+
+
 def main():
     client = master()
     command = [sys.executable, "-m", "celery", "-A", "celery_app", "worker", "--pool", "solo", "--loglevel", "warning",
@@ -56,10 +66,7 @@ def main():
               state=lambda: f"{client.hlen('done')} done, {client.llen('celery')} queued, {client.hgetall('unacked')}")
         done = recorded(client)
         judge(done, WORKERS)
-        for number in done:
-            result = app.AsyncResult(f"job-{number}")
-            if until(lambda: result.ready(), f"result of {number}") and result.get() != number * 2:
-                sys.exit(f"task {number} gave {result.get()}")
+        judge_results(done)
         first = JOBS
         answer = insist(lambda: chord(double.s(first + i) for i in range(5))(total.s()).get(timeout=10), "chord")
         if answer != sum(2 * (first + i) for i in range(5)):
