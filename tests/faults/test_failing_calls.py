@@ -73,15 +73,15 @@ class Life:
             self.call(connection, "SET", f"k{number}", f"{number}{ROOMY}")
             self.safe[f"k{number}"] = number
 
-    @staticmethod
-    def call(connection, *arguments):
-        """A full disk is a reason to try again, and room comes back by itself."""
-        reply = wait_for(lambda: Life.accepted(connection.call(*arguments)), f"OK to {arguments[0]}", 30)
-        assert reply.value == b"OK", reply
+    def call(self, connection, *arguments):
+        """A full disk is a reason to try again, and room comes back by itself. A process that ended is none."""
+        def outcome():
+            if not self.node.alive:
+                return "ended"
+            return connection.call(*arguments).value == b"OK"
 
-    @staticmethod
-    def accepted(reply):
-        return None if reply.is_error else reply
+        if wait_for(outcome, f"OK to {arguments[0]}", 30) == "ended":
+            raise Closed("it has ended")
 
     def check(self):
         """What is wrong, or nothing."""
