@@ -109,10 +109,10 @@ class Driver:
         self.troubles.append((began, over))
 
     def in_doubt(self):
-        """The numbers whose answer came in a trouble, or so late that the library may have sent them again."""
+        """What the library may have sent again: it met an error, or its answer came late or in a trouble."""
         doubtful, last = set(), self.said[0][0]
-        for when, number, _ in self.said:
-            if when - last > SILENT or any(began <= when <= over for began, over in self.troubles):
+        for when, number, problem in self.said:
+            if problem or when - last > SILENT or any(began <= when <= over for began, over in self.troubles):
                 doubtful.add(number)
             last = when
         return doubtful

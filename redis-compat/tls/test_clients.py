@@ -145,7 +145,8 @@ class Users(unittest.TestCase):
 class Traffic(unittest.TestCase):
     def test_large_values_and_pipelines(self):
         value = b"x" * (100 << 20)
-        with connect(timeout=60) as connection:
+        # A leader among others would hand over where a shared disk takes long for this.
+        with SecureCluster(authority, 1) as alone, connect(alone.nodes[0], timeout=60) as connection:
             self.assertEqual(connection.ask("SET", "large", value), b"OK")
             self.assertEqual(connection.ask("GET", "large"), value)
             connection.ask("DEL", "large")

@@ -4,13 +4,19 @@ import { nodes, require, work } from './work.mjs';
 const Redis = require('ioredis');
 const limits = { socketTimeout: 500, connectTimeout: 500 };
 
-function quiet(client) {
-  client.on('error', () => {}); // commands tell, too
+let newest = 0;
+
+// The socketTimeout of a connection that was closed goes on, and ends the next one: what is under way is sent again.
+function telling(client) {
+  for (const event of ['error', 'node error']) client.on(event, (error) => console.log(newest, String(error)));
   return client;
 }
 
 await work({
-  plain: () => quiet(new Redis({ ...nodes[0], ...limits })),
-  cluster: () => quiet(new Redis.Cluster(nodes, { redisOptions: limits, slotsRefreshTimeout: 500 })),
-  sentinel: () => quiet(new Redis({ sentinels: nodes, name: 'mymaster', sentinelCommandTimeout: 500, ...limits })),
-}, (client, key, number) => client.rpush(key, number));
+  plain: () => telling(new Redis({ ...nodes[0], ...limits })),
+  cluster: () => telling(new Redis.Cluster(nodes, { redisOptions: limits, slotsRefreshTimeout: 500 })),
+  sentinel: () => telling(new Redis({ sentinels: nodes, name: 'mymaster', sentinelCommandTimeout: 500, ...limits })),
+}, (client, key, number) => {
+  newest = number;
+  return client.rpush(key, number);
+});
