@@ -26,6 +26,8 @@ constexpr std::uint32_t kCrowdPatience_s = 5;
 constexpr std::size_t kKeptOutputMax = std::size_t{1} << 20;
 constexpr std::size_t kKeptOutputsMax = std::size_t{32} << 20;
 
+constexpr std::size_t kDroppedPerTurn = 128;
+
 // From one client with TLS at once; as much for all.
 constexpr std::size_t kSealedInput = std::size_t{256} << 10;
 
@@ -341,16 +343,27 @@ void Clients::flush(std::uint64_t now_us) {
     if (client->closed()) continue;
     if (settings_.maxmemory_clients != 0) eviction_.count(*client);
     if (client->finished()) {
-      drop(*client);
-    } else if (had_unsent || client->unsent_bytes() > 0) {
+      leaving_.push_back(client->number());
+      continue;
+    }
+    if (had_unsent || client->unsent_bytes() > 0) {
       check_output(*client, now_us);  // also when all is written: the time of a soft limit ends then
     }
     if (client->away() != sends_away_) client->move();
   }
   to_flush_.clear();
+  drop_some_leaving();
   if (!crowd_.empty()) relieve_crowd();
   if (settings_.maxmemory_clients != 0) keep_memory_bound();
   if (threads_ != nullptr) threads_->send();
+}
+
+// To close thousands of sockets at once would keep the node from its peers.
+void Clients::drop_some_leaving() {
+  for (std::size_t left = std::min(leaving_.size(), kDroppedPerTurn); left > 0; --left) {
+    if (const auto found = by_number_.find(leaving_.front()); found != by_number_.end()) drop(*found->second);
+    leaving_.pop_front();
+  }
 }
 
 void Clients::keep_memory_bound() {
@@ -410,20 +423,19 @@ void Clients::report() {
 void Clients::sweep(std::uint64_t now_us) {
   const std::uint64_t timeout_ms = std::uint64_t{settings_.timeout_s} * 1000;
   const std::uint64_t now_ms = now_us / 1000;
-  std::vector<Client*> leave;
   choose_places();
   for (const auto& [number, client] : by_number_) {
     const replica::Session& session = client->session();
     client->rest();
     if (client->finished() || is_stuck(*client)) {
-      leave.push_back(client.get());
+      leaving_.push_back(number);
     } else if (timeout_ms != 0 && !session.held(replica::Hold::kBlocked) && !session.monitor && !session.subscribed() &&
                session.pending.empty() && session.active_ms + timeout_ms < now_ms) {
       spdlog::debug("Closing idle client");
-      leave.push_back(client.get());
+      leaving_.push_back(number);
     }
   }
-  for (Client* client : leave) drop(*client);
+  drop_some_leaving();
   if (kept_bytes_ > 0) {
     for (const auto& [number, client] : by_number_) client->give_back_output();
     kept_bytes_ = 0;
@@ -435,11 +447,11 @@ void Clients::sweep(std::uint64_t now_us) {
     eviction_.end();
   }
   if (settings_.output_normal.soft_bytes == 0 && settings_.output_pubsub.soft_bytes == 0) return;
-  leave.clear();
+  std::vector<Client*> behind;
   for (const auto& [number, client] : by_number_) {
-    if (client->unsent_bytes() > 0) leave.push_back(client.get());
+    if (client->unsent_bytes() > 0) behind.push_back(client.get());
   }
-  for (Client* client : leave) check_output(*client, now_us);
+  for (Client* client : behind) check_output(*client, now_us);
 }
 
 bool Clients::all_written() {

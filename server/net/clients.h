@@ -3,6 +3,7 @@
 #include <uv.h>
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -62,7 +63,8 @@ class Clients {
   void report();
   // False: nothing is left for the next turn, and what comes from other threads will begin one.
   [[nodiscard]] bool has_news() {
-    return !gone_.empty() || !relieved_.empty() || (threads_ != nullptr && !threads_->fall_asleep());
+    return !gone_.empty() || !leaving_.empty() || !relieved_.empty() ||
+           (threads_ != nullptr && !threads_->fall_asleep());
   }
   // Once a second: idle clients, soft limits, half-closed clients that are done, large buffers.
   void sweep(std::uint64_t now_us);
@@ -121,6 +123,7 @@ class Clients {
   void relieve_crowd();
   void resume_crowd();
   void watch_crowd();
+  void drop_some_leaving();
   void keep_memory_bound();
   void recount_memory();
 
@@ -140,6 +143,7 @@ class Clients {
   std::size_t first_bytes_ = 0;  // what it had when it was looked at last, second by second
   std::uint32_t first_idle_s_ = 0;
   std::vector<char> sealed_input_;  // empty before the first client with TLS
+  std::deque<std::uint64_t> leaving_;  // by their numbers; some may be gone already
   Pass pass_;
   ClientEviction eviction_;
   std::vector<std::unique_ptr<Client>> gone_;  // closed; their sessions are told at the next turn's beginning

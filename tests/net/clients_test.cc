@@ -353,6 +353,19 @@ TEST_P(ClientsTest, AHeldClientIsNotReadWithoutBound) {
 }
 
 // All clients together: one unfinished request after the other, the first whatever its length, short ones always.
+TEST_P(ClientsTest, ACrowdLeavesInSeveralTurns) {
+  std::vector<int> fds(300);
+  for (int& fd : fds) fd = connect_client();
+  turns_until([&] { return clients_.count() == fds.size(); });
+  for (const int fd : fds) close(fd);
+  std::size_t before = fds.size();
+  turns_until([&] {
+    EXPECT_LE(before - clients_.count(), 128U);
+    before = clients_.count();
+    return before == 0;
+  });
+}
+
 TEST_P(ClientsTest, UnfinishedRequestsOfAllClientsAreBounded) {
   settings_.client_memory_max = 100'000;
   std::vector<int> fds;
