@@ -11,6 +11,7 @@ from pathlib import Path
 
 from cluster import Proxied, wait_for
 from libraries.drive import LIBRARIES, Audience, Driver
+from npm import install
 from resp import Closed
 
 GOES_ON_WITHIN = 3.0  # seconds, from when another leader is there
@@ -19,6 +20,7 @@ LONG = bool(os.environ.get("REDRAFT_LONG"))
 
 class Libraries(unittest.TestCase):
     def setUp(self):
+        install()
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.cluster = None
 

@@ -3,6 +3,7 @@ and its exit status, and the next start has everything that was acknowledged."""
 
 import os
 import shutil
+import subprocess
 import tempfile
 import time
 import unittest
@@ -114,6 +115,8 @@ class EveryCallFails(unittest.TestCase):
             if problem is None and failure and not life.trace.read_text():
                 return "missed"
             return problem and f"{failure}: {problem}"
+        except subprocess.TimeoutExpired:
+            return f"{failure}: it neither goes on nor ends: {life.node.log_tail()}"
         finally:
             life.close()
 

@@ -16,7 +16,7 @@ client = nil
   client ||= connect.call
   client.rpush(key, number)
   puts number
-rescue Redis::BaseError => e
+rescue Redis::BaseError, SystemCallError => e # a reset while it connects comes as it is
   puts "#{number} #{e.class} #{e.message.lines.first}"
   client = nil if e.is_a?(Redis::TimeoutError)
 ensure
