@@ -467,8 +467,6 @@ TEST(Reserve, LetsAFullDiskGoOn) {
   EXPECT_FALSE(done.no_space);
   EXPECT_TRUE(done.low_space);
   EXPECT_FALSE((*storage)->stalled());
-  ASSERT_TRUE((*storage)->space_news());
-  EXPECT_FALSE((*storage)->space_news());
   // With room again the reserve is made anew, and that is news too.
   files.set_capacity(std::nullopt);
   while (!*(*storage)->idle()) {
@@ -477,6 +475,7 @@ TEST(Reserve, LetsAFullDiskGoOn) {
   const std::optional<DiskDone> news = (*storage)->space_news();
   ASSERT_TRUE(news);
   EXPECT_FALSE(news->low_space);
+  EXPECT_FALSE((*storage)->space_news());
 }
 
 // Rows 7 and F14: no room for the identity's new cluster id, or for shortening the log, ends nothing.

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from cluster import SERVER, Process, free_ports, wait_for
-from failing_calls import count, environment, every_failure, first_or_middle
+from failing_calls import Failure, count, environment, every_failure, first_or_middle
 from resp import Closed
 
 LONG = bool(os.environ.get("REDRAFT_LONG"))
@@ -119,6 +119,10 @@ class EveryCallFails(unittest.TestCase):
             return f"{failure}: it neither goes on nor ends: {life.node.log_tail()}"
         finally:
             life.close()
+
+    def test_a_disk_that_is_full_for_one_write_takes_writes_again(self):
+        for number in (3, 5, 9):
+            self.assertIsNone(self.live(free_ports(1)[0], Failure("pwritev", "./wal/*.wal", number, "ENOSPC")))
 
     def test_of_one_node(self):
         life = Life(free_ports(1)[0])

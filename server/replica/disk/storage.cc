@@ -378,9 +378,9 @@ Status Storage::write(const std::vector<DiskRequest>& requests) {
   return append(requests);
 }
 
-DiskDone Storage::report() const {
+DiskDone Storage::report() {
   DiskDone done;
-  done.low_space = ballast_.spent();
+  done.low_space = told_low_space_ = ballast_.spent();
   done.log_bytes = log_->size_on_disk();
   return done;
 }
@@ -426,7 +426,7 @@ std::vector<DiskDone> Storage::stall(std::vector<DiskRequest> requests) {
 }
 
 std::optional<DiskDone> Storage::space_news() {
-  if (ballast_.spent() == std::exchange(told_low_space_, ballast_.spent())) return std::nullopt;
+  if (ballast_.spent() == told_low_space_) return std::nullopt;
   DiskDone news = report();
   news.unasked = true;
   return news;

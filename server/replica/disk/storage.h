@@ -164,7 +164,7 @@ class Storage {
   [[nodiscard]] Status shorten_log(bool room_is_wanted);
   [[nodiscard]] Status give_up_before(wal::Sequence keep, std::uint64_t size_wanted);
   [[nodiscard]] Status keep_within_bounds();
-  [[nodiscard]] DiskDone report() const;
+  [[nodiscard]] DiskDone report();
 
   FileSystem& files_;
   wal::DataDirectory directory_;
