@@ -76,5 +76,11 @@ TEST(Simulation, NewSeedsKeepEveryPromise) {
   EXPECT_TRUE(run(first, 6).failures.empty());
 }
 
+// A follower got commands and a configuration in one message, and led before it had applied them: its clock began
+// before theirs.
+TEST(Simulation, ANewLeadersClockIsBehindNoEntry) {
+  EXPECT_TRUE(run(2400147, 1, false, Aim::kMembers).failures.empty());
+}
+
 }  // namespace
 }  // namespace redraft::sim

@@ -180,10 +180,10 @@ void Group::saved(const std::optional<Error>& error) {
 // ---- The other members
 
 void Group::receive(raft::Envelope envelope) {
-  // A new leader's clock goes on from the newest in its log, so entries are looked at as they come.
-  if (const auto* append = std::get_if<raft::AppendEntries>(&envelope.message);
-      append != nullptr && !append->entries.empty()) {
-    note_clock(append->entries.back());
+  // A new leader's clock goes on from the newest in its log, so entries are looked at as they come. The last one may be
+  // a configuration, which has no clock.
+  if (const auto* append = std::get_if<raft::AppendEntries>(&envelope.message)) {
+    for (const raft::Entry& entry : append->entries) note_clock(entry);
   }
   if (planted::is(planted::Bug::kRefusedAfterOverwrite)) refuse_overwritten(envelope);
   feed(raft::Receive{std::move(envelope)});
