@@ -408,6 +408,8 @@ void World::stay_calm() {
     Node* leads = leader();
     return leads == nullptr ? 0 : leads->replica().raft()->term().value;
   };
+  // To put a copy back takes seconds and may end the leader, also when it began just before the faults were over.
+  static_cast<void>(run_until(kRestBound_us, [this] { return !copied_; }));
   // An orderly shutdown may still be on its way, and who starts again brings its term.
   run_for(kCalm_us + std::uint64_t{plan_.election_timeout_ms} * 2'000);
   // Of two nodes none leads until the one that was shut down is back.
