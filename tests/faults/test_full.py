@@ -38,7 +38,8 @@ class OnSmallDisks(unittest.TestCase):
 
     @staticmethod
     def log_size(directory):
-        return sum(path.stat().st_size for path in (directory / "data/wal").iterdir())
+        """Looks again when a file was renamed meanwhile."""
+        return wait_for(lambda: sum(path.stat().st_size for path in (directory / "data/wal").iterdir()), "size")
 
     def test_the_log_fits(self):
         self.mount(150, 150, 150)
