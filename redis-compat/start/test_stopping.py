@@ -128,5 +128,5 @@ class Members(unittest.TestCase):
         with Growing(1) as cluster:
             node = cluster.join()
             cluster.forget(node)
-            wait_for(lambda: "no more" in node.log_tail(100), "its removal")
+            wait_for(lambda: "was removed from its cluster" in node.log_tail(100), "its removal")
             self.assertEqual(node.stop(), 0, node.log_tail())

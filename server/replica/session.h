@@ -16,6 +16,7 @@
 #include "server/commands/watch.h"
 #include "server/replica/host.h"
 #include "server/replica/input.h"
+#include "server/replica/session_id.h"
 
 namespace redraft::replica {
 
@@ -121,7 +122,7 @@ struct TrackingState {
 enum class Notices : std::uint8_t { kNone, kByAddress, kByHostname, kUnnamed };
 
 // One client connection as the replica sees it: bytes in, requests whose replies are outstanding, bytes out, and the
-// state that Redis keeps per client. Owned by `Sessions`; lives until it is closed and no batch names it any more.
+// state that Redis keeps per client. Owned by `Sessions`; lives until the host has closed it.
 class Session {
  public:
   Session(std::uint64_t id, ClientAddress address)
@@ -130,7 +131,7 @@ class Session {
   Session& operator=(const Session&) = delete;
 
   // CLIENT ID: grows with every connection of this start of the node.
-  [[nodiscard]] std::uint64_t id() const { return id_; }
+  [[nodiscard]] SessionId id() const { return id_; }
   [[nodiscard]] const ClientAddress& address() const { return address_; }
   // It came through a proxy port, and not from this machine.
   void comes_from_afar() { address_.loopback = address_.unix_socket = false; }
@@ -159,7 +160,7 @@ class Session {
   void note_reply(std::size_t size) { newest_replies = std::max(size, newest_replies - newest_replies / 8); }
 
   // It waits for no reply and nothing keeps its next request.
-  [[nodiscard]] bool idle() const { return pending.empty() && !held() && !closing && !closed; }
+  [[nodiscard]] bool idle() const { return pending.empty() && !held() && !closing; }
 
   // Parsing.
   resp::RequestParser parser;
@@ -170,7 +171,6 @@ class Session {
   std::string arena;  // arguments and replies of `pending`, emptied when that is
   std::uint32_t writes_pending = 0;
   std::uint32_t tries = 0;             // scripts in `pending` that may become writes
-  std::uint32_t references = 0;        // from batches and read rounds; the object lives until there are none
   std::uint64_t last_write_index = 0;  // of its newest applied write, for WAIT and CLIENT LASTINDEX
   std::uint64_t last_write_batch = 0;  // the batch of the newest kWrite in `pending`
 
@@ -181,7 +181,6 @@ class Session {
   bool readonly = false;  // READONLY: a follower serves reads at the leader's read index
   bool asking = false;
   bool closing = false;          // no more input; close once `pending` is empty
-  bool closed = false;           // the host has closed it
   bool hung_up = false;          // the host has read all that the client will ever send
   bool deaf = false;             // replies reach nobody any more
   bool taken_all = true;         // what is left of `input` is no whole request

@@ -15,7 +15,7 @@ constexpr std::uint64_t kShownMax = std::uint64_t{4} << 20;  // MONITOR has only
 }  // namespace
 
 void ClientOutput::report(Session& session) {
-  if (session.output_reported || session.closed || session.output().size() == session.output_sent) return;
+  if (session.output_reported || session.output().size() == session.output_sent) return;
   session.output_reported = true;
   host_.output_ready(session);
 }

@@ -63,7 +63,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   void join_cluster() { users_.join_cluster(); }
   // What was committed is applied: reads whose barrier that was.
   void run_reads();
-  // Who waited for a leader goes on where there is one, or is told that there is none.
+  // Clients that waited for a leader go on, or are told that there is none.
   void release_parked(bool leader_is_known);
   void end_waits();
   // Large commands go on, as far as there is room.
@@ -209,10 +209,10 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   };
   // The command that is applied, from `open` to `close`.
   struct Serving {
-    std::span<Session* const> writers;  // of it and those behind it in its entry, where that is this node's own
-    Session* session = nullptr;         // who gets the reply
-    bool gone = false;                  // the connection is closed
-    std::size_t begin = 0;              // of the reply in its output
+    std::span<const SessionId> writers;  // of it and those behind it in its entry, where that is this node's own
+    Session* session = nullptr;          // who gets the reply
+    bool gone = false;                   // the connection is closed
+    std::size_t begin = 0;               // of the reply in its output
     std::uint64_t began_ns = 0;
     std::string unread;  // replies for nobody
     resp::Writer nobody{unread, resp::Writer::Protocol::kResp2};
@@ -296,7 +296,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
 
   // reading.cc
   void pass_read_rounds();
-  [[nodiscard]] std::size_t prefetch_reads(std::span<Session* const> sessions);
+  [[nodiscard]] std::size_t prefetch_reads(std::span<const SessionId> sessions);
   void cancel_reads();
   bool run_read(Session& session);
   bool refuse_read(Session& session, const Pending& head, Arguments arguments);
@@ -331,6 +331,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   [[nodiscard]] std::string_view busy_error(const Session& session, const commands::Command& command) const;
 
   // replying.cc
+  void drain_all(std::span<const SessionId> sessions);
   void answer_overtaken(Session& session);
   void settled_write(Session& session, bool might_wait);
 

@@ -74,21 +74,15 @@ void Clients::batch_lost(const Batch& batch, Outcome outcome) {
   CommandHeader header;
   std::vector<std::string_view> arguments;
   for (std::size_t i = 0; reader.next(header, arguments); ++i) {
-    Session* session = i < batch.writers.size() ? batch.writers[i] : nullptr;
+    if (Session* session = sessions_.find(batch.writers[i])) lose_write(*session, header, arguments, outcome);
+  }
+  for (const SessionId reader : batch.readers) {
+    Session* session = sessions_.find(reader);
     if (session == nullptr) continue;
-    if (!session->closed) lose_write(*session, header, arguments, outcome);
-  }
-  for (Session* session : batch.writers) {
-    if (session != nullptr) sessions_.release(*session);
-  }
-  for (Session* session : batch.readers) {
-    if (!session->closed) {
-      // Only at the front a read finds that it needs an entry.
-      const bool waits = !session->pending.empty() && session->pending.front().kind == Pending::Kind::kRead;
-      if (waits && session->pending.front().batch == batch.number) session->pending.front().cancelled = true;
-      drain(*session);
-    }
-    sessions_.release(*session);
+    // Only at the front a read finds that it needs an entry.
+    const bool waits = !session->pending.empty() && session->pending.front().kind == Pending::Kind::kRead;
+    if (waits && session->pending.front().batch == batch.number) session->pending.front().cancelled = true;
+    drain(*session);
   }
 }
 

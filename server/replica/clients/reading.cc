@@ -30,25 +30,25 @@ void Clients::pass_read_rounds() {
        sessions = group_.reads().ready(state_.applied())) {
     if (prefetched == 0) prefetched = prefetch_reads(sessions);
     --prefetched;
-    Session& session = *sessions.front();
+    Session* const session = sessions_.find(sessions.front());
     group_.reads().served();
-    drain(session);
-    sessions_.release(session);
+    if (session != nullptr) drain(*session);
     if (slice.over()) return;
   }
 }
 
 // For the reads that the first of these sessions wait for; returns for how many sessions.
-std::size_t Clients::prefetch_reads(std::span<Session* const> sessions) {
+std::size_t Clients::prefetch_reads(std::span<const SessionId> sessions) {
   KeyGroup group;
   CommandHeader header;
   std::size_t seen = 0;
   std::size_t looked_at = 0;  // many name no key
   for (; seen < sessions.size() && !group.full() && looked_at < kReadsPerPump; ++seen) {
-    const Session& session = *sessions[seen];
-    for (const Pending& pending : session.pending) {
+    const Session* const session = sessions_.find(sessions[seen]);
+    if (session == nullptr) continue;
+    for (const Pending& pending : session->pending) {
       if (pending.kind != Pending::Kind::kRead || group.full() || ++looked_at > kReadsPerPump) break;
-      CommandReader reader(std::string_view(session.arena).substr(pending.offset, pending.size));
+      CommandReader reader(std::string_view(session->arena).substr(pending.offset, pending.size));
       if (reader.next(header, lookahead_arguments_)) group.add(*pending.command, pending.db, lookahead_arguments_);
     }
   }
@@ -60,19 +60,16 @@ std::size_t Clients::prefetch_reads(std::span<Session* const> sessions) {
 // session is listed once for each of its reads, and looked through once.
 void Clients::cancel_reads() {
   const std::uint64_t passed = group_.reads().passed();
-  const std::vector<ReadRounds::Round> rounds = group_.reads().take_all();
-  std::set<const Session*> cancelled;
-  for (const ReadRounds::Round& round : rounds) {
-    for (Session* session : round.sessions) {
-      if (!cancelled.insert(session).second) continue;
+  std::set<SessionId> cancelled;
+  for (const ReadRounds::Round& round : group_.reads().take_all()) {
+    for (const SessionId id : round.sessions) {
+      Session* const session = sessions_.find(id);
+      if (session == nullptr || !cancelled.insert(id).second) continue;
       for (Pending& pending : session->pending) {
         if (pending.kind == Pending::Kind::kRead && pending.round > passed) pending.cancelled = true;
       }
       drain(*session);
     }
-  }
-  for (const ReadRounds::Round& round : rounds) {
-    for (Session* session : round.sessions) sessions_.release(*session);
   }
 }
 
@@ -102,7 +99,7 @@ void Clients::drain(Session& session) {
   if (session.arena.capacity() > kArenaKept) session.arena.shrink_to_fit();
   session.pending.trim(kPendingKept);
   if (session.held(Hold::kOrder)) resume(session, Hold::kOrder);
-  if (session.closing && !session.closed) close_now(session);
+  if (session.closing) close_now(session);
 }
 
 // Runs the read at the session's front. False when it waits: for a stream to change (waiting_reads.cc), or because it
@@ -111,7 +108,7 @@ void Clients::drain(Session& session) {
 bool Clients::run_read(Session& session) {
   Pending& head = session.pending.front();
   // What only reads is left out for a client that is gone; WATCH and MIGRATE do more.
-  if (session.closed || (session.deaf && head.command->is(commands::kReadonly))) return true;
+  if (session.deaf && head.command->is(commands::kReadonly)) return true;
   // A pump inside a long read never runs another one, but a read inside apply may: one vector for each depth, kept.
   if (read_depth_ == read_commands_.size()) read_commands_.emplace_back();
   std::vector<std::string_view>& arguments = read_commands_[read_depth_++];
@@ -217,7 +214,7 @@ bool Clients::execute_read(Session& session, Pending& head, Arguments arguments,
   return true;
 }
 
-// Who answers by a lease looks at it again when the answer is there (pitfall C4); if it has ended, a quorum is asked.
+// Check the lease again after the read ran (pitfall C4). If it has ended, a quorum is asked.
 bool Clients::still_leads(const Pending& read) const {
   if (read.batch != 0 || read.round <= group_.reads().passed_by_quorum()) return true;
   return group_.raft()->lease_holds(host_.monotonic_us());
@@ -225,14 +222,11 @@ bool Clients::still_leads(const Pending& read) const {
 
 void Clients::wait_for_entry(Session& session, Pending& read) {
   read.round = 0;
-  read.batch = group_.want_entry(session);
-  sessions_.acquire(session);
+  read.batch = group_.want_entry(session.id());
 }
 
 void Clients::wait_for_round(Session& session, Pending& read) {
-  bool added = false;
-  read.round = group_.reads().join(&session, added);
-  if (added) sessions_.acquire(session);
+  read.round = group_.reads().join(session.id());
 }
 
 }  // namespace redraft::replica

@@ -24,27 +24,26 @@ std::span<const std::string_view> sent(const Command& command, const Applied& ap
 }  // namespace
 
 void Clients::batch_applied(const Batch& batch) {
-  for (Session* session : batch.writers) {
-    if (session == nullptr) continue;
-    if (!session->closed) drain(*session);
-    sessions_.release(*session);
-  }
-  for (Session* session : batch.readers) {
-    if (!session->closed) drain(*session);
-    sessions_.release(*session);
+  drain_all(batch.writers);
+  drain_all(batch.readers);
+}
+
+void Clients::drain_all(std::span<const SessionId> sessions) {
+  for (const SessionId id : sessions) {
+    if (Session* session = sessions_.find(id)) drain(*session);
   }
 }
 
 // The writer of an own batch's command gets the reply. For another node's client, or one that is gone, nobody reads it.
 resp::Writer& Clients::open(const Applied& command) {
   events_.command_begins();
-  Session* session = nullptr;
+  SessionId writer = kNoSession;
   if (!serving_.writers.empty()) {
-    session = serving_.writers.front();
+    writer = serving_.writers.front();
     serving_.writers = serving_.writers.subspan(1);
   }
-  serving_.gone = session != nullptr && session->closed;
-  serving_.session = serving_.gone ? nullptr : session;
+  serving_.session = writer == kNoSession ? nullptr : sessions_.find(writer);
+  serving_.gone = writer != kNoSession && serving_.session == nullptr;
   if (serving_.session != nullptr) {
     answer_overtaken(*serving_.session);
     ensure(!serving_.session->pending.empty() && serving_.session->pending.front().number == command.header.number,

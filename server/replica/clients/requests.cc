@@ -107,7 +107,7 @@ void Clients::process(Session& session) {
 void Clients::take_requests(Session& session) {
   session.taken_all = false;
   std::size_t taken = 0;
-  while (!session.held() && !session.closing && !session.closed) {
+  while (!session.held() && !session.closing) {
     if (waits_for_reader(session)) break;
     const auto outcome = session.parser.parse(session.input.unparsed());
     const std::size_t consumed = session.parser.consumed();
@@ -150,9 +150,9 @@ bool Clients::take_parsed(Session& session) {
   return true;
 }
 
-// Whoever asks for more than it reads gets the next answer when the last ones are gone: nobody can fill this node's
-// memory with replies. Who has sent as much as it is answered is no such client: libraries write a pipeline of any
-// length before they read. An operator who limits the output of such clients wants them to be closed instead.
+// A client that asks for more than it reads has to wait, so that it cannot fill this node's memory with replies. One
+// that has sent as much as it is answered does not: libraries write a whole pipeline before they read. Where the
+// operator has set an output limit, such clients are closed instead.
 bool Clients::waits_for_reader(Session& session) {
   const std::size_t unsent = session.unsent();
   if (unsent <= Session::kUnsentMin) {
@@ -472,9 +472,6 @@ void Clients::closed(Session& session) {
   blocked_.remove(session);
   read_waits_.remove(session.id());
   redis_replicas_.closed(session);
-  for (const Pending& pending : session.pending) {
-    if (pending.kind == Pending::Kind::kWrite) session.writes_pending = 0;
-  }
   if (!session.watched.empty()) unwatch(session);
   sessions_.close(session);
 }

@@ -114,7 +114,7 @@ void Users::log_out(Session& session) {
   }
   session.restricted = !present().unrestricted(0);
   session.authenticated = known() && present().open_to_strangers();
-  // Who may turn out to be let in is not cut off for a long request: it is told that the node is loading.
+  // A client that may yet be let in is not cut off for a long request: it is told that the node is loading.
   session.parser.set_authenticated(session.authenticated || !known());
 }
 
@@ -174,7 +174,7 @@ void Users::start(const store::Store& store, std::span<const UserChange> log, bo
 void Users::join_cluster() {
   if (state_ != State::kExpected) return;
   state_ = State::kUnknown;
-  // Who listens would hear what the cluster may forbid.
+  // A subscriber would hear what the cluster may forbid.
   sessions_.for_each([this](Session& session) {
     if ((session.monitor || session.subscribed()) && !session.closing) close_(session);
   });

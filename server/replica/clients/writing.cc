@@ -10,11 +10,8 @@ namespace redraft::replica {
 
 // The last of a command's entries brings `writer` the reply.
 std::uint64_t Clients::log(const CommandHeader& header, Arguments arguments, Session* writer) {
-  const std::uint64_t batch = group_.log(header, arguments, writer);
-  if (writer == nullptr) return batch;
-  writer->last_write_batch = batch;
-  sessions_.acquire(*writer);
-  return batch;
+  if (writer == nullptr) return group_.log(header, arguments);
+  return writer->last_write_batch = group_.log(header, arguments, writer->id());
 }
 
 void Clients::log_for(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments) {

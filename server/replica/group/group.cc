@@ -75,7 +75,7 @@ void Group::feed_later() {
   }
 }
 
-// Whoever wins by this vote begins its term with the wall clocks of a majority.
+// A vote goes with this node's status, so that the winner knows the wall clocks of a majority.
 void Group::send(const raft::Envelope& envelope) {
   const auto* vote = std::get_if<raft::RequestVoteReply>(&envelope.message);
   if (vote != nullptr && vote->granted && !vote->pre_vote) peers_.send_status_to(envelope.to.value, status());
@@ -85,7 +85,7 @@ void Group::send(const raft::Envelope& envelope) {
 // What a follower lacks was read from the disk.
 void Group::loaded(DiskDone done) {
   if (done.unreadable) {
-    // Our own state has that entry applied: with a snapshot of it the damaged part of the log is needed no more.
+    // Our own state has that entry applied: with a snapshot of it the damaged part of the log is not needed.
     host_.log(LogLevel::kWarning, "The log cannot be read: " + *done.unreadable);
     snapshots_.want_soon();
   }
@@ -117,7 +117,7 @@ void Group::expire() {
   if (next == 0 || now_.monotonic_us < last_expiry_entry_us_ + kExpiryEntryInterval_us) return;
   if (next > state_.store()->clock_ms() && next <= clock_.read_ms(now_)) {
     last_expiry_entry_us_ = now_.monotonic_us;
-    pipeline_.want_entry(nullptr);
+    pipeline_.want_entry(kNoSession);
   }
 }
 

@@ -118,7 +118,7 @@ class Group final : public Snapshots::Node {
   void found() { founding_ = true; }
   [[nodiscard]] bool founding() const { return founding_; }
   void seed_if_founding();
-  // This node is no member any more, and only says so.
+  // This node was removed, and only says so from now on.
   void leave() { removed_ = true; }
   [[nodiscard]] bool removed() const { return removed_; }
   [[nodiscard]] bool raft_leads() const;
@@ -132,13 +132,13 @@ class Group final : public Snapshots::Node {
   // proposing.cc
   // The one way into the log. The command joins the open batch, whose number is returned; a larger one of the node's
   // own goes in pieces. With a `writer` it fits into an entry, and that client gets the reply.
-  std::uint64_t log(const CommandHeader& header, Arguments arguments, Session* writer = nullptr);
+  std::uint64_t log(const CommandHeader& header, Arguments arguments, SessionId writer = kNoSession);
   std::uint64_t log(commands::CommandId id, const std::vector<std::string>& words);
   // For how many of its kind fit into an entry.
   void command_took(commands::CommandId id, std::uint64_t ns) { pipeline_.applied(id, ns); }
   [[nodiscard]] std::uint64_t open_batch() const { return pipeline_.open_number(); }
   // An entry for its clock alone, for which this client's read waits.
-  std::uint64_t want_entry(Session& reader) { return pipeline_.want_entry(&reader); }
+  std::uint64_t want_entry(SessionId reader) { return pipeline_.want_entry(reader); }
   // Own batches up to this one are applied or lost.
   [[nodiscard]] std::uint64_t resolved_batch() const { return resolved_batch_; }
   [[nodiscard]] bool room_for(std::size_t size) const;
@@ -265,7 +265,7 @@ class Group final : public Snapshots::Node {
   std::uint64_t stepped_down_us_ = 0;
   bool founding_ = false;  // this node founds the cluster and has not led yet
   bool seeding_ = false;   // leading, it has proposed the settings and users that the cluster begins with
-  bool removed_ = false;   // a member of its cluster no more
+  bool removed_ = false;   // from its cluster
   bool condemned_ = false;
   bool condemned_durably_ = false;
 

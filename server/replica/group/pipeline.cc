@@ -7,7 +7,8 @@
 
 namespace redraft::replica {
 
-std::uint64_t Pipeline::add(Session* writer, const CommandHeader& header, std::span<const std::string_view> arguments) {
+std::uint64_t Pipeline::add(SessionId writer, const CommandHeader& header,
+                            std::span<const std::string_view> arguments) {
   const std::size_t size = encoded_size(header, arguments);
   const std::uint64_t expected_ns = costs_.expected_ns(header.id);
   if (!has_room(size, expected_ns)) {
@@ -21,9 +22,9 @@ std::uint64_t Pipeline::add(Session* writer, const CommandHeader& header, std::s
   return open_number();
 }
 
-std::uint64_t Pipeline::want_entry(Session* reader) {
+std::uint64_t Pipeline::want_entry(SessionId reader) {
   wanted_ = true;
-  if (reader != nullptr) open_.readers.push_back(reader);
+  if (reader != kNoSession) open_.readers.push_back(reader);
   return open_number();
 }
 

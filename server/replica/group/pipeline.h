@@ -8,11 +8,10 @@
 
 #include "raft/types.h"
 #include "server/replica/group/command_costs.h"
+#include "server/replica/session_id.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
-
-class Session;
 
 // One entry that this node proposed, with what only this node knows of it: whose commands it holds, in their order.
 struct Batch {
@@ -21,8 +20,8 @@ struct Batch {
   raft::Term term;
   SharedBytes payload;
   std::uint64_t proposed_us = 0;
-  std::vector<Session*> writers;  // one per command; nullptr where no client of this node waits for it
-  std::vector<Session*> readers;  // sessions whose reads wait for this entry though they have no command in it
+  std::vector<SessionId> writers;  // one per command; kNoSession where no client of this node waits for it
+  std::vector<SessionId> readers;  // sessions whose reads wait for this entry though they have no command in it
 };
 
 // Group commit that adapts (docs/decisions/0014-group-commit.md). Writes of all sockets gather in one open batch, which
@@ -42,13 +41,13 @@ class Pipeline {
   [[nodiscard]] static bool fits(std::size_t encoded_size) { return encoded_size + 64 <= kPayloadMax; }
 
   // Adds a command that fits to the open batch, or to a new one where that has no room, and returns the number the
-  // batch will have. `writer` is nullptr where no client of this node waits for it.
-  std::uint64_t add(Session* writer, const CommandHeader& header, std::span<const std::string_view> arguments);
+  // batch will have. `writer` is kNoSession where no client of this node waits for it.
+  std::uint64_t add(SessionId writer, const CommandHeader& header, std::span<const std::string_view> arguments);
   // So long a command took to apply. A batch holds what is expected to fit into a turn.
   void applied(commands::CommandId id, std::uint64_t ns) { costs_.took(id, ns); }
   // The open batch closes at the next chance even without commands: an entry is wanted for its clock. Returns its
   // number.
-  std::uint64_t want_entry(Session* reader);
+  std::uint64_t want_entry(SessionId reader);
 
   [[nodiscard]] bool should_close(std::uint64_t now_us) const;
   // When `should_close` becomes true by time alone, if something waits.
@@ -84,8 +83,8 @@ class Pipeline {
   // What becomes one entry.
   struct Gathering {
     PayloadWriter payload;
-    std::vector<Session*> writers;
-    std::vector<Session*> readers;
+    std::vector<SessionId> writers;
+    std::vector<SessionId> readers;
     std::uint64_t expected_ns = 0;  // to apply it
   };
 
@@ -108,7 +107,7 @@ class Pipeline {
   Gathering open_;
   std::deque<Gathering> full_;  // the oldest first; the open one comes after them
   std::size_t full_bytes_ = 0;
-  std::vector<std::vector<Session*>> spare_;  // emptied vectors, so that no batch allocates
+  std::vector<std::vector<SessionId>> spare_;  // emptied vectors, so that no batch allocates
   bool wanted_ = false;
   std::uint64_t next_number_ = 1;  // of the batch that is closed next
   std::uint64_t last_close_us_ = 0;

@@ -17,8 +17,8 @@ constexpr std::size_t kWalkedAheadMax = std::size_t{64} << 20;
 
 }  // namespace
 
-std::uint64_t Group::log(const CommandHeader& header, Arguments arguments, Session* writer) {
-  if (writer != nullptr || Pipeline::fits(encoded_size(header, arguments))) {
+std::uint64_t Group::log(const CommandHeader& header, Arguments arguments, SessionId writer) {
+  if (writer != kNoSession || Pipeline::fits(encoded_size(header, arguments))) {
     return pipeline_.add(writer, header, arguments);
   }
   // Nobody could hold it back, so all of it joins the batches at once; no two such commands begin in the same one.
@@ -27,7 +27,7 @@ std::uint64_t Group::log(const CommandHeader& header, Arguments arguments, Sessi
   std::uint64_t batch = 0;
   while (!pieces.empty()) {
     const Pieces::Piece piece = pieces.take();
-    batch = pipeline_.add(nullptr, piece.header, piece.arguments);
+    batch = pipeline_.add(kNoSession, piece.header, piece.arguments);
   }
   return batch;
 }

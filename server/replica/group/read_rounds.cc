@@ -4,9 +4,8 @@
 
 namespace redraft::replica {
 
-std::uint64_t ReadRounds::join(Session* session, bool& added) {
-  added = gathering_.empty() || gathering_.back() != session;
-  if (added) gathering_.push_back(session);
+std::uint64_t ReadRounds::join(SessionId session) {
+  if (gathering_.empty() || gathering_.back() != session) gathering_.push_back(session);
   return next_;
 }
 
@@ -32,7 +31,7 @@ void ReadRounds::confirmed(std::uint64_t number, raft::LogIndex index, bool by_l
   }
 }
 
-std::span<Session* const> ReadRounds::ready(raft::LogIndex applied) {
+std::span<const SessionId> ReadRounds::ready(raft::LogIndex applied) {
   while (served_ == passing_.size() && take_passed(applied)) continue;
   return std::span(passing_).subspan(served_);
 }

@@ -6,18 +6,17 @@
 #include <vector>
 
 #include "raft/types.h"
+#include "server/replica/session_id.h"
 
 namespace redraft::replica {
-
-class Session;
 
 // Read barriers (ReadIndex, thesis 6.4): all reads that arrive while a round is under way share the next one. A round
 // is passed when Raft has named its index and that index is applied here. Rounds pass in order.
 class ReadRounds {
  public:
   // The session has one more read waiting; returns the round that it waits for. All the reads that it sends in a row
-  // list it once: `added` says whether this one did, and the list refers to the session from then on.
-  std::uint64_t join(Session* session, bool& added);
+  // list it once.
+  std::uint64_t join(SessionId session);
   // The round to ask Raft for now, or 0: nobody waits, or one is under way.
   [[nodiscard]] std::uint64_t begin();
   // Raft answered: everything up to `index` must be applied first. `by_lease`: without asking anybody.
@@ -28,10 +27,10 @@ class ReadRounds {
     bool confirmed = false;
     bool by_lease = false;
     raft::LogIndex index;
-    std::vector<Session*> sessions;
+    std::vector<SessionId> sessions;
   };
   // Sessions whose round is passed at `applied`, the next one first; `served` takes that. Empty: there is none.
-  [[nodiscard]] std::span<Session* const> ready(raft::LogIndex applied);
+  [[nodiscard]] std::span<const SessionId> ready(raft::LogIndex applied);
   void served() { ++served_; }
   // Takes everything, confirmed or not, when leadership is lost.
   [[nodiscard]] std::vector<Round> take_all();
@@ -44,11 +43,11 @@ class ReadRounds {
  private:
   [[nodiscard]] bool take_passed(raft::LogIndex applied);
 
-  std::vector<Session*> gathering_;
+  std::vector<SessionId> gathering_;
   std::deque<Round> under_way_;  // at most one unconfirmed
-  std::vector<Session*> passing_;
+  std::vector<SessionId> passing_;
   std::size_t served_ = 0;  // of them
-  std::vector<std::vector<Session*>> spare_;
+  std::vector<std::vector<SessionId>> spare_;
   std::uint64_t next_ = 1;
   std::uint64_t passed_ = 0;
   std::uint64_t passed_by_quorum_ = 0;

@@ -45,7 +45,7 @@ class ReplicatedLog {
   // ---- The disk
   // Everything up to the ticket is durable. A `Persisted` step has to follow.
   void synced(raft::Ticket ticket, Time now);
-  // True when the disk is full since now, or no more.
+  // True when the disk has just filled up, or has room again.
   [[nodiscard]] bool note_room(const DiskDone& done, Time now);
   // Where a majority of the machines went down together nobody is left to bring back what they had not synced.
   void give_up_unsynced(Time now);

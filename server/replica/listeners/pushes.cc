@@ -3,7 +3,7 @@
 namespace redraft::replica {
 
 void Pushes::send(Session& session, std::string_view bytes) {
-  if (session.closing || session.closed) return;
+  if (session.closing) return;
   if (running_ > 0) {
     waiting_.push_back({session.id(), bytes.size()});
     bytes_ += bytes;

@@ -209,7 +209,7 @@ void Node::was_removed(const std::string& sentence) {
   group_.news().role = true;
   host_.log(
       LogLevel::kWarning,
-      "This node is a member of its cluster no more: " + sentence +
+      "This node was removed from its cluster: " + sentence +
           ". It serves nothing from now on. To use the machine again, stop it, empty the directory and join anew.");
 }
 

@@ -172,7 +172,7 @@ void Node::settle_role() {
   group_.seed_if_founding();
 }
 
-// Whoever leads has the connection to the server whose data the cluster has.
+// Only the leader connects to the server that the cluster follows.
 void Node::follow_source() {
   const store::Store& store = *group_.state().store();
   const bool follows = store.follows() && group_.leading();

@@ -113,9 +113,8 @@ void Maintenance::move(std::uint64_t term, std::uint64_t leader) {
 bool Maintenance::awaits_moves() const {
   if (node_.now().monotonic_us >= moving_until_us_) return false;
   bool any = false;
-  node_.clients().sessions().for_each([&](const Session& session) {
-    any = any || (session.notices != Notices::kNone && !session.closing && !session.closed);
-  });
+  node_.clients().sessions().for_each(
+      [&](const Session& session) { any = any || (session.notices != Notices::kNone && !session.closing); });
   return any;
 }
 
