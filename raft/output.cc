@@ -28,6 +28,7 @@ void Output::clear() {
   snapshot_discarded = false;
   snapshot_wanted = false;
   forgetful_member.reset();
+  yields_for_disk = false;
   overruled = false;
   repaired = false;
   compacted_to.reset();

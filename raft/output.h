@@ -110,6 +110,7 @@ struct Output {
   bool snapshot_discarded = false;  // the state just offered by SnapshotReceived is not wanted
   bool snapshot_wanted = false;     // a follower needs one and this node has none new enough
   std::optional<ForgetfulMember> forgetful_member;
+  bool yields_for_disk = false;  // this leader begins to hand over, or steps down: its disk is full or stuck
   bool overruled = false;  // the leader's log lacks what is committed here: all state is to come from a peer
   // Restored::may_vote was false, or DiskRequest::forgot said so, and everything this node may have acknowledged before
   // is on its disk again. To be made durable; then VotingRestored. Said once.

@@ -287,6 +287,7 @@ void Raft::hand_over_for_disk() {
     const bool caught_up = progress.vouches && progress.match_index == log_.last_index();
     if (!caught_up || !progress.recently_active || !configuration().is_voter(progress.node)) continue;
     if (disk_full_ && !progress.has_room) continue;
+    out_->yields_for_disk = true;
     transfer_target_ = progress.node;
     transfer_elapsed_ = 0;
     check_transfer();
@@ -298,6 +299,7 @@ void Raft::tick_leader() {
   if (disk_full_ || is_disk_stalled(config_.disk_stall_ticks_max / 2)) hand_over_for_disk();
   if (is_disk_stalled(config_.disk_stall_ticks_max)) {
     // Alive on the network and dead on disk: somebody else can do better (storage-faults row 18).
+    out_->yields_for_disk = true;
     become_follower(hard_state_.term, NodeId{});
     return;
   }

@@ -234,6 +234,9 @@ TEST_F(RepairTest, AStuckDiskLosesTheLeadershipAndAShortStallDoesNot) {
   world_->node(stuck).stall_disk(true);
   client.say({"SET", "key:7", "value"});
   ASSERT_TRUE(world_->run_until(3'000'000, [&] { return world_->leader() != nullptr && leader().id() != stuck; }));
+  EXPECT_TRUE(std::ranges::any_of(world_->node(stuck).log_lines, [](const std::string& line) {
+    return line.ends_with("disk has not finished a write for too long");
+  }));
   world_->run_for(500'000);
   write(8, 12);
   world_->node(stuck).stall_disk(false);

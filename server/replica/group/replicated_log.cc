@@ -84,6 +84,10 @@ void ReplicatedLog::carry_out(Time now) {
     promises_.push_back({output_.promises_after, std::exchange(output_.promises, {})});
   }
   if (output_.disk.forgot || output_.forgetful_member) tell_forgotten();
+  if (output_.yields_for_disk) {
+    const std::string trouble = disk_full() ? "is full" : "has not finished a write for too long";
+    host_.log(LogLevel::kWarning, "Giving up the leadership: this node's disk " + trouble);
+  }
   if (output_.disk.wanted()) write(std::exchange(output_.disk, {}), now);
   if (output_.repaired) {
     DiskRequest request;
