@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parent))
 
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, wait_for  # noqa: E402
 from mixed_work import Work  # noqa: E402
 from resp import Closed, command  # noqa: E402
 
@@ -75,8 +75,8 @@ class Client(threading.Thread):
 
 def held_by(node):
     """Memory, descriptors and disk of one node."""
-    files = (path.stat().st_size for path in Path(node.directory).rglob("*") if path.is_file())
-    return {"memory": node.rss(), "descriptors": len(os.listdir(f"/proc/{node.pid}/fd")), "disk": sum(files)}
+    disk = wait_for(lambda: sum(path.stat().st_size for path in Path(node.directory).rglob("*")), "size")
+    return {"memory": node.rss(), "descriptors": len(os.listdir(f"/proc/{node.pid}/fd")), "disk": disk}
 
 
 class Soak(unittest.TestCase):
