@@ -126,6 +126,13 @@ class Libraries(unittest.TestCase):
         self.begin({"cluster", "plain"})
         self.go_through_everything()
 
+    @unittest.skipUnless(LONG, "phpredis and redisc are installed for --long")
+    def test_followers_with_slots(self):
+        """`lasting`: a cluster client that turns only to masters, and is never made anew."""
+        self.clustered = True
+        self.begin({"cluster", "lasting"}, ["--cluster-follower-slots", "yes"])
+        self.go_through_everything()
+
     def test_sentinel_clients(self):
         self.clustered = False
         self.begin({"sentinel"}, ["--cluster-enabled", "no"])

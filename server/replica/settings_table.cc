@@ -379,6 +379,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     special("http-bind", Type::kWords, kOurs | kAtStart | kMulti, "127.0.0.1 -::1"),
     choice("log-format", kOurs, "legacy", "legacy logfmt json"),
     choice("log-timestamp-format", kOurs, "legacy", "legacy iso8601 milliseconds"),
+    flag("cluster-follower-slots", kOurs, false),
     choice("redirect-mode", kOurs | kAtStart, "redirect", "redirect proxy"),
 });
 // clang-format on

@@ -24,8 +24,10 @@ function leader(array $ports): Redis
     throw new Exception('no node knows a leader');
 }
 
+$cluster = fn () => new RedisCluster(null, array_map(fn ($port) => "127.0.0.1:$port", $ports), 0.5, 0.5);
 work([
     'plain' => fn () => connected('127.0.0.1', $ports[0]),
-    'cluster' => fn () => new RedisCluster(null, array_map(fn ($port) => "127.0.0.1:$port", $ports), 0.5, 0.5),
+    'cluster' => $cluster,
+    'lasting' => $cluster,
     'sentinel' => fn () => leader($ports),
 ]);

@@ -1,5 +1,5 @@
 <?php
-// What the drivers for PHP share. $connect[$way]() is a client; after an error another one is made.
+// What the drivers for PHP share. $connect[$way]() is a client; after an error another one is made, but for `lasting`.
 function work(array $connect): void
 {
     global $way, $key;
@@ -13,7 +13,7 @@ function work(array $connect): void
             echo "$number\n";
         } catch (Exception $error) {
             echo "$number ", get_class($error), ' ', strtok($error->getMessage(), "\n"), "\n";
-            $client = null;
+            $client = $way === 'lasting' ? $client : null;
         }
         usleep(20000);
     }

@@ -5,6 +5,7 @@
 #include "server/commands/table/cluster.h"
 #include "server/replica/local/handlers.h"
 #include "server/replica/local/node_names.h"
+#include "server/replica/local/shards.h"
 #include "server/store/slot.h"
 
 namespace redraft::replica::local {
@@ -14,7 +15,6 @@ namespace {
 // The Redis Cluster protocol shown on top of one Raft group: its leader is the master of all slots, the other members
 // are its replicas, the config epoch is the term (redis-semantics, "Who answers what").
 
-constexpr std::int64_t kLastSlot = 16383;
 constexpr std::int64_t kPeerPortOffset = 10000;
 
 bool refused_as_disabled(LocalContext& context, const NodeView& view) {
@@ -44,20 +44,73 @@ const MemberView* named_member(LocalContext& context, const NodeView& view, std:
   return nullptr;
 }
 
-// The owner of the slots first, as every client expects its master there.
-std::vector<const MemberView*> owner_and_replicas(const NodeView& view) {
-  std::vector<const MemberView*> members;
-  const std::uint64_t owner = slot_owner(view);
-  for (const MemberView& member : view.members) {
-    if (member.node == owner) members.insert(members.begin(), &member);
-    if (member.node != owner) members.push_back(&member);
+std::vector<Shard> shards_for(LocalContext& context, const NodeView& view) {
+  return shards_of(view, *context.actions.settings().find("cluster-follower-slots") == "yes");
+}
+
+const Shard& shard_of(const std::vector<Shard>& shards, std::uint64_t node) {
+  const auto own = std::ranges::find(shards, node, &Shard::master);
+  return own == shards.end() ? shards.front() : *own;
+}
+
+void write_slots_node(LocalContext& context, const NodeView& view, const MemberView& member) {
+  const EndpointType type = endpoint_type(context);
+  context.reply.array(4);
+  if (type == EndpointType::kUnknown) {
+    context.reply.null();
+  } else {
+    context.reply.bulk(endpoint_of(type, member));
   }
-  return members;
+  context.reply.integer(member.port);
+  context.reply.bulk(node_name(view, member.node));
+  // What is known of it beside the endpoint.
+  const bool ip = type != EndpointType::kIp;
+  const bool hostname = type != EndpointType::kHostname && !member.hostname.empty();
+  context.reply.map((ip ? 1u : 0u) + (hostname ? 1u : 0u));
+  if (ip) {
+    context.reply.bulk("ip");
+    context.reply.bulk(member.host);
+  }
+  if (hostname) {
+    context.reply.bulk("hostname");
+    context.reply.bulk(member.hostname);
+  }
+}
+
+void write_shards_node(LocalContext& context, const NodeView& view, const MemberView& member, std::uint64_t owner) {
+  const bool tls = member.tls_port != 0;
+  const bool plain = member.port != member.tls_port;
+  context.reply.map(6 + (member.hostname.empty() ? 0 : 1) + (tls ? 1 : 0) + (plain ? 1 : 0));
+  context.reply.bulk("id");
+  context.reply.bulk(node_name(view, member.node));
+  if (plain) {
+    context.reply.bulk("port");
+    context.reply.integer(member.port);
+  }
+  if (tls) {
+    context.reply.bulk("tls-port");
+    context.reply.integer(member.tls_port);
+  }
+  context.reply.bulk("ip");
+  context.reply.bulk(member.host);
+  context.reply.bulk("endpoint");
+  context.reply.bulk(endpoint_of(endpoint_type(context), member));
+  if (!member.hostname.empty()) {
+    context.reply.bulk("hostname");
+    context.reply.bulk(member.hostname);
+  }
+  context.reply.bulk("role");
+  context.reply.bulk(member.node == owner ? "master" : "replica");
+  context.reply.bulk("replication-offset");
+  context.reply.integer(static_cast<std::int64_t>(member.self ? view.last_index : member.match_index));
+  context.reply.bulk("health");
+  const bool loading = (member.self && view.loading) || member.receiving_snapshot;
+  context.reply.bulk(loading ? "loading" : member.self || member.link_up ? "online" : "fail");
 }
 
 // One line of CLUSTER NODES. Pings and pongs are zero: they would make the nodes' answers differ.
-std::string node_line(const NodeView& view, const MemberView& member) {
-  const std::uint64_t owner = slot_owner(view);
+std::string node_line(const NodeView& view, const Shard& shard, const MemberView& member) {
+  const std::uint64_t owner = shard.master;
   std::string line = node_name(view, member.node) + " " + member.host + ":" + std::to_string(member.port) + "@" +
                      std::to_string(member.peer_port);
   if (!member.hostname.empty()) line += "," + member.hostname;
@@ -67,7 +120,9 @@ std::string node_line(const NodeView& view, const MemberView& member) {
   line += " " + (member.node == owner || owner == 0 ? std::string("-") : node_name(view, owner));
   line += " 0 0 " + std::to_string(view.term);
   line += member.self || member.link_up ? " connected" : " disconnected";
-  if (member.node == owner) line += " 0-16383";
+  if (member.node != owner) return line;
+  line += " " + std::to_string(shard.first_slot);
+  if (shard.last_slot != shard.first_slot) line += "-" + std::to_string(shard.last_slot);
   return line;
 }
 
@@ -89,85 +144,37 @@ std::optional<std::uint32_t> slot_argument(LocalContext& context, std::size_t i,
 void cluster_slots(LocalContext& context) {
   const NodeView view = view_for(context);
   if (refused_as_disabled(context, view)) return;
-  if (slot_owner(view) == 0) return context.reply.array(0);
-  const std::vector<const MemberView*> members = owner_and_replicas(view);
-  const EndpointType type = endpoint_type(context);
-  context.reply.array(1);
-  const resp::Writer::Deferred begin = context.reply.defer();
-  std::size_t count = 2;
-  context.reply.integer(0);
-  context.reply.integer(kLastSlot);
-  for (const MemberView* member : members) {
+  if (slot_owner(view) == 0 || view.members.empty()) return context.reply.array(0);
+  const std::vector<Shard> shards = shards_for(context, view);
+  context.reply.array(shards.size());
+  for (Shard shard : shards) {
     // A replica that cannot be reached is left out, so that clients do not send reads there.
-    if (member != members.front() && !member->self && !member->link_up) continue;
-    context.reply.array(4);
-    if (type == EndpointType::kUnknown) {
-      context.reply.null();
-    } else {
-      context.reply.bulk(endpoint_of(type, *member));
-    }
-    context.reply.integer(member->port);
-    context.reply.bulk(node_name(view, member->node));
-    // What is known of it beside the endpoint.
-    const bool ip = type != EndpointType::kIp;
-    const bool hostname = type != EndpointType::kHostname && !member->hostname.empty();
-    context.reply.map((ip ? 1u : 0u) + (hostname ? 1u : 0u));
-    if (ip) {
-      context.reply.bulk("ip");
-      context.reply.bulk(member->host);
-    }
-    if (hostname) {
-      context.reply.bulk("hostname");
-      context.reply.bulk(member->hostname);
-    }
-    ++count;
+    std::erase_if(shard.members, [first = shard.members.front()](const MemberView* member) {
+      return member != first && !member->self && !member->link_up;
+    });
+    context.reply.array(2 + shard.members.size());
+    context.reply.integer(shard.first_slot);
+    context.reply.integer(shard.last_slot);
+    for (const MemberView* member : shard.members) write_slots_node(context, view, *member);
   }
-  context.reply.end_array(begin, count);
 }
 
 void cluster_shards(LocalContext& context) {
   const NodeView view = view_for(context);
   if (refused_as_disabled(context, view)) return;
-  const std::uint64_t owner = slot_owner(view);
-  context.reply.array(1);
-  context.reply.map(2);
-  context.reply.bulk("slots");
-  context.reply.array(owner == 0 ? 0 : 2);
-  if (owner != 0) {
-    context.reply.integer(0);
-    context.reply.integer(kLastSlot);
-  }
-  context.reply.bulk("nodes");
-  context.reply.array(view.members.size());
-  for (const MemberView* member : owner_and_replicas(view)) {
-    const bool tls = member->tls_port != 0;
-    const bool plain = member->port != member->tls_port;
-    context.reply.map(6 + (member->hostname.empty() ? 0 : 1) + (tls ? 1 : 0) + (plain ? 1 : 0));
-    context.reply.bulk("id");
-    context.reply.bulk(node_name(view, member->node));
-    if (plain) {
-      context.reply.bulk("port");
-      context.reply.integer(member->port);
+  const std::vector<Shard> shards = shards_for(context, view);
+  context.reply.array(shards.size());
+  for (const Shard& shard : shards) {
+    context.reply.map(2);
+    context.reply.bulk("slots");
+    context.reply.array(shard.master == 0 ? 0 : 2);
+    if (shard.master != 0) {
+      context.reply.integer(shard.first_slot);
+      context.reply.integer(shard.last_slot);
     }
-    if (tls) {
-      context.reply.bulk("tls-port");
-      context.reply.integer(member->tls_port);
-    }
-    context.reply.bulk("ip");
-    context.reply.bulk(member->host);
-    context.reply.bulk("endpoint");
-    context.reply.bulk(endpoint_of(endpoint_type(context), *member));
-    if (!member->hostname.empty()) {
-      context.reply.bulk("hostname");
-      context.reply.bulk(member->hostname);
-    }
-    context.reply.bulk("role");
-    context.reply.bulk(member->node == owner ? "master" : "replica");
-    context.reply.bulk("replication-offset");
-    context.reply.integer(static_cast<std::int64_t>(member->self ? view.last_index : member->match_index));
-    context.reply.bulk("health");
-    const bool loading = (member->self && view.loading) || member->receiving_snapshot;
-    context.reply.bulk(loading ? "loading" : member->self || member->link_up ? "online" : "fail");
+    context.reply.bulk("nodes");
+    context.reply.array(shard.members.size());
+    for (const MemberView* member : shard.members) write_shards_node(context, view, *member, shard.master);
   }
 }
 
@@ -175,7 +182,8 @@ void cluster_nodes(LocalContext& context) {
   const NodeView view = view_for(context);
   if (refused_as_disabled(context, view)) return;
   std::string text;
-  for (const MemberView& member : view.members) text += node_line(view, member) + "\n";
+  const std::vector<Shard> shards = shards_for(context, view);
+  for (const MemberView& member : view.members) text += node_line(view, shard_of(shards, member.node), member) + "\n";
   context.reply.verbatim("txt", text);
 }
 
@@ -196,7 +204,7 @@ void cluster_info(LocalContext& context) {
   field("cluster_slots_pfail", "0");
   field("cluster_slots_fail", view.leader != 0 ? "0" : slots);
   field("cluster_known_nodes", std::to_string(view.members.size()));
-  field("cluster_size", "1");
+  field("cluster_size", std::to_string(shards_for(context, view).size()));
   field("cluster_current_epoch", std::to_string(view.term));
   field("cluster_my_epoch", std::to_string(view.term));
   field("cluster_stats_messages_sent", "0");
@@ -273,10 +281,11 @@ void cluster_replicas(LocalContext& context) {
   if (refused_as_disabled(context, view)) return;
   const MemberView* master = named_member(context, view, context.arguments[2]);
   if (master == nullptr) return;
-  if (master->node != slot_owner(view)) return context.reply.error("ERR The specified node is not a master");
-  context.reply.array(view.members.size() - 1);
-  for (const MemberView& member : view.members) {
-    if (member.node != master->node) context.reply.bulk(node_line(view, member));
+  const Shard shard = shard_of(shards_for(context, view), master->node);
+  if (master->node != shard.master) return context.reply.error("ERR The specified node is not a master");
+  context.reply.array(shard.members.size() - 1);
+  for (const MemberView* member : shard.members) {
+    if (member != master) context.reply.bulk(node_line(view, shard, *member));
   }
 }
 

@@ -16,9 +16,9 @@ namespace {
 constexpr std::string_view kCustomaryName = "mymaster";
 
 // A map of texts, flat in RESP2, as Sentinel answers.
-class Fields {
+class SentinelFields {
  public:
-  explicit Fields(resp::Writer& reply) : reply_(reply), begin_(reply.defer()) {}
+  explicit SentinelFields(resp::Writer& reply) : reply_(reply), begin_(reply.defer()) {}
   void add(std::string_view name, std::string_view value) {
     reply_.bulk(name);
     reply_.bulk(value);
@@ -33,7 +33,7 @@ class Fields {
   std::size_t count_ = 0;
 };
 
-void add_instance(Fields& fields, const NodeView& view, const MemberView& member, std::string_view name,
+void add_instance(SentinelFields& fields, const NodeView& view, const MemberView& member, std::string_view name,
                   std::string_view role, bool down) {
   fields.add("name", name);
   fields.add("ip", member.host);
@@ -53,7 +53,7 @@ std::uint64_t quorum_of(const NodeView& view) {
 
 void add_master(LocalContext& context, const NodeView& view, const MemberView& leader, std::string_view name) {
   const std::uint64_t election_ms = context.actions.settings().values().election_timeout_ms;
-  Fields fields(context.reply);
+  SentinelFields fields(context.reply);
   add_instance(fields, view, leader, name, "master", view.leader == 0);
   fields.add("down-after-milliseconds", election_ms);
   fields.add("info-refresh", 0);
@@ -103,7 +103,7 @@ void sentinel_replicas(LocalContext& context) {
   for (const MemberView& member : view.members) {
     if (&member == leader) continue;
     const bool down = !member.self && !member.link_up;
-    Fields fields(context.reply);
+    SentinelFields fields(context.reply);
     add_instance(fields, view, member, member.host + ":" + std::to_string(member.port), "slave", down);
     fields.add("down-after-milliseconds", context.actions.settings().values().election_timeout_ms);
     fields.add("info-refresh", 0);
@@ -126,7 +126,7 @@ void sentinel_sentinels(LocalContext& context) {
   context.reply.array(static_cast<std::size_t>(others));
   for (const MemberView& member : view.members) {
     if (member.self) continue;
-    Fields fields(context.reply);
+    SentinelFields fields(context.reply);
     add_instance(fields, view, member, node_name(view, member.node), "sentinel", !member.link_up);
     fields.add("down-after-milliseconds", context.actions.settings().values().election_timeout_ms);
     fields.add("last-hello-message", 0);

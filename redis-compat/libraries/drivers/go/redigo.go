@@ -17,8 +17,8 @@ func dial(address string) (redis.Conn, error) { return redis.Dial("tcp", address
 func redigo(way string) func(key string, number int) error {
 	pool := &redis.Pool{Dial: func() (redis.Conn, error) { return dial(addresses[0]) }}
 	switch way {
-	case "cluster":
-		return redigoCluster()
+	case "cluster", "lasting":
+		return redigoCluster(way == "lasting")
 	case "sentinel":
 		nodes := &sentinel.Sentinel{Addrs: addresses, MasterName: "mymaster", Dial: dial}
 		pool.Dial = func() (redis.Conn, error) {
@@ -43,8 +43,9 @@ func redigo(way string) func(key string, number int) error {
 	}
 }
 
-// By redisc, which does not turn to a node that was not a master before: after an error it takes a new Cluster.
-func redigoCluster() func(key string, number int) error {
+// By redisc, which does not turn to a node that was not a master before: after an error it takes a new Cluster,
+// unless followers have slots.
+func redigoCluster(lasting bool) func(key string, number int) error {
 	var cluster *redisc.Cluster
 	return func(key string, number int) error {
 		if cluster == nil {
@@ -55,7 +56,9 @@ func redigoCluster() func(key string, number int) error {
 			_, err = connection.Do("RPUSH", key, number)
 			connection.Close()
 		}
-		if err != nil {
+		if err != nil && lasting {
+			cluster.Refresh()
+		} else if err != nil {
 			cluster.Close()
 			cluster = nil
 		}
