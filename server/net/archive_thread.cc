@@ -1,11 +1,11 @@
 #include "server/net/archive_thread.h"
 
 #include <pthread.h>
-#include <spdlog/spdlog.h>
 
 #include <chrono>
 
 #include "server/net/clock.h"
+#include "server/net/say.h"
 
 namespace redraft::net {
 namespace {
@@ -15,7 +15,7 @@ constexpr std::chrono::milliseconds kPause{500};
 }  // namespace
 
 ArchiveThread::ArchiveThread(FileSystem& files, replica::ArchiveFeed& feed, const replica::Archiver::Options& options)
-    : archiver_(files, feed, options, [](const std::string& line) { spdlog::warn("{}", line); }),
+    : archiver_(files, feed, options, [](const std::string& line) { say::warning("{}", line); }),
       thread_([this] { run(); }) {
   pthread_setname_np(thread_.native_handle(), "archive");
 }

@@ -1,7 +1,5 @@
 #include "server/net/clients.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -9,6 +7,7 @@
 #include "server/net/listen_address.h"
 #include "server/net/listener.h"
 #include "server/net/process.h"
+#include "server/net/say.h"
 
 namespace redraft::net {
 namespace {
@@ -199,7 +198,7 @@ void Clients::check_input(Client& client) {
     hold_back(client);
   }
   if (unparsed <= settings_.client_query_buffer_limit || session.address().own_process) return;
-  spdlog::warn("Closing client that reached max query buffer length: id={} addr={} ({} bytes)", session.id(),
+  say::warning("Closing client that reached max query buffer length: id={} addr={} ({} bytes)", session.id(),
                session.address().peer, unparsed);
   drop(client);
 }
@@ -229,7 +228,7 @@ bool Clients::is_stuck(Client& client) {
   client.stuck_s = waits && session.bytes_out == client.stuck_at ? client.stuck_s + 1 : 0;
   client.stuck_at = session.bytes_out;
   if (client.stuck_s < kCrowdPatience_s) return false;
-  spdlog::warn("Closing client id={} addr={}: it sends ever more requests and reads no reply", session.id(),
+  say::warning("Closing client id={} addr={}: it sends ever more requests and reads no reply", session.id(),
                session.address().peer);
   return true;
 }
@@ -279,7 +278,7 @@ void Clients::watch_crowd() {
   first_idle_s_ = moves || crowd_.size() == 1 ? 0 : first_idle_s_ + 1;
   first_bytes_ = first.counted_bytes;
   if (first_idle_s_ < kCrowdPatience_s) return;
-  spdlog::warn("Evicting client: id={} addr={} ({} bytes of a request that does not go on, while others wait)",
+  say::warning("Evicting client: id={} addr={} ({} bytes of a request that does not go on, while others wait)",
                first.session().id(), first.session().address().peer, first.counted_bytes);
   drop(first);
 }
@@ -288,7 +287,7 @@ void Clients::watch_crowd() {
 void Clients::check_output(Client& client, std::uint64_t now_us) {
   const replica::OutputLimit& limit = client.session().subscribed() ? settings_.output_pubsub : settings_.output_normal;
   if (client.closed() || !client.over_limit(limit, now_us)) return;
-  spdlog::warn("Client id={} addr={} scheduled to be closed ASAP for overcoming of output buffer limits.",
+  say::warning("Client id={} addr={} scheduled to be closed ASAP for overcoming of output buffer limits.",
                client.session().id(), client.session().address().peer);
   sink_.count_output_limit();
   drop(client);
@@ -309,7 +308,7 @@ void Clients::drop(Client& client) {
 }
 
 void Clients::give_up(Client& client, std::string_view why) {
-  spdlog::warn("Closing client id={} addr={}: {}", client.session().id(), client.session().address().peer, why);
+  say::warning("Closing client id={} addr={}: {}", client.session().id(), client.session().address().peer, why);
   drop(client);
 }
 
@@ -375,8 +374,8 @@ void Clients::keep_memory_bound() {
   for (const auto& [number, client] : by_number_) all.push_back(client.get());
   for (Client* client : eviction_.choose(std::move(all), max)) {
     const replica::Session& session = client->session();
-    spdlog::info("Evicting client: id={} addr={} name={} cmd={} user={} tot-mem={}", session.id(),
-                 session.address().peer, session.name, session.last_command, session.user, client->counted_memory);
+    say::notice("Evicting client: id={} addr={} name={} cmd={} user={} tot-mem={}", session.id(),
+                session.address().peer, session.name, session.last_command, session.user, client->counted_memory);
     sink_.count_evicted();
     drop(*client);
   }
@@ -431,7 +430,7 @@ void Clients::sweep(std::uint64_t now_us) {
       leaving_.push_back(number);
     } else if (timeout_ms != 0 && !session.held(replica::Hold::kBlocked) && !session.monitor && !session.subscribed() &&
                session.pending.empty() && session.active_ms + timeout_ms < now_ms) {
-      spdlog::debug("Closing idle client");
+      say::verbose("Closing idle client");
       leaving_.push_back(number);
     }
   }

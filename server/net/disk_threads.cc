@@ -1,9 +1,10 @@
 #include "server/net/disk_threads.h"
 
-#include <spdlog/spdlog.h>
 #include <unistd.h>
 
 #include <utility>
+
+#include "server/net/say.h"
 
 namespace redraft::net {
 namespace {
@@ -22,8 +23,7 @@ constexpr microseconds kReserveRetry{500'000};
 }  // namespace
 
 void die_of_storage(const Error& error, ExitStatus status) {
-  spdlog::critical("{}", error.message);
-  spdlog::default_logger_raw()->flush();
+  say::fatal("{}", error.message);
   _exit(static_cast<int>(status));
 }
 

@@ -1,4 +1,3 @@
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <limits>
@@ -8,6 +7,7 @@
 
 #include "server/net/exit_status.h"
 #include "server/net/listen_address.h"
+#include "server/net/say.h"
 #include "server/net/server.h"
 
 // Where a node can be reached: by clients, by its own threads and by its peers.
@@ -67,7 +67,7 @@ Status Server::try_settings(std::span<const std::string_view> changed) {
   for (const OpenPort& open : ports_) wanted.push_back(open.port);
   Status tried = open_ports();
   if (!tried.ok()) {
-    spdlog::warn("{}", tried.error().message);
+    say::warning("{}", tried.error().message);
     tried = Error{ErrorCode::kInUse, "Unable to listen on this port. Check server logs."};
   } else if (const Status read = certificates_.read_changed(changed); !read.ok()) {
     tried = Error{ErrorCode::kInvalid, "Unable to update TLS configuration: " + read.error().message};
@@ -88,7 +88,7 @@ Status Server::listen_to_clients(std::uint16_t port, const Listener::Accepted& a
     if (!address.ok()) return address.error();
     auto listener = Listener::tcp(main_loop_.get(), *address, settings_.values().tcp_backlog, accepted);
     if (!listener.ok()) {
-      spdlog::warn("Warning: Could not create server TCP listening socket {}", listener.error().message);
+      say::warning("Warning: Could not create server TCP listening socket {}", listener.error().message);
       if (address->optional && listener.error().code == ErrorCode::kNotFound) continue;
       return Error{ErrorCode::kInUse, "Failed listening on port " + std::to_string(port) + " (" +
                                           listener.error().message + "), aborting."};
@@ -125,7 +125,7 @@ Status Server::expect_newcomers() {
   const unsigned port = values.peer_port != 0 ? values.peer_port : values.main_port() + 10000U;
   if (values.main_port() == 0 || port > std::numeric_limits<std::uint16_t>::max()) return Done{};
   if (const Status listening = listen_to_peers(); !listening.ok()) {
-    spdlog::info("No other node can join this one: {}", listening.error().message);
+    say::notice("No other node can join this one: {}", listening.error().message);
   }
   return Done{};
 }
@@ -158,7 +158,7 @@ Status Server::listen_to_peers() {
 void Server::set_peers(std::span<const replica::PeerAddress> peers) {
   if (!peers.empty()) {
     if (const Status listening = listen_to_peers(); !listening.ok()) {
-      spdlog::critical("{}", listening.error().message);
+      say::fatal("{}", listening.error().message);
       stop(static_cast<int>(ExitStatus::kConfiguration));
       return;
     }

@@ -1,7 +1,7 @@
-#include <spdlog/spdlog.h>
 
 #include <utility>
 
+#include "server/net/say.h"
 #include "server/net/server.h"
 #include "server/net/tls/directives.h"
 
@@ -14,7 +14,7 @@ void Server::follow_source(const std::string& source, std::uint32_t databases) {
   if (own_door_.empty()) {
     Result<std::string> door = listen_to_own_threads();
     if (!door) {
-      spdlog::warn("REPLICAOF: {}", door.error().message);
+      say::warning("REPLICAOF: {}", door.error().message);
       return;
     }
     own_door_ = std::move(*door);
@@ -31,7 +31,7 @@ void Server::follow_source(const std::string& source, std::uint32_t databases) {
   if (*settings_.find("tls-replication") == "yes") {
     auto context = tls::Context::read_for_client(tls::options_of(settings_));
     if (!context) {
-      spdlog::warn("REPLICAOF: no TLS: {}", context.error().message);
+      say::warning("REPLICAOF: no TLS: {}", context.error().message);
       return;
     }
     options.source.tls = std::move(*context);

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <cerrno>
 #include <chrono>
@@ -15,6 +16,8 @@
 #include <memory>
 #include <mutex>
 #include <utility>
+
+#include "server/net/say.h"
 
 namespace redraft::net {
 namespace {
@@ -134,3 +137,16 @@ void set_log_role(LogRole now) {
 }
 
 }  // namespace redraft::net
+
+void redraft::say::line(Level level, fmt::string_view format, fmt::format_args values) noexcept {
+  using enum spdlog::level::level_enum;
+  constexpr std::array kLevels{trace, debug, info, warn, critical};
+  const auto its_level = kLevels[static_cast<std::size_t>(level)];
+  spdlog::logger& logger = *spdlog::default_logger_raw();
+  if (!logger.should_log(its_level)) return;
+  try {
+    logger.log(its_level, spdlog::string_view_t(fmt::vformat(format, values)));
+  } catch (const std::bad_alloc&) {
+    logger.log(its_level, format);
+  }
+}

@@ -1,4 +1,3 @@
-#include <spdlog/spdlog.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -27,6 +26,7 @@
 #include "server/net/process.h"
 #include "server/net/proxy/proxy_port.h"
 #include "server/net/restore_tool.h"
+#include "server/net/say.h"
 #include "server/net/server.h"
 #include "server/net/shared_archive_feed.h"
 #include "server/net/tls/directives.h"
@@ -40,6 +40,7 @@
 
 namespace {
 
+namespace say = redraft::say;
 using redraft::Error;
 using redraft::Result;
 using redraft::Status;
@@ -67,7 +68,7 @@ constexpr const char* kUsage =
     "       redraft-server --port 7004 --dir node-4 --join 127.0.0.1:7001\n";
 
 int refuse(const Error& error, ExitStatus status) {
-  spdlog::critical("{}", error.message);
+  say::fatal("{}", error.message);
   return static_cast<int>(status);
 }
 
@@ -77,15 +78,15 @@ static_assert(static_cast<int>(ExitStatus::kRebuild) == redraft::replica::kRebui
 void tell_of_foreign_data(redraft::FileSystem& files, const redraft::replica::Settings& settings, bool is_new) {
   const std::string& directory = settings.values().dir;
   const std::string dump = directory + "/" + *settings.find("dbfilename");
-  if (is_new) spdlog::info("The directory {} is new: this node begins without data", directory);
+  if (is_new) say::notice("The directory {} is new: this node begins without data", directory);
   if (files.exists(dump)) {
     if (is_new) {
-      spdlog::warn(
+      say::warning(
           "{} is a Redis's data. To bring them in, when this node serves: redraft-server --import {} HOST:PORT", dump,
           dump);
     } else {
       if (!settings.values().save_points.empty()) return;
-      spdlog::warn("{} is not written by this node, so it is no backup of it: SAVE and BGSAVE write to {}/snapshot",
+      say::warning("{} is not written by this node, so it is no backup of it: SAVE and BGSAVE write to {}/snapshot",
                    dump, directory);
     }
   }
@@ -93,7 +94,7 @@ void tell_of_foreign_data(redraft::FileSystem& files, const redraft::replica::Se
   const std::array<std::string, 2> logs{*settings.find("appenddirname"), *settings.find("appendfilename")};
   for (const std::string& name : logs) {
     if (!files.exists(directory + "/" + name)) continue;
-    spdlog::warn(
+    say::warning(
         "{}/{} is a Redis's data. To bring them in, when this node serves: redraft-server --import {}/{} HOST:PORT",
         directory, name, directory, name);
   }
@@ -200,9 +201,9 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
     }
   }
   redraft::net::free_memory_in_background();
-  spdlog::info("redraft {} (speaks Redis {}), pid {}, is starting", redraft::replica::kRedraftVersion,
-               redraft::replica::kRedisVersion, getpid());
-  for (const std::string& warning : warnings) spdlog::warn("{}", warning);
+  say::notice("redraft {} (speaks Redis {}), pid {}, is starting", redraft::replica::kRedraftVersion,
+              redraft::replica::kRedisVersion, getpid());
+  for (const std::string& warning : warnings) say::warning("{}", warning);
   auto pid_file = std::make_unique<redraft::net::PidFile>(settings.values().pid_file);
 
   const Result<std::uint32_t> clients = redraft::net::raise_descriptor_limit(settings.values().maxclients);
@@ -228,7 +229,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   if (!storage.ok()) return refuse(storage.error(), redraft::net::status_of_start(storage.error()));
   tell_of_foreign_data(*files, settings, (*storage)->identity().boot == 1);
 
-  if (const auto line = redraft::replica::fit_log_to_disk(settings, *files)) spdlog::warn("{}", *line);
+  if (const auto line = redraft::replica::fit_log_to_disk(settings, *files)) say::warning("{}", *line);
   (*storage)->set_bounds(redraft::replica::log_bounds(settings.values()));
 
   auto server = std::make_unique<redraft::net::Server>(settings, *files, **storage);
@@ -245,7 +246,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   archive_thread.reset();
   http_port->reset();
   proxy_port->reset();
-  spdlog::warn("redraft is now ready to exit, bye bye...");
+  say::warning("redraft is now ready to exit, bye bye...");
   if (server->loading()) {
     // Nothing has been promised yet, and the loading thread may need minutes.
     pid_file.reset();

@@ -2,12 +2,13 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <spdlog/spdlog.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <limits>
 #include <utility>
+
+#include "server/net/say.h"
 
 namespace redraft::net {
 namespace {
@@ -92,7 +93,7 @@ bool PeerNetwork::drop_a_stranger() {
 void PeerNetwork::accepted(UniqueStream socket) {
   if (inbound_ >= kInboundMax) {
     if (told_full_us_ == 0 || now_us_ >= told_full_us_ + kTellFull_us) {
-      spdlog::warn("{} connections are open at the port of the peers: those that say nothing go", inbound_);
+      say::warning("{} connections are open at the port of the peers: those that say nothing go", inbound_);
       told_full_us_ = now_us_;
     }
     if (!drop_a_stranger()) return;
@@ -140,12 +141,12 @@ void PeerNetwork::down(Link& link, const std::string& reason) {
   Dialer* dialer = found->second.dialer;
   const bool unheard = dialer != nullptr && !link.heard();
   if (dialer != nullptr) {
-    spdlog::debug("Link to node {} ({}:{}) is down: {}", dialer->address().node, dialer->address().host,
-                  dialer->address().peer_port, reason);
+    say::verbose("Link to node {} ({}:{}) is down: {}", dialer->address().node, dialer->address().host,
+                 dialer->address().peer_port, reason);
     dialer->disconnected(now_us_);
     if (unheard) dialer->tries_tls = !link.encrypted();
   } else {
-    spdlog::debug("Inbound peer link {} is down: {}", link.id().value, reason);
+    say::verbose("Inbound peer link {} is down: {}", link.id().value, reason);
     --inbound_;
   }
   link.close();

@@ -1,7 +1,6 @@
 #include "server/net/process.h"
 
 #include <fcntl.h>
-#include <spdlog/spdlog.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -17,6 +16,7 @@
 #include <utility>
 
 #include "server/net/peer_network.h"
+#include "server/net/say.h"
 
 namespace redraft::net {
 namespace {
@@ -67,15 +67,15 @@ int notify_systemd(const char* socket_name, const std::string& state) {
 bool begin_under_systemd() {
   const char* socket_name = std::getenv("NOTIFY_SOCKET");
   if (socket_name == nullptr) {
-    spdlog::warn("systemd supervision error: NOTIFY_SOCKET not found!");
+    say::warning("systemd supervision error: NOTIFY_SOCKET not found!");
     return false;
   }
   if (const int failure = notify_systemd(socket_name, "STATUS=Redis is loading...\n"); failure != 0) {
-    spdlog::warn("systemd supervision error: sd_notify: {}", std::strerror(failure));
+    say::warning("systemd supervision error: sd_notify: {}", std::strerror(failure));
     return false;
   }
   systemd_supervises = true;
-  spdlog::info(
+  say::notice(
       "Supervised by systemd. Please make sure you set appropriate values for TimeoutStartSec and TimeoutStopSec in "
       "your service unit.");
   return true;
@@ -83,10 +83,10 @@ bool begin_under_systemd() {
 
 bool begin_under_upstart() {
   if (std::getenv("UPSTART_JOB") == nullptr) {
-    spdlog::warn("upstart supervision requested, but UPSTART_JOB not found!");
+    say::warning("upstart supervision requested, but UPSTART_JOB not found!");
     return false;
   }
-  spdlog::info("supervised by upstart, will stop to signal readiness.");
+  say::notice("supervised by upstart, will stop to signal readiness.");
   std::raise(SIGSTOP);
   unsetenv("UPSTART_JOB");
   return true;
@@ -105,7 +105,7 @@ void tell_service_manager(const std::string& state) {
   const char* socket_name = systemd_supervises ? std::getenv("NOTIFY_SOCKET") : nullptr;
   if (socket_name == nullptr) return;
   if (const int failure = notify_systemd(socket_name, state); failure != 0) {
-    spdlog::warn("systemd supervision error: sd_notify: {}", std::strerror(failure));
+    say::warning("systemd supervision error: sd_notify: {}", std::strerror(failure));
   }
 }
 
@@ -113,7 +113,7 @@ PidFile::PidFile(std::string path) : path_(std::move(path)) {
   if (path_.empty()) return;
   std::FILE* file = std::fopen(path_.c_str(), "w");
   if (file == nullptr) {
-    spdlog::warn("Failed to write PID file: {}", std::strerror(errno));
+    say::warning("Failed to write PID file: {}", std::strerror(errno));
     path_.clear();
     return;
   }
@@ -143,7 +143,7 @@ std::uint64_t take_all_descriptors() {
 Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients) {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
-    spdlog::warn(
+    say::warning(
         "Unable to obtain the current NOFILE limit ({}), assuming 1024 and setting the max clients "
         "configuration accordingly.",
         std::strerror(errno));
@@ -162,7 +162,7 @@ Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients) {
   }
   getrlimit(RLIMIT_NOFILE, &limit);
   if (limit.rlim_cur >= wanted) {
-    spdlog::info("Increased maximum number of open files to {} (it was originally set to {}).", wanted, before);
+    say::notice("Increased maximum number of open files to {} (it was originally set to {}).", wanted, before);
     return maxclients;
   }
   if (limit.rlim_cur <= kReservedDescriptors) {
@@ -172,9 +172,9 @@ Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients) {
                                           std::to_string(wanted) + ". Exiting."};
   }
   const auto fits = static_cast<std::uint32_t>(limit.rlim_cur - kReservedDescriptors);
-  spdlog::warn("You requested maxclients of {} requiring at least {} max file descriptors.", maxclients, wanted);
-  spdlog::warn("Server can't set maximum open files to {} because of OS error: {}.", wanted, std::strerror(failure));
-  spdlog::warn(
+  say::warning("You requested maxclients of {} requiring at least {} max file descriptors.", maxclients, wanted);
+  say::warning("Server can't set maximum open files to {} because of OS error: {}.", wanted, std::strerror(failure));
+  say::warning(
       "Current maximum open files is {}. maxclients has been reduced to {} to compensate for low ulimit. If "
       "you need higher maxclients increase 'ulimit -n'.",
       limit.rlim_cur, fits);

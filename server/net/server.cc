@@ -2,7 +2,6 @@
 
 #include <sched.h>
 #include <signal.h>
-#include <spdlog/spdlog.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -20,6 +19,7 @@
 #include "server/net/log.h"
 #include "server/net/process.h"
 #include "server/net/process_view.h"
+#include "server/net/say.h"
 
 namespace redraft::net {
 namespace {
@@ -146,7 +146,7 @@ void Server::signalled(int signal_number) {
   // A stop may have been called off since (SHUTDOWN ABORT).
   if (terminating_ && (stopping_ || replica_->phase() == replica::Phase::kStopping)) {
     // As in Redis: who asks twice does not want to wait.
-    spdlog::warn("You insist... exiting now.");
+    say::warning("You insist... exiting now.");
     stop(static_cast<int>(ExitStatus::kClean));
     stop_deadline_us_ = now_.monotonic_us;
     farewell_us_ = 0;
@@ -155,7 +155,7 @@ void Server::signalled(int signal_number) {
   terminating_ = true;
   // A node that is told to end does not start itself again.
   if (stopping_ == static_cast<int>(ExitStatus::kRebuild)) stopping_ = static_cast<int>(ExitStatus::kClean);
-  spdlog::warn("Received {} scheduling shutdown...", signal_number == SIGINT ? "SIGINT" : "SIGTERM");
+  say::warning("Received {} scheduling shutdown...", signal_number == SIGINT ? "SIGINT" : "SIGTERM");
   replica_->terminate(static_cast<int>(ExitStatus::kClean));
 }
 
@@ -239,7 +239,7 @@ void Server::deliver() {
     Loaded loaded = std::move(std::get<Loaded>(result));
     replica_->start(std::move(loaded));
     loader_.reset();
-    spdlog::info("Ready to accept connections");
+    say::notice("Ready to accept connections");
     tell_service_manager("STATUS=Ready to accept connections\nREADY=1\n");
     return;
   }
@@ -403,8 +403,7 @@ void Server::serve_busy_clients() {
   if (!stopping_) return;
   // SHUTDOWN NOSAVE: half of a command is done in memory, so nothing may be done with that any more. To the log this is
   // a crash, after which the command's entry is applied from its beginning.
-  spdlog::warn("Leaving in the middle of a script, as SHUTDOWN NOSAVE demands. Bye bye...");
-  spdlog::default_logger_raw()->flush();
+  say::warning("Leaving in the middle of a script, as SHUTDOWN NOSAVE demands. Bye bye...");
   _exit(*stopping_);
 }
 
@@ -433,16 +432,16 @@ void Server::random_bytes(std::span<char> into) {
 void Server::log(replica::LogLevel level, const std::string& line) {
   switch (level) {
     case replica::LogLevel::kDebug:
-      spdlog::trace("{}", line);
+      say::debug("{}", line);
       break;
     case replica::LogLevel::kVerbose:
-      spdlog::debug("{}", line);
+      say::verbose("{}", line);
       break;
     case replica::LogLevel::kNotice:
-      spdlog::info("{}", line);
+      say::notice("{}", line);
       break;
     case replica::LogLevel::kWarning:
-      spdlog::warn("{}", line);
+      say::warning("{}", line);
       break;
   }
 }
@@ -475,7 +474,7 @@ void Server::setting_changed(std::string_view name) {
   if (fits.ok() && *fits == settings_.values().maxclients) return;
   const std::uint32_t kept = fits.ok() ? *fits : static_cast<std::uint32_t>(clients_.count());
   if (const Status set = settings_.set("maxclients", std::to_string(kept)); !set.ok()) {
-    spdlog::warn("maxclients stays: {}", set.error().message);
+    say::warning("maxclients stays: {}", set.error().message);
   }
 }
 

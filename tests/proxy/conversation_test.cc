@@ -12,6 +12,7 @@
 #include "base/random.h"
 #include "resp/reply_reader.h"
 #include "resp/request.h"
+#include "server/net/proxy/shared_reads.h"
 
 namespace redraft::proxy {
 namespace {
@@ -103,21 +104,38 @@ class ConversationTest : public ::testing::Test {
     asked_.emplace_back(words[0]);
     conversation_.from_client(resp::encode_request(words));
   }
+  void begin_anew() {
+    std::destroy_at(&conversation_);
+    std::construct_at(&conversation_, true);
+    shared_.reset();
+  }
+  static std::string some_of(std::string& bytes, Random& random) {
+    const std::string piece = bytes.substr(0, 1 + random.below(bytes.size()));
+    bytes.erase(0, piece.size());
+    return piece;
+  }
+  // Reads go by a shared connection whenever they may, and that breaks now and then.
+  void share(Random& random) {
+    if (conversation_.may_lend() && (shared_ == nullptr || shared_->over())) {
+      shared_ = std::make_unique<SharedReads>(conversation_);
+      shared_node_ = std::make_unique<Node>(data_, node_->name());
+    }
+    if (shared_ == nullptr) return;
+    if (conversation_.may_lend() && shared_->has_room()) shared_->borrow(conversation_, [this] { ++loans_; });
+    if (!shared_->to_leader().empty()) shared_node_->take(some_of(shared_->to_leader(), random));
+    if (!shared_node_->replies.empty()) shared_->from_leader(some_of(shared_node_->replies, random));
+    if (random.below(100) == 0) shared_->end();
+    conversation_.send_requests();
+  }
   // Some bytes go one way or the other.
   void step(Random& random) {
-    const auto some = [&](std::string& bytes) {
-      const std::size_t size = 1 + random.below(bytes.size());
-      const std::string piece = bytes.substr(0, size);
-      bytes.erase(0, size);
-      return piece;
-    };
     if (conversation_.wants_another() || node_ == nullptr) {
       node_ = std::make_unique<Node>(data_, conversation_.leader().empty() ? "b:1" : conversation_.leader());
       conversation_.connected();
     } else if (!conversation_.to_leader().empty() && random.below(2) == 0) {
-      node_->take(some(conversation_.to_leader()));
+      node_->take(some_of(conversation_.to_leader(), random));
     } else if (!node_->replies.empty()) {
-      conversation_.from_leader(some(node_->replies));
+      conversation_.from_leader(some_of(node_->replies, random));
     }
   }
   void settle() {
@@ -142,6 +160,9 @@ class ConversationTest : public ::testing::Test {
   }
 
   Data data_;
+  int loans_ = 0;
+  std::unique_ptr<Node> shared_node_;
+  std::unique_ptr<SharedReads> shared_;
   Conversation conversation_{true};
   std::unique_ptr<Node> node_;
   std::vector<std::string> asked_;
@@ -170,7 +191,7 @@ TEST_F(ConversationTest, AWriteThatMayHaveRunIsInDoubtAndAReadIsRepeated) {
 
 TEST_F(ConversationTest, AWriteThatItsClientGaveUpOnDoesNotRunLater) {
   for (const bool early : {true, false}) {
-    conversation_ = Conversation{true};
+    begin_anew();
     conversation_.connected();  // to a leader that stands still
     ask({"INCR", "x"});
     if (early) conversation_.hang_up();
@@ -281,8 +302,7 @@ TEST_F(ConversationTest, NothingIsLostDoubledOrOutOfOrder) {
     SCOPED_TRACE(seed);
     Random random(seed);
     data_ = Data();
-    conversation_.~Conversation();
-    new (&conversation_) Conversation(true);
+    begin_anew();
     node_.reset();
     asked_.clear();
     for (int i = 0; i < 400; ++i) {
@@ -300,8 +320,16 @@ TEST_F(ConversationTest, NothingIsLostDoubledOrOutOfOrder) {
         ask({"CLIENT", "ONCE", std::to_string(i)});
         ask({"INCR", "x"});
       }
-      step(random);
+      // Half of the seeds have a client that mostly reads, and is mostly answered before it goes on.
+      const bool reader = seed % 2 == 0;
+      if (reader && dice > 12) ask({"GET", "x"});
+      for (std::uint64_t steps = reader ? random.below(24) : 1; steps > 0; --steps) {
+        share(random);
+        step(random);
+      }
     }
+    shared_.reset();
+    conversation_.send_requests();
     for (int i = 0; i < 20000; ++i) step(random);
     const std::vector<Reply> all = replies();
     ASSERT_EQ(all.size(), asked_.size());
@@ -321,6 +349,7 @@ TEST_F(ConversationTest, NothingIsLostDoubledOrOutOfOrder) {
     ASSERT_GE(data_.counters["x"], least);
     ASSERT_LE(data_.counters["x"], least + doubtful);
   }
+  EXPECT_GT(loans_, 1000);
 }
 
 }  // namespace

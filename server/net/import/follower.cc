@@ -2,7 +2,6 @@
 
 #include <poll.h>
 #include <pthread.h>
-#include <spdlog/spdlog.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -13,6 +12,7 @@
 #include <utility>
 
 #include "resp/number.h"
+#include "server/net/say.h"
 
 namespace redraft::net {
 namespace {
@@ -78,7 +78,7 @@ void Follower::replicate(const Replication::Options& options) {
   if (interrupted(0)) return;
   const std::string sentence = options.source.address.host + ":" + options.source.address.port + ": " + why;
   if (std::exchange(last_trouble_, sentence) != sentence) {
-    spdlog::warn("REPLICAOF: no connection to {}; trying again", sentence);
+    say::warning("REPLICAOF: no connection to {}; trying again", sentence);
   }
   replica::local::SourceView down = view();
   down.up = down.syncing = false;

@@ -1,7 +1,6 @@
 #include "server/net/import/replication.h"
 
 #include <poll.h>
-#include <spdlog/spdlog.h>
 #include <time.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 #include "resp/number.h"
 #include "server/commands/letter_case.h"
 #include "server/net/import/dump_request.h"
+#include "server/net/say.h"
 
 namespace redraft::net {
 namespace {
@@ -48,10 +48,10 @@ Error Replication::run() {
   if (!dump) return dump.error();
   const std::string name = options_.source.address.host + ":" + options_.source.address.port;
   if (*dump) {
-    spdlog::info("REPLICAOF: {} sends all its data{}", name, known ? ", since it has forgotten where we were" : "");
+    say::notice("REPLICAOF: {} sends all its data{}", name, known ? ", since it has forgotten where we were" : "");
     if (Status loaded = load(); !loaded) return loaded.error();
   }
-  spdlog::info("REPLICAOF: following {} from offset {}", name, position_->offset);
+  say::notice("REPLICAOF: following {} from offset {}", name, position_->offset);
   const Status ended = stream();
   return ended.ok() ? Error{ErrorCode::kIo, "the connection ended"} : ended.error();
 }
@@ -99,8 +99,7 @@ Status Replication::load() {
                                           std::to_string(options_.databases) +
                                           ": found it with as many as `databases` says there"};
   }
-  spdlog::info("REPLICAOF: a dump of {} bytes comes in, and then takes the place of what is here",
-               dump->bytes().size());
+  say::notice("REPLICAOF: a dump of {} bytes comes in, and then takes the place of what is here", dump->bytes().size());
   view_.sync_bytes = dump->bytes().size();
   position_->db = static_cast<std::uint32_t>(file->stream_db());
   Status loaded = load_items(*file);
@@ -230,7 +229,7 @@ Status Replication::log_batch(const std::string& to) {
     if (outcome == Batch::Outcome::kDone) break;
     if (outcome == Batch::Outcome::kNotAsSuch) continue;
     if (replies && !std::exchange(warned, true)) {
-      spdlog::warn("REPLICAOF: nothing can be written now, trying again: {}", replies->back().text);
+      say::warning("REPLICAOF: nothing can be written now, trying again: {}", replies->back().text);
     }
     if (!pause(-1, kMoment)) return Error{ErrorCode::kIo, "this node does not lead any more"};
     const Result<std::string> there = ask_position();
@@ -245,7 +244,7 @@ Status Replication::log_batch(const std::string& to) {
 }
 
 void Replication::note_left_out(const std::string& what) {
-  if (++view_.left_out <= kToldMax) spdlog::warn("REPLICAOF: {}", what);
+  if (++view_.left_out <= kToldMax) say::warning("REPLICAOF: {}", what);
 }
 
 void Replication::look() {

@@ -143,6 +143,7 @@ void ConnectionState::apply_hello(Arguments arguments) {
 }
 
 void ConnectionState::apply_client(std::string_view subcommand, Arguments arguments) {
+  peculiar_ = peculiar_ || subcommand == "reply" || subcommand == "no-touch";
   if (subcommand == "reply") {
     silent_ = equals_ignoring_case(arguments[2], "off") || (silent_ && equals_ignoring_case(arguments[2], "skip"));
     skips_one_ = !silent_ && equals_ignoring_case(arguments[2], "skip");
@@ -189,6 +190,7 @@ void ConnectionState::run_transaction() {
   for (const std::vector<std::string>& change : changes) {
     const std::vector<std::string_view> words(change.begin(), change.end());
     apply(*commands::find_command(words), words);
+    peculiar_ = true;
   }
 }
 
@@ -199,6 +201,17 @@ void ConnectionState::end_transaction() {
   transaction_.clear();
   transaction_bytes_ = 0;
   forget_id();
+}
+
+ConnectionState::Step ConnectionState::login() const {
+  Step all{.request = login_, .replies = login_.empty() ? 0U : 1U};
+  const auto add = [&all](std::string_view name, std::string_view value) {
+    all.request += resp::encode_request({name, value});
+    ++all.replies;
+  };
+  if (resp3()) add("HELLO", protocol_);
+  if (!database_.empty()) add("SELECT", database_);
+  return all;
 }
 
 std::vector<ConnectionState::Step> ConnectionState::rebuild() {

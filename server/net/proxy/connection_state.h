@@ -49,6 +49,11 @@ class ConnectionState {
   // Instead of `apply`: it was answered with an error, or is an EXEC that ran nothing.
   void failed(const commands::Command& command);
 
+  // What its reads do depends on `login` alone.
+  [[nodiscard]] bool reads_plainly() const { return !peculiar_ && !monitors_ && !tracks() && !subscribed(); }
+  // Its user, protocol and database, as one step.
+  [[nodiscard]] Step login() const;
+
   // Not if it names another connection of the last leader (CLIENT TRACKING with REDIRECT).
   [[nodiscard]] bool can_rebuild() const { return !tracks_for_another_; }
   // The connection is lost, and these make another one like it.
@@ -80,6 +85,7 @@ class ConnectionState {
   bool silent_ = false;     // CLIENT REPLY OFF
   bool skips_one_ = false;  // CLIENT REPLY SKIP was the last command
   bool monitors_ = false;
+  bool peculiar_ = false;  // CLIENT NO-TOUCH, or a change of which no reply has told whether it worked
 
   bool has_id_ = false;
   std::string once_;  // the request that brought the id, if it came before MULTI

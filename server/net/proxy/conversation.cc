@@ -1,7 +1,6 @@
 #include "server/net/proxy/conversation.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "resp/request.h"
@@ -29,6 +28,10 @@ bool is_repeatable(const commands::Command& command) {
   if (command.is(commands::kReadonly) || command.id == CommandId::kClientOnce) return true;
   if (command.where != commands::Where::kLocal || command.is(commands::kWrite)) return command.name == "watch";
   return !command.is(commands::kAdmin) || (command.categories & commands::kConnection) != 0;
+}
+
+bool is_quick_read(const commands::Command& command) {
+  return command.is(commands::kReadonly) && command.is(commands::kFast) && command.where == commands::Where::kLeader;
 }
 
 // The first element of an array or push of texts, such as "message".
@@ -66,7 +69,7 @@ bool Conversation::unread() const {
 // Nothing of the client's leaves before the leader has accepted its user and its database.
 bool Conversation::may_send() const {
   const bool rebuilding = !queue_.empty() && queue_.front().command == nullptr;
-  return open_ && !over_ && settled_ == 0 && !mistaken_ && !rebuilding;
+  return open_ && !over_ && settled_ == 0 && !mistaken_ && !rebuilding && borrower_ == nullptr;
 }
 
 void Conversation::send_requests() {
@@ -126,6 +129,8 @@ Conversation::Request Conversation::describe(Arguments arguments, std::size_t si
     request.stateful = true;
     request.replies = sent_.replies_to(*command, arguments);
     sent_.apply(*command, arguments);
+  } else {
+    request.quick_read = is_quick_read(*command);
   }
   return request;
 }
@@ -139,8 +144,11 @@ void Conversation::send_own(Part part, const std::string& request, std::size_t r
 
 void Conversation::connected() {
   wants_another_ = false;
-  const std::array<std::string_view, 3> words{"CLIENT", "PROXIED", local_ ? "LOCAL" : "REMOTE"};
-  send_own(Part::kGreeting, resp::encode_request(words), 1);
+  send_own(Part::kGreeting, greeting(), 1);
+}
+
+std::string Conversation::greeting() const {
+  return resp::encode_request({"CLIENT", "PROXIED", local_ ? "LOCAL" : "REMOTE"});
 }
 
 void Conversation::from_leader(std::string_view bytes) {
@@ -189,7 +197,7 @@ void Conversation::end_passing() {
 
 // What belongs to no request: messages, invalidations, lines of MONITOR.
 bool Conversation::is_unasked(std::string_view reply) const {
-  if (settled_ == queue_.size()) return true;
+  if (settled_ == queue_.size() || borrower_ != nullptr) return true;
   if (reply.front() == '+') return answered_.monitors() && reply.size() > 1 && reply[1] >= '0' && reply[1] <= '9';
   if (reply.front() == '>') return !kind_of(reply).ends_with("subscribe");
   return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() && kind_of(reply).ends_with("message");
@@ -279,6 +287,7 @@ void Conversation::finish_front(std::string_view reply) {
 
 void Conversation::finish(const Request& request, std::string_view reply) {
   if (request.stateful) remember(request, reply);
+  note_own_answer(request, reply);
   // Its password has changed, for example: it must not go on as somebody else.
   if (request.part == Part::kRebuild && reply.starts_with('-')) over_ = true;
   done_ += request.size;

@@ -12,6 +12,8 @@
 
 namespace redraft::proxy {
 
+class SharedReads;
+
 // One client of a proxy port and its connection to the leader, as bytes in and bytes out: no sockets, no clock. The
 // leader may change at any time. What it certainly did not run goes to the next one; what may have run there is
 // answered INDOUBT, and the next connection is brought to where the last one was. Replies keep the order of the
@@ -20,6 +22,9 @@ class Conversation {
  public:
   // `local`: the client is on this machine, for protected-mode.
   explicit Conversation(bool local) : local_(local) {}
+  ~Conversation() { leave_borrower(); }
+  Conversation(const Conversation&) = delete;
+  Conversation& operator=(const Conversation&) = delete;
 
   // ---- The client's side
   void from_client(std::string_view bytes);
@@ -60,6 +65,21 @@ class Conversation {
   // Nobody has led for long: whatever waits is answered so.
   void give_up(std::string_view why);
 
+  // ---- Reads by a shared connection, in lending.cc
+  static constexpr std::size_t kShortReplyMax = std::size_t{4} << 10;
+  // All that is unanswered is a few quick reads, and they are still in `to_leader`.
+  [[nodiscard]] bool may_lend() const;
+  // Then: the requests after which a new connection answers reads as this one does.
+  [[nodiscard]] const ConnectionState::Step& opening() const { return opening_; }
+  // Returns how many they are. Each gets `answer_lent`, or the rest `take_back`; then `send_requests` is due.
+  [[nodiscard]] std::size_t lend(SharedReads& borrower);
+  void answer_lent(std::string_view reply);
+  void take_back();
+  // What has come from the client goes to `to_leader`, if it may.
+  void send_requests();
+  // The next reads go by its own connection, so that the leader does not take the client for idle.
+  void show_life() { proven_ = false; }
+
  private:
   enum class Part : std::uint8_t {
     kClients,   // the client's own
@@ -75,17 +95,18 @@ class Conversation {
     std::size_t replies = 1;                     // that are still to come
     Part part = Part::kClients;
     Fate fate = Fate::kOpen;
-    bool stateful = false;   // what it does to the connection is remembered
-    bool queued = false;     // in a transaction
-    bool has_id = false;     // and so may be sent again
-    bool in_doubt = true;    // if the leader goes before it has answered: it may have changed something
-    std::string reply = {};  // while an earlier one was refused
+    bool stateful = false;    // what it does to the connection is remembered
+    bool quick_read = false;  // and nothing else: any connection of its user and database would do
+    bool queued = false;      // in a transaction
+    bool has_id = false;      // and so may be sent again
+    bool in_doubt = true;     // if the leader goes before it has answered: it may have changed something
+    std::string reply = {};   // while an earlier one was refused
   };
 
   static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // of longer replies the beginning tells enough
 
   [[nodiscard]] bool may_send() const;
-  void send_requests();
+  [[nodiscard]] std::string greeting() const;
   void send_unfinished();
   [[nodiscard]] bool send(std::span<const std::string_view> arguments, std::string_view raw);
   [[nodiscard]] Request describe(std::span<const std::string_view> arguments, std::size_t size);
@@ -104,6 +125,10 @@ class Conversation {
   void remember(const Request& request, std::string_view reply);
   void drop_silent();
   void drop_answered();
+
+  // lending.cc
+  void note_own_answer(const Request& request, std::string_view reply);
+  void leave_borrower();
 
   // failover.cc
   void rebuild();
@@ -135,6 +160,10 @@ class Conversation {
   ConnectionState sent_;      // with all that was sent
   ConnectionState answered_;  // with all that was answered
   bool mistaken_ = false;     // sent_ has something that failed: nothing is sent until all is answered
+
+  SharedReads* borrower_ = nullptr;  // has all that is in queue_
+  bool proven_ = false;              // see note_own_answer
+  ConnectionState::Step opening_;
 
   ReplyScanner scanner_;
   std::string partial_;   // of a reply that has not come whole

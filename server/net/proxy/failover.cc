@@ -92,6 +92,7 @@ void Conversation::doubt_what_would_be_overtaken() {
 // All that the last leader was sent has its fate. What it refused is sent to the next one, but for what would run
 // behind something later.
 void Conversation::start_over() {
+  leave_borrower();
   doubt_what_would_be_overtaken();
   while (!queue_.empty() && queue_.back().fate != Fate::kAnswered) queue_.pop_back();
   for (const Request& request : queue_) {
@@ -112,7 +113,7 @@ void Conversation::start_over() {
   scanner_ = ReplyScanner();
   partial_.clear();
   to_leader_.clear();
-  open_ = false;
+  open_ = proven_ = false;
   wants_another_ = searching_ = true;
   if (hung_up_) give_up(kTooLate);
 }

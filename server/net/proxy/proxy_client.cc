@@ -1,14 +1,10 @@
 #include "server/net/proxy/proxy_client.h"
 
-#include <spdlog/spdlog.h>
-
 #include <algorithm>
 #include <exception>
 #include <utility>
 
-#include "resp/number.h"
-#include "server/net/listener.h"
-#include "server/net/proxy/own_node.h"
+#include "server/net/say.h"
 
 namespace redraft::proxy {
 namespace {
@@ -24,14 +20,16 @@ constexpr std::uint64_t kAttemptEvery_ms = 100;
 constexpr std::uint64_t kSettlingMax_ms = 3000;
 constexpr std::uint64_t kLeaderlessMax_ms = 5000;
 constexpr std::uint64_t kDoubtMax_ms = 500;
-constexpr std::uint32_t kKeepalive_s = 30;
 constexpr std::uint32_t kHopsMax = 3;  // nodes may take each other for the leader for a while
 
 }  // namespace
 
-ProxyClient::ProxyClient(net::UniqueStream socket, bool local, Upstream& upstream,
+ProxyClient::ProxyClient(net::UniqueStream socket, bool local, Upstream& upstream, ReadPool& pool,
                          std::unique_ptr<net::tls::Codec> codec)
-    : upstream_(upstream), conversation_(local), client_(std::move(socket), *this, upstream.scratch, std::move(codec)) {
+    : upstream_(upstream),
+      pool_(pool),
+      conversation_(local),
+      client_(std::move(socket), *this, upstream.scratch, std::move(codec)) {
   now_ms_ = began_ms_ = leaderless_ms_ = agreed_ms_ = settling_ms_ = uv_now(upstream_.loop);
   connect(upstream_.leader.value_or(""));
   unsettle();
@@ -70,13 +68,18 @@ void ProxyClient::written(Stream&) {
   unsettle();
 }
 
+void ProxyClient::reads_returned() {
+  reads_returned_ = true;
+  unsettle();
+}
+
 void ProxyClient::unsettle() {
   if (!std::exchange(unsettled_, true)) upstream_.unsettled.push_back(this);
 }
 
 // What goes wrong with one client's bytes is that client's end, not the process's.
 void ProxyClient::give_up(std::string_view why) {
-  spdlog::warn("Closing a client of the proxy port: {}", why);
+  say::warning("Closing a client of the proxy port: {}", why);
   done_ = true;
 }
 
@@ -86,6 +89,7 @@ void ProxyClient::settle() noexcept {
   unsettled_ = false;
   if (done_) return;
   try {
+    if (std::exchange(reads_returned_, false)) conversation_.send_requests();
     if (client_ended_ && !conversation_.hung_up()) conversation_.hang_up();
     follow_leader();
     exchange();
@@ -101,12 +105,13 @@ void ProxyClient::follow_leader() {
   if (conversation_.over()) leader_.reset();
   if (!conversation_.wants_another() || leader_ == nullptr) return;
   leader_.reset();
-  // Who refused and names nobody is asked again a little later.
-  const bool knows_none = conversation_.leader().empty() && leader_name_.empty();
+  // A node that refused and names no leader is asked again a little later.
+  const bool knows_none = conversation_.leader().empty() && dial_.leader().empty();
   if (!knows_none && ++hops_ <= kHopsMax) connect(conversation_.leader());
 }
 
 void ProxyClient::exchange() {
+  pool_.offer(conversation_, dial_.leader(), [this] { reads_returned(); });
   if (leader_ != nullptr) leader_->write(conversation_.to_leader());
   exchange_with_client();
   if (leader_ != nullptr && !leader_gone_) leader_->read(!conversation_.unread());
@@ -128,36 +133,14 @@ bool ProxyClient::takes_requests() const {
 }
 
 void ProxyClient::connect(const std::string& leader) {
-  leader_name_ = leader;
   attempt_ms_ = now_ms_;
-  attempt_.reset();
-  if (leader.empty()) {
-    net::UniqueStream socket = connect_to_node(upstream_.loop, upstream_.node);
-    if (socket != nullptr) connected(0, std::move(socket));
-    return;
-  }
-  const std::size_t colon = leader.rfind(':');
-  const auto port = static_cast<std::uint16_t>(resp::parse_int64(leader.substr(colon + 1)).value_or(0));
-  attempt_.emplace(upstream_.loop, [this](int status, net::UniqueStream socket) {
-    connected(status, std::move(socket));
-    unsettle();
-  });
-  if (attempt_->start(leader.substr(0, colon), port) != 0) attempt_.reset();
+  dial_.start(leader);  // if that fails, `advance` tries again
 }
 
-void ProxyClient::connected(int status, net::UniqueStream socket) {
-  attempt_.reset();
-  if (status != 0) return;  // `advance` tries again
-  uv_os_fd_t fd = -1;
-  if (!leader_name_.empty() && uv_fileno(&socket->handle, &fd) == 0) net::tune_tcp(fd, kKeepalive_s);
-  std::unique_ptr<net::tls::Codec> codec;
-  if (!leader_name_.empty() && upstream_.leaders_by_tls) {
-    net::tls::UniqueSsl ssl = upstream_.tls->connect(leader_name_.substr(0, leader_name_.rfind(':')));
-    if (ssl == nullptr) return;
-    codec = std::make_unique<net::tls::Codec>(std::move(ssl));
-  }
-  leader_ = std::make_unique<Stream>(std::move(socket), *this, upstream_.scratch, std::move(codec));
+void ProxyClient::connected(std::unique_ptr<Stream> stream) {
+  leader_ = std::move(stream);
   conversation_.connected();
+  unsettle();
 }
 
 void ProxyClient::advance(std::uint64_t now_ms) {
@@ -165,14 +148,15 @@ void ProxyClient::advance(std::uint64_t now_ms) {
   unsettle();
   if (client_.shaking_hands() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
   if (done_ || conversation_.over()) return;
+  conversation_.show_life();
   if (!conversation_.settling()) settling_ms_ = now_ms;
   // A leader that stands still keeps its connections; this node knows when another one leads.
-  const bool leads = !upstream_.leader || *upstream_.leader == leader_name_;
+  const bool leads = !upstream_.leader || *upstream_.leader == dial_.leader();
   if (leads) agreed_ms_ = now_ms;
   const bool deposed = now_ms > std::max(agreed_ms_, heard_ms_) + kDoubtMax_ms;
   if (leader_ != nullptr && (deposed || now_ms > settling_ms_ + kSettlingMax_ms)) conversation_.lost();
-  const bool late = attempt_ && now_ms > attempt_ms_ + kAttemptMax_ms;
-  if (leader_ == nullptr && (late || (!attempt_ && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
+  const bool late = dial_.under_way() && now_ms > attempt_ms_ + kAttemptMax_ms;
+  if (leader_ == nullptr && (late || (!dial_.under_way() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
     hops_ = 0;
     connect("");
   }

@@ -2,36 +2,19 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
-#include <span>
 #include <string>
-#include <vector>
 
-#include "server/net/connector.h"
 #include "server/net/proxy/conversation.h"
+#include "server/net/proxy/read_pool.h"
 #include "server/net/proxy/stream.h"
-#include "server/net/tls/context.h"
+#include "server/net/proxy/upstream.h"
 
 namespace redraft::proxy {
-
-class ProxyClient;
-
-// Where connections to leaders begin. Shared by all clients of a port, and outlives them.
-struct Upstream {
-  uv_loop_t* loop;
-  std::span<char> scratch;
-  std::string node;                   // this node's own socket for proxied clients (net::Listener::own_threads)
-  std::size_t held = 0;               // bytes, by all clients
-  std::optional<std::string> leader;  // as this node said last: host:port, or empty for itself; none before that
-  std::shared_ptr<const net::tls::Context> tls;  // null: nothing is encrypted
-  bool leaders_by_tls = false;
-  std::vector<ProxyClient*> unsettled = {};  // something happened to them in this turn
-};
 
 // One client of a proxy port with the sockets of its conversation.
 class ProxyClient final : public Stream::Owner {
  public:
-  ProxyClient(net::UniqueStream socket, bool local, Upstream& upstream,
+  ProxyClient(net::UniqueStream socket, bool local, Upstream& upstream, ReadPool& pool,
               std::unique_ptr<net::tls::Codec> codec = nullptr);
   ~ProxyClient() override { upstream_.held -= held_; }
   ProxyClient(const ProxyClient&) = delete;
@@ -56,17 +39,18 @@ class ProxyClient final : public Stream::Owner {
   void give_up(std::string_view why);
   void follow_leader();
   void connect(const std::string& leader);
-  void connected(int status, net::UniqueStream socket);
+  void connected(std::unique_ptr<Stream> stream);
+  void reads_returned();
   void exchange();
   void exchange_with_client();
   [[nodiscard]] bool takes_requests() const;
 
   Upstream& upstream_;
+  ReadPool& pool_;
   Conversation conversation_;
   Stream client_;
   std::unique_ptr<Stream> leader_;
-  std::string leader_name_;  // of that connection, or of the attempt
-  std::optional<net::Connector> attempt_;
+  Dial dial_{upstream_, *this, [this](std::unique_ptr<Stream> stream) { connected(std::move(stream)); }};
   std::size_t held_ = 0;  // its share of upstream_.held
   std::uint64_t now_ms_ = 0;
   std::uint64_t began_ms_ = 0;
@@ -77,6 +61,7 @@ class ProxyClient final : public Stream::Owner {
   std::uint64_t heard_ms_ = 0;       // when that last said anything
   std::uint32_t hops_ = 0;           // redirects in a row
   bool unsettled_ = false;
+  bool reads_returned_ = false;  // from the pool
   bool leader_gone_ = false;
   bool client_ended_ = false;  // it sends no more
   bool client_gone_ = false;   // and reads no more

@@ -46,10 +46,12 @@ class ProxyPort::Thread {
   ProxyClient& add(net::UniqueStream socket, bool local, std::unique_ptr<net::tls::Codec> codec);
   void tick();
   void settle();
+  void settle_clients();
 
   std::vector<char> scratch_bytes_;
   net::Loop loop_;
   Upstream upstream_;
+  ReadPool pool_{upstream_};
   OwnNode node_;
   std::size_t clients_max_;
   std::optional<net::tls::Options> tls_;
@@ -203,14 +205,21 @@ void ProxyPort::Thread::accept_passed() {
 }
 
 ProxyClient& ProxyPort::Thread::add(net::UniqueStream socket, bool local, std::unique_ptr<net::tls::Codec> codec) {
-  auto owned = std::make_unique<ProxyClient>(std::move(socket), local, upstream_, std::move(codec));
+  auto owned = std::make_unique<ProxyClient>(std::move(socket), local, upstream_, pool_, std::move(codec));
   ProxyClient& client = *owned;
   clients_.emplace(&client, std::move(owned));
   return client;
 }
 
-// The list grows meanwhile, by those whose writes fail.
 void ProxyPort::Thread::settle() {
+  do {
+    settle_clients();
+    pool_.flush();  // gives reads back where it fails
+  } while (!upstream_.unsettled.empty());
+}
+
+// The list grows meanwhile, by those whose writes fail.
+void ProxyPort::Thread::settle_clients() {
   for (std::size_t i = 0; i < upstream_.unsettled.size(); ++i) {
     ProxyClient* const client = upstream_.unsettled[i];
     client->settle();
@@ -221,6 +230,7 @@ void ProxyPort::Thread::settle() {
 
 void ProxyPort::Thread::tick() {
   node_.ask();
+  pool_.advance();
   if (tls_ && uv_now(loop_.get()) > certificates_read_ms_ + kCertificates_ms) static_cast<void>(read_certificates());
   for (const auto& [address, client] : clients_) client->advance(uv_now(loop_.get()));
 }

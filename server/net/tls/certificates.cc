@@ -1,6 +1,5 @@
 #include "server/net/tls/certificates.h"
 
-#include <spdlog/spdlog.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -9,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/net/say.h"
 #include "server/net/tls/directives.h"
 
 namespace redraft::net::tls {
@@ -58,12 +58,12 @@ Status Certificates::read() {
   Found found = read_files(options);
   if (!found.context) {
     if (needed) return found.context.error();
-    spdlog::warn("Peers that speak TLS are refused: {}", found.context.error().message);
+    say::warning("Peers that speak TLS are refused: {}", found.context.error().message);
     return Done{};
   }
   take(std::move(found));
   if (const std::string expired = context_->expired(std::time(nullptr)); !expired.empty()) {
-    spdlog::warn("Others may refuse this node: {}", expired);
+    say::warning("Others may refuse this node: {}", expired);
   }
   return Done{};
 }
@@ -89,10 +89,10 @@ void Certificates::watch_files() {
           found.context ? (*found.context)->expired(std::time(nullptr)) : found.context.error().message;
       if (trouble.empty()) {
         take(std::move(found));
-        spdlog::info("The certificates were read again");
+        say::notice("The certificates were read again");
       } else {
         files_ = std::move(found.files);  // told once
-        spdlog::warn("The certificates have changed and are not used: {}", trouble);
+        say::warning("The certificates have changed and are not used: {}", trouble);
       }
     }
   }

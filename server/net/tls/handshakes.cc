@@ -1,7 +1,6 @@
 #include "server/net/tls/handshakes.h"
 
 #include <poll.h>
-#include <spdlog/spdlog.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -11,6 +10,7 @@
 #include <vector>
 
 #include "server/net/listen_address.h"
+#include "server/net/say.h"
 #include "server/net/tls/directives.h"
 
 namespace redraft::net::tls {
@@ -136,7 +136,7 @@ void Handshakes::fail(const Handshake& handshake, const std::string& why) {
   int size = sizeof(name);
   const bool known = handshake.socket != nullptr &&
                      uv_tcp_getpeername(&handshake.socket->tcp, reinterpret_cast<sockaddr*>(&name), &size) == 0;
-  spdlog::debug("Error accepting a client connection: {} (addr={})", why, known ? format_address(name) : "?:0");
+  say::verbose("Error accepting a client connection: {} (addr={})", why, known ? format_address(name) : "?:0");
   drop(handshake);
 }
 

@@ -1,0 +1,90 @@
+"""Many clients read through a proxy port at once, so their reads share connections to the leader. Each must still get
+its own answers, by its own rights."""
+
+import signal
+import unittest
+
+from cluster import Proxied, wait_for
+from resp import Connection, command
+
+CROWD = 48
+
+
+class SharedReads(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Proxied())
+        self.node = self.cluster.followers()[0]
+        self.clients = [self.connect() for _ in range(CROWD)]
+
+    def connect(self):
+        return self.enterContext(Connection(self.node.proxy_port, timeout=30))
+
+    def at_once(self, requests):
+        """The proxy finds all of them in one turn. `requests`: (client, words); returns the replies."""
+        self.node.signal(signal.SIGSTOP)
+        try:
+            for client, words in requests:
+                client.send_raw(command(*words))
+        finally:
+            self.node.signal(signal.SIGCONT)
+        return [client.read() for client, _ in requests]
+
+    def until_shared(self, read):
+        """Calls `read` until some of the crowd's GETs have reached the leader by a connection that is not theirs."""
+        def shared():
+            for _ in range(10):
+                read()
+            lines = self.clients[0].ask("CLIENT", "LIST").splitlines()
+            return sum(b" cmd=get " in line for line in lines) >= len(self.clients)
+        wait_for(shared, "shared connection", 60, step=0)
+
+    def test_each_has_its_own_key_database_and_protocol(self):
+        for number, client in enumerate(self.clients):
+            client.ask("SELECT", number % 2)
+            client.ask("HELLO", 2 if number % 3 else 3)
+            client.ask("SET", number // 2, number)
+
+        def read():
+            replies = self.at_once([(client, ["GET", number // 2]) for number, client in enumerate(self.clients)])
+            self.assertEqual([int(reply.value) for reply in replies], list(range(CROWD)))
+            for number, reply in enumerate(self.at_once([(client, ["GET", "none"]) for client in self.clients])):
+                self.assertEqual(reply.raw, b"$-1\r\n" if number % 3 else b"_\r\n")
+        self.until_shared(read)
+        self.cluster.wait_leader().kill()
+        self.until_shared(read)
+
+    def test_nobody_gets_the_rights_of_another(self):
+        admin, ada = self.clients[0], self.clients[-1]
+        admin.ask("SET", "secret", "gold")
+        admin.ask("ACL", "SETUSER", "ada", "on", ">word", "+@all", "~ada:*")
+        ada.ask("AUTH", "ada", "word")
+
+        def read(strangers=()):
+            ada.ask("GET", "ada:1")
+            replies = self.at_once([(client, ["GET", "secret"]) for client in [*self.clients, *strangers]])
+            self.assertEqual([reply.value[:6] for reply in replies],
+                             [b"gold"] * (CROWD - 1) + [b"NOPERM"] + [b"NOAUTH"] * len(strangers))
+        self.until_shared(read)
+        admin.ask("CONFIG", "SET", "requirepass", "new")
+        stranger = self.connect()
+        for _ in range(20):
+            read([stranger])
+
+    def test_a_long_reply_and_a_client_that_leaves_disturb_nobody(self):
+        values = {"short": b"v", "long": b"x" * 100_000}
+        for key, value in values.items():
+            self.clients[0].ask("SET", key, value)
+
+        def read(keys=("short",) * CROWD):
+            with self.connect() as leaving:
+                leaving.ask("GET", "short")
+                leaving.send("STRLEN", "long")
+            replies = self.at_once([(client, ["GET", key]) for client, key in zip(self.clients, keys)])
+            self.assertEqual([reply.value for reply in replies], [values[key] for key in keys])
+        self.until_shared(read)
+        read(["short", "long", "short"] * (CROWD // 3))
+        self.until_shared(read)
+
+
+if __name__ == "__main__":
+    unittest.main()

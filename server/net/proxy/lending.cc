@@ -1,0 +1,62 @@
+#include <algorithm>
+#include <utility>
+
+#include "server/net/proxy/conversation.h"
+#include "server/net/proxy/shared_reads.h"
+
+// A conversation whose reads go by a shared connection. Its own one has nothing under way meanwhile, so the order of
+// its requests stays.
+
+namespace redraft::proxy {
+namespace {
+
+constexpr std::size_t kLentReadsMax = 64;
+constexpr std::size_t kLentBytesMax = std::size_t{8} << 10;
+
+}  // namespace
+
+// A short answer on its own connection shows that the leader knows this client and lets it read.
+void Conversation::note_own_answer(const Request& request, std::string_view reply) {
+  if (request.stateful) {
+    proven_ = false;
+    opening_.request.clear();
+  }
+  if (!request.quick_read) return;
+  proven_ = !reply.empty() && reply.front() != '-' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
+  if (!proven_ || !opening_.request.empty()) return;
+  opening_ = answered_.login();
+  opening_.request.insert(0, greeting());
+  ++opening_.replies;
+}
+
+bool Conversation::may_lend() const {
+  if (!proven_ || queue_.empty() || queue_.size() > kLentReadsMax || !may_send()) return false;
+  if (raw_ || old_ || hung_up_ || ahead_ > 0 || to_client_.size() > kWholeMax) return false;
+  const bool none_has_left = to_leader_.size() == parsed_ - done_;
+  return none_has_left && to_leader_.size() <= kLentBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
+}
+
+std::size_t Conversation::lend(SharedReads& borrower) {
+  borrower_ = &borrower;
+  to_leader_.clear();
+  return queue_.size();
+}
+
+void Conversation::answer_lent(std::string_view reply) {
+  to_client_.append(reply);
+  done_ += queue_.front().size;
+  queue_.pop_front();
+  if (queue_.empty()) borrower_ = nullptr;
+}
+
+void Conversation::take_back() {
+  borrower_ = nullptr;
+  proven_ = false;
+  to_leader_.assign(requests_, done_, parsed_ - done_);
+}
+
+void Conversation::leave_borrower() {
+  if (borrower_ != nullptr) std::exchange(borrower_, nullptr)->forget(*this);
+}
+
+}  // namespace redraft::proxy

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "server/net/connector.h"
+#include "server/net/proxy/stream.h"
+#include "server/net/tls/context.h"
+
+namespace redraft::proxy {
+
+class ProxyClient;
+
+// Where connections to leaders begin. Shared by all clients of a port, and outlives them.
+struct Upstream {
+  uv_loop_t* loop;
+  std::span<char> scratch;
+  std::string node;                   // this node's own socket for proxied clients (net::Listener::own_threads)
+  std::size_t held = 0;               // bytes, by all clients
+  std::optional<std::string> leader;  // as this node said last: host:port, or empty for itself; none before that
+  std::shared_ptr<const net::tls::Context> tls;  // null: nothing is encrypted
+  bool leaders_by_tls = false;
+  std::vector<ProxyClient*> unsettled = {};  // something happened to them in this turn
+};
+
+// Makes connections to a leader, one at a time.
+class Dial {
+ public:
+  // Not called when an attempt fails. May be called before `start` returns.
+  using Connected = std::function<void(std::unique_ptr<Stream>)>;
+
+  Dial(const Upstream& upstream, Stream::Owner& owner, Connected connected)
+      : upstream_(upstream), owner_(owner), connected_(std::move(connected)) {}
+
+  // host:port, or empty for this node. Gives up the last attempt.
+  void start(const std::string& leader);
+  [[nodiscard]] bool under_way() const { return attempt_.has_value(); }
+  // Of the last attempt.
+  [[nodiscard]] const std::string& leader() const { return leader_; }
+
+ private:
+  void finish(int status, net::UniqueStream socket);
+
+  const Upstream& upstream_;
+  Stream::Owner& owner_;
+  Connected connected_;
+  std::string leader_;
+  std::optional<net::Connector> attempt_;
+};
+
+}  // namespace redraft::proxy
