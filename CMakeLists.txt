@@ -25,5 +25,6 @@ add_subdirectory(tests)
 add_subdirectory(packaging)
 add_subdirectory(redis-compat)
 include(compiled_alone)
+include(precompiled)
 
 include(planted)

@@ -2,5 +2,4 @@
 compiled_alone(server/replica state/entry_payload.cc)  # where a group is too large to inline what each command needs
 compiled_alone(server/net log_line.cc)
 compiled_alone(server/net large_blocks.cc)  # what new has made is given to free only there
-compiled_alone(tests/released formats_test.cc)  # for clang-tidy, which needs to know its definition
 compiled_alone(tests/store expiry_test.cc stream_kit.cc stream_test.cc values_test.cc)

@@ -1,16 +1,22 @@
 include(GoogleTest)
 enable_testing()
 
+# The product's code is optimized; a test's own takes longer to compile than to run.
+function(compiled_as_test name)
+  if(REDRAFT_SANITIZE)
+    target_compile_options(${name} PRIVATE -O0)
+  else()
+    target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:-Og -g0>)
+  endif()
+endfunction()
+
 # redraft_test(NAME sources... LINK libraries...): one GoogleTest binary per module, run as one ctest entry.
 function(redraft_test name)
   cmake_parse_arguments(arg "" "" "LINK" ${ARGN})
   add_executable(${name} ${arg_UNPARSED_ARGUMENTS})
   target_link_libraries(${name} PRIVATE ${arg_LINK} warnings GTest::gtest GTest::gmock GTest::gtest_main)
-  if(REDRAFT_SANITIZE)
-    target_compile_options(${name} PRIVATE -O0)  # half the time to compile, and the product's code is optimized
-  else()
-    target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:-Og>)
-  endif()
+  compiled_as_test(${name})
+  set_property(GLOBAL APPEND PROPERTY unit_tests ${name})
   add_test(NAME ${name} COMMAND ${name} --gtest_brief=1)
 endfunction()
 

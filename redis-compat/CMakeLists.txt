@@ -14,3 +14,7 @@ target_link_libraries(bench_client PRIVATE warnings)
 add_library(sync_gate SHARED durability/sync_gate.c)
 target_link_libraries(sync_gate PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(sync_gate PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+
+# What the suites here and in tests/faults run beside the server.
+add_custom_target(suite_programs)
+add_dependencies(suite_programs alter_snapshot bench_client failing_calls hiredis_test sync_gate)

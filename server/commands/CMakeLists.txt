@@ -22,3 +22,4 @@ add_library(commands
   longest_common_subsequence.cc object.cc replicated.cc scan.cc set_algebra.cc sets.cc sort.cc string_ranges.cc
   strings.cc waiters.cc)
 target_link_libraries(commands PUBLIC store scripting resp PRIVATE ${ISAL_LIBRARY})
+set_target_properties(commands PROPERTIES UNITY_BUILD_BATCH_SIZE 20)  # families have names in common

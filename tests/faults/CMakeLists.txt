@@ -5,6 +5,7 @@ redraft_test(archive_test archive_test.cc LINK disk fault_file_system)
 redraft_test(repair_test repair_test.cc LINK sim)
 add_executable(alter_snapshot alter_snapshot.cc)  # for test_audit.py
 target_link_libraries(alter_snapshot PRIVATE replica warnings)
+not_sanitized(alter_snapshot)
 redraft_fuzzer(entry_payload_fuzzer ${PROJECT_SOURCE_DIR}/tests/fuzz/entry_payload_fuzzer.cc LINK replica)
 redraft_fuzzer(config_fuzzer ${PROJECT_SOURCE_DIR}/tests/fuzz/config_fuzzer.cc LINK settings)
 # Preloaded into a server: lets one of its calls about files fail (failing_calls.c says how).

@@ -8,10 +8,10 @@ add_library(sim
   node_disk.cc observer.cc plan.cc planted_table.cc present_copy.cc progress.cc proxy.cc reference.cc replay.cc rot.cc runner.cc schedule.cc trace.cc true_time.cc types.cc workload.cc
   workloads.cc world.cc)
 target_link_libraries(sim PUBLIC replica conversation fault_file_system PRIVATE warnings)
+set_target_properties(sim PROPERTIES UNITY_BUILD_BATCH_SIZE 20)  # some have names in common
 
 add_executable(redraft-sim main.cc)
-target_link_libraries(redraft-sim PRIVATE sim warnings)
+target_link_libraries(redraft-sim PRIVATE sim warnings $<$<CONFIG:RelWithDebInfo>:${JEMALLOC_LIBRARY}>)
 
-redraft_test(sim_test history_test.cc replay_test.cc sim_test.cc crash_test.cc LINK sim)
-redraft_test(deadline_test deadline_test.cc LINK sim)
-not_sanitized(redraft-sim sim_test deadline_test)
+redraft_test(sim_test history_test.cc replay_test.cc sim_test.cc crash_test.cc deadline_test.cc LINK sim)
+not_sanitized(redraft-sim sim_test)

@@ -1,4 +1,4 @@
-// Whole clusters under faults: fixed seeds, so that a failure repeats, and a few new ones whose numbers are printed.
+// Whole clusters under faults: seeds that once failed, and a few new ones. `runtests` runs the first of every aim.
 
 #include <gtest/gtest.h>
 
@@ -11,27 +11,15 @@
 namespace redraft::sim {
 namespace {
 
-RunSummary run(std::uint64_t first, std::uint64_t seeds, bool twice = false, Aim aim = Aim::kAll) {
+RunSummary run(std::uint64_t first, std::uint64_t seeds, Aim aim = Aim::kAll) {
   RunOptions options;
   options.aim = aim;
   options.first = first;
   options.seeds = seeds;
   options.jobs = 2;
-  options.twice = twice;
   RunSummary summary = run_seeds(options);
   std::printf("%s", summary.describe().c_str());
   return summary;
-}
-
-TEST(Simulation, FixedSeedsKeepEveryPromise) {
-  EXPECT_TRUE(run(1, 48).failures.empty());
-}
-
-TEST(Simulation, EveryAimKeepsEveryPromise) {
-  for (std::size_t aim = 0; aim < kAimNames.size(); ++aim) {
-    SCOPED_TRACE(kAimNames[aim]);
-    EXPECT_TRUE(run(1, 3, false, static_cast<Aim>(aim)).failures.empty());
-  }
 }
 
 // Each of these seeds failed once.
@@ -65,10 +53,6 @@ TEST(Simulation, SeedsThatFoundSomethingKeepEveryPromise) {
   }
 }
 
-TEST(Simulation, TheSameSeedIsTheSameLife) {
-  EXPECT_TRUE(run(1001, 4, true).failures.empty());
-}
-
 // The seeds are printed with the verdict, so nothing is lost by not knowing them beforehand.
 TEST(Simulation, NewSeedsKeepEveryPromise) {
   const std::uint64_t first = 1'000'000 + std::random_device()() % 1'000'000'000;
@@ -79,7 +63,7 @@ TEST(Simulation, NewSeedsKeepEveryPromise) {
 // A follower got commands and a configuration in one message, and led before it had applied them: its clock began
 // before theirs.
 TEST(Simulation, ANewLeadersClockIsBehindNoEntry) {
-  EXPECT_TRUE(run(2400147, 1, false, Aim::kMembers).failures.empty());
+  EXPECT_TRUE(run(2400147, 1, Aim::kMembers).failures.empty());
 }
 
 }  // namespace

@@ -76,8 +76,8 @@ void Clients::batch_lost(const Batch& batch, Outcome outcome) {
   for (std::size_t i = 0; reader.next(header, arguments); ++i) {
     if (Session* session = sessions_.find(batch.writers[i])) lose_write(*session, header, arguments, outcome);
   }
-  for (const SessionId reader : batch.readers) {
-    Session* session = sessions_.find(reader);
+  for (const SessionId id : batch.readers) {
+    Session* session = sessions_.find(id);
     if (session == nullptr) continue;
     // Only at the front a read finds that it needs an entry.
     const bool waits = !session->pending.empty() && session->pending.front().kind == Pending::Kind::kRead;

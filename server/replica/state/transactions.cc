@@ -34,18 +34,19 @@ std::uint32_t select_queued(const store::Store& store, std::span<const std::stri
 }
 
 // A batch of what another server has done says first from where in its stream it goes on, and in which database.
-struct Batch {
+struct SourceBatch {
   std::string from;
   std::uint32_t db = 0;
 };
-std::optional<Batch> batch_of(std::string_view queued) {
+std::optional<SourceBatch> batch_of(std::string_view queued) {
   CommandReader reader(queued);
   CommandHeader header;
   std::vector<std::string_view> arguments;
   const bool is_batch =
       reader.next(header, arguments) && header.id == CommandId::kClusterReplicated && arguments.size() == 5;
   if (!is_batch) return std::nullopt;
-  return Batch{std::string(arguments[2]), static_cast<std::uint32_t>(resp::parse_uint64(arguments[4]).value_or(0))};
+  return SourceBatch{std::string(arguments[2]),
+                     static_cast<std::uint32_t>(resp::parse_uint64(arguments[4]).value_or(0))};
 }
 
 }  // namespace
@@ -72,7 +73,7 @@ void StateMachine::run_transaction(commands::Context& context) {
     return;
   }
   // Each batch takes effect once and in its place, whoever sent it and however often.
-  const std::optional<Batch> batch = batch_of(context.arguments[2]);
+  const std::optional<SourceBatch> batch = batch_of(context.arguments[2]);
   const bool fits = !batch || (store_->follows() && batch->db < store_->database_count() &&
                                store_->setting(store::Store::kSourcePosition).value_or("") == batch->from);
   if (!fits) {

@@ -1,0 +1,33 @@
+# Headers that most units read are compiled once: the store's, a node's, and a node's with GoogleTest. The preset `dev`
+# does without, and so finds an #include that is missing.
+if(NOT REDRAFT_UNITY)
+  return()
+endif()
+
+# precompiled(NAME HEADERS headers... FOR targets...)
+function(precompiled name)
+  cmake_parse_arguments(arg "" "" "HEADERS;FOR" ${ARGN})
+  file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/${name}.cc)
+  target_link_libraries(${name} PRIVATE warnings)
+  target_precompile_headers(${name} PRIVATE ${arg_HEADERS})
+  foreach(target ${arg_FOR})
+    target_precompile_headers(${target} REUSE_FROM ${name})
+  endforeach()
+endfunction()
+
+set(standard <algorithm> <array> <charconv> <chrono> <cmath> <deque> <functional> <map> <memory> <optional> <set> <span>
+  <string> <variant> <vector>)
+set(node ${standard} server/replica/group/group.h server/replica/local/actions.h server/replica/replica.h)
+
+precompiled(standard_headers HEADERS ${standard}
+  FOR basics commands conversation export fault_file_system http http_answers import log net_tls proxy raft
+      raft_cluster resp scripting settings snapshot store wal)
+precompiled(node_headers HEADERS ${node}
+  FOR alter_snapshot clients disk group listeners local metrics net net_transport peers redraft-server redraft-sim
+      replica sim state)
+
+get_property(tests GLOBAL PROPERTY unit_tests)
+precompiled(test_headers HEADERS ${node} <gtest/gtest.h> FOR ${tests})
+compiled_as_test(test_headers)
+target_link_libraries(test_headers PRIVATE GTest::gtest)
