@@ -3,9 +3,11 @@ set(REDRAFT_SANITIZE "" CACHE STRING "sanitizers for the whole build, e.g. addre
 if(REDRAFT_SANITIZE)
   add_compile_options(-fsanitize=${REDRAFT_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${REDRAFT_SANITIZE})
+  add_compile_definitions(REDRAFT_SANITIZED)
   if(NOT REDRAFT_FUZZERS)
-    # A third of the time to compile. ASan sees null pointers, dead objects and overruns as well.
-    add_compile_options(-fno-sanitize=null,vptr,object-size "SHELL:-mllvm -fast-isel")
+    # These halve the time to compile. ASan sees null pointers, dead objects and overruns as well; the fuzzers keep all.
+    add_compile_options(-fno-sanitize=null,vptr,object-size,alignment
+      "SHELL:-mllvm -fast-isel -mllvm -optimize-regalloc=0 -mllvm -regalloc=fast")
   endif()
 endif()
 option(REDRAFT_FUZZERS "build the libFuzzer targets (needs clang)" OFF)

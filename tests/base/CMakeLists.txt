@@ -4,9 +4,6 @@ target_link_libraries(fault_file_system PUBLIC basics PRIVATE warnings)
 
 add_library(allocations allocations.cc)
 target_link_libraries(allocations PRIVATE warnings)
-if(REDRAFT_SANITIZE)
-  target_compile_definitions(allocations PRIVATE REDRAFT_SANITIZED)
-endif()
 
 redraft_test(base_test file_system_test.cc LINK fault_file_system basics)
 # By itself: it stands before some functions of libc.

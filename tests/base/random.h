@@ -7,6 +7,15 @@
 
 namespace redraft::testing {
 
+// How many of a test's seeds to run. A sanitizer makes each ten times slower, and the release build runs them all.
+constexpr std::uint64_t seeds(std::uint64_t all) {
+#ifdef REDRAFT_SANITIZED
+  return (all + 3) / 4;
+#else
+  return all;
+#endif
+}
+
 // The source of chance in tests and simulations. A seed repeats a test exactly.
 class Random : public redraft::Random {
  public:

@@ -113,7 +113,7 @@ std::unique_ptr<Store> restored(Store& store) {
 
 // One store frees what is due, one never does, one is restored from the first now and then.
 TEST(ExpiringFields, WhatIsHeldOfExpiredOnesDoesNotShow) {
-  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+  for (std::uint64_t seed = 1; seed <= testing::seeds(12); ++seed) {
     const std::uint64_t range = seed % 3 == 0 ? 2000 : seed % 3 == 1 ? 12 : 150;
     Draw draw(seed);
     auto frees = std::make_unique<Store>(Options{.databases = 1, .hash_seed = seed});

@@ -156,7 +156,7 @@ TEST(HashTrie, NoOperationMovesMoreThanItsBound) {
 
 // SCAN's promise: what is there from the first call to the last is seen, though leaves split and merge meanwhile.
 TEST(HashTrie, AWalkByCursorMissesNothingThatStays) {
-  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+  for (std::uint64_t seed = 1; seed <= testing::seeds(20); ++seed) {
     Draw draw(seed);
     Pair pair;
     std::set<std::string> staying;

@@ -178,7 +178,7 @@ std::vector<std::string> snapshot_of(Store& store) {
 }
 
 TEST(Store, ASnapshotIsTheStateWhenItsWalkBeganAndGoesOnAlike) {
-  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+  for (std::uint64_t seed = 1; seed <= testing::seeds(12); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     Draw draw(seed);
     Store store({.databases = 3, .hash_seed = seed * 7919});
@@ -232,7 +232,7 @@ TEST(Store, ASnapshotIsTheStateWhenItsWalkBeganAndGoesOnAlike) {
 
 // A node that replayed the log and one that was restored half-way choose the same at random (pitfall G1).
 TEST(Store, ARestoredNodeBehavesLikeOneThatReplayed) {
-  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+  for (std::uint64_t seed = 1; seed <= testing::seeds(10); ++seed) {
     Draw draw(seed);
     Store replayed({.databases = 3, .hash_seed = seed});
     for (int i = 0; i < 700; ++i) entry(replayed, draw, 60);

@@ -47,8 +47,9 @@ class StrictFile final : public File {
 };
 
 std::string some(std::mt19937_64& random, std::size_t size) {
-  std::string bytes(size, '\0');
+  std::string bytes(std::min<std::size_t>(size, 10'007), '\0');  // a prime: no two blocks are alike
   for (char& byte : bytes) byte = static_cast<char>('a' + random() % 26);
+  while (bytes.size() < size) bytes += bytes.substr(0, size - bytes.size());
   return bytes;
 }
 

@@ -85,7 +85,7 @@ void check(const Opened& opened, Model& model, const std::string& what) {
 
 // Rows 1, 10, 11, 13, 14: one directory lives through many crashes.
 TEST(LogCrash, KeepsWhatWasSyncedThroughRandomCrashes) {
-  for (std::uint64_t seed = 1; seed <= 400; ++seed) {
+  for (std::uint64_t seed = 1; seed <= testing::seeds(400); ++seed) {
     Random random(seed);
     FaultFileSystem files;
     Model model;
