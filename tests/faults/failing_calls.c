@@ -4,7 +4,7 @@
  * FAILING_TRACE      a file that gets a line "call path" for each call, the path below that directory; for finding out
  *                    which calls there are
  * FAILING_CALL       "call path number errno": the call of that number (from 1) with that path fails. An errno of 0: a
- *                    write or read is done in part. A line for it goes to FAILING_TRACE
+ *                    write or read is done in part. FAILING_TRACE gets only that call with that path then
  *
  * In a path each run of digits and letters that only names one of many files is a star (kind_of). failing_calls.py is
  * the other side.
@@ -79,9 +79,9 @@ static int fails(const char* call, const char* path) {
   if (!kind_of(path, kind, sizeof kind)) {
     return 0;
   }
-  const int chosen = strcmp(call, wanted_call) == 0 && strcmp(kind, wanted_path) == 0 &&
-                     atomic_fetch_add(&seen, 1) + 1 == wanted_number;
-  if (trace >= 0 && (chosen || wanted_number == 0)) {
+  const int wanted = strcmp(call, wanted_call) == 0 && strcmp(kind, wanted_path) == 0;
+  const int chosen = wanted && atomic_fetch_add(&seen, 1) + 1 == wanted_number;
+  if (trace >= 0 && (wanted || wanted_call[0] == '\0')) {
     const int size = snprintf(line, sizeof line, "%s %s\n", call, kind);
     if (write(trace, line, (size_t)size) < 0) {
       abort();

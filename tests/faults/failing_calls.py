@@ -46,10 +46,12 @@ class Failure(NamedTuple):
 
 
 def environment(directory, trace, failure=None):
-    """For a server whose directory this is; `trace` gets the calls, or the one that failed."""
+    """For a server whose directory this is; `trace` gets the calls, or those of the failure's kind. The ones that
+    it has from an earlier start count towards the failure's number."""
     variables = {"LD_PRELOAD": str(LIBRARY), "FAILING_DIRECTORY": str(directory), "FAILING_TRACE": str(trace)}
     if failure:
-        variables["FAILING_CALL"] = f"{failure.call} {failure.path} {failure.number} {failure.code}"
+        number = failure.number - count(trace).total()
+        variables["FAILING_CALL"] = f"{failure.call} {failure.path} {number} {failure.code}"
     return variables
 
 

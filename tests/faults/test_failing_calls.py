@@ -27,7 +27,7 @@ class Life:
         self.trace = self.base / "trace"
         self.trace.touch()
         self.port, self.safe, self.status = port, {}, None
-        self.node = self.process(environment(self.base / "node", self.trace, failure))
+        self.failure, self.node = failure, None
 
     def process(self, variables):
         return Process(self.base / "node", self.port, [
@@ -42,6 +42,7 @@ class Life:
         """Twice started, written to, its log in its third segment, two snapshots, stopped."""
         try:
             for begin in (0, 100):
+                self.node = self.process(environment(self.base / "node", self.trace, self.failure))
                 self.node.start()
                 self.wait_open(self.node)
                 with self.node.connect(timeout=20) as connection:
@@ -112,7 +113,7 @@ class EveryCallFails(unittest.TestCase):
         try:
             life.run()
             problem = life.check()
-            if problem is None and failure and not life.trace.read_text():
+            if problem is None and failure and count(life.trace).total() < failure.number:
                 return "missed"
             return problem and f"{failure}: {problem}"
         except subprocess.TimeoutExpired:
@@ -143,4 +144,4 @@ class EveryCallFails(unittest.TestCase):
         missed = problems.count("missed")
         print(f"    {len(failures)} failures, {missed} of calls that did not come again")
         self.assertEqual([problem for problem in problems if problem != "missed"], [])
-        self.assertLess(missed, len(failures) / 4)
+        self.assertLess(missed, len(failures) / 8)
