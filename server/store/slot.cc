@@ -38,6 +38,7 @@ std::uint16_t crc16(std::string_view bytes) {
     const std::uint32_t low = crc & 0xff;
     crc = kTables[7][byte(0) ^ high];
     crc ^= kTables[6][byte(1) ^ low];
+#pragma GCC unroll 6
     for (std::size_t i = 2; i < kStride; ++i) crc ^= kTables[kStride - 1 - i][byte(i)];
   }
   for (std::size_t i = 0; i < bytes.size(); ++i) crc = (crc << 8 ^ kTables[0][crc >> 8 ^ byte(i)]) & 0xffff;

@@ -109,10 +109,11 @@ bool CommandReader::next(CommandHeader& header, std::vector<std::string_view>& a
   std::uint64_t user = 0;
   std::uint64_t count = 0;
   malformed_ = true;  // until all of it is read
-  if (!take_varint(rest_, id) || id > 0xffff || !take_varint(rest_, header.connection) ||
-      !take_varint(rest_, header.number) || !take_varint(rest_, db) || db > 0xffffffff || !take_varint(rest_, user) ||
-      user > 0xffffffff || !take_varint(rest_, header.details[0]) || !take_varint(rest_, header.details[1]) ||
-      !take_varint(rest_, count) || count > rest_.size()) {
+  std::string_view rest = rest_;  // stays in registers, which a member cannot
+  if (!take_varint(rest, id) || id > 0xffff || !take_varint(rest, header.connection) ||
+      !take_varint(rest, header.number) || !take_varint(rest, db) || db > 0xffffffff || !take_varint(rest, user) ||
+      user > 0xffffffff || !take_varint(rest, header.details[0]) || !take_varint(rest, header.details[1]) ||
+      !take_varint(rest, count) || count > rest.size()) {
     return false;
   }
   header.id = static_cast<commands::CommandId>(id);
@@ -120,10 +121,11 @@ bool CommandReader::next(CommandHeader& header, std::vector<std::string_view>& a
   header.user = static_cast<std::uint32_t>(user);
   for (std::uint64_t i = 0; i < count; ++i) {
     std::uint64_t size = 0;
-    if (!take_varint(rest_, size) || size > rest_.size()) return false;
-    arguments.push_back(rest_.substr(0, size));
-    rest_.remove_prefix(size);
+    if (!take_varint(rest, size) || size > rest.size()) return false;
+    arguments.emplace_back(rest.data(), size);
+    rest.remove_prefix(size);
   }
+  rest_ = rest;
   malformed_ = false;
   return true;
 }
