@@ -357,6 +357,8 @@ void Server::end_turn() {
   // A follower's leader waits for this sync, nobody for what is applied: that comes after it.
   put_off_ = own_sync_ == OwnSync::kWanted;
   if (!put_off_) {
+    // The replica has work that is due, perhaps a whole slice: what is answered already does not wait for it.
+    if (wake_us_ <= now_.monotonic_us) clients_.flush(now_.monotonic_us);
     replica_->end_turn();
     send_out();
   }

@@ -198,6 +198,7 @@ bool Store::walk(std::string& to, std::size_t bytes) {
 void Store::set_aside() {
   set_aside_bytes_ += shared_.walked.size();
   set_aside_.push_back(std::exchange(shared_.walked, {}));
+  shared_.walked.reserve(kWalkPiece + kWalkPiece / 8);  // growing to it would touch twice the memory
 }
 
 // The oldest, up to a piece.

@@ -124,6 +124,7 @@ void Node::end_turn() {
   settle_role();
   group_.refuse_batches();
   apply_committed();
+  const bool slice_is_spent = group_.work_is_left();
   group_.acknowledge();
   clients_.release_parked(group_.leading() || group_.leader_known());
   group_.doubt_old_batches();
@@ -135,7 +136,7 @@ void Node::end_turn() {
   group_.renew_defaults();
   group_.close_due_batches();
   settle_role();
-  apply_committed();
+  if (!slice_is_spent) apply_committed();
   follow_source();
   group_.replicated_log().plan_spread(now_);
   clients_.push_events();
