@@ -296,6 +296,23 @@ TEST_F(ConversationTest, WhatAClientHasCachedIsForgottenWithTheLeader) {
   EXPECT_EQ(conversation_.to_client(), ">2\r\n$10\r\ninvalidate\r\n_\r\n");
 }
 
+TEST_F(ConversationTest, ReadsAreNotSharedWhereTheConnectionMatters) {
+  const auto shares_after = [&](const std::vector<std::string_view>& words) {
+    begin_anew();
+    node_.reset();
+    ask(words);
+    ask({"GET", "x"});
+    settle();
+    ask({"GET", "x"});
+    return conversation_.may_lend();
+  };
+  EXPECT_TRUE(shares_after({"SELECT", "1"}));
+  EXPECT_FALSE(shares_after({"RENAMED-SELECT", "1"}));
+  EXPECT_FALSE(shares_after({"CLIENT", "TRACKING", "ON"}));
+  EXPECT_FALSE(shares_after({"CLIENT", "NO-TOUCH", "ON"}));
+  EXPECT_FALSE(shares_after({"MULTI"}));
+}
+
 // Leaders refuse, die and come back in the middle of everything.
 TEST_F(ConversationTest, NothingIsLostDoubledOrOutOfOrder) {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {

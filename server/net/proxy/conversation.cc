@@ -118,6 +118,7 @@ bool Conversation::send(Arguments arguments, std::string_view raw) {
 Conversation::Request Conversation::describe(Arguments arguments, std::size_t size) {
   const commands::Command* command = commands::find_command(arguments);
   if (command == nullptr || !commands::arity_fits(*command, arguments.size())) command = &kUnknown;
+  sent_unknown_ = sent_unknown_ || command == &kUnknown;
   Request request{.command = command, .size = size};
   const bool runs_all = command->id == CommandId::kExec;
   const bool broken = runs_all && sent_.in_transaction() && sent_.watch_broken();

@@ -163,6 +163,7 @@ class Conversation {
 
   SharedReads* borrower_ = nullptr;  // has all that is in queue_
   bool proven_ = false;              // see note_own_answer
+  bool sent_unknown_ = false;        // which may have been AUTH or SELECT by another name
   ConnectionState::Step opening_;
 
   ReplyScanner scanner_;

@@ -31,7 +31,7 @@ void Conversation::note_own_answer(const Request& request, std::string_view repl
 
 bool Conversation::may_lend() const {
   if (!proven_ || queue_.empty() || queue_.size() > kLentReadsMax || !may_send()) return false;
-  if (raw_ || old_ || hung_up_ || ahead_ > 0 || to_client_.size() > kWholeMax) return false;
+  if (raw_ || old_ || sent_unknown_ || hung_up_ || ahead_ > 0 || to_client_.size() > kWholeMax) return false;
   const bool none_has_left = to_leader_.size() == parsed_ - done_;
   return none_has_left && to_leader_.size() <= kLentBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
 }
