@@ -6,8 +6,10 @@ if(REDRAFT_SANITIZE)
   add_compile_definitions(REDRAFT_SANITIZED)
   if(NOT REDRAFT_FUZZERS)
     # These halve the time to compile. ASan sees null pointers, dead objects and overruns as well; the fuzzers keep all.
-    add_compile_options(-fno-sanitize=null,vptr,object-size,alignment
-      "SHELL:-mllvm -fast-isel -mllvm -optimize-regalloc=0 -mllvm -regalloc=fast")
+    add_compile_options(-fno-sanitize=null,vptr,object-size,alignment)
+    # Not for scripting: its frames would be too large for deeply nested replies.
+    set(quick "SHELL:-mllvm -fast-isel -mllvm -optimize-regalloc=0 -mllvm -regalloc=fast")
+    add_compile_options("$<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,scripting>>:${quick}>")
   endif()
 endif()
 option(REDRAFT_FUZZERS "build the libFuzzer targets (needs clang)" OFF)
