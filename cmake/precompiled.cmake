@@ -1,5 +1,5 @@
-# Headers that most units read are compiled once: the store's, a node's, and a node's with GoogleTest. The preset `dev`
-# does without, and so finds an #include that is missing.
+# Headers that most units read are compiled once: the standard library's, a node's, and those with GoogleTest. The preset
+# `dev` does without, and so finds an #include that is missing.
 if(NOT REDRAFT_UNITY)
   return()
 endif()

@@ -174,6 +174,7 @@ class Cluster:
     """`size` redraft nodes on 127.0.0.1. Use as a context manager; nodes[i] has node id i + 1."""
 
     live = []  # for the log tails a failed test prints
+    sizes = []  # options for nodes that are given no directories
 
     def __init__(self, size=3, options=(), environments=None, directories=None, server=SERVER):
         self.directory = Path(tempfile.mkdtemp(prefix="redraft-"))
@@ -184,6 +185,8 @@ class Cluster:
             directory = directories[i] if directories else self.directory / f"node{i + 1}"
             command = [server, "--port", port, "--bind", "127.0.0.1", "--dir", directory, "--enable-debug-command",
                        "yes"]
+            if not directories:
+                command += self.sizes
             if size > 1:
                 command += ["--node-id", i + 1, "--initial-cluster", self.members]
             self.nodes.append(Process(directory, port, [*command, *options],

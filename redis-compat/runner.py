@@ -83,11 +83,13 @@ def options(parser):
     """What both runners understand; the parsed arguments, once the server exists."""
     parser.add_argument("--long", action="store_true")
     parser.add_argument("--only", default="", help="tests whose name contains this")
-    parser.add_argument("--jobs", type=int, default=5, help="suites that run side by side")
+    parser.add_argument("--jobs", type=int, default=6, help="suites that run side by side")
     parsed = parser.parse_args()
     if not SERVER.exists():
         sys.exit(f"no server at {SERVER}; build the release preset first")
     os.environ["REDRAFT_LONG"] = "1" if parsed.long else ""
+    if not parsed.long:  # else most of what hundreds of short-lived nodes write is zeros
+        Cluster.sizes = ["--log-segment-size", "8mb", "--disk-reserve", "4mb"]
     return parsed
 
 
