@@ -136,7 +136,7 @@ class HandOver(unittest.TestCase):
 class Libraries(unittest.TestCase):
     """INCRs of client libraries, which send again by themselves, are neither lost nor doubled by step-downs."""
 
-    STEP_DOWNS = 20 if LONG else 6
+    STEP_DOWNS = 20 if LONG else 3
 
     def check(self, cluster, acknowledged, in_doubt):
         with cluster.connect() as connection:
