@@ -163,11 +163,14 @@ class Large(Untouched):
     def test_output_buffer_limit_closes_a_slow_reader(self):
         self.witness.ask("SET", "big", "x" * MIB)
         self.witness.ask("CONFIG", "SET", "client-output-buffer-limit", "normal 20mb 10mb 60")
+        hits = int(self.witness.info("stats")["keyspace_hits"])
         try:
             slow = self.leader.connect()
+            slow.ask("PING")
             slow.send_raw(command("GET", "big") * 200)
             wait_for(lambda: int(self.witness.info("clients")["connected_clients"]) <= 1, "end of the slow reader")
             slow.close()
+            self.assertLess(int(self.witness.info("stats")["keyspace_hits"]) - hits, 50, "replies far past the limit")
         finally:
             self.witness.ask("CONFIG", "SET", "client-output-buffer-limit", "normal 0 0 0")
 

@@ -25,6 +25,8 @@ constexpr std::size_t kAdminClients = 4;
 constexpr std::size_t kTakenPerTurn = std::size_t{256} << 10;
 // Unsent replies past which a client's next request waits, however few all clients have; one may be of any length.
 constexpr std::size_t kUnsentMax = std::size_t{4} << 20;
+// Unsent replies beyond client-output-buffer-limit: more than the kernel takes, so that the host sees the limit passed.
+constexpr std::size_t kPastLimitMax = std::size_t{16} << 20;
 // Unanswered requests past which a client's next write waits: their queue grows by moving all of them.
 constexpr std::size_t kPendingMax = 32768;
 constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset in memory";
@@ -152,7 +154,7 @@ bool Clients::take_parsed(Session& session) {
 
 // A client that asks for more than it reads has to wait, so that it cannot fill this node's memory with replies. One
 // that has sent as much as it is answered does not: libraries write a whole pipeline before they read. Where the
-// operator has set an output limit, such clients are closed instead.
+// operator has set an output limit, such a client gets enough to pass it, and is closed.
 bool Clients::waits_for_reader(Session& session) {
   const std::size_t unsent = session.unsent();
   if (unsent <= Session::kUnsentMin) {
@@ -161,8 +163,11 @@ bool Clients::waits_for_reader(Session& session) {
   }
   if (unsent <= session.bytes_in - session.bytes_in_when_read) return false;
   const Values& values = settings_.values();
-  if (values.output_normal.hard_bytes != 0 || values.output_normal.soft_bytes != 0) return false;
-  if (unsent <= kUnsentMax && host_.unsent_to_clients() <= values.client_memory_max) return false;
+  if (const std::uint64_t limit = std::max(values.output_normal.hard_bytes, values.output_normal.soft_bytes)) {
+    if (unsent <= limit || unsent - limit <= kPastLimitMax) return false;
+  } else if (unsent <= kUnsentMax && host_.unsent_to_clients() <= values.client_memory_max) {
+    return false;
+  }
   session.hold(Hold::kUnread);
   return true;
 }
