@@ -70,6 +70,7 @@ class Driver:
     def __init__(self, library, way, directory, ports, node):
         self.name, self.key, self.node = f"{library.name} ({way})", f"{library.name}:{way}", node
         words = [str(word) for word in [*library.command(directory), way, self.key, *ports]]
+        self.began = time.monotonic()
         self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                         stderr=subprocess.STDOUT, preexec_fn=die_with_parent)
         self.said = []  # (when, number, problem or "")
@@ -110,7 +111,7 @@ class Driver:
 
     def in_doubt(self):
         """What the library may have sent again: it met an error, or its answer came late or in a trouble."""
-        doubtful, last = set(), self.said[0][0]
+        doubtful, last = set(), self.began
         for when, number, problem in self.said:
             if problem or when - last > SILENT or any(began <= when <= over for began, over in self.troubles):
                 doubtful.add(number)
