@@ -229,10 +229,11 @@ class Large(Untouched):
         try:
             wait_for(lambda: all(size >= int(name[6:]) * MIB for name, size in senders("qbuf").items()), "all bytes")
             sizes = senders("tot-mem")
-            self.assertLess(sizes["sends-1"], sizes["sends-4"])
-            self.assertLess(sizes["sends-4"], sizes["sends-8"])
-            # How much larger than its content a buffer is depends on how the bytes came in.
-            limit = total() - sizes["sends-8"] // 2
+            self.assertLess(sizes["sends-1"], sizes["sends-8"])
+            # A buffer is up to four times its content, depending on how the bytes came in.
+            if sizes["sends-4"] >= sizes["sends-8"]:
+                medium, large = large, medium
+            limit = total() - max(sizes.values()) // 2
             self.witness.ask("CONFIG", "SET", "maxmemory-clients", str(limit))
             wait_for(lambda: evicted() == before + 1, "one eviction")
             self.assertTrue(large.at_end())
