@@ -175,10 +175,10 @@ class Cluster:
 
     live = []  # for the log tails a failed test prints
     sizes = []  # options for nodes that are given no directories
-    place = None  # where theirs are made, if not with other temporary files
+    parent_directory = None  # where theirs are made, if not with other temporary files
 
     def __init__(self, size=3, options=(), environments=None, directories=None, server=SERVER):
-        self.directory = Path(tempfile.mkdtemp(prefix="redraft-", dir=self.place))
+        self.directory = Path(tempfile.mkdtemp(prefix="redraft-", dir=self.parent_directory))
         ports = free_ports(size)
         self.members = ",".join(f"{i + 1}=127.0.0.1:{port}@{port + PEER_PORT_OFFSET}" for i, port in enumerate(ports))
         self.nodes = []
