@@ -33,6 +33,8 @@ constexpr std::uint64_t kPumpInterval_us = 500;
 constexpr std::size_t kOwnSyncBytesMax = 64 * 1024;
 constexpr std::size_t kLeadersSyncBytesMax = 12 * 1024;
 constexpr std::chrono::microseconds kLeadersSyncMax{500};
+// No client is read between them, and on a fast disk each may bring the next.
+constexpr std::uint32_t kOwnSyncsInARowMax = 2;
 constexpr std::uint64_t kSecond_us = 1'000'000;
 constexpr std::uint64_t kStopBound_us = 1'000'000;
 // A node that has handed leadership over still answers requests that were on their way to it: closed unread, they would
@@ -278,6 +280,7 @@ void Server::post_disk_requests() {
 
 LoopRelay::Turn Server::turn() {
   if (own_sync_ == OwnSync::kWanted) return sync_itself();
+  own_syncs_in_a_row_ = 0;
   if (put_off_) {  // the sync is another thread's
     begin_turn();
     end_turn();
@@ -298,7 +301,7 @@ bool Server::polls() const {
 // A leader has clients to read while its disk works, unless that takes no longer than the way to the log's thread and
 // back. Candidates have nothing to gain, and a stopping node neither.
 bool Server::syncs_itself() const {
-  if (pumping_ || stopping_ || disk_outstanding_ > 0) return false;
+  if (pumping_ || stopping_ || disk_outstanding_ > 0 || own_syncs_in_a_row_ >= kOwnSyncsInARowMax) return false;
   const raft::Raft* raft = replica_->raft();
   if (raft == nullptr) return false;
   const bool leads = raft->role() == raft::Role::kLeader;
@@ -319,6 +322,7 @@ LoopRelay::Turn Server::sync_itself() {
     return LoopRelay::Turn::kGoOn;
   }
   own_sync_ = OwnSync::kUnderWay;
+  ++own_syncs_in_a_row_;
   own_requests_ = disk_requests_.size();
   std::vector<replica::DiskRequest> requests = std::exchange(disk_requests_, {});
   std::vector<replica::DiskDone> done;

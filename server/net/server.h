@@ -202,6 +202,7 @@ class Server final : public replica::Host, private ClientSink {
   std::vector<replica::DiskRequest> disk_requests_;  // of this turn; or later, while a sync of the loop's own is late
   std::size_t disk_outstanding_ = 0;                 // requests at the log's thread
   OwnSync own_sync_ = OwnSync::kNone;
+  std::uint32_t own_syncs_in_a_row_ = 0;
   std::size_t own_requests_ = 0;  // how many are under way
   std::vector<replica::BulkRequest> bulk_requests_;
   std::deque<replica::DiskDone> disk_done_;  // taken and not yet delivered: a pump may continue what a turn began
