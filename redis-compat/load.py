@@ -13,8 +13,9 @@ LOST_AFTER = 0.3  # seconds without an answer: the client asks another node
 class Writer(threading.Thread):
     """Writes one key after the other; `writes` has (begin, end, address) of each acknowledged one, in seconds."""
 
-    def __init__(self, cluster, name):
+    def __init__(self, cluster, name, lost_after=LOST_AFTER):
         super().__init__(daemon=True)
+        self.lost_after = lost_after
         self.name_, self.addresses = name, [(node.host, node.port) for node in cluster.nodes]
         leader = cluster.wait_leader()
         self.address = (leader.host, leader.port)
@@ -28,7 +29,7 @@ class Writer(threading.Thread):
                 sent = False
                 try:
                     if connection is None:
-                        connection = Connection(self.address[1], self.address[0], timeout=LOST_AFTER)
+                        connection = Connection(self.address[1], self.address[0], timeout=self.lost_after)
                     sent = True
                     reply = connection.call("SET", f"writer:{self.name_}:{number % 1000}", number)
                 except (OSError, Closed):
@@ -61,8 +62,8 @@ class Writer(threading.Thread):
 class Load:
     """with Load(cluster, n) as load: ..."""
 
-    def __init__(self, cluster, clients):
-        self.writers = [Writer(cluster, name) for name in range(clients)]
+    def __init__(self, cluster, clients, lost_after=LOST_AFTER):
+        self.writers = [Writer(cluster, name, lost_after) for name in range(clients)]
 
     def __enter__(self):
         for writer in self.writers:

@@ -83,7 +83,7 @@ def options(parser):
     """What both runners understand; the parsed arguments, once the server exists."""
     parser.add_argument("--long", action="store_true")
     parser.add_argument("--only", default="", help="tests whose name contains this")
-    parser.add_argument("--jobs", type=int, default=6, help="suites that run side by side")
+    parser.add_argument("--jobs", type=int, default=4, help="suites that run side by side")
     parsed = parser.parse_args()
     if not SERVER.exists():
         sys.exit(f"no server at {SERVER}; build the release preset first")

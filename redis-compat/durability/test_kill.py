@@ -126,7 +126,7 @@ class HandOver(unittest.TestCase):
     def test_no_write_is_left_in_doubt_by_a_leader_that_ends_in_order(self):
         with Cluster() as cluster:
             for _ in range(ROUNDS * 2):
-                with Load(cluster, 8) as load:
+                with Load(cluster, 8, lost_after=10) as load:
                     cluster.wait_leader().stop()
                     load.grow()
                 self.assertEqual(load.in_doubt(), 0)
