@@ -40,7 +40,8 @@ struct Progress {
   bool vouches = true;                 // its match_index may count (AppendEntriesReply::vouches)
   bool has_room = false;               // its disk takes new entries, by its own last word
   bool probe_sent = false;             // kProbe: wait for the answer or the next heartbeat
-  bool recently_active = false;        // was heard of since the last quorum check
+  bool heard_since_check = false;      // of the quorum
+  bool recently_active = false;        // the same, and its link has not broken since
   std::uint32_t heard_at_tick = 0;     // and one; 0: not yet in this leadership
   bool needed = true;                  // gets everything at once; see thrift.cc
   bool loading = false;                // entries for it are being read from disk

@@ -21,7 +21,7 @@ Progress* Raft::heard_from(const Envelope& envelope) {
   if (!is_leader()) return nullptr;
   Progress* progress = find_progress(envelope.from);
   if (progress == nullptr) return nullptr;
-  progress->recently_active = true;
+  progress->heard_since_check = progress->recently_active = true;
   progress->heard_at_tick = now_ticks_ + 1;
   return progress;
 }
@@ -256,9 +256,9 @@ void Raft::check_quorum() {
   const bool heard = is_quorum(configuration(), [this](NodeId id) {
     if (id == config_.id) return true;
     const Progress* progress = find_progress(id);
-    return progress != nullptr && progress->recently_active;
+    return progress != nullptr && progress->heard_since_check;
   });
-  for (Progress& progress : progress_) progress.recently_active = false;
+  for (Progress& progress : progress_) progress.heard_since_check = progress.recently_active = false;
   if (!heard) become_follower(hard_state_.term, NodeId{});
 }
 

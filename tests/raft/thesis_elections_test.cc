@@ -152,6 +152,17 @@ const Rule kElections[] = {
        EXPECT_FALSE(bench.raft->is_leader());
        EXPECT_EQ(bench.raft->leader(), NodeId{});
      }},
+    {"CheckQuorumAfterABrokenLink", "6.2: a member that was heard counts, though its link breaks just before the check",
+     [] {
+       Bench bench;
+       bench.lead();
+       bench.acknowledge(2, 2);
+       bench.step(PeerUnreachable{NodeId{2}});
+       bench.tick(10);
+       EXPECT_TRUE(bench.raft->is_leader());
+       bench.tick(10);
+       EXPECT_FALSE(bench.raft->is_leader());
+     }},
     {"DiskStallHandsOver", "Storage-faults row 18: before that it asks a follower that has everything to lead",
      [] {
        Bench bench;

@@ -96,7 +96,7 @@ class Conversation {
     Part part = Part::kClients;
     Fate fate = Fate::kOpen;
     bool stateful = false;    // what it does to the connection is remembered
-    bool quick_read = false;  // and nothing else: any connection of its user and database would do
+    bool quick_read = false;  // any connection of its user and database could answer it
     bool queued = false;      // in a transaction
     bool has_id = false;      // and so may be sent again
     bool in_doubt = true;     // if the leader goes before it has answered: it may have changed something
