@@ -116,10 +116,7 @@ class PosixFile final : public File {
       return error("fdatasync", errno);
     }
     // What is on the disk and has no name is lost with this process.
-    struct stat status {};
-    if (::fstat(descriptor_.get(), &status) == 0 && status.st_nlink == 0) {
-      return Error{ErrorCode::kIo, error("sync", ENOENT).message};
-    }
+    if (is_removed()) return Error{ErrorCode::kIo, error("sync", ENOENT).message};
     return Done{};
   }
 
@@ -139,6 +136,15 @@ class PosixFile final : public File {
  private:
   static constexpr std::size_t kBlock = 4096;
   static constexpr std::size_t kSector = 512;
+
+  // Asks for the count of names alone. Since Linux 6.13 whoever asks for a file's times, as fstat does, makes the next
+  // write change them, and the next sync has the inode to write too. Some sandboxes refuse statx.
+  [[nodiscard]] bool is_removed() const {
+    struct statx names {};
+    if (::statx(descriptor_.get(), "", AT_EMPTY_PATH, STATX_NLINK, &names) == 0) return names.stx_nlink == 0;
+    struct stat status {};
+    return ::fstat(descriptor_.get(), &status) == 0 && status.st_nlink == 0;
+  }
 
   // By the name that the file has now: it may have been renamed since it was opened.
   [[nodiscard]] Error error(std::string_view action, int number) const {

@@ -147,6 +147,9 @@ int flock(int file, int operation) {
   return fails_of("flock", file) ? -1 : real(file, operation);
 }
 int fstat(int file, struct stat* status) { return fails_of("fstat", file) ? -1 : REAL(fstat)(file, status); }
+int statx(int file, const char* path, int flags, unsigned mask, struct statx* status) {
+  return fails_of("statx", file) ? -1 : REAL(statx)(file, path, flags, mask, status);
+}
 int rename(const char* from, const char* to) { return fails("rename", to) ? -1 : REAL(rename)(from, to); }
 int unlink(const char* path) { return fails("unlink", path) ? -1 : REAL(unlink)(path); }
 int mkdir(const char* path, mode_t mode) { return fails("mkdir", path) ? -1 : REAL(mkdir)(path, mode); }

@@ -21,6 +21,7 @@ ERRORS = {
     "ftruncate": ["EIO", "EINTR", "EFBIG", "EPERM", "EROFS"],
     "flock": ["ENOLCK", "EINTR", "EWOULDBLOCK"],
     "fstat": ["EIO", "ENOMEM", "EOVERFLOW"],
+    "statx": ["EPERM", "ENOMEM"],
     "rename": ["EIO", "ENOSPC", "EACCES", "EBUSY", "EDQUOT", "ENOMEM", "EPERM", "EROFS"],
     "unlink": ["EIO", "EACCES", "EBUSY", "ENOMEM", "EPERM", "EROFS"],
     "mkdir": ["EACCES", "ENOSPC", "EDQUOT", "EIO", "ENOMEM", "EPERM", "EROFS"],
