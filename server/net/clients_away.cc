@@ -1,9 +1,13 @@
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <exception>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <utility>
 
+#include "base/prefetch.h"
 #include "server/net/clients.h"
 
 // Clients whose sockets other threads have (io/threads.h).
@@ -11,21 +15,26 @@
 namespace redraft::net {
 namespace {
 
-template <class Object>
-void prefetch(const Object* object) {
-  if (object == nullptr) return;
-  const char* bytes = reinterpret_cast<const char*>(object);
-  for (std::size_t at = 0; at < sizeof(Object); at += 64) __builtin_prefetch(bytes + at, 1);
-}
+// So many clients' memory fits into the processor's nearest cache.
+constexpr std::size_t kPrefetchedAtOnce = 16;
+constexpr std::size_t kUsualRequest = 256;  // bytes
 
-// What is known of each client lies somewhere else, and has left the cache since its last request. To fetch all of it
-// together costs a fraction of waiting for one after the other.
+// What is known of a client has left the cache since its last request, and each part tells where the next one lies.
 void prefetch_clients(const io::Threads& threads) {
-  threads.look_through([](const io::News& news) { __builtin_prefetch(news.socket, 1); });
-  threads.look_through([](const io::News& news) { prefetch(news.socket->client); });
-  threads.look_through([](const io::News& news) {
-    if (news.socket->client != nullptr) prefetch(&news.socket->client->session());
-  });
+  std::array<io::News, kPrefetchedAtOnce> space{};
+  const std::span<const io::News> coming = threads.peek(space);
+  for (const io::News& news : coming) prefetch(news.socket);
+  for (const io::News& news : coming) prefetch(news.socket->client, sizeof(Client));
+  for (const io::News& news : coming) {
+    if (news.socket->client != nullptr) prefetch(&news.socket->client->session(), sizeof(replica::Session));
+  }
+  for (const io::News& news : coming) {
+    if (news.socket->client == nullptr) continue;
+    replica::Session& session = news.socket->client->session();
+    prefetch(session.input.space().data(), std::min<std::size_t>(news.size, kUsualRequest));
+    prefetch(session.parser.arguments().data());
+    prefetch(session.arena.data());
+  }
 }
 
 }  // namespace
@@ -49,7 +58,6 @@ void Clients::choose_places() {
 void Clients::take_news() {
   if (threads_ == nullptr) return;
   threads_->fetch();
-  prefetch_clients(*threads_);
   io::News news{};
   while (!put_off_.empty()) {
     const std::string_view bytes = put_off_.take(news);
@@ -58,7 +66,11 @@ void Clients::take_news() {
     hear(news, bytes);
   }
   std::string_view bytes;
-  while (threads_->next(news, bytes)) news.socket->put_off > 0 ? put_off(news, bytes) : hear(news, bytes);
+  for (std::size_t heard = 0;; ++heard) {
+    if (heard % kPrefetchedAtOnce == 0) prefetch_clients(*threads_);
+    if (!threads_->next(news, bytes)) return;
+    news.socket->put_off > 0 ? put_off(news, bytes) : hear(news, bytes);
+  }
 }
 
 void Clients::hear(const io::News& news, std::string_view bytes) {

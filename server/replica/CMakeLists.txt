@@ -48,7 +48,7 @@ add_subdirectory(local)
 add_library(clients
   clients/administration.cc clients/blocked_clients.cc clients/client_output.cc clients/clients.cc clients/command_names.cc clients/dump_file.cc
   clients/events.cc
-  clients/inner_runs.cc clients/migrations.cc clients/once.cc clients/outcomes.cc clients/read_waits.cc clients/reading.cc
+  clients/inner_runs.cc clients/migrations.cc clients/once.cc clients/outcomes.cc clients/prefetching.cc clients/read_waits.cc clients/reading.cc
   clients/redis_replicas.cc
   clients/relay.cc clients/replying.cc clients/requests.cc clients/resuming.cc clients/scripting.cc
   clients/transactions.cc clients/users.cc clients/waiting_reads.cc clients/watches.cc clients/writing.cc)

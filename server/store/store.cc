@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "resp/number.h"
 
 namespace redraft::store {
@@ -105,6 +106,7 @@ void take_steps(std::span<TrieApproach> searches) {
 }  // namespace
 
 void Store::prefetch(std::span<const KeyName> names) const {
+  constexpr std::size_t kKeyWithShortValue = 128;  // bytes
   names = names.first(std::min(names.size(), kPrefetchMax));
   std::array<TrieApproach, kPrefetchMax> searches;
   for (std::size_t i = 0; i < names.size(); ++i) {
@@ -115,6 +117,9 @@ void Store::prefetch(std::span<const KeyName> names) const {
     if (names[i].db == 0) watch_table_.prefetch(hash);  // it is what `watch_hash` gives for that database
   }
   take_steps(std::span(searches).first(names.size()));
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (searches[i].candidate() != nullptr) redraft::prefetch(searches[i].candidate(), kKeyWithShortValue);
+  }
 
   std::array<const Object*, kPrefetchMax> objects;
   bool any = false;

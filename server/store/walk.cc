@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "base/planted.h"
+#include "base/prefetch.h"
 #include "server/store/store.h"
 
 // The walk for snapshots: leaves of the keyspace, then the parts of their objects, a slice at a time while writes go
@@ -12,13 +13,8 @@ namespace {
 
 constexpr std::size_t kUsualKeyBytes = 192;
 
-// Each lies somewhere else. To fetch them together costs a fraction of waiting for one after the other. GCC drops the
-// call of a function that only prefetches.
-[[gnu::always_inline]] inline void prefetch_keys(KeyTrie::Leaf& leaf) {
-  for (std::uint32_t i = 0; i < leaf.count; ++i) {
-    const char* const bytes = reinterpret_cast<const char*>(leaf.items()[i]);
-    for (std::size_t at = 0; at < kUsualKeyBytes; at += 64) __builtin_prefetch(bytes + at);
-  }
+void prefetch_keys(KeyTrie::Leaf& leaf) {
+  for (std::uint32_t i = 0; i < leaf.count; ++i) prefetch(leaf.items()[i], kUsualKeyBytes);
 }
 
 }  // namespace

@@ -58,15 +58,14 @@ class Mail {
     bytes_->consume(sizeof(Record) + record.size);
     return all.substr(sizeof(Record), record.size);
   }
-  // Shows all records, and leaves them here.
-  template <class Look>
-  void look_through(Look look) const {
-    for (std::string_view rest = bytes_->unparsed(); !rest.empty();) {
-      Record record{};
-      std::memcpy(&record, rest.data(), sizeof(Record));
-      look(record);
-      rest.remove_prefix(sizeof(Record) + record.size);
+  // Copies the first records, as many as fit, and leaves them here. Returns how many.
+  [[nodiscard]] std::size_t peek(std::span<Record> into) const {
+    std::size_t count = 0;
+    for (std::string_view rest = bytes_->unparsed(); !rest.empty() && count < into.size(); ++count) {
+      std::memcpy(&into[count], rest.data(), sizeof(Record));
+      rest.remove_prefix(sizeof(Record) + into[count].size);
     }
+    return count;
   }
   [[nodiscard]] std::string take_text() {
     std::string text = std::move(texts_[next_text_++]);

@@ -74,6 +74,12 @@ bool Threads::next(News& news, std::string_view& bytes) {
   return false;
 }
 
+std::span<const News> Threads::peek(std::span<News> space) const {
+  std::size_t count = 0;
+  for (const auto& line : lines_) count += line->news.peek(space.subspan(count));
+  return space.first(count);
+}
+
 void Threads::finish(const News& news) {
   if (news.kind == News::Kind::kClosed || news.kind == News::Kind::kGivenBack) {
     closing_.erase(news.socket);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -41,10 +42,8 @@ class Threads {
   // valid until any other call.
   void fetch();
   [[nodiscard]] bool next(News& news, std::string_view& bytes);
-  template <class Look>
-  void look_through(Look look) const {
-    for (const auto& line : lines_) line->news.look_through(look);
-  }
+  // What `next` will say, as far as `space` has room.
+  [[nodiscard]] std::span<const News> peek(std::span<News> space) const;
   // For news of a client that has left.
   void finish(const News& news);
   // True: there are no news, and the next will wake the loop.

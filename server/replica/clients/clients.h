@@ -135,7 +135,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   [[nodiscard]] std::uint64_t executing() const { return running_.session; }
 
   // GroupClients, in replying.cc and outcomes.cc
-  void batch_begins(const Batch& batch) override { serving_.writers = batch.writers; }
+  void batch_begins(const Batch& batch) override;
   void batch_applied(const Batch& batch) override;
   void batch_lost(const Batch& batch, Outcome outcome) override;
   void term_began() override { blocked_.restart(); }

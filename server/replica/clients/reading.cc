@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/replica/clients/clients.h"
+#include "server/replica/clients/prefetching.h"
 #include "server/replica/slice.h"
 #include "server/replica/state/lookahead.h"
 
@@ -26,8 +27,10 @@ constexpr std::size_t kPendingKept = 1024;  // requests
 void Clients::pass_read_rounds() {
   const Slice slice(host_);
   std::size_t prefetched = 0;
+  std::size_t served = 0;
   for (auto sessions = group_.reads().ready(state_.applied()); !sessions.empty();
        sessions = group_.reads().ready(state_.applied())) {
+    if (served++ % kSessionsPrefetched == 0) prefetch_for_replies(sessions_, sessions);
     if (prefetched == 0) prefetched = prefetch_reads(sessions);
     --prefetched;
     Session* const session = sessions_.find(sessions.front());

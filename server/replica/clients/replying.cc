@@ -1,5 +1,6 @@
 #include "resp/number.h"
 #include "server/replica/clients/clients.h"
+#include "server/replica/clients/prefetching.h"
 
 // What the state machine answers, as it comes to those who wait for it here.
 
@@ -23,6 +24,12 @@ std::span<const std::string_view> sent(const Command& command, const Applied& ap
 
 }  // namespace
 
+void Clients::batch_begins(const Batch& batch) {
+  serving_.writers = batch.writers;
+  // The rest are whole groups, which `open` prefetches as it comes to them.
+  prefetch_for_replies(sessions_, serving_.writers.first(batch.writers.size() % kSessionsPrefetched));
+}
+
 void Clients::batch_applied(const Batch& batch) {
   drain_all(batch.writers);
   drain_all(batch.readers);
@@ -39,6 +46,7 @@ resp::Writer& Clients::open(const Applied& command) {
   events_.command_begins();
   SessionId writer = kNoSession;
   if (!serving_.writers.empty()) {
+    if (serving_.writers.size() % kSessionsPrefetched == 0) prefetch_for_replies(sessions_, serving_.writers);
     writer = serving_.writers.front();
     serving_.writers = serving_.writers.subspan(1);
   }
