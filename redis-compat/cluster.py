@@ -176,6 +176,7 @@ class Cluster:
     live = []  # for the log tails a failed test prints
     sizes = []  # options for nodes that are given no directories
     parent_directory = None  # where theirs are made, if not with other temporary files
+    threads = ()  # options for all nodes of this version
 
     def __init__(self, size=3, options=(), environments=None, directories=None, server=SERVER):
         self.directory = Path(tempfile.mkdtemp(prefix="redraft-", dir=self.parent_directory))
@@ -188,6 +189,8 @@ class Cluster:
                        "yes"]
             if not directories:
                 command += self.sizes
+            if server == SERVER:
+                command += self.threads
             if size > 1:
                 command += ["--node-id", i + 1, "--initial-cluster", self.members]
             self.nodes.append(Process(directory, port, [*command, *options],
@@ -314,7 +317,7 @@ class Growing(Cluster):
         port = free_ports(1)[0]
         directory = self.directory / f"port{port}"
         node = Process(directory, port, [SERVER, "--port", port, "--bind", "127.0.0.1", "--dir", directory,
-                                         "--enable-debug-command", "yes", *self.options, *options])
+                                         "--enable-debug-command", "yes", *self.threads, *self.options, *options])
         node.start()
         return node
 

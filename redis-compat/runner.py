@@ -14,7 +14,7 @@ import traceback
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import SERVER, Cluster
+from cluster import SERVER, THREADS, Cluster
 
 
 # Libraries log what they try again.
@@ -82,6 +82,7 @@ def matching(suite, text):
 def options(parser):
     """What both runners understand; the parsed arguments, once the server exists."""
     parser.add_argument("--long", action="store_true")
+    parser.add_argument("--io-threads", action="store_true", help="other threads have the sockets of all clients")
     parser.add_argument("--only", default="", help="tests whose name contains this")
     parser.add_argument("--jobs", type=int, default=4, help="suites that run side by side")
     parsed = parser.parse_args()
@@ -90,6 +91,7 @@ def options(parser):
     os.environ["REDRAFT_LONG"] = "1" if parsed.long else ""
     if not parsed.long:  # else most of what hundreds of short-lived nodes write is zeros
         Cluster.sizes = ["--log-segment-size", "8mb", "--disk-reserve", "4mb"]
+    Cluster.threads = THREADS if parsed.io_threads else ()
     return parsed
 
 
@@ -119,7 +121,7 @@ def run_suite(command):
 
 def run_side_by_side(script, suites, options):
     """`script SUITE` for each suite, and the last line of them all. Returns the exit status."""
-    extra = ["--only", options.only] + ["--long"] * options.long
+    extra = ["--only", options.only] + ["--long"] * options.long + ["--io-threads"] * options.io_threads
     passed = failed = 0
     with ThreadPoolExecutor(options.jobs) as pool:
         for good, bad, output in pool.map(run_suite, [[sys.executable, script, *extra, suite] for suite in suites]):

@@ -205,6 +205,7 @@ void Node::end_process(bool power) {
   }
   by_session_.clear();
   to_flush_.clear();
+  threads_woken_.clear();
   gone_.clear();
   inbox_.clear();
   turn_actions_.clear();
@@ -225,6 +226,7 @@ void Node::pause(bool in_turn) {
 void Node::resume() {
   paused_ = stops_in_turn_ = false;
   if (!up()) return;
+  for (std::uint64_t thread = 0; thread < io_threads; ++thread) wake_thread(thread);
   if (in_turn_) {
     finish_turn();
   } else {
@@ -276,6 +278,7 @@ void Node::finish_turn() {
   watcher_.turn_over(*this);
   if (replica_ == nullptr || life != life_) return;
   if (stopping_) {
+    for (std::uint64_t thread = 0; thread < io_threads; ++thread) run_thread(thread);
     end_process(false);
     watcher_.ended(*this, "stopped");
     return;
@@ -411,7 +414,7 @@ void Node::client_sends(std::uint64_t number, std::string bytes) {
   const auto found = connections_.find(number);
   if (found == connections_.end()) return;
   found->second.arrived += bytes;
-  wake();
+  io_threads > 0 ? wake_thread(thread_of(found->second)) : wake();
 }
 
 void Node::client_closes(std::uint64_t number) {
@@ -430,7 +433,7 @@ void Node::serve_clients() {
   tell_log_names();
   std::vector<std::uint64_t> numbers;
   for (const auto& [number, connection] : connections_) {
-    const bool work = connection.session == nullptr || connection.hung_up ||
+    const bool work = io_threads > 0 || connection.session == nullptr || connection.hung_up ||
                       (connection.reading && !connection.closing && !connection.arrived.empty());
     if (work) numbers.push_back(number);
   }
@@ -446,18 +449,26 @@ void Node::serve_clients() {
       by_session_[connection.session] = number;
       tell_log_name(connection);
     }
-    std::size_t read = 0;
-    while (connection.reading && !connection.closing && !connection.arrived.empty() && read < 4 * kReadMax) {
-      const std::span<char> space = replica_->input_space(*connection.session, kReadMax);
-      const std::size_t size = std::min(space.size(), connection.arrived.size());
-      std::memcpy(space.data(), connection.arrived.data(), size);
-      connection.arrived.erase(0, size);
-      replica_->client_input(*connection.session, size);
-      read += size;
-    }
-    if (!connection.arrived.empty() && connection.reading) wake();
+    io_threads > 0 ? hear_thread(connection) : read_socket(connection);
     if (connection.hung_up) drop(connection, false);
   }
+}
+
+void Node::read_socket(Connection& connection) {
+  std::size_t read = 0;
+  while (connection.reading && !connection.closing && !connection.arrived.empty() && read < 4 * kReadMax) {
+    read += give_input(*connection.session, connection.arrived);
+  }
+  if (!connection.arrived.empty() && connection.reading) wake();
+}
+
+std::size_t Node::give_input(replica::Session& session, std::string& bytes) {
+  const std::span<char> space = replica_->input_space(session, kReadMax);
+  const std::size_t size = std::min(space.size(), bytes.size());
+  std::memcpy(space.data(), bytes.data(), size);
+  bytes.erase(0, size);
+  replica_->client_input(session, size);
+  return size;
 }
 
 void Node::tell_log_names() {
@@ -493,6 +504,7 @@ void Node::resume_reading(replica::Session& session) {
   const auto found = by_session_.find(&session);
   if (found == by_session_.end()) return;
   connections_.at(found->second).reading = true;
+  if (io_threads > 0) wake_thread(thread_of(connections_.at(found->second)));
   at_turn([] {});
 }
 
@@ -503,11 +515,11 @@ void Node::flush_clients() {
     Connection& connection = found->second;
     replica::Session& session = *connection.session;
     session.output_reported = false;
-    std::string output = session.output().substr(session.output_sent);
+    const std::string output = session.output().substr(session.output_sent);
     session.output().clear();
     session.output_sent = 0;
-    if (!output.empty()) to_client(connection, std::move(output));
-    if (connection.closing) drop(connection, true);
+    if (!output.empty()) io_threads > 0 ? write_by_thread(connection, output) : to_client(connection, output);
+    if (connection.closing && session.output_at_host == 0) drop(connection, true);
   }
 }
 

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -123,6 +124,8 @@ class Node final : public replica::Host, public Endpoint {
   // How long bytes travel between a client and this node.
   std::uint64_t client_delay_low_us = 30;
   std::uint64_t client_delay_high_us = 200;
+  // So many threads beside the main one have the clients' sockets.
+  std::uint64_t io_threads = 0;
 
   // This process has heard of the logical clock, or has led.
   bool knows_clock = false;
@@ -172,6 +175,10 @@ class Node final : public replica::Host, public Endpoint {
     bool closing = false;
     bool hung_up = false;
     std::uint64_t last_arrival_us = 0;  // at the client
+    // With io-threads.
+    std::string mailed;  // read by its thread, not yet given to the replica
+    std::string unwritten;
+    std::size_t written = 0;  // since the replica was told
   };
   using Action = std::function<void()>;
 
@@ -186,6 +193,9 @@ class Node final : public replica::Host, public Endpoint {
   void arm_timer();
   void serve_peers_and_disk();
   void serve_clients();
+  void read_socket(Connection& connection);
+  // Takes as much from the front of `bytes` as one read would, and says how much.
+  std::size_t give_input(replica::Session& session, std::string& bytes);
   void flush_clients();
   void to_client(Connection& connection, std::string bytes);
   void drop(Connection& connection, bool tell);
@@ -193,6 +203,12 @@ class Node final : public replica::Host, public Endpoint {
   void tell_log_names();
   // Guards an action against the end of the process that planned it.
   [[nodiscard]] Action while_alive(Action action);
+
+  [[nodiscard]] std::uint64_t thread_of(const Connection& connection) const { return connection.number % io_threads; }
+  void wake_thread(std::uint64_t thread);
+  void run_thread(std::uint64_t thread);
+  void hear_thread(Connection& connection);
+  void write_by_thread(Connection& connection, const std::string& bytes);
 
   void start_disk();
   void finish_disk();
@@ -255,6 +271,7 @@ class Node final : public replica::Host, public Endpoint {
   std::vector<std::uint64_t> to_flush_;
   std::vector<replica::Session*> gone_;
   std::uint64_t next_connection_ = 1;
+  std::set<std::uint64_t> threads_woken_;
 };
 
 }  // namespace redraft::sim

@@ -276,6 +276,12 @@ Plan draw_proxies(std::uint64_t seed) {
   return plan;
 }
 
+Plan draw_threads(std::uint64_t seed) {
+  Plan plan = draw_all(seed);
+  plan.io_threads = 2 + seed % 3;
+  return plan;
+}
+
 // What a snapshot may cost beside clients: from less than what is written to no bound. Drawn apart from all else, so
 // that the other draws of a seed are what they were without it.
 void draw_snapshot_rate(std::uint64_t seed, Plan& plan) {
@@ -293,8 +299,8 @@ void draw_wrong_clocks(std::uint64_t seed, Plan& plan) {
 }  // namespace
 
 Plan Plan::draw(std::uint64_t seed, Aim aim) {
-  constexpr std::array kDraws{&draw_all,     &draw_crashes, &draw_elections, &draw_reads,  &draw_rot,
-                              &draw_members, &draw_audits,  &draw_copies,    &draw_proxies};
+  constexpr std::array kDraws{&draw_all,     &draw_crashes, &draw_elections, &draw_reads,   &draw_rot,
+                              &draw_members, &draw_audits,  &draw_copies,    &draw_proxies, &draw_threads};
   static_assert(kDraws.size() == kAimNames.size());
   Plan plan = kDraws[static_cast<std::size_t>(aim)](seed);
   draw_snapshot_rate(seed, plan);
@@ -343,6 +349,7 @@ std::string Plan::describe() const {
   say("deaf one of", deaf_one_of);
   say("quiet", quiet_ms);
   say("command cost", command_cost_us);
+  say("io threads", io_threads);
   say("repeat one of", repeat_one_of);
   say("one down at the end", one_down_at_end ? 1 : 0);
   say("skew", skew_max_ms);

@@ -53,6 +53,7 @@ World::World(const Plan& plan)
     node.drift_ppm = static_cast<std::int64_t>(drift) - plan.drift_max_ppm;
     node.limits.disk_high_us = plan.disk_high_us;
     node.limits.command_cost_us = plan.command_cost_us;
+    node.io_threads = plan.io_threads;
   }
   for (std::uint64_t id = 1; id <= plan.clients; ++id) {
     clients_.push_back(std::make_unique<Client>(id, random_.next(), schedule_, trace_, ledger_, node_list()));

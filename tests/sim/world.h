@@ -34,9 +34,10 @@ enum class Aim : std::uint8_t {
   kAudits,     // a value in one node's memory is another one
   kCopies,     // directories are replaced by old copies
   kProxies,    // clients come through proxy ports
+  kThreads,    // other threads have the clients' sockets
 };
-inline constexpr std::array<std::string_view, 9> kAimNames{"all",     "crashes", "elections", "reads",  "rot",
-                                                           "members", "audits",  "copies",    "proxies"};
+inline constexpr std::array<std::string_view, 10> kAimNames{"all",     "crashes", "elections", "reads",   "rot",
+                                                            "members", "audits",  "copies",    "proxies", "threads"};
 
 // What happens again and again, by the words of the summary.
 inline constexpr std::array<std::string_view, 29> kFaultNames{
@@ -150,6 +151,7 @@ struct Plan {
   bool follower_reads = false;
   bool leases = false;                // read-mode lease
   std::uint64_t command_cost_us = 0;  // what a node is busy for at most with one read or one entry's commands
+  std::uint64_t io_threads = 0;       // beside the main one
 
   Bug bug = Bug::kNone;
   planted::Bug planted = planted::Bug::kNone;
