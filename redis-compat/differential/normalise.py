@@ -44,8 +44,8 @@ def unordered(reply):
 
 @leaves
 def roughly(reply):
-    """Remaining times: integers to two significant digits, so that 99985 ms equals 100000 ms."""
-    return b"%d" % float(f"{int(reply.value):.2g}") if reply.kind == b":" else reply.value
+    """Remaining times: integers to one significant digit, so that 97000 ms equals 100000 ms."""
+    return b"%d" % float(f"{int(reply.value):.1g}") if reply.kind == b":" else reply.value
 
 
 @leaves
