@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -69,6 +70,10 @@ int access(const char* path, int mode) noexcept {
 }
 int statvfs(const char* path, struct statvfs* status) noexcept {
   return fails("statvfs") ? -1 : real<int(const char*, struct statvfs*)>("statvfs")(path, status);
+}
+int statx(int fd, const char* path, int flags, unsigned mask, struct statx* status) noexcept {
+  if (fails("statx")) return -1;
+  return real<int(int, const char*, int, unsigned, struct statx*)>("statx")(fd, path, flags, mask, status);
 }
 int open(const char* path, int flags, ...) {
   va_list arguments;
@@ -194,6 +199,8 @@ TEST_F(SystemCalls, WhatHasNoNameAnyMoreIsNotDurable) {
   ASSERT_TRUE(write("abc").ok());
   ASSERT_TRUE(file_->sync_data().ok());
   ASSERT_TRUE(files_->remove(directory_ + "/file").ok());
+  EXPECT_FALSE(file_->sync_data().ok());
+  planned()["statx"] = {0, EPERM};
   EXPECT_FALSE(file_->sync_data().ok());
 }
 
