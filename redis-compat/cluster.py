@@ -5,6 +5,7 @@ REDRAFT_BUILD names the build directory (default build/release), REDRAFT_SERVER 
 """
 
 import collections
+import contextlib
 import ctypes
 import os
 import random
@@ -140,6 +141,14 @@ class Process:
         if not self.log.exists():
             return ""
         return "\n".join(self.log.read_text(errors="replace").splitlines()[-lines:])
+
+    def threads(self):
+        """{thread id: name}, but for those that end meanwhile."""
+        names = {}
+        for task in Path(f"/proc/{self.pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                names[int(task.name)] = (task / "comm").read_text().strip()
+        return names
 
     def rss(self):
         text = Path(f"/proc/{self.pid}/status").read_text()

@@ -141,9 +141,9 @@ class Trouble(unittest.TestCase):
             with Cluster(1, options=options) as cluster, cluster.connect() as node:
                 for i in range(500):
                     node.ask("SET", f"k{i % 100}", os.urandom(100000))
-                info = wait_for(lambda: archive_info(cluster.nodes[0]), "its state")
+                wait_for(lambda: int(archive_info(cluster.nodes[0])["archive_behind_bytes"]) > 45 << 20, "its backlog")
+                info = archive_info(cluster.nodes[0])
                 self.assertEqual(info["archive_status"], "err")
-                self.assertGreater(int(info["archive_behind_bytes"]), 45 << 20)
                 self.assertEqual(info["archive_lost_segments"], "0")
                 self.assertIn("The archive takes nothing", cluster.nodes[0].log_tail(100))
                 archive.unlink()

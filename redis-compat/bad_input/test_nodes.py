@@ -292,7 +292,12 @@ class FullDisk(unittest.TestCase):
     def test_reads_go_on(self):
         with self.cluster() as cluster, cluster.connect(timeout=10) as connection:
             written = self.fill(connection, range(400))
-            self.kept(connection, written[:5] + written[-5:])
+
+            def read():
+                with cluster.connect() as leader:  # one whose disk was full first has handed over
+                    self.kept(leader, written[:5] + written[-5:])
+                return True
+            wait_for(read, "reads")
 
     def test_one_disk_full(self):
         """A follower's disk is full: the other two go on."""

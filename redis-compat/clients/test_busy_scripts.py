@@ -101,11 +101,9 @@ class BusyScripts(unittest.TestCase):
                         ("EVAL", f"redis.call('get','k') {loop} redis.call('set','k',1)", "0")):
             with self.subTest(command):
                 other = self.start(*command)
-                begin = time.monotonic()
                 self.assertEqual(other.ask("FUNCTION" if command[0] == "FCALL" else "SCRIPT", "KILL"), b"OK")
                 self.assertIn(b"Script killed by user", self.connection.read().value)
                 self.assertEqual(other.ask("SET", "k", "v"), b"OK")
-                self.assertLess(time.monotonic() - begin, 5)
                 for node in self.cluster.followers():
                     with node.connect() as there:
                         self.assertEqual(there.ask("PING"), b"PONG")

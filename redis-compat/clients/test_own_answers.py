@@ -219,7 +219,7 @@ class Doors(unittest.TestCase):
                                    pidfile,
                                    "--logfile", log], timeout=10, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
             self.assertEqual(done.returncode, 0, done.stdout)
-            pid = wait_for(lambda: pidfile.exists() and int(pidfile.read_text()), "pid file")
+            pid = int(wait_for(pidfile.read_text, "pid file"))
             try:
                 def answers():
                     with Connection(port, timeout=1) as connection:

@@ -27,6 +27,7 @@ def cli(node, *arguments, stdin=None, timeout=30):
 
 class RedisCli(unittest.TestCase):
     def setUp(self):
+        cluster.start()  # all know the same leader again
         self.leader = cluster.wait_leader()
         self.follower = cluster.followers()[0]
         with self.leader.connect() as connection:

@@ -182,14 +182,8 @@ class AsCluster(unittest.TestCase):
         self.client.set("k", "before")
         leader = cluster.wait_leader()
         leader.kill()
-        leader.start()
-
-        def read():
-            try:
-                return self.client.get("k")
-            except redis.BusyLoadingError:
-                return None  # redis-py passes it on when it finds the node again that early
-        self.assertEqual(wait_for(read, "answer of the node that was started again"), "before")
+        cluster.start()
+        self.assertEqual(self.client.get("k"), "before")
         self.client.set("k", "after")
         self.assertEqual(self.client.get("k"), "after")
 
@@ -245,12 +239,13 @@ class ThroughSentinel(unittest.TestCase):
         self.assertEqual(told_by_old, f"mymaster {addresses}".encode())
 
     def test_master_for_follows_a_change_of_leader(self):
+        self.cluster.start()  # all know the same leader again
         client = self.sentinel.master_for("mymaster", decode_responses=True)
         for round in range(3):
             client.set("k", round)
             leader = self.cluster.wait_leader()
             leader.stop()
-            leader.start()
+            self.cluster.start()
 
             def read():
                 try:

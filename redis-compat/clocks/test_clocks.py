@@ -58,8 +58,8 @@ class Stops(unittest.TestCase):
             time.sleep(stop)
             node.signal(signal.SIGCONT)
             with cluster.connect() as connection:
+                begin = time.monotonic()
                 connection.ask("SET", "k", "v", "EX", stop - 1)
-            begin = time.monotonic()
             cluster.hand_over(node)
             life(cluster, "k", 2 * stop)
             self.assertGreater(time.monotonic() - begin, stop - 1.5)

@@ -29,9 +29,10 @@ class SyncGates(unittest.TestCase):
     def held(self, nodes):
         """While fdatasync is held on `nodes`, no write is acknowledged; after the release, the cluster goes on."""
         leader = self.cluster.wait_leader()
-        connections = [leader.connect(timeout=HELD_S) for _ in range(8)]
+        connections = [leader.connect() for _ in range(8)]
         for connection in connections:
             connection.ask("SET", "before", "1")
+            connection.set_timeout(HELD_S)
         gates = self.gates_of(nodes)
         for gate in gates:
             gate.hold()

@@ -129,6 +129,7 @@ class Export(unittest.TestCase):
             self.assertEqual(len(values), 1, values)
 
     def test_standard_output_and_an_empty_node(self):
+        self.cluster.wait_equal()
         done = self.export(to="-")
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertTrue(done.stdout.startswith(b"REDIS0010"))

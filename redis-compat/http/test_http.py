@@ -152,7 +152,7 @@ class HttpPort(unittest.TestCase):
 
     def test_the_port_is_no_client(self):
         with self.leader.connect() as connection:
-            self.assertEqual(len(connection.ask("CLIENT", "LIST").splitlines()), 1)
+            wait_for(lambda: len(connection.ask("CLIENT", "LIST").splitlines()) == 1, "list of this client alone")
             self.assertEqual(connection.info("clients")["connected_clients"], "1")
             connection.ask("CONFIG", "RESETSTAT")
             get(self.leader, "/metrics")

@@ -116,6 +116,8 @@ class UnderLoad(unittest.TestCase):
                 node.start()
                 wait_up(cluster)
             load.stop()
+            there.ask("SET", "last", "v", "PX", 30)
+            wait_for(lambda: there.ask("EXISTS", "last") == 0, "the end of short lives at the source")
             wait_caught_up(cluster, source)
             self.assertEqual(int(there.info("stats")["sync_full"]), 1)
             self.assertEqual(source_of(cluster)["master_left_out"], "0")

@@ -44,10 +44,8 @@ class LoopClock:
     """Seconds of processor time that a node's loop has had, on either of the threads that relay it."""
 
     def __init__(self, node):
-        tasks = Path(f"/proc/{node.pid}/task")
-        threads = [task for task in tasks.iterdir()
-                   if task.name == str(node.pid) or (task / "comm").read_text() == "loop\n"]
-        self.files = [open(thread / "schedstat", encoding="ascii") for thread in threads]
+        threads = [thread for thread, name in node.threads().items() if thread == node.pid or name == "loop"]
+        self.files = [open(f"/proc/{node.pid}/task/{thread}/schedstat", encoding="ascii") for thread in threads]
 
     def read(self):
         return sum(int(os.pread(file.fileno(), 100, 0).split()[0]) for file in self.files) / 1e9

@@ -154,7 +154,7 @@ class Copies(unittest.TestCase):
             for node in cluster.followers()[0], cluster.wait_leader():
                 port = free_ports(1)[0]
                 directory = cluster.directory / f"copy{port}"
-                shutil.copytree(node.directory, directory)
+                shutil.copytree(node.directory, directory, ignore=shutil.ignore_patterns("*.new"))
                 words = list(node.command)
                 words[words.index("--dir") + 1] = str(directory)
                 words[words.index("--port") + 1] = str(port)
@@ -168,7 +168,7 @@ class Copies(unittest.TestCase):
                              f"reason in {process.log}")
                 with node.connect() as connection:
                     self.assertIn(str(node.port), connection.ask("CLUSTER", "NODES").decode())
-                    self.assertNotIn(str(port), connection.ask("CLUSTER", "NODES").decode())
+                    self.assertNotIn(f":{port}@", connection.ask("CLUSTER", "NODES").decode())
                 with cluster.connect() as connection:
                     connection.ask("SET", "k", "v")
                 # Not in the time either in which the node starts again, once the members have heard both for a while.
@@ -178,7 +178,7 @@ class Copies(unittest.TestCase):
                 cluster.start()
                 self.assertNotIn(port, [member.port for member in cluster.nodes])
                 with cluster.connect() as connection:
-                    self.assertNotIn(str(port), connection.ask("CLUSTER", "NODES").decode())
+                    self.assertNotIn(f":{port}@", connection.ask("CLUSTER", "NODES").decode())
                 copy.kill()
 
 

@@ -1,7 +1,6 @@
 """maxmemory, eviction and access clocks on three real nodes."""
 
 import unittest
-from pathlib import Path
 
 from cluster import Cluster, wait_for
 from resp import Connection
@@ -133,5 +132,5 @@ class Freed(unittest.TestCase):
     def test_a_thread_gives_freed_memory_back(self):
         """A node that has nothing to do any more would keep the room of what was flushed, or replaced by a snapshot."""
         with Cluster(1) as cluster:
-            threads = [name.read_text().strip() for name in Path(f"/proc/{cluster.nodes[0].pid}/task").glob("*/comm")]
+            threads = cluster.nodes[0].threads().values()
         self.assertTrue(any(name.startswith("jemalloc") for name in threads), threads)

@@ -50,6 +50,8 @@ class EntryPoint(SingleNode):
         self.assertEqual(self.setting(node, "dir"), str(self.data))
         if os.geteuid() == 0:
             self.assertEqual(os.stat(f"/proc/{node.pid}").st_uid, USER)
+        node.stop()  # a node that runs renames files
+        if os.geteuid() == 0:
             self.assertEqual({path.stat().st_uid for path in self.data.iterdir()}, {USER})
         self.assertEqual({path.stat().st_mode & 0o077 for path in self.data.iterdir() if path.name != "older"}, {0})
 

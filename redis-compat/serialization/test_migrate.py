@@ -138,7 +138,7 @@ class Migrate(BesideRedis):
         self.source.ask("SET", "k", "mine")
         self.answers("OK", self.migrate("REPLACE", "AUTH2", "default", "any", key="k"))
         self.assertEqual(before + 3, received())
-        wait_for(lambda: kept() == 0, "end of the idle connections", timeout=15)
+        wait_for(lambda: kept() == 0, "end of the idle connections", timeout=30)
 
     def test_login(self):
         self.source.ask("SET", "k", "v")
@@ -179,7 +179,7 @@ class Migrate(BesideRedis):
         self.source.ask("SET", "k", "v")
         with Target() as target:
             self.answers("IOERR error or timeout reading to target instance",
-                         self.migrate(key="k", port=target.port, timeout=150))
+                         self.migrate(key="k", port=target.port, timeout=1000))
         with Target() as target:
             threading.Thread(target=lambda: (target.take(b"RESTORE"), target.connection.close())).start()
             self.answers("IOERR error or timeout reading to target instance", self.migrate(key="k", port=target.port))

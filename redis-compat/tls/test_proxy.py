@@ -12,6 +12,7 @@ sys.path.append(str(Path(__file__).parent))
 
 from certificates import Authority, SecureConnection  # noqa: E402
 from cluster import Cluster, free_ports, wait_for  # noqa: E402
+from resp import Closed  # noqa: E402
 
 
 class Proxy(unittest.TestCase):
@@ -55,7 +56,7 @@ class Proxy(unittest.TestCase):
             plain.connect(str(self.cluster.nodes[0].socket_path))
             plain.sendall(b"GET x\r\n")
             self.assertEqual(plain.recv(100), b"$%d\r\n%d\r\n" % (len(str(first + 3)), first + 3))
-        with self.assertRaises((ssl.SSLError, OSError)):
+        with self.assertRaises((ssl.SSLError, OSError, Closed)):
             self.connect(self.cluster.nodes[0], client=None).call("PING")
 
 
