@@ -72,6 +72,7 @@ class Libraries(unittest.TestCase):
     def trouble(self, way, node):
         """Those that took too long after `node` led and was lost in this way, with how long it took each."""
         self.lead(node)
+        self.wait_for_all(self.drivers, time.monotonic(), 3, 30)  # node-redis never gives up a first connection
         others = [other for other in self.cluster.nodes if other is not node]
         concerned = [driver for driver in self.drivers if driver.node is not node or way == "hand over"]
         began = time.monotonic()
