@@ -4,28 +4,37 @@ Members know each other by the proxies' ports only. Who dialled is told by the k
 connection's other end.
 """
 
+import contextlib
+import glob
 import os
 import socket
+import struct
 import threading
-from pathlib import Path
 
 from cluster import PEER_PORT_OFFSET, Cluster, free_ports
 
+NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST = 4, 20, 1
 
-def owner_of(port, pids):
-    """Which of these processes owns the local TCP port."""
-    inode = None
-    for line in Path("/proc/net/tcp").read_text().splitlines()[1:]:
-        fields = line.split()
-        if int(fields[1].split(":")[1], 16) == port and fields[3] == "01":
-            inode = f"socket:[{fields[9]}]"
+
+def inode_of(source, destination):
+    """Of the socket between these ports of 127.0.0.1, by sock_diag(7); None if it is gone. /proc/net/tcp takes seconds
+    to read after other tests' connections."""
+    host, anything = socket.inet_aton("127.0.0.1"), b"\xff" * 8
+    request = struct.pack("!BB2x4sHH16s16s4x8s", socket.AF_INET, socket.IPPROTO_TCP, anything, source, destination,
+                          host, host, anything)
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, NETLINK_SOCK_DIAG) as kernel:
+        kernel.send(struct.pack("=IHH8x", 16 + len(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST) + request)
+        kind, inode = struct.unpack_from("=4xH78xI", kernel.recv(4096))
+    return inode if kind == SOCK_DIAG_BY_FAMILY else None
+
+
+def owner_of(inode, pids):
+    """Which of these processes has that socket."""
     for pid in pids:
-        try:
-            for descriptor in os.scandir(f"/proc/{pid}/fd"):
-                if os.readlink(descriptor.path) == inode:
+        for descriptor in glob.glob(f"/proc/{pid}/fd/*"):
+            with contextlib.suppress(OSError):
+                if os.readlink(descriptor) == f"socket:[{inode}]":
                     return pid
-        except OSError:
-            continue
     return None
 
 
@@ -46,7 +55,7 @@ class Proxy:
             threading.Thread(target=self.carry, args=(client, address[1]), daemon=True).start()
 
     def carry(self, client, port):
-        pid = owner_of(port, self.pids())
+        pid = owner_of(inode_of(port, client.getsockname()[1]), self.pids())
         try:
             server = socket.create_connection(("127.0.0.1", self.target))
         except OSError:
