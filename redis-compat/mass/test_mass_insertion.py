@@ -40,6 +40,12 @@ def insert(node, count):
         return said.read().decode(errors="replace")
 
 
+def stolen():
+    """Seconds in which the host did not run this virtual machine. The kernel charges them to whoever was running."""
+    with open("/proc/stat", encoding="ascii") as file:
+        return int(file.readline().split()[8]) / os.sysconf("SC_CLK_TCK")
+
+
 class LoopClock:
     """Seconds of processor time that a node's loop has had, on either of the threads that relay it."""
 
@@ -66,10 +72,10 @@ class Pinger(threading.Thread):
     def run(self):
         with self.node.connect(timeout=120) as connection:
             while not self.over.wait(0.002):
-                begin = time.monotonic(), self.clock.read()
+                begin, lost, computed = time.monotonic(), stolen(), self.clock.read()
                 connection.ask("PING")
-                self.waited.append(time.monotonic() - begin[0])
-                self.computed.append(self.clock.read() - begin[1])
+                self.waited.append(time.monotonic() - begin)
+                self.computed.append(max(0, self.clock.read() - computed - (stolen() - lost)))
 
     def finish(self):
         self.over.set()
