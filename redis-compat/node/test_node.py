@@ -52,6 +52,29 @@ class Maintenance(unittest.TestCase):
             self.assertEqual(said[-1][1], new)
 
 
+class Restarts(unittest.TestCase):
+    def test_ioredis_waits_for_a_node_that_loads(self):
+        install()
+        with Cluster(1, ["--leaderless-wait", "60000"]) as cluster:
+            node = cluster.nodes[0]
+            with node.connect(timeout=60) as connection:
+                connection.ask("SET", "takes long to load", "v" * (16 << 20))
+                connection.ask("CONFIG", "SET", "requirepass", "secret")
+            node.kill()
+            with subprocess.Popen(["timeout", "90", "node", HERE / "restarts.mjs", str(node.port)], text=True,
+                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
+                for key in "abc":
+                    node.kill()
+                    print(key, file=client.stdin, flush=True)
+                    self.assertEqual(client.stdout.readline(), "ready\n")
+                    node.start()
+                    self.assertEqual(client.stdout.readline(), "OK\n")
+            with node.connect() as connection:
+                connection.ask("AUTH", "secret")
+                connection.ask("SELECT", 3)
+                self.assertEqual(connection.ask("EXISTS", *"abc"), 3)
+
+
 for script in sorted(HERE.glob("*.test.mjs")):
     for name in re.findall(r"^test\('([^']+)'", script.read_text(), re.M):
         case = re.sub(r"\W+", "_", f"test_{script.stem[:-5]}_{name}")

@@ -15,6 +15,7 @@ from single import SingleNode  # noqa: E402
 STRANGERS = (("PING",), ("CONFIG", "SET", "maxclients", "77"), ("CONFIG", "GET", "*"), ("SUBSCRIBE", "news"),
              ("MONITOR",), ("INFO",), ("CLIENT", "LIST"), ("ACL", "LIST"), ("SET", "k", "v"), ("SHUTDOWN", "NOSAVE"))
 REFUSALS = (b"NOAUTH", b"LOADING")
+LOADING_INFO = b"# Persistence\r\nloading:1\r\n"
 
 
 class OwnUsers(SingleNode):
@@ -108,7 +109,7 @@ class WhileStarting(SingleNode):
                     sessions.append(connection)
                 except (Closed, OSError):
                     pass
-        for words, reply in replies:
+        for words, reply in replies - {(("INFO",), LOADING_INFO)}:
             self.assertTrue(isinstance(reply, bytes) and reply.startswith(REFUSALS), (words, reply))
         return sessions
 

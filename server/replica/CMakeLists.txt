@@ -47,7 +47,7 @@ add_subdirectory(local)
 # From a client's bytes to the group or to the node's own commands, and back.
 add_library(clients
   clients/administration.cc clients/blocked_clients.cc clients/client_output.cc clients/clients.cc clients/command_names.cc clients/dump_file.cc
-  clients/events.cc
+  clients/early_clients.cc clients/events.cc
   clients/inner_runs.cc clients/migrations.cc clients/once.cc clients/outcomes.cc clients/prefetching.cc clients/read_waits.cc clients/reading.cc
   clients/redis_replicas.cc
   clients/relay.cc clients/replying.cc clients/requests.cc clients/resuming.cc clients/scripting.cc

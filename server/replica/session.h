@@ -39,7 +39,7 @@ inline constexpr std::string_view kDismissed = "CLOSED by the server";
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
 
 // Why a session's next request stays unparsed in its buffer. Several may hold at once.
-enum class Hold : std::uint8_t {
+enum class Hold : std::uint16_t {
   kNone = 0,
   kOrder = 1,         // a node-local command waits until all earlier replies are written
   kBlocked = 2,       // a blocking command or WAIT has not been answered
@@ -49,6 +49,7 @@ enum class Hold : std::uint8_t {
   kPaused = 32,       // CLIENT PAUSE
   kUnread = 64,       // the client does not read what it has asked for
   kPassing = 128,     // see Session::may_pass
+  kNoUsers = 256,     // this node does not know its users yet, up to leaderless-wait
 };
 
 // A request whose reply is still to come, in the order of the connection's requests. Nothing overtakes the head.
@@ -153,9 +154,9 @@ class Session {
   [[nodiscard]] const resp::Writer& writer() const { return writer_; }
 
   [[nodiscard]] bool held() const { return holds_ != 0; }
-  [[nodiscard]] bool held(Hold hold) const { return (holds_ & static_cast<std::uint8_t>(hold)) != 0; }
-  void hold(Hold hold) { holds_ = static_cast<std::uint8_t>(holds_ | static_cast<std::uint8_t>(hold)); }
-  void release(Hold hold) { holds_ = static_cast<std::uint8_t>(holds_ & ~static_cast<std::uint8_t>(hold)); }
+  [[nodiscard]] bool held(Hold hold) const { return (holds_ & static_cast<std::uint16_t>(hold)) != 0; }
+  void hold(Hold hold) { holds_ = static_cast<std::uint16_t>(holds_ | static_cast<std::uint16_t>(hold)); }
+  void release(Hold hold) { holds_ = static_cast<std::uint16_t>(holds_ & ~static_cast<std::uint16_t>(hold)); }
 
   void note_reply(std::size_t size) { newest_replies = std::max(size, newest_replies - newest_replies / 8); }
 
@@ -187,6 +188,7 @@ class Session {
   bool host_looks = false;       // Host::output_ready is wanted whenever requests were taken, output or not
   bool leaderless_over = false;  // the park time of its next request has passed: answer CLUSTERDOWN
   bool admin = false;            // one of the few that are admitted past maxclients
+  bool waited_for_users = false;
   bool no_evict = false;
   bool no_touch = false;
   Notices notices = Notices::kNone;
@@ -252,7 +254,7 @@ class Session {
   ClientAddress address_;
   std::string output_;
   resp::Writer writer_;
-  std::uint8_t holds_ = 0;
+  std::uint16_t holds_ = 0;
 };
 
 }  // namespace redraft::replica

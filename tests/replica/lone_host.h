@@ -28,7 +28,15 @@ inline std::string request(const std::vector<std::string>& words) {
 // A node that is alone: no peers, a disk in memory that works when the test says so.
 class LoneHost final : public Host {
  public:
-  explicit LoneHost(Settings settings = {}) : settings_(std::move(settings)), replica_(settings_, *this, 1, now_) {
+  enum class Start { kAtOnce, kLater };
+
+  explicit LoneHost(Settings settings = {}, Start when = Start::kAtOnce)
+      : settings_(std::move(settings)), replica_(settings_, *this, 1, now_) {
+    if (when == Start::kAtOnce) start();
+  }
+
+  // It loads until then.
+  void start() {
     auto storage = Storage::open(files_, "/node", {.node = 1, .seed = 7});
     ensure(storage.ok(), "a fresh directory opens");
     storage_ = std::move(*storage);

@@ -52,6 +52,12 @@ void Clients::end_waits() {
   time_out_reads();
   blocked_.time_out();
   end_pause();
+  release_early();
+  process_resumed();
+}
+
+void Clients::serve_early() {
+  release_early();
   process_resumed();
 }
 

@@ -66,6 +66,8 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   // Clients that waited for a leader go on, or are told that there is none.
   void release_parked(bool leader_is_known);
   void end_waits();
+  // All that a turn has to do while the directory loads.
+  void serve_early();
   // Large commands go on, as far as there is room.
   void propose_fragments();
   void push_events();
@@ -229,6 +231,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   // In place of an id that was not taken: what it was for must not run without it.
   static constexpr std::string_view kIdRefused = "refused";
   static constexpr std::string_view kUnderNoId = "ERR The id before this command was not taken, so it has not run";
+  static constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset in memory";
   static constexpr std::string_view kDisputedError =
       "MISCONF The nodes' copies of the data differ and no majority agrees: see their logs";
 
@@ -260,6 +263,10 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   void close_deleted(Session& session);
   void drop_consumed_input(Session& session);
   [[nodiscard]] bool debug_allowed(const Session& session) const;
+
+  // early_clients.cc
+  bool take_early(Session& session, const commands::Command& command, Arguments arguments);
+  void release_early();
 
   // once.cc
   bool take_once(Session& session, const commands::Command& command, Arguments arguments);
@@ -370,6 +377,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
 
   // Sessions that wait for something other than their own log entries.
   std::deque<Parked> parked_;  // whoever came first is first
+  std::deque<Parked> early_;
   std::deque<std::uint64_t> back_pressured_;
   std::deque<std::uint64_t> resumed_;
   std::deque<InPieces> fragmenting_;

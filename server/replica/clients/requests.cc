@@ -29,7 +29,6 @@ constexpr std::size_t kUnsentMax = std::size_t{4} << 20;
 constexpr std::size_t kPastLimitMax = std::size_t{16} << 20;
 // Unanswered requests past which a client's next write waits: their queue grows by moving all of them.
 constexpr std::size_t kPendingMax = 32768;
-constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset in memory";
 
 // A browser that was made to send a form here (cross-protocol scripting): its request's lines begin like this, and what
 // follows them must not be run. As Redis does.
@@ -254,7 +253,7 @@ bool Clients::take(Session& session, Arguments arguments) {
     return take_elsewhere(session, *command, arguments);
   }
   if (const std::string why = objection(session, command, arguments); !why.empty()) {
-    return refuse(session, command, why);
+    return why == kLoadingError ? take_early(session, *command, arguments) : refuse(session, command, why);
   }
   if (paused(session, *command)) {
     session.hold(Hold::kPaused);

@@ -112,6 +112,7 @@ void Node::advance(Time now) {
 }
 
 void Node::end_turn() {
+  if (phase_ == Phase::kLoading) clients_.serve_early();
   if (phase_ == Phase::kLoading || group_.applying()) {
     ask_to_wake();
     return;

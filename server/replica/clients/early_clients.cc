@@ -1,0 +1,45 @@
+#include "server/commands/letter_case.h"
+#include "server/replica/clients/clients.h"
+
+// Clients that come before this node knows its users. Redis serves what sets a connection up while it loads, and
+// libraries fail all that they have queued when that is refused. So such a command waits a moment, once a connection.
+
+namespace redraft::replica {
+namespace {
+
+// It tells a stranger no more than the error would. Libraries ask again until it says otherwise.
+constexpr std::string_view kLoadingInfo = "# Persistence\r\nloading:1\r\n";
+
+bool asks_whether_loading(const commands::Command& command, Clients::Arguments arguments) {
+  if (command.name != "info") return false;
+  return arguments.size() == 1 || commands::equals_ignoring_case(arguments[1], "persistence");
+}
+
+}  // namespace
+
+bool Clients::take_early(Session& session, const commands::Command& command, Arguments arguments) {
+  if (!command.is(commands::kLoading) || session.transaction.open) return refuse(session, &command, kLoadingError);
+  if (!session.waited_for_users) {
+    session.waited_for_users = true;
+    session.hold(Hold::kNoUsers);
+    early_.push_back({now_.monotonic_us + std::uint64_t{settings_.values().leaderless_wait_ms} * 1000, session.id()});
+    return false;
+  }
+  if (asks_whether_loading(command, arguments)) {
+    answer(session, [](resp::Writer& reply) { reply.verbatim("txt", kLoadingInfo); });
+    return true;
+  }
+  refuse(session, &command, kLoadingError);
+  // Some libraries overlook the error, and would go on in database 0.
+  if (command.id == commands::CommandId::kSelect) close_after_replies(session);
+  return true;
+}
+
+void Clients::release_early() {
+  while (!early_.empty() && (users_.known() || now_.monotonic_us >= early_.front().until_us)) {
+    if (Session* session = sessions_.find(early_.front().session)) resume(*session, Hold::kNoUsers);
+    early_.pop_front();
+  }
+}
+
+}  // namespace redraft::replica
