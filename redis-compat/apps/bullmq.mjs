@@ -2,7 +2,7 @@
 // acknowledged to the producer is missing.
 import { Queue, QueueEvents, Worker } from 'bullmq';
 import Redis from 'ioredis';
-import { insist, jobs, judge, nodes, tellHalf, until } from './common.mjs';
+import { afterTheKill, insist, jobs, judge, nodes, tellHalf, until } from './common.mjs';
 
 const connect = () => new Redis.Cluster(nodes, {
   clusterRetryStrategy: () => 50, retryDelayOnFailover: 50, retryDelayOnClusterDown: 50,
@@ -32,6 +32,7 @@ await until(async () => {
   tellHalf(done);
   return done === jobs;
 }, 'all jobs completed', 60000);
+await afterTheKill(() => queue.getCompletedCount());
 
 const completed = await queue.getCompleted(0, jobs);
 for (const job of completed) {

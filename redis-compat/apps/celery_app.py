@@ -5,7 +5,8 @@ import sys
 import redis
 from celery import Celery, chord
 
-from common import HERE, JOBS, PORTS, SERVICE, insist, judge, master, record, recorded, tell_half, until, workers
+from common import (HERE, JOBS, PORTS, SERVICE, insist, judge, master, record, recorded, tell_half, until,
+                    wait_for_the_kill, workers)
 
 URL = ";".join(f"sentinel://127.0.0.1:{port}" for port in PORTS)
 WORKERS = 2
@@ -64,6 +65,7 @@ def main():
             return done >= JOBS - WORKERS and queued + begun == 0
         until(finished, "end of the tasks",
               state=lambda: f"{client.hlen('done')} done, {client.llen('celery')} queued, {client.hgetall('unacked')}")
+        wait_for_the_kill(client.dbsize)
         done = recorded(client)
         judge(done, WORKERS)
         judge_results(done)

@@ -1,5 +1,7 @@
 // What the applications of this directory share. The driver (test_apps.py) gives ports and how many jobs to do, and
 // acts when it reads "half".
+import { text } from 'node:stream/consumers';
+
 export const ports = process.env.REDRAFT_PORTS.split(',').map(Number);
 export const nodes = ports.map((port) => ({ host: '127.0.0.1', port }));
 // For ioredis's Cluster: soon again when a node goes.
@@ -43,6 +45,12 @@ export function tellHalf(done) {
   if (told || done < jobs / 2) return;
   told = true;
   console.log('half');
+}
+
+// The work may be done before the driver has acted. What judges it does not expect errors.
+export async function afterTheKill(reachLeader) {
+  await text(process.stdin);
+  await insist(reachLeader, 'next leader');
 }
 
 // Ids are given by the producer, so that adding one again is an error that says it is there.

@@ -55,6 +55,12 @@ def tell_half(done):
         print("half", flush=True)
 
 
+def wait_for_the_kill(reach_leader):
+    """The work may be done before the driver has acted. What judges it does not expect errors."""
+    sys.stdin.read()
+    insist(reach_leader, "next leader")
+
+
 def record(number, client=None):
     """What a job does: it is recorded once, its runs are counted."""
     with (client or master()).pipeline(transaction=True) as pipe:

@@ -10,7 +10,7 @@ from django.core.cache import cache
 from django.http import JsonResponse
 from django.urls import path
 
-from common import JOBS, PORTS, SERVICE, insist, tell_half, until
+from common import JOBS, PORTS, SERVICE, insist, tell_half, until, wait_for_the_kill
 
 settings.configure(
     SECRET_KEY="secret", ALLOWED_HOSTS=["*"], ROOT_URLCONF=__name__,
@@ -104,11 +104,12 @@ def main():
     [visitor.start() for visitor in visitors]
     [visitor.join(60) for visitor in visitors]
     check("sessions", [visitor.fault for visitor in visitors], [None] * VISITORS)
+    if Visitor.answered < JOBS:
+        sys.exit(f"only {Visitor.answered} of {JOBS} visits were answered")
+    wait_for_the_kill(lambda: cache.get("k"))
     for visitor in visitors:
         for key, visits in (visitor.left | {visitor.key: visitor.visits}).items():
             check(f"kept session of {visits} visits", SessionStore(key).get("visits", 0) >= visits, True)
-    if Visitor.answered < JOBS:
-        sys.exit(f"only {Visitor.answered} of {JOBS} visits were answered")
     features()
     cache.clear()
     check("clear", cache.get("number"), None)

@@ -1,7 +1,7 @@
 // rate-limiter-flexible: never more is allowed than the limit, and a point that was acknowledged stays consumed.
 import Redis from 'ioredis';
 import { BurstyRateLimiter, RateLimiterRedis } from 'rate-limiter-flexible';
-import { clusterOptions, jobs, nodes, pause, tellHalf, until } from './common.mjs';
+import { afterTheKill, clusterOptions, jobs, nodes, pause, tellHalf, until } from './common.mjs';
 
 const storeClient = new Redis.Cluster(nodes, clusterOptions);
 storeClient.on('error', () => {});
@@ -41,6 +41,7 @@ await Promise.all(Array.from({ length: WORKERS }, work));
 if (allowed > jobs || allowed < jobs - unknown - WORKERS) {
   throw new Error(`${allowed} of ${jobs} allowed, ${unknown} unknown`);
 }
+await afterTheKill(() => limiter.get('user'));
 const total = (await limiter.get('user')).consumedPoints;
 if (total < allowed + refused) throw new Error(`${total} points consumed, ${allowed + refused} acknowledged`);
 

@@ -2,7 +2,7 @@
 // the locks at once, an addition would be lost.
 import Redis from 'ioredis';
 import Redlock from 'redlock';
-import { clusterOptions, insist, jobs, nodes, tellHalf, until } from './common.mjs';
+import { afterTheKill, clusterOptions, insist, jobs, nodes, tellHalf, until } from './common.mjs';
 
 const client = new Redis.Cluster(nodes, clusterOptions);
 client.on('error', () => {});
@@ -39,6 +39,7 @@ async function work() {
 }
 await Promise.all([1, 2, 3, 4].map(work));
 if (broken) throw broken;
+await afterTheKill(() => client.get('number'));
 const number = Number(await insist(() => client.get('number'), 'GET'));
 if (number !== sections) throw new Error(`${sections} additions, and the number is ${number}`);
 await until(async () => (await client.exists(...locks)) === 0, 'end of the locks', 10000);

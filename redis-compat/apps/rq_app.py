@@ -8,7 +8,7 @@ from rq import Queue, SimpleWorker
 from rq.job import Job, JobStatus
 from rq.registry import FailedJobRegistry, FinishedJobRegistry, StartedJobRegistry
 
-from common import HERE, JOBS, insist, judge, master, record, recorded, tell_half, until, workers
+from common import HERE, JOBS, insist, judge, master, record, recorded, tell_half, until, wait_for_the_kill, workers
 
 WORKERS = 2
 
@@ -63,6 +63,7 @@ def main():
             return len(queue) + len(started) == 0 and done >= JOBS - WORKERS
         until(finished, "end of the jobs",
               state=lambda: f"{client.hlen('done')} done, {len(queue)} queued, {started.get_job_ids()} begun")
+        wait_for_the_kill(client.dbsize)
         registry = FinishedJobRegistry(queue=queue)
 
         def agree():

@@ -4,7 +4,7 @@ import RedisStore from 'connect-redis';
 import express from 'express';
 import session from 'express-session';
 import Redis from 'ioredis';
-import { insist, jobs, nodes, pause, tellHalf } from './common.mjs';
+import { afterTheKill, insist, jobs, nodes, pause, tellHalf } from './common.mjs';
 
 const client = new Redis({
   sentinels: nodes, name: 'mymaster', sentinelRetryStrategy: () => 50, retryStrategy: () => 50, maxRetriesPerRequest: 2,
@@ -69,6 +69,7 @@ const visitors = Array.from({ length: 8 }, (_, i) => new Visitor(`visitor-${i}`)
 await Promise.all(visitors.map(async (visitor) => {
   while (answered < jobs || visitor.visits === 0) await visitor.visit();
 }));
+await afterTheKill(() => client.dbsize());
 
 const all = (await insist(() => new Promise((resolve, reject) => {
   store.all((error, sessions) => (error ? reject(error) : resolve(sessions)));

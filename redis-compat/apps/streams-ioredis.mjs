@@ -1,7 +1,9 @@
 // A job queue on a stream with a consumer group, as it is written with ioredis: a producer with explicit ids, workers
 // that wait in XREADGROUP, record each job and acknowledge it in one transaction, and take over what others left.
 import Redis from 'ioredis';
-import { alreadyThere, clusterOptions, insist, jobId, jobs, judge, nodes, tellHalf, until } from './common.mjs';
+import {
+  afterTheKill, alreadyThere, clusterOptions, insist, jobId, jobs, judge, nodes, tellHalf, until,
+} from './common.mjs';
 
 const connect = () => new Redis.Cluster(nodes, clusterOptions);
 const client = connect();
@@ -49,6 +51,7 @@ await until(async () => {
   return done === jobs;
 }, 'all jobs done');
 await producing;
+await afterTheKill(() => client.hlen('done'));
 await until(async () => (await client.xpending('jobs', 'workers'))[0] === 0, 'empty list of pending jobs');
 ended = true;
 await Promise.all(workers);

@@ -1,7 +1,7 @@
 // The queue of streams-ioredis.mjs with node-redis, and readers that follow the stream with XREAD and see every entry
 // once, in order.
 import { createCluster } from 'redis';
-import { alreadyThere, insist, jobId, jobs, judge, nodes, pause, tellHalf, until } from './common.mjs';
+import { afterTheKill, alreadyThere, insist, jobId, jobs, judge, nodes, pause, tellHalf, until } from './common.mjs';
 
 const rootNodes = nodes.map(({ host, port }) => ({ url: `redis://${host}:${port}` }));
 async function connect() {
@@ -78,6 +78,7 @@ await until(async () => {
 }, 'all jobs done');
 await producing;
 await following;
+await afterTheKill(() => client.hLen('done'));
 const expected = Array.from({ length: jobs }, (_, i) => jobId(i));
 if (seen.join() !== expected.join()) throw new Error('XREAD showed something else than the entries in order, once each');
 await until(async () => (await client.xPending('jobs', 'workers')).pending === 0, 'empty list of pending jobs');

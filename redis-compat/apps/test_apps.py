@@ -25,7 +25,7 @@ class Apps(unittest.TestCase):
         with Cluster(options=self.OPTIONS) as cluster:
             environment = {**os.environ, "REDRAFT_PORTS": ",".join(str(node.port) for node in cluster.nodes),
                            "JOBS": str(jobs * SCALE)}
-            app = subprocess.Popen(["timeout", "100", *command], env=environment, cwd=HERE, stdin=subprocess.DEVNULL,
+            app = subprocess.Popen(["timeout", "100", *command], env=environment, cwd=HERE, stdin=subprocess.PIPE,
                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
             output, killed = b"", False
             for line in app.stdout:
@@ -34,7 +34,8 @@ class Apps(unittest.TestCase):
                     leader = cluster.wait_leader()
                     leader.kill()
                     cluster.wait_leader()
-                    leader.start()
+                    cluster.start()
+                    app.stdin.close()  # only now it may judge
                     killed = True
             self.assertEqual(app.wait(), 0, output.decode(errors="replace")[-4000:])
             self.assertTrue(killed, "the application never said that half of its work is done")
