@@ -14,6 +14,7 @@ using std::chrono::microseconds;
 // The log's own upkeep (the next segment, the mark of what is durable) waits for a quiet moment, but not for ever:
 // under load it gets a slice as often as the log fills, so that a segment is ready before it is needed.
 constexpr microseconds kQuiet{5'000};
+constexpr microseconds kDoze{50'000};  // between two looks for such a moment
 constexpr microseconds kUpkeepInterval{5'000};
 constexpr microseconds kUpkeepDoneInterval{200'000};
 constexpr std::int64_t kUsualShare = 8;  // a new time counts an eighth of what is usual
@@ -55,14 +56,16 @@ void die_unless_ok(const Outcome& outcome) {
 }  // namespace
 
 std::vector<replica::DiskDone> LogWork::execute(std::vector<replica::DiskRequest>&& requests) {
-  if (!requests.empty()) {
-    upkeep_done_ = false;
-    quiet_ = false;
-  }
+  const bool asked = !requests.empty();
   const auto begun = std::chrono::steady_clock::now();
   Result<std::vector<replica::DiskDone>> done = storage_.execute(std::move(requests));
   die_unless_ok(done);
-  const auto took = std::chrono::duration_cast<microseconds>(std::chrono::steady_clock::now() - begun);
+  const auto ended = std::chrono::steady_clock::now();
+  if (asked) {
+    upkeep_done_ = false;
+    quiet_at_ = ended + kQuiet;
+  }
+  const auto took = std::chrono::duration_cast<microseconds>(ended - begun);
   usual_time_us_.store(usual_time().count() + (took - usual_time()).count() / kUsualShare, std::memory_order_relaxed);
   return std::move(*done);
 }
@@ -79,9 +82,9 @@ LogWork::Again LogWork::run(std::vector<replica::DiskRequest>&& requests,
   sleeping_ = !asked && upkeep_done_ && !storage_.reserve_spent();
   if (sleeping_) return std::nullopt;
   const auto now = std::chrono::steady_clock::now();
-  const bool quiet = std::exchange(quiet_, true);
-  const bool wanted = quiet || storage_.reserve_spent() || storage_.upkeep_is_late();
-  if (!wanted || now < upkeep_at_) return kQuiet;
+  dozing_ = now < quiet_at_ && !storage_.reserve_spent() && !storage_.upkeep_is_late();
+  if (dozing_) return kDoze;
+  if (now < upkeep_at_) return std::chrono::ceil<microseconds>(upkeep_at_ - now);
   const Result<bool> done = storage_.idle();
   die_unless_ok(done);
   if (std::optional<replica::DiskDone> news = storage_.space_news()) {
@@ -97,7 +100,7 @@ LogWork::Again LogWork::run(std::vector<replica::DiskRequest>&& requests,
 
 bool LogWork::wants_run() {
   const std::unique_lock lock = try_enter();
-  return lock.owns_lock() && (sleeping_ || storage_.stalled());
+  return lock.owns_lock() && (sleeping_ || storage_.stalled() || (dozing_ && storage_.upkeep_is_late()));
 }
 
 }  // namespace redraft::net

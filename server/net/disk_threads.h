@@ -43,8 +43,9 @@ class LogWork {
   std::mutex mutex_;  // guards what follows; held as long as the disk works
   replica::Storage& storage_;
   std::chrono::steady_clock::time_point upkeep_at_{};
+  std::chrono::steady_clock::time_point quiet_at_{};  // if nothing is asked until then
   bool upkeep_done_ = false;
-  bool quiet_ = true;     // nothing was asked since `run` looked last
+  bool dozing_ = false;   // `run` comes seldom, since the log is busy and its upkeep can wait
   bool sleeping_ = true;  // `run` comes only with requests
 
   std::atomic<std::int64_t> usual_time_us_ = 0;
