@@ -88,6 +88,8 @@ class HttpPort(unittest.TestCase):
         rules = MONITORING / "alerts.yml"
         checked = subprocess.run(["promtool", "check", "rules", rules], capture_output=True, text=True)
         self.assertEqual(checked.returncode, 0, checked.stdout + checked.stderr)
+        with self.leader.connect() as connection:
+            connection.call("NOSUCH")  # errors are counted from the first of their kind on
         there = series(get(self.leader, "/metrics")[1]).keys() | series(get(self.cluster.followers()[0], "/metrics")[1])
         board = json.loads((MONITORING / "grafana.json").read_text())
         asked = rules.read_text() + "\n".join(target["expr"] for panel in board["panels"]
