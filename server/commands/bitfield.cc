@@ -67,7 +67,9 @@ std::optional<Overflow> overflow_argument(Context& context, std::size_t i) {
 // The whole command is read before anything is done. False after an error was answered.
 bool parse_operations(Context& context, std::vector<FieldOperation>& operations) {
   Overflow overflow = Overflow::kWrap;
+  Breaths breaths(context);
   for (std::size_t i = 2; i < context.argument_count();) {
+    breaths.step();
     const std::size_t behind = context.argument_count() - i - 1;
     FieldOperation operation;
     if (option_is(context, i, "overflow") && behind >= 1) {
@@ -166,7 +168,9 @@ std::optional<std::uint64_t> new_value(const FieldOperation& operation, std::uin
 void run_operations(Context& context, std::string_view key, const std::vector<FieldOperation>& operations,
                     bool& written) {
   context.reply.array(operations.size());
+  Breaths breaths(context);
   for (const FieldOperation& operation : operations) {
+    breaths.step();
     StringText text;
     std::ignore = text.find(context, key);
     FieldBytes bytes(text, operation);

@@ -98,7 +98,9 @@ void geoadd(Context& context) {
   if (left == 0 || left % 3 != 0 || (options.only_new && options.only_present)) return answer_syntax_error(context);
   ScoredViews members;
   members.reserve(left / 3);
+  Breaths breaths(context);
   for (std::size_t i = options.first_pair; i < context.argument_count(); i += 3) {
+    breaths.step();
     const std::optional<Position> position = position_argument(context, i);
     if (!position) return;
     members.push_back({context.argument(i + 2), GeoCell::of(*position, kGeoSteps).first_score()});

@@ -23,7 +23,9 @@ std::optional<End> end_argument(Context& context, std::size_t i) {
 }
 
 Attempt pop_with_key(Context& context, std::size_t first, std::size_t last, End end) {
+  Breaths breaths(context);
   for (std::size_t i = first; i < last; ++i) {
+    breaths.step();
     const std::string_view key = context.argument(i);
     store::List* list = nullptr;
     if (!find_for_write(context, key, list)) return Attempt::kAnswered;
@@ -39,7 +41,9 @@ Attempt pop_with_key(Context& context, std::size_t first, std::size_t last, End 
 }
 
 Attempt pop_many_with_key(Context& context, std::size_t first, std::size_t last, End end, std::int64_t count) {
+  Breaths breaths(context);
   for (std::size_t i = first; i < last; ++i) {
+    breaths.step();
     const std::string_view key = context.argument(i);
     store::List* list = nullptr;
     if (!find_for_write(context, key, list)) return Attempt::kAnswered;

@@ -37,7 +37,9 @@ void take_members(Context& context, std::string_view key, store::SortedSet& set,
 // The first of the keys at arguments [first, last) that is a sorted set; `set` stays nullptr where there is none.
 // False after WRONGTYPE.
 bool find_first(Context& context, std::size_t first, std::size_t last, std::size_t& at, store::SortedSet*& set) {
+  Breaths breaths(context);
   for (at = first; at < last; ++at) {
+    breaths.step();
     if (!find_for_write(context, context.argument(at), set)) return false;
     if (set != nullptr) return true;
   }

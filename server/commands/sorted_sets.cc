@@ -80,7 +80,9 @@ void answer_increment(Context& context, Added added, double score) {
 
 void add_pairs(Context& context, const AddOptions& options) {
   ScoredViews pairs;
+  Breaths breaths(context);
   for (std::size_t i = options.first_pair; i + 1 < context.argument_count(); i += 2) {
+    breaths.step();
     const std::optional<double> score = score_argument(context, i, kNotAFloat);
     if (!score) return;
     pairs.push_back({context.argument(i + 1), *score});

@@ -173,7 +173,9 @@ class ReadReply {
 // Where each stream is read from; an error is answered.
 std::optional<std::vector<StreamId>> starts_of(Context& context, const ReadOptions& options) {
   std::vector<StreamId> starts;
+  Breaths breaths(context);
   for (std::size_t i = 0; i < options.streams; ++i) {
+    breaths.step();
     const Stream* stream = nullptr;
     if (!find_stream(context, context.argument(options.first_key + i), stream)) return std::nullopt;
     if (context.argument(options.id_at(i)) == ">") {
@@ -193,7 +195,9 @@ void wait_for_entries(Context& context, const ReadOptions& options, const std::v
   ReadWait& wait = *context.read_wait;
   wait.timeout_ms = *options.timeout_ms;
   wait.arguments.assign(context.arguments.begin(), context.arguments.end());
+  Breaths breaths(context);
   for (std::size_t i = 0; i < options.streams; ++i) {
+    breaths.step();
     wait.keys.emplace_back(context.argument(options.first_key + i));
     if (context.argument(options.id_at(i)) == "$") wait.arguments[options.id_at(i)] = id_text(starts[i]);
   }
@@ -324,7 +328,9 @@ constexpr StreamId kNew = store::kStreamIdMax;
 // The ids, having checked that all streams and groups are there; an error is answered.
 std::optional<std::vector<StreamId>> group_starts_of(Context& context, const ReadOptions& options) {
   std::vector<StreamId> starts;
+  Breaths breaths(context);
   for (std::size_t i = 0; i < options.streams; ++i) {
+    breaths.step();
     const std::string_view key = context.argument(options.first_key + i);
     const std::string_view id = context.argument(options.id_at(i));
     const Stream* stream = nullptr;
@@ -359,7 +365,9 @@ void xread(Context& context) {
   const std::optional<std::vector<StreamId>> starts = starts_of(context, *options);
   if (!starts) return;
   ReadReply reply(context.reply);
+  Breaths breaths(context);
   for (std::size_t i = 0; i < options->streams; ++i) {
+    breaths.step();
     const std::string_view key = context.argument(options->first_key + i);
     const Stream* stream = nullptr;
     if (!find_stream(context, key, stream)) return;
@@ -380,7 +388,9 @@ void xreadgroup(Context& context) {
   const std::optional<std::vector<StreamId>> starts = group_starts_of(context, *options);
   if (!starts) return;
   ReadReply reply(context.reply);
+  Breaths breaths(context);
   for (std::size_t i = 0; i < options->streams; ++i) {
+    breaths.step();
     const std::string_view key = context.argument(options->first_key + i);
     Stream* stream = nullptr;
     if (!find_stream_for_change(context, key, stream)) return;

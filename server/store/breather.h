@@ -21,16 +21,18 @@ class NoBreather final : public Breather {
 // One step for each element and for each 4 KiB of it; every 256th breathes.
 class Steps {
  public:
-  explicit Steps(Breather& breather) : breather_(breather) {}
+  explicit Steps(Breather& breather) : breather_(&breather) {}
+  // nullptr: nobody is to be served.
+  explicit Steps(Breather* breather) : breather_(breather) {}
   void step(std::size_t bytes = 0) {
     steps_ += 1 + bytes / 4096;
     if (steps_ < 256) return;
     steps_ = 0;
-    breather_.breathe();
+    if (breather_ != nullptr) breather_->breathe();
   }
 
  private:
-  Breather& breather_;
+  Breather* breather_;
   std::size_t steps_ = 0;
 };
 

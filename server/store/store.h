@@ -66,7 +66,10 @@ class Store {
   Store& operator=(const Store&) = delete;
 
   // Long work on single strings breathes there from now on; it outlives the store.
-  void set_breather(Breather& breather) { shared_.breather = &breather; }
+  void set_breather(Breather& breather) {
+    shared_.breather = &breather;
+    waiters_.set_breather(breather);
+  }
 
   // ---- Time
   // Every entry, before its commands: its index and clock, which never go back.

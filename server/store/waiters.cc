@@ -10,7 +10,11 @@ void Waiters::add(Waiter waiter) {
   const std::uint64_t position = ++last_position_;
   by_id_[waiter.id] = position;
   if (waiter.on_every_change) ++on_every_change_;
-  for (const std::string& key : waiter.keys) by_key_[{waiter.db, key}].insert(position);
+  Steps steps(breather_);
+  for (const std::string& key : waiter.keys) {
+    steps.step();
+    by_key_[{waiter.db, key}].insert(position);
+  }
   waiting_.emplace(position, std::move(waiter));
 }
 
@@ -18,7 +22,9 @@ bool Waiters::remove(const WaiterId& id) {
   const auto found = by_id_.find(id);
   if (found == by_id_.end()) return false;
   const auto waiter = waiting_.find(found->second);
+  Steps steps(breather_);
   for (const std::string& key : waiter->second.keys) {
+    steps.step();
     const auto place = by_key_.find(Place{waiter->second.db, key});
     if (place == by_key_.end()) continue;  // the key was named twice
     place->second.erase(found->second);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "server/store/breather.h"
 
 namespace redraft::store {
 
@@ -39,6 +40,9 @@ struct Waiter {
 // push serves the longest waiting on whatever node it is connected to (redis-semantics, "Blocking").
 class Waiters {
  public:
+  // For waiters of very many keys. It outlives this.
+  void set_breather(Breather& breather) { breather_ = &breather; }
+
   void add(Waiter waiter);
   // False when nobody by that name waits.
   bool remove(const WaiterId& id);
@@ -82,6 +86,7 @@ class Waiters {
   std::set<Place, std::less<>> marked_;  // what `ready_` holds
   std::uint64_t last_position_ = 0;
   std::size_t on_every_change_ = 0;  // of those who wait
+  Breather* breather_ = nullptr;
 };
 
 }  // namespace redraft::store

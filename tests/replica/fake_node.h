@@ -76,6 +76,9 @@ class FakeNode final : public Actions {
   }
 
   NodeView view() const override { return node; }
+  void add_usage(NodeView& view) override {
+    for (const auto& session : sessions) view.clients.add(*session);
+  }
   std::uint64_t term() const override { return node.term; }
   Settings& settings() override { return settings_value; }
   Statistics& statistics() override { return statistics_value; }
@@ -86,6 +89,7 @@ class FakeNode final : public Actions {
     const auto found = replicated.find(name);
     return found == replicated.end() ? std::nullopt : std::optional(found->second);
   }
+  store::Breather& breather() override { return no_breather; }
   void each_session(const std::function<void(Session&)>& visit) override {
     for (const auto& session : sessions) visit(*session);
   }
@@ -202,6 +206,7 @@ class FakeNode final : public Actions {
   AclLog acl_log_value;
   Sessions none;
   Pushes pushes{none, [](Session&) {}};
+  store::NoBreather no_breather;
   PubSub pubsub_value{pushes};
   MasterNews news;
   Tracking tracking_value{none, pushes, [] {}};

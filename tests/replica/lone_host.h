@@ -113,11 +113,13 @@ class LoneHost final : public Host {
   void close_link(LinkId) override {}
   void submit(DiskRequest request) override { requests_.push_back(std::move(request)); }
   void submit(BulkRequest) override {}
-  void pump() override {}
+  std::uint64_t pumps = 0;
+  void pump() override { ++pumps; }
   void wake_at(std::uint64_t monotonic_us) override { wake_us_ = monotonic_us; }
   // Each look at the clock shows that so much time has gone by.
   std::uint64_t look_us = 0;
   std::uint64_t monotonic_us() const override { return now_.monotonic_us + look_us * ++looks_; }
+  std::uint64_t measure_ns() const override { return monotonic_us() * 1000; }
   void random_bytes(std::span<char> into) override { std::ranges::fill(into, 'r'); }
   void log(LogLevel, const std::string&) override {}
   local::ProcessView process() const override { return {}; }

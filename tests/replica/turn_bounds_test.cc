@@ -54,6 +54,112 @@ TEST(TurnBounds, ALongPipelineIsNotKeptWhole) {
   EXPECT_TRUE(host.hear(writer).ends_with(":50000\r\n"));
 }
 
+TEST(TurnBounds, ThePipelineOfANodesOwnCommandsTakesItsSlice) {
+  LoneHost host;
+  host.settle();
+  Session& slow = host.connect();
+  std::string requests;
+  std::string replies;
+  for (int i = 0; i < 10; ++i) {
+    requests += request({"CLIENT", "KILL", "ADDR", "127.0.0.1:" + std::to_string(100 + i)});
+    replies += ":0\r\n";
+  }
+  host.look_us = 10'000;
+  host.begin_turn();
+  host.say(slow, requests);
+  EXPECT_EQ(slow.output(), ":0\r\n");
+  host.replica().end_turn();
+  EXPECT_TRUE(host.wants_turn_at_once());
+  host.look_us = 0;
+  host.settle();
+  EXPECT_EQ(host.hear(slow), replies);
+}
+
+TEST(TurnBounds, PeersAreServedBetweenANodesOwnSlowCommands) {
+  LoneHost host;
+  host.settle();
+  host.look_us = 100;
+  const std::string slow = request({"CLIENT", "LIST"});
+  std::uint64_t before = host.pumps;
+  host.begin_turn();
+  for (int i = 0; i < 50; ++i) host.say(host.connect(), slow);
+  EXPECT_GE(host.pumps - before, 50U) << "of many clients in one turn";
+  host.replica().end_turn();
+
+  std::string transaction = request({"MULTI"});
+  for (int i = 0; i < 50; ++i) transaction += slow;
+  Session& session = host.connect();
+  static_cast<void>(host.ask(session, transaction));
+  before = host.pumps;
+  EXPECT_TRUE(host.ask(session, request({"EXEC"})).starts_with("*50\r\n"));
+  EXPECT_GE(host.pumps - before, 50U) << "of one transaction";
+}
+
+// Each loop over so many names breathes once for every 256 of them.
+TEST(TurnBounds, PeersAreServedWithinARequestOfManyParts) {
+  constexpr std::size_t kParts = 25'600;
+  LoneHost host;
+  host.settle();
+  Session& session = host.connect();
+  const auto loops = [&](const std::string& requests) {
+    const std::uint64_t before = host.pumps;
+    const std::string replies = host.ask(session, requests);
+    EXPECT_FALSE(replies.starts_with('-')) << replies.substr(0, 100);
+    return (host.pumps - before) / (kParts / 256);
+  };
+  const auto many = [](std::vector<std::string> words, const std::vector<std::string>& part, const std::string& end) {
+    for (std::size_t i = 0; i < kParts; ++i) {
+      for (const std::string& word : part) words.push_back(word == "#" ? std::to_string(i) : word);
+    }
+    if (!end.empty()) words.push_back(end);
+    return request(words);
+  };
+  for (const std::string queued : {"INCR n\r\n", "GET n\r\n"}) {
+    std::string transaction = "MULTI\r\n";
+    for (std::size_t i = 0; i < kParts; ++i) transaction += queued;
+    static_cast<void>(host.ask(session, transaction));
+    EXPECT_GE(loops("EXEC\r\n"), 2U) << queued << "is counted and run";
+  }
+  EXPECT_GE(loops(many({"WATCH"}, {"#"}, "")), 1U);
+  EXPECT_GE(loops("MULTI\r\nINCR n\r\nEXEC\r\n"), 3U) << "what is watched is logged, forgotten and judged";
+  EXPECT_GE(loops(many({"SUBSCRIBE"}, {"#"}, "")), 1U);
+  EXPECT_GE(loops("UNSUBSCRIBE\r\n"), 1U);
+  static_cast<void>(host.ask(session, many({"PSUBSCRIBE"}, {"#"}, "")));
+  EXPECT_GE(loops("RESET\r\n"), 1U);
+  EXPECT_GE(loops(many({"ZADD", "z"}, {"#", "#"}, "")), 2U) << "read and added";
+  EXPECT_GE(loops(many({"GEOADD", "g"}, {"1", "1", "#"}, "")), 2U);
+  EXPECT_GE(loops(many({"BITFIELD", "b"}, {"GET", "u8", "#"}, "")), 2U);
+  static_cast<void>(host.ask(session, "CLIENT TRACKING ON\r\n"));
+  EXPECT_GE(loops(many({"MGET"}, {"#"}, "")), 2U) << "read and remembered";
+  for (const std::string pop : {"BLPOP", "BZPOPMIN"}) {
+    EXPECT_GE(loops(many({pop}, {"#"}, "0")), 2U) << "looked at and waited for";
+    const std::uint64_t before = host.pumps;
+    EXPECT_EQ(host.ask(host.connect(), "CLIENT UNBLOCK " + std::to_string(session.id()) + "\r\n"), ":1\r\n");
+    EXPECT_GE(host.pumps - before, kParts / 256);
+    static_cast<void>(host.hear(session));
+  }
+}
+
+TEST(TurnBounds, ACrowdIsNotCountedForEachOfItsClients) {
+  LoneHost host;
+  host.settle();
+  Session& asker = host.connect();
+  static_cast<void>(host.connect(true));
+  const auto shows = [&](const std::string& field) {
+    return host.ask(asker, "INFO clients\r\n").find("\n" + field + "\r") != std::string::npos;
+  };
+  const auto subscribe = [&] { static_cast<void>(host.ask(host.connect(), "SUBSCRIBE news\r\n")); };
+  EXPECT_TRUE(shows("pubsub_clients:0"));
+  subscribe();
+  EXPECT_TRUE(shows("pubsub_clients:1")) << "few are counted each time";
+  for (int i = 0; i < 2000; ++i) static_cast<void>(host.connect());
+  subscribe();
+  EXPECT_TRUE(shows("pubsub_clients:1"));
+  EXPECT_TRUE(shows("connected_clients:2003"));
+  host.begin_turn(100);
+  EXPECT_TRUE(shows("pubsub_clients:2"));
+}
+
 // A follower with much left to apply acknowledges what is committed, and the rest later.
 TEST(TurnBounds, ASlowFollowerSlowsItsLeader) {
   const auto reply = [](std::uint64_t term, std::uint64_t match) {

@@ -155,7 +155,8 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
                   std::string_view reply) override;
   void run_on_node(const commands::Command& command, Arguments arguments, resp::Writer& reply) override;
   void denied(const commands::Command& command, Arguments arguments, std::string_view where) override;
-  void users_changed(const std::set<std::string>& replaced) override { users_.changed(replaced); }
+  void user_changed(std::string_view name) override { users_.changed(name); }
+  void users_replaced(const std::set<std::string>& names) override { users_.all_changed(names); }
   void change_came(const commands::Context& context, std::string_view reply) override;
 
   // commands::Surroundings
@@ -208,6 +209,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   struct Pause {
     local::PauseMode mode = local::PauseMode::kNone;
     std::uint64_t until_ms = 0;
+    std::set<SessionId> sessions;  // whom it holds
   };
   // The command that is applied, from `open` to `close`.
   struct Serving {
@@ -371,7 +373,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   Events events_;
   BlockedClients blocked_;
   Migrations migrations_;
-  ReadWaits read_waits_;
+  ReadWaits read_waits_{state_.breather()};
   RedisReplicas redis_replicas_;
   DumpFile dump_file_;
 

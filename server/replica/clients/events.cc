@@ -161,7 +161,11 @@ void Events::remember_read(Session& session, const commands::Command& command,
   if ((state.opt_in && !caching) || (state.opt_out && caching)) return;
   std::vector<std::uint32_t> positions;
   commands::find_key_positions(command, arguments, positions);
-  clients_.tracking().remember(session, arguments, positions, settings_.values().tracking_table_max_keys);
+  store::Steps steps(group_.state().breather());
+  for (const std::uint32_t position : positions) {
+    steps.step();
+    clients_.tracking().remember(session, arguments[position], settings_.values().tracking_table_max_keys);
+  }
 }
 
 }  // namespace redraft::replica

@@ -8,7 +8,11 @@ namespace redraft::replica {
 
 void ReadWaits::add(std::uint64_t session, std::uint32_t db, std::vector<std::string> keys, std::uint64_t until_us) {
   ensure(!waiting_.contains(session), "a session waits in one read");
-  for (const std::string& key : keys) by_key_[db][key].insert(session);
+  store::Steps steps(breather_);
+  for (const std::string& key : keys) {
+    steps.step();
+    by_key_[db][key].insert(session);
+  }
   if (until_us != 0) by_end_[until_us].insert(session);
   waiting_.emplace(session, Wait{db, std::move(keys), until_us});
 }
@@ -24,7 +28,9 @@ bool ReadWaits::remove(std::uint64_t session) {
   if (found == waiting_.end()) return false;
   const Wait& wait = found->second;
   auto& keys = by_key_[wait.db];
+  store::Steps steps(breather_);
   for (const std::string& key : wait.keys) {
+    steps.step();
     const auto place = keys.find(key);
     if (place == keys.end()) continue;  // the key was named twice
     place->second.erase(session);

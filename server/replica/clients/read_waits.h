@@ -17,6 +17,8 @@ namespace redraft::replica {
 // woke and runs their reads again.
 class ReadWaits final : public store::Observer {
  public:
+  explicit ReadWaits(store::Breather& breather) : breather_(breather) {}
+
   // `until_us`: monotonic time, 0 for ever. A session waits once.
   void add(std::uint64_t session, std::uint32_t db, std::vector<std::string> keys, std::uint64_t until_us);
   // False when it does not wait.
@@ -60,6 +62,7 @@ class ReadWaits final : public store::Observer {
   std::map<std::uint32_t, std::map<std::string, Sessions, std::less<>>> by_key_;  // databases, then keys
   std::map<std::uint64_t, Sessions> by_end_;                                      // of those whose time ends
   std::set<std::pair<std::uint32_t, std::string>> changed_;                       // awaited keys
+  store::Breather& breather_;
 };
 
 }  // namespace redraft::replica

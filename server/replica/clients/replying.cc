@@ -1,4 +1,5 @@
-#include "resp/number.h"
+#include <utility>
+
 #include "server/replica/clients/clients.h"
 #include "server/replica/clients/prefetching.h"
 
@@ -140,6 +141,7 @@ void Clients::run_on_node(const Command& command, Arguments arguments, resp::Wri
   if (session == nullptr) return reply.null();  // nobody reads it on this node
   if (command.id == CommandId::kUnwatch) return reply.ok();
   answer_local(*session, command, arguments, reply, true);
+  host_.pump();  // such commands do not breathe, and some look at every client
 }
 
 // The reply to the write at the session's front is written.
@@ -170,16 +172,13 @@ void Clients::denied(const Command& command, Arguments arguments, std::string_vi
 
 // What this node derives from the cluster-wide settings.
 void Clients::settings_changed() {
-  const auto text = [&](std::string_view name) { return state_.store()->setting(name); };
-  if (const auto password = text("requirepass")) settings_.values().require_pass = *password;
-  if (const auto bulk = text("proto-max-bulk-len")) {
-    if (const auto bytes = resp::parse_int64(*bulk)) {
-      settings_.values().proto_max_bulk_len = static_cast<std::uint64_t>(*bytes);
-      sessions_.for_each([&](Session& session) {
-        if (!session.address().own_process) session.parser.set_bulk_max(*bytes);
-      });
-    }
-  }
+  if (const auto password = state_.store()->setting("requirepass")) settings_.values().require_pass = *password;
+  std::uint64_t& bulk_max = settings_.values().proto_max_bulk_len;
+  const std::uint64_t before = std::exchange(bulk_max, state_.store()->setting_number("proto-max-bulk-len", bulk_max));
+  if (bulk_max == before) return;
+  sessions_.for_each([&](Session& session) {
+    if (!session.address().own_process) session.parser.set_bulk_max(static_cast<std::int64_t>(bulk_max));
+  });
 }
 
 void Clients::caught_up() {

@@ -10,6 +10,7 @@
 #include "server/replica/clients/administration.h"
 #include "server/replica/clients/clients.h"
 #include "server/replica/local/local.h"
+#include "server/replica/slice.h"
 
 // From a client's bytes to a pending request: parse, look up, check, and send it down its path (architecture, section
 // 1).
@@ -29,6 +30,8 @@ constexpr std::size_t kUnsentMax = std::size_t{4} << 20;
 constexpr std::size_t kPastLimitMax = std::size_t{16} << 20;
 // Unanswered requests past which a client's next write waits: their queue grows by moving all of them.
 constexpr std::size_t kPendingMax = 32768;
+// After one of the node's own commands that took longer, peers are served: thousands of clients may send it at once.
+constexpr std::uint64_t kQuickLocal_ns = 10'000;
 
 // A browser that was made to send a form here (cross-protocol scripting): its request's lines begin like this, and what
 // follows them must not be run. As Redis does.
@@ -107,6 +110,7 @@ void Clients::process(Session& session) {
 
 void Clients::take_requests(Session& session) {
   session.taken_all = false;
+  const Slice slice(host_);
   std::size_t taken = 0;
   while (!session.held() && !session.closing) {
     if (waits_for_reader(session)) break;
@@ -123,7 +127,9 @@ void Clients::take_requests(Session& session) {
     session.taken_all = outcome == resp::RequestParser::Outcome::kIncomplete;
     if (session.taken_all) break;
     taken += consumed;
-    if (taken >= kTakenPerTurn && !session.input.empty()) {
+    // What was answered at once has run here, and may have taken any time. Beside a busy script no next turn comes.
+    const auto has_spent_its_slice = [&] { return session.pending.empty() && !busy_ && slice.over(); };
+    if (!session.input.empty() && (taken >= kTakenPerTurn || has_spent_its_slice())) {
       resumed_.push_back(session.id());
       break;
     }
@@ -257,6 +263,7 @@ bool Clients::take(Session& session, Arguments arguments) {
   }
   if (paused(session, *command)) {
     session.hold(Hold::kPaused);
+    pause_.sessions.insert(session.id());
     return false;
   }
   if (out_of_memory(session, *command)) {
@@ -340,10 +347,11 @@ void Clients::run_local(Session& session, const Command& command, Arguments argu
   const std::size_t begin = session.output().size();
   const std::uint64_t begin_ns = host_.measure_ns();
   answer_local(session, command, arguments, reply, false);
-  output_.executed(session, command, arguments, begin_ns, session.output_from(begin));
+  const std::uint64_t took_ns = output_.executed(session, command, arguments, begin_ns, session.output_from(begin));
   output_.count_errors(session, begin);
   if (session.silent) session.output().resize(begin);
   output_.report(session);
+  if (took_ns > kQuickLocal_ns) host_.pump();
 }
 
 void Clients::answer_local(Session& session, const Command& command, Arguments arguments, resp::Writer& reply,
@@ -470,10 +478,12 @@ void Clients::answer(Session& session, const std::function<void(resp::Writer&)>&
 }
 
 void Clients::closed(Session& session) {
-  pubsub_.forget(session);
+  pubsub_.forget(session, state_.breather());
   tracking_.disable(session);
   monitors_.remove(session);
   blocked_.remove(session);
+  users_.forget(session);
+  pause_.sessions.erase(session.id());
   read_waits_.remove(session.id());
   redis_replicas_.closed(session);
   if (!session.watched.empty()) unwatch(session);

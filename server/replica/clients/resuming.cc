@@ -1,3 +1,5 @@
+#include <utility>
+
 #include "server/commands/scripts.h"
 #include "server/replica/clients/clients.h"
 #include "server/replica/slice.h"
@@ -64,11 +66,8 @@ void Clients::pause(local::PauseMode mode, std::uint64_t until_monotonic_ms) {
 }
 
 void Clients::unpause() {
-  pause_.mode = local::PauseMode::kNone;
-  pause_.until_ms = 0;
-  sessions_.for_each([&](Session& session) {
-    if (session.held(Hold::kPaused)) resume(session, Hold::kPaused);
-  });
+  const Pause over = std::exchange(pause_, {});
+  for (const SessionId id : over.sessions) resume(*sessions_.find(id), Hold::kPaused);
 }
 
 void Clients::end_pause() {

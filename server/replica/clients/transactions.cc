@@ -74,7 +74,9 @@ bool Clients::take_watch(Session& session, const Command& command, Arguments arg
 void Clients::run_watch(Session& session, Arguments arguments) {
   // What has expired by now is absent, though no entry may say so yet.
   const std::uint64_t clock_ms = group_.clock_ms();
+  store::Steps steps(state_.breather());
   for (const std::string_view key : arguments.subspan(1)) {
+    steps.step();
     const commands::WatchedKey seen =
         commands::watch_key(*state_.store(), session.db, key, clock_ms, state_.applied().value);
     if (watches_.add(session.id(), session.db, key, !seen.absent)) session.watched.push_back({std::string(key), seen});
@@ -84,7 +86,11 @@ void Clients::run_watch(Session& session, Arguments arguments) {
 }
 
 void Clients::unwatch(Session& session) {
-  for (const Watched& watched : session.watched) watches_.remove(session.id(), watched.seen.db, watched.key);
+  store::Steps steps(state_.breather());
+  for (const Watched& watched : session.watched) {
+    steps.step();
+    watches_.remove(session.id(), watched.seen.db, watched.key);
+  }
   session.watched.clear();
   if (state_.store() != nullptr) watches_.use(*state_.store());
 }
@@ -148,7 +154,9 @@ bool Clients::take_exec(Session& session, const Command& command) {
     return taken;
   }
   std::string seen;
+  store::Steps steps(state_.breather());
   for (const Watched& watched : session.watched) {
+    steps.step();
     const std::string_view key = watched.key;
     const bool changed = watches_.changed(session.id(), watched.seen.db, key);
     append_command(seen,

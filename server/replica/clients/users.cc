@@ -93,14 +93,21 @@ void Users::note_denial(const Session* session, const Command& command, Argument
 void Users::log_in(Session& session, std::string_view name) {
   const AclUser* user = present().find(name);
   ensure(user != nullptr, "only a user that exists logs in");
+  forget(session);
   session.user = name;
+  if (session.user != "default") logged_in_.emplace(session.user, session.id());
   session.user_id = user->id;
   session.restricted = !user->unrestricted();
   session.authenticated = true;
   session.parser.set_authenticated(true);  // lifts the small limits for strangers
 }
 
+void Users::forget(const Session& session) {
+  logged_in_.erase({session.user, session.id()});
+}
+
 void Users::log_out(Session& session) {
+  forget(session);
   session.user = "default";
   session.user_id = 0;
   if (session.address().own_process) {
@@ -120,23 +127,33 @@ void Users::log_out(Session& session) {
 
 // ---- Changes
 
-// Connections of users that are gone, or that were replaced as a whole, are closed; of those that lost a channel too,
-// if they listen to it.
-void Users::changed(const std::set<std::string>& replaced) {
+void Users::changed(std::string_view name) {
+  if (name == "default") return all_changed({});
   if (!settled()) return;  // clients are judged by what is expected
+  std::vector<SessionId> ids;
+  for (auto one = logged_in_.lower_bound({std::string(name), 0}); one != logged_in_.end() && one->first == name;
+       ++one) {
+    ids.push_back(one->second);
+  }
+  for (const SessionId id : ids) follow_change(*sessions_.find(id));
+}
+
+void Users::all_changed(const std::set<std::string>& replaced) {
+  if (!settled()) return;
   sessions_.for_each([&](Session& session) {
-    if (session.address().own_process) return;
-    const AclUser* user = users_.find(session.user_id);
-    if (user == nullptr || (replaced.contains(session.user) && session.authenticated && session.user != "default")) {
-      if (!session.closing) close_(session);
-      return;
-    }
-    session.restricted = !user->unrestricted();
-    if (!session.authenticated && session.user_id == 0 && users_.open_to_strangers()) log_in(session, "default");
-    if (session.restricted && session.subscribed() && !may_listen(session) && !session.closing) {
-      close_(session);
-    }
+    if (session.user == "default" || !replaced.contains(session.user)) return follow_change(session);
+    if (!session.closing && !session.address().own_process) close_(session);
   });
+}
+
+// The connection of a user that is gone is closed; of one that lost a channel too, if it listens to that.
+void Users::follow_change(Session& session) {
+  if (session.address().own_process) return;
+  const AclUser* user = users_.find(session.user_id);
+  if (user != nullptr) session.restricted = !user->unrestricted();
+  if (!session.authenticated && session.user_id == 0 && users_.open_to_strangers()) log_in(session, "default");
+  const bool ends = user == nullptr || (session.restricted && session.subscribed() && !may_listen(session));
+  if (ends && !session.closing) close_(session);
 }
 
 bool Users::may_listen(const Session& session) const {
@@ -185,7 +202,7 @@ void Users::settle(const store::Store& store) {
 }
 
 void Users::adopt() {
-  settled() ? changed({}) : become(State::kApplied);
+  settled() ? all_changed({}) : become(State::kApplied);
 }
 
 void Users::become(State state) {

@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/result.h"
@@ -46,6 +47,8 @@ class Users {
   void log_in(Session& session, std::string_view name);
   // As a new connection: "default", whom a password may protect.
   void log_out(Session& session);
+  // It has left.
+  void forget(const Session& session);
 
   // Why this session may not have that command, as a whole error line; empty when it may. Only asked for the few
   // sessions that are limited somehow.
@@ -56,8 +59,10 @@ class Users {
   void note_denial(const Session* session, const commands::Command& command, Arguments arguments,
                    std::string_view context, Time now);
 
-  // The applied ones are others now. `replaced`: those that ACL LOAD has made anew under the same name.
-  void changed(const std::set<std::string>& replaced);
+  // One of the applied ones is new, different or gone.
+  void changed(std::string_view name);
+  // Any of them. `replaced`: those that ACL LOAD has made anew under the same name.
+  void all_changed(const std::set<std::string>& replaced);
 
   // The directory is loaded. `log` is what its entries will change; they are not applied yet.
   void start(const store::Store& store, std::span<const UserChange> log, bool has_cluster);
@@ -72,6 +77,7 @@ class Users {
  private:
   enum class State : std::uint8_t { kUnknown, kExpected, kApplied };
 
+  void follow_change(Session& session);
   void become(State state);
   void admit(Session& session);
   void judge_anew(Session& session, const commands::AclUsers& before);
@@ -84,6 +90,7 @@ class Users {
   State state_ = State::kUnknown;
   commands::AclUsers expected_;  // in that state
   local::AclLog log_;
+  std::set<std::pair<std::string, SessionId>> logged_in_;  // as whom, unless that is "default"
 };
 
 }  // namespace redraft::replica

@@ -1,12 +1,11 @@
 #include "server/replica/clients/watches.h"
 
+#include <algorithm>
+
 namespace redraft::replica {
 
 bool Watches::add(std::uint64_t session, std::uint32_t db, std::string_view key, bool present) {
-  return databases_[db]
-      .try_emplace(std::string(key))
-      .first->second.try_emplace(session, Watcher{present, false})
-      .second;
+  return databases_[db][std::string(key)].watchers.try_emplace(session, Watcher{present, changes_}).second;
 }
 
 void Watches::use(store::Store& store) {
@@ -14,20 +13,13 @@ void Watches::use(store::Store& store) {
   store.observe_watched(databases_.empty() ? nullptr : this);
 }
 
-Watches::Watchers* Watches::find(std::uint32_t db, std::string_view key) {
-  const auto database = databases_.find(db);
-  if (database == databases_.end()) return nullptr;
-  const auto found = database->second.find(key);
-  return found == database->second.end() ? nullptr : &found->second;
-}
-
 void Watches::remove(std::uint64_t session, std::uint32_t db, std::string_view key) {
   const auto database = databases_.find(db);
   if (database == databases_.end()) return;
   const auto found = database->second.find(key);
   if (found == database->second.end()) return;
-  found->second.erase(session);
-  if (found->second.empty()) database->second.erase(found);
+  found->second.watchers.erase(session);
+  if (found->second.watchers.empty()) database->second.erase(found);
   if (database->second.empty()) databases_.erase(database);
 }
 
@@ -36,31 +28,25 @@ bool Watches::changed(std::uint64_t session, std::uint32_t db, std::string_view 
   if (database == databases_.end()) return true;
   const auto found = database->second.find(key);
   if (found == database->second.end()) return true;
-  const auto watcher = found->second.find(session);
-  return watcher == found->second.end() || watcher->second.changed;
-}
-
-void Watches::change_all() {
-  for (auto& [db, keys] : databases_) {
-    for (auto& [key, watchers] : keys) {
-      for (auto& [session, watcher] : watchers) watcher.changed = true;
-    }
-  }
+  const Key& watched = found->second;
+  const auto watcher = watched.watchers.find(session);
+  if (watcher == watched.watchers.end()) return true;
+  const auto [present, since] = watcher->second;
+  return std::max(all_changed_, watched.changed) > since || (present && watched.emptied > since);
 }
 
 void Watches::key_changed(std::uint32_t db, std::string_view name) {
-  Watchers* const watchers = find(db, name);
-  if (watchers == nullptr) return;
-  for (auto& [session, watcher] : *watchers) watcher.changed = true;
+  const auto database = databases_.find(db);
+  if (database == databases_.end()) return;
+  const auto found = database->second.find(name);
+  if (found != database->second.end()) found->second.changed = ++changes_;
 }
 
 void Watches::database_changed(std::uint32_t db) {
   const auto database = databases_.find(db);
   if (database == databases_.end()) return;
-  for (auto& [key, watchers] : database->second) {
-    const bool present = store_->exists(db, key);
-    for (auto& [session, watcher] : watchers) watcher.changed = watcher.changed || watcher.present || present;
-  }
+  ++changes_;
+  for (auto& [name, key] : database->second) (store_->exists(db, name) ? key.changed : key.emptied) = changes_;
 }
 
 }  // namespace redraft::replica

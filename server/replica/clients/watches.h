@@ -18,7 +18,7 @@ class Watches final : public store::Observer {
   void remove(std::uint64_t session, std::uint32_t db, std::string_view key);
   [[nodiscard]] bool changed(std::uint64_t session, std::uint32_t db, std::string_view key) const;
   // The state was replaced by a snapshot: nobody knows.
-  void change_all();
+  void change_all() { all_changed_ = ++changes_; }
   // Whose keys they are: it tells of changes while there are any, and outlives this.
   void use(store::Store& store);
 
@@ -29,15 +29,21 @@ class Watches final : public store::Observer {
   void key_missed(std::uint32_t, std::string_view) override {}
 
  private:
+  // Moments are counts of `changes_`, so that a change costs the same however many watch.
   struct Watcher {
     bool present = false;
-    bool changed = false;
+    std::uint64_t since = 0;
   };
-  using Watchers = std::map<std::uint64_t, Watcher>;  // sessions
-  using Keys = std::map<std::string, Watchers, std::less<>>;
-  [[nodiscard]] Watchers* find(std::uint32_t db, std::string_view key);
+  struct Key {
+    std::map<std::uint64_t, Watcher> watchers;  // sessions
+    std::uint64_t changed = 0;
+    std::uint64_t emptied = 0;  // its database, which changes it for those who saw it there
+  };
+  using Keys = std::map<std::string, Key, std::less<>>;
 
   std::map<std::uint32_t, Keys> databases_;
+  std::uint64_t changes_ = 0;
+  std::uint64_t all_changed_ = 0;
   const store::Store* store_ = nullptr;
 };
 

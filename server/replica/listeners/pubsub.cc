@@ -51,11 +51,13 @@ bool PubSub::unsubscribe(Session& session, Kind kind, std::string_view name) {
   return true;
 }
 
-void PubSub::forget(Session& session) {
+void PubSub::forget(Session& session, store::Breather& breather) {
+  store::Steps steps(breather);
   for (const Kind kind : {Kind::kChannel, Kind::kPattern, Kind::kShardChannel}) {
     while (!names_of(session, kind).empty()) {
       const std::string name = *names_of(session, kind).begin();
       unsubscribe(session, kind, name);
+      steps.step();
     }
   }
 }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "server/replica/listeners/pushes.h"
+#include "server/store/breather.h"
 
 namespace redraft::replica {
 
@@ -23,7 +24,7 @@ class PubSub {
   // False when it was so already.
   bool subscribe(Session& session, Kind kind, std::string_view name);
   bool unsubscribe(Session& session, Kind kind, std::string_view name);
-  void forget(Session& session);
+  void forget(Session& session, store::Breather& breather);
 
   // To this node's subscribers; returns how many got it. A client that listens to the channel and to a matching pattern
   // gets it twice and counts twice.

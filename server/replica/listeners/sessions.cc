@@ -20,10 +20,12 @@ SessionId Sessions::take_id() {
 
 Session& Sessions::open(ClientAddress address) {
   const std::uint64_t id = take_id();
+  if (address.own_process) ++of_own_process_;
   return *by_id_.emplace_hint(by_id_.end(), id, std::make_unique<Session>(id, std::move(address)))->second;
 }
 
 void Sessions::close(Session& session) {
+  if (session.address().own_process) --of_own_process_;
   recent_[session.id() % recent_.size()] = {};
   by_id_.erase(session.id());
 }

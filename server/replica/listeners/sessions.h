@@ -28,6 +28,7 @@ class Sessions {
   // As if so many had been connected before.
   void skip_to(SessionId id) { next_id_ = id; }
   [[nodiscard]] std::size_t count() const { return by_id_.size(); }
+  [[nodiscard]] std::size_t of_own_process() const { return of_own_process_; }
   template <class Visit>
   void for_each(Visit visit) {
     for (auto& [id, session] : by_id_) visit(*session);
@@ -49,6 +50,7 @@ class Sessions {
   std::map<SessionId, std::unique_ptr<Session>> by_id_;
   std::array<Recent, 1024> recent_;  // every reply looks its session up
   SessionId next_id_ = 1;
+  std::size_t of_own_process_ = 0;
 };
 
 }  // namespace redraft::replica

@@ -37,7 +37,11 @@ void Tracking::enable(Session& session, TrackingState options) {
   options.prefixes.merge(state.prefixes);
   if (options.broadcast && options.prefixes.empty()) options.prefixes.emplace();
   state = std::move(options);
-  for (const std::string& prefix : state.prefixes) prefixes_[prefix].sessions.insert(session.id());
+  for (const std::string& prefix : state.prefixes) {
+    const auto [found, is_new] = prefixes_.try_emplace(prefix);
+    found->second.sessions.insert(session.id());
+    if (is_new) ++prefix_lengths_[prefix.size()];
+  }
 }
 
 void Tracking::drop_prefixes(Session& session) {
@@ -45,7 +49,10 @@ void Tracking::drop_prefixes(Session& session) {
     const auto found = prefixes_.find(prefix);
     if (found == prefixes_.end()) continue;
     found->second.sessions.erase(session.id());
-    if (found->second.sessions.empty()) prefixes_.erase(found);
+    if (!found->second.sessions.empty()) continue;
+    prefixes_.erase(found);
+    due_.erase(prefix);
+    if (--prefix_lengths_[prefix.size()] == 0) prefix_lengths_.erase(prefix.size());
   }
 }
 
@@ -60,13 +67,10 @@ void Tracking::disable(Session& session) {
   any_changed_();
 }
 
-void Tracking::remember(Session& session, std::span<const std::string_view> arguments,
-                        std::span<const std::uint32_t> positions, std::uint64_t keys_max) {
-  for (const std::uint32_t position : positions) {
-    auto found = keys_.find(arguments[position]);
-    if (found == keys_.end()) found = keys_.emplace(arguments[position], std::set<std::uint64_t>()).first;
-    if (found->second.insert(session.id()).second) ++items_;
-  }
+void Tracking::remember(Session& session, std::string_view key, std::uint64_t keys_max) {
+  auto found = keys_.find(key);
+  if (found == keys_.end()) found = keys_.emplace(key, std::set<std::uint64_t>()).first;
+  if (found->second.insert(session.id()).second) ++items_;
   if (keys_max != 0 && keys_.size() > keys_max) evict(keys_max);
 }
 
@@ -81,8 +85,12 @@ void Tracking::evict(std::uint64_t keys_max) {
 }
 
 void Tracking::changed(std::string_view key, std::uint64_t by) {
-  for (auto& [prefix, waiting] : prefixes_) {
-    if (key.starts_with(prefix)) waiting.changed.insert_or_assign(std::string(key), by);
+  for (const auto& [length, count] : prefix_lengths_) {
+    if (length > key.size()) break;
+    const auto prefix = prefixes_.find(key.substr(0, length));
+    if (prefix == prefixes_.end()) continue;
+    if (prefix->second.changed.empty()) due_.insert(prefix->first);
+    prefix->second.changed.insert_or_assign(std::string(key), by);
   }
   const auto found = keys_.find(key);
   if (found == keys_.end()) return;
@@ -127,15 +135,15 @@ void Tracking::invalidate(Session& session, std::span<const std::string_view> ke
 void Tracking::forget_everything() {
   keys_.clear();
   items_ = 0;
-  for (auto& [prefix, waiting] : prefixes_) waiting.changed.clear();
+  for (const std::string& prefix : std::exchange(due_, {})) prefixes_.at(prefix).changed.clear();
   sessions_.for_each([this](Session& session) {
     if (session.tracking != nullptr) invalidate(session, {});
   });
 }
 
 void Tracking::broadcast() {
-  for (auto& [prefix, waiting] : prefixes_) {
-    if (waiting.changed.empty()) continue;
+  for (const std::string& prefix : std::exchange(due_, {})) {
+    Prefix& waiting = prefixes_.at(prefix);
     const auto changed = std::exchange(waiting.changed, {});
     for (const std::uint64_t id : waiting.sessions) {
       Session* session = sessions_.find(id);

@@ -32,10 +32,9 @@ class Tracking {
   // One branch for those who pay nothing: somebody tracks.
   [[nodiscard]] bool any() const { return trackers_ > 0; }
 
-  // A read of that session has just run. At most `keys_max` keys are remembered (0: any number); past that some client
+  // That session has just read the key. At most `keys_max` keys are remembered (0: any number); past that some client
   // is told early that a key has changed.
-  void remember(Session& session, std::span<const std::string_view> arguments, std::span<const std::uint32_t> positions,
-                std::uint64_t keys_max);
+  void remember(Session& session, std::string_view key, std::uint64_t keys_max);
   // The key has changed, by a command of `by` (0: none of this node's sessions).
   void changed(std::string_view key, std::uint64_t by);
   // Everything may have changed.
@@ -65,6 +64,8 @@ class Tracking {
   std::size_t items_ = 0;
   std::string evict_after_;  // the next key to be forgotten comes after this
   std::map<std::string, Prefix, std::less<>> prefixes_;
+  std::map<std::size_t, std::size_t> prefix_lengths_;  // how many have each: a key is looked up once for each length
+  std::set<std::string, std::less<>> due_;             // prefixes under which something has changed
 };
 
 }  // namespace redraft::replica

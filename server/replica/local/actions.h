@@ -17,6 +17,7 @@
 #include "server/replica/session.h"
 #include "server/replica/settings.h"
 #include "server/replica/statistics.h"
+#include "server/store/breather.h"
 
 namespace redraft::replica {
 class MasterNews;
@@ -65,8 +66,9 @@ class Actions {
  public:
   virtual ~Actions() = default;
 
-  // Facts.
+  // Facts. Those of `view` cost the same however many clients and data there are; many handshakes ask for them.
   [[nodiscard]] virtual NodeView view() const = 0;
+  virtual void add_usage(NodeView& view) = 0;
   // As `view` has it, at no cost.
   [[nodiscard]] virtual std::uint64_t term() const = 0;
   [[nodiscard]] virtual Settings& settings() = 0;
@@ -76,6 +78,9 @@ class Actions {
   [[nodiscard]] virtual HotKeys& hot_keys() = 0;
   // The replicated value of a setting with Scope::kCluster; nothing while the store has none, then the file's counts.
   [[nodiscard]] virtual std::optional<std::string> cluster_setting(std::string_view name) const = 0;
+
+  // For loops that a client can make long.
+  [[nodiscard]] virtual store::Breather& breather() = 0;
 
   // Sessions, ascending by id. Those already closed by the host are left out.
   virtual void each_session(const std::function<void(Session&)>& visit) = 0;

@@ -109,7 +109,7 @@ void answer_table_statistics(LocalContext& context) {
   if (*db < 0 || (databases && *db >= *databases)) return context.reply.error("ERR Out of range database");
   std::uint64_t keys = 0;
   std::uint64_t expires = 0;
-  for (const DatabaseView& one : context.actions.view().databases) {
+  for (const DatabaseView& one : view_with_usage(context).databases) {
     if (one.db == static_cast<std::uint64_t>(*db)) {
       keys = one.keys;
       expires = one.expires;

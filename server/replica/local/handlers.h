@@ -37,6 +37,7 @@ void answer_too_many(LocalContext& context, std::string_view container);
 // The node's facts as this client is to see them: of each member the port of the kind that it uses, with TLS or
 // without; no cluster for one that came through a proxy port.
 [[nodiscard]] NodeView view_for(const LocalContext& context);
+[[nodiscard]] NodeView view_with_usage(const LocalContext& context);
 [[nodiscard]] const MemberView* member_of(const NodeView& view, std::uint64_t node);
 [[nodiscard]] const MemberView* self_of(const NodeView& view);
 

@@ -78,38 +78,21 @@ void Info::server() {
 }
 
 void Info::clients() {
-  std::uint64_t connected = 0;
-  std::uint64_t blocked = 0;
-  std::uint64_t timed = 0;
-  std::uint64_t pubsub = 0;
-  std::uint64_t watching = 0;
-  std::size_t largest_input = 0;
-  std::size_t largest_output = 0;
-  std::uint64_t watched_keys = 0;
-  context_.actions.each_session([&](Session& session) {
-    ++connected;
-    blocked += session.held(Hold::kBlocked) || session.held(Hold::kPaused) ? 1u : 0u;
-    timed += session.blocked_until_us != 0 ? 1u : 0u;
-    pubsub += session.subscribed() ? 1u : 0u;
-    watching += session.watched.empty() ? 0u : 1u;
-    watched_keys += session.watched.size();
-    largest_input = std::max(largest_input, session.input.size());
-    largest_output = std::max(largest_output, session.output().size());
-  });
+  const ClientCounts& counts = view_.clients;
   section("Clients");
-  number("connected_clients", connected);
+  number("connected_clients", counts.connected);
   number("cluster_connections", static_cast<std::uint64_t>(std::ranges::count_if(
                                     view_.members, [](const MemberView& m) { return !m.self && m.link_up; })) *
                                     2);
   number("maxclients", context_.actions.settings().values().maxclients);
-  number("client_recent_max_input_buffer", largest_input);
-  number("client_recent_max_output_buffer", largest_output);
-  number("blocked_clients", blocked);
+  number("client_recent_max_input_buffer", counts.largest_input);
+  number("client_recent_max_output_buffer", counts.largest_output);
+  number("blocked_clients", counts.blocked);
   number("tracking_clients", context_.actions.tracking().client_count());
-  number("pubsub_clients", pubsub);
-  number("watching_clients", watching);
-  number("clients_in_timeout_table", timed);
-  number("total_watched_keys", watched_keys);
+  number("pubsub_clients", counts.subscribed);
+  number("watching_clients", counts.watching);
+  number("clients_in_timeout_table", counts.timed);
+  number("total_watched_keys", counts.watched_keys);
   number("total_blocking_keys", view_.waiting_keys);
   field("total_blocking_keys_on_nokey", "0");
 }
@@ -165,7 +148,7 @@ void Info::memory() {
   number("mem_replication_backlog", view_.log_memory);
   number("mem_total_replication_buffers", view_.log_memory);
   zeros({"mem_clients_slaves"});
-  number("mem_clients_normal", view_.clients_memory);
+  number("mem_clients_normal", view_.clients.memory);
   zeros({"mem_cluster_links", "mem_aof_buffer"});
   field("mem_allocator", "libc");
   zeros({"active_defrag_running"});

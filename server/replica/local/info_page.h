@@ -17,7 +17,7 @@ namespace redraft::replica::local {
 class Info {
  public:
   explicit Info(LocalContext& context)
-      : context_(context), view_(view_for(context)), statistics_(context.actions.statistics()) {}
+      : context_(context), view_(view_with_usage(context)), statistics_(context.actions.statistics()) {}
 
   void server();
   void clients();

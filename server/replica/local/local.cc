@@ -60,6 +60,12 @@ NodeView view_for(const LocalContext& context) {
   return view;
 }
 
+NodeView view_with_usage(const LocalContext& context) {
+  NodeView view = view_for(context);
+  context.actions.add_usage(view);
+  return view;
+}
+
 const MemberView* member_of(const NodeView& view, std::uint64_t node) {
   for (const MemberView& member : view.members) {
     if (member.node == node) return &member;

@@ -6,7 +6,7 @@
 namespace redraft::replica::local {
 
 void memory_doctor(LocalContext& context) {
-  const NodeView view = context.actions.view();
+  const NodeView view = view_with_usage(context);
   constexpr std::uint64_t kLittle = 5 * 1024 * 1024;
   if (view.used_memory < kLittle) {
     return context.reply.verbatim(
@@ -39,7 +39,7 @@ void memory_doctor(LocalContext& context) {
 
 // redis.io/commands/memory-stats, the fields that have a meaning here.
 void memory_stats(LocalContext& context) {
-  const NodeView view = context.actions.view();
+  const NodeView view = view_with_usage(context);
   std::uint64_t keys = 0;
   for (const DatabaseView& db : view.databases) keys += db.keys;
   const std::uint64_t overhead = view.used_memory - std::min(view.used_memory, view.dataset_memory);
@@ -67,7 +67,7 @@ void memory_stats(LocalContext& context) {
   number("startup.allocated", 0);
   number("replication.backlog", view.log_memory);
   number("clients.slaves", 0);
-  number("clients.normal", view.clients_memory);
+  number("clients.normal", view.clients.memory);
   number("cluster.links", 0);
   number("aof.buffer", 0);
   number("lua.caches", 0);

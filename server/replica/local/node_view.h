@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "server/replica/archive_view.h"
+#include "server/replica/local/client_counts.h"
 #include "server/replica/process_view.h"
 #include "server/replica/source_view.h"
 
@@ -94,7 +95,6 @@ struct NodeView {
   std::uint64_t loading_started_s = 0;
   std::uint64_t loading_bytes_total = 0;
   std::uint64_t loading_bytes_read = 0;
-  std::uint64_t pending_free_objects = 0;  // detached values whose memory is being freed in slices
 
   // Raft. `leader` 0 means that none is known now; `last_leader` is the newest one that ever was (pitfall A10: both are
   // taken together with `term`).
@@ -111,11 +111,10 @@ struct NodeView {
   std::uint64_t leader_contact_ms = 0;  // on a follower: since the leader was last heard
   std::vector<MemberView> members;      // ascending by node id
 
-  // Data.
+  // Data, clients and the process: only after Actions::add_usage.
   std::vector<DatabaseView> databases;  // those with keys, ascending
   std::uint64_t used_memory = 0;        // all that this node accounts for
   std::uint64_t dataset_memory = 0;     // the store
-  std::uint64_t clients_memory = 0;     // buffers of all sessions
   std::uint64_t log_memory = 0;         // entries held in memory
   std::uint64_t waiting_keys = 0;       // distinct keys that a client waits for
   std::uint64_t scripts = 0;            // what EVALSHA knows
@@ -123,11 +122,13 @@ struct NodeView {
   std::uint64_t libraries = 0;
   std::uint64_t functions = 0;
   std::uint64_t library_bytes = 0;
+  std::uint64_t pending_free_objects = 0;  // detached values whose memory is being freed in slices
+  ClientCounts clients;
+  ProcessView process;
 
   AuditView audit;
   std::vector<RedisReplicaView> redis_replicas;
 
-  ProcessView process;
   SourceView source;
   ArchiveView archive;
 };

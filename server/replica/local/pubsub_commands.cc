@@ -32,7 +32,9 @@ void confirm(LocalContext& context, std::string_view word, const std::string_vie
 // CLIENT REPLY OFF silences replies, and these are pushes.
 void subscribe_all(LocalContext& context, std::string_view word, Kind kind) {
   context.session.silent = false;
+  store::Steps steps(context.actions.breather());
   for (const std::string_view name : context.arguments.subspan(1)) {
+    steps.step();
     context.actions.pubsub().subscribe(context.session, kind, name);
     confirm(context, word, &name, kind);
   }
@@ -48,7 +50,9 @@ void unsubscribe_all(LocalContext& context, std::string_view word, Kind kind) {
     names.assign(all.begin(), all.end());
     if (names.empty()) return confirm(context, word, nullptr, kind);
   }
+  store::Steps steps(context.actions.breather());
   for (const std::string_view name : names) {
+    steps.step();
     context.actions.pubsub().unsubscribe(context.session, kind, name);
     confirm(context, word, &name, kind);
   }
@@ -67,7 +71,9 @@ void answer_names(LocalContext& context, Kind kind) {
 void answer_counts(LocalContext& context, Kind kind) {
   const auto names = context.arguments.subspan(2);
   context.reply.array(2 * names.size());
+  store::Steps steps(context.actions.breather());
   for (const std::string_view name : names) {
+    steps.step();
     context.reply.bulk(name);
     context.reply.integer(static_cast<std::int64_t>(context.actions.pubsub().subscribers(kind, name)));
   }

@@ -8,6 +8,7 @@
 
 namespace redraft::replica {
 
+[[nodiscard]] bool may_have_secrets(const commands::Command& command);
 // A command's arguments for others to read (MONITOR, SLOWLOG), with "(redacted)" in the place of passwords. Views into
 // the arguments.
 [[nodiscard]] std::vector<std::string_view> without_secrets(const commands::Command& command,

@@ -45,6 +45,7 @@ void Timings::command(const Session& session, const commands::Command& command, 
 std::vector<std::string> Timings::shown(const commands::Command& command, std::span<const std::string_view> arguments,
                                         const Cost& cost) const {
   if (!is_costly(command, cost)) return {};
+  if (!may_have_secrets(command)) return local::CommandLog::shorten(arguments);  // there may be millions
   return local::CommandLog::shorten(without_secrets(command, arguments));
 }
 

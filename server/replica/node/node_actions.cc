@@ -54,6 +54,10 @@ void NodeActions::forget_connection_state(Session& session) {
   node_.clients().reset(session);
 }
 
+store::Breather& NodeActions::breather() {
+  return node_.group().state().breather();
+}
+
 void NodeActions::each_session(const std::function<void(Session&)>& visit) {
   node_.clients().sessions().for_each([&](Session& session) {
     if (!session.address().own_process) visit(session);

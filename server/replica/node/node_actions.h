@@ -27,6 +27,7 @@ class NodeActions final : public local::Actions {
 
   // local::Actions
   [[nodiscard]] local::NodeView view() const override;  // node_view.cc
+  void add_usage(local::NodeView& view) override;
   [[nodiscard]] std::uint64_t term() const override;
   [[nodiscard]] Settings& settings() override;
   [[nodiscard]] Statistics& statistics() override;
@@ -34,6 +35,7 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] local::LatencyMonitor& latency() override;
   [[nodiscard]] local::HotKeys& hot_keys() override;
   [[nodiscard]] std::optional<std::string> cluster_setting(std::string_view name) const override;
+  [[nodiscard]] store::Breather& breather() override;
   void each_session(const std::function<void(Session&)>& visit) override;
   [[nodiscard]] Session* find_session(std::uint64_t id) override;
   void kill(Session& session) override;
@@ -97,10 +99,13 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] bool answer_copies(const Session& session, const WaitingForCopies& waiting);
   void view_raft(local::NodeView& view) const;
   void view_data(local::NodeView& view) const;
+  [[nodiscard]] local::ClientCounts count_clients();
 
   Node& node_;
   std::deque<WaitingForCopies> waiting_for_copies_;
   MasterNews master_news_;
+  local::ClientCounts counted_;
+  std::uint64_t counted_us_ = 0;
 };
 
 }  // namespace redraft::replica

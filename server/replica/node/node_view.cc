@@ -21,11 +21,9 @@ local::NodeView NodeActions::view() const {
   view.loading_started_s = node_.started().wall_ms / 1000;
   view.loading_bytes_total = node_.loading().bytes_total;
   view.loading_bytes_read = node_.loading().bytes_read;
-  view.process = node_.host().process();
   view.source = node_.host().source();
   view.archive = node_.host().archive();
   if (node_.group().raft() != nullptr) view_raft(view);
-  if (node_.group().state().store() != nullptr) view_data(view);
   view.audit = {.running = node_.group().audits().in_pass(),
                 .disputed = node_.group().state().disputed().has_value(),
                 .passes = node_.group().audits().passes,
@@ -35,6 +33,26 @@ local::NodeView NodeActions::view() const {
                 .last_differed = node_.group().audits().last_differed};
   view.redis_replicas = node_.clients().redis_replicas().view();
   return view;
+}
+
+void NodeActions::add_usage(local::NodeView& view) {
+  view.process = node_.host().process();
+  view.clients = count_clients();
+  if (node_.group().state().store() != nullptr) view_data(view);
+}
+
+// Some libraries ask for INFO whenever they connect, so a crowd is not counted anew for each of them.
+local::ClientCounts NodeActions::count_clients() {
+  constexpr std::size_t kCrowd = 1000;
+  constexpr std::uint64_t kFresh_us = 100'000;
+  const Sessions& sessions = node_.clients().sessions();
+  if (sessions.count() <= kCrowd || node_.now().monotonic_us >= counted_us_ + kFresh_us) {
+    counted_us_ = node_.now().monotonic_us;
+    counted_ = {};
+    sessions.for_each([this](const Session& session) { counted_.add(session); });
+  }
+  counted_.connected = sessions.count() - sessions.of_own_process();
+  return counted_;
 }
 
 std::uint64_t NodeActions::term() const {
@@ -115,10 +133,8 @@ void NodeActions::view_data(local::NodeView& view) const {
   }
   view.dataset_memory = node_.group().state().store()->used_memory();
   view.pending_free_objects = node_.group().state().store()->garbage();
-  view.clients_memory = 0;
-  node_.clients().sessions().for_each([&](const Session& session) { view.clients_memory += session.memory(); });
   view.log_memory = node_.group().raft() == nullptr ? 0 : node_.group().raft()->log().cached_bytes();
-  view.used_memory = view.dataset_memory + view.clients_memory + view.log_memory;
+  view.used_memory = view.dataset_memory + view.clients.memory + view.log_memory;
   view.waiting_keys = node_.group().state().store()->waiters().key_count() + node_.clients().waited_for_keys();
   const store::Scripts& scripts = node_.group().state().store()->scripts();
   view.scripts = scripts.script_count();

@@ -62,8 +62,10 @@ class Replies : public commands::Surroundings {
   // The user may not run that any more. `where`: ACL LOG's context.
   virtual void denied(const commands::Command& command, std::span<const std::string_view> arguments,
                       std::string_view where) = 0;
-  // ACL LOAD has replaced these users by others of the same name.
-  virtual void users_changed(const std::set<std::string>& replaced) = 0;
+  // The user of that name is new, different or gone.
+  virtual void user_changed(std::string_view name) = 0;
+  // ACL LOAD has replaced these users by others of the same name, or by none.
+  virtual void users_replaced(const std::set<std::string>& names) = 0;
   // A client's own node had sent this change to the leader (Context::arguments[0] is that node), and has it now.
   virtual void change_came(const commands::Context& context, std::string_view reply) = 0;
 };

@@ -261,7 +261,7 @@ void StateMachine::set_default_password(std::string_view password) {
   const std::vector<std::string> words = default_password_change(password);
   const std::vector<std::string_view> change(words.begin(), words.end());
   ensure(users_.change(change, *store_).ok(), "a password's hash is a valid rule");
-  replies_.users_changed({});
+  replies_.user_changed("default");
 }
 
 void StateMachine::change_users(commands::Context& context) {
@@ -271,12 +271,13 @@ void StateMachine::change_users(commands::Context& context) {
     for (const auto& [name, user] : users_.all()) replaced.insert(name);
   }
   const Result<std::int64_t> changed = users_.change(change, *store_);
-  replies_.users_changed(changed ? replaced : std::set<std::string>());
   if (!changed) {
     context.reply.error(changed.error().message);
   } else if (change[0] == "deluser") {
+    for (const std::string_view name : change.subspan(1)) replies_.user_changed(name);
     context.reply.integer(*changed);
   } else {
+    change[0] == "load" ? replies_.users_replaced(replaced) : replies_.user_changed(change[1]);
     context.reply.ok();
   }
   replies_.change_came(context, context.reply.out());

@@ -55,7 +55,9 @@ bool StateMachine::watched_changed(std::string_view seen) const {
   CommandReader reader(seen);
   CommandHeader header;
   std::vector<std::string_view> key;
+  store::Steps steps(breather_);
   while (reader.next(header, key)) {
+    steps.step();
     const auto [absent, deadline_ms] = header.details;
     const commands::WatchedKey watched{
         .db = header.db, .absent = absent != 0, .deadline_ms = deadline_ms, .index = header.number};
@@ -91,12 +93,14 @@ void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
   std::vector<std::string_view> arguments;
   // Counted before they run: a count that is put in front of large replies moves them all.
   std::size_t count = 0;
-  while (reader.next(header, arguments)) ++count;
+  store::Steps steps(breather_);
+  for (; reader.next(header, arguments); ++count) steps.step();
   ensure(!reader.malformed(), "an entry's queued commands are whole");
   reader = CommandReader(context.arguments[2]);
   context.reply.array(count);
   scripts_.set_entry_lacks_memory(lacks_memory);
   while (reader.next(header, arguments)) {
+    steps.step();
     const Command* command = commands::find_command(header.id);
     ensure(command != nullptr, "a queued command is in the table of every node that applies it");
     if (command->id == CommandId::kSelect) {

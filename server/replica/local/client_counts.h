@@ -1,0 +1,37 @@
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+
+#include "server/replica/session.h"
+
+namespace redraft::replica::local {
+
+// What INFO says of all clients together.
+struct ClientCounts {
+  std::uint64_t connected = 0;
+  std::uint64_t blocked = 0;
+  std::uint64_t timed = 0;  // blocked until some time
+  std::uint64_t subscribed = 0;
+  std::uint64_t watching = 0;
+  std::uint64_t watched_keys = 0;
+  std::size_t largest_input = 0;
+  std::size_t largest_output = 0;
+  std::uint64_t memory = 0;
+
+  void add(const Session& session) {
+    memory += session.memory();
+    if (session.address().own_process) return;
+    ++connected;
+    blocked += session.held(Hold::kBlocked) || session.held(Hold::kPaused) ? 1U : 0U;
+    timed += session.blocked_until_us != 0 ? 1U : 0U;
+    subscribed += session.subscribed() ? 1U : 0U;
+    watching += session.watched.empty() ? 0U : 1U;
+    watched_keys += session.watched.size();
+    largest_input = std::max(largest_input, session.input.size());
+    largest_output = std::max(largest_output, session.output().size());
+  }
+};
+
+}  // namespace redraft::replica::local
