@@ -17,6 +17,8 @@ class ClientSink {
   // Something happens on a client's socket: the turn begins if it has not, before the replica hears of it. Throws
   // nothing, since what it does is about all clients.
   virtual void begin_turn() noexcept = 0;
+  // Between the writes to many clients: peers are served, which may bring more output.
+  virtual void breathe() = 0;
 
   [[nodiscard]] virtual replica::Session& client_connected(replica::ClientAddress address) = 0;
   [[nodiscard]] virtual std::span<char> input_space(replica::Session& session, std::size_t suggested) = 0;

@@ -26,6 +26,9 @@ constexpr std::size_t kKeptOutputMax = std::size_t{1} << 20;
 constexpr std::size_t kKeptOutputsMax = std::size_t{32} << 20;
 
 constexpr std::size_t kDroppedPerTurn = 128;
+// One message may be for thousands of clients. In bytes; a system call costs as much as so many.
+constexpr std::size_t kWorkOfAWrite = std::size_t{16} << 10;
+constexpr std::size_t kWorkPerBreath = 256 * kWorkOfAWrite;
 
 // From one client with TLS at once; as much for all.
 constexpr std::size_t kSealedInput = std::size_t{256} << 10;
@@ -329,28 +332,36 @@ void Clients::flush(Client& client) {
   resume_full(client);
 }
 
-void Clients::flush(std::uint64_t now_us) {
-  if (!to_flush_.empty()) ++turns_;
-  served_ += to_flush_.size();
-  // Nothing below reports new output, so the list does not grow.
-  for (Client* client : to_flush_) {
-    client->queued_for_flush = false;
-    client->session().output_reported = false;
-    if (client->closed()) continue;
-    const bool had_unsent = client->counted_unsent > 0;
-    flush(*client);
-    if (client->closed()) continue;
-    if (settings_.maxmemory_clients != 0) eviction_.count(*client);
-    if (client->finished()) {
-      leaving_.push_back(client->number());
-      continue;
-    }
-    if (had_unsent || client->unsent_bytes() > 0) {
-      check_output(*client, now_us);  // also when all is written: the time of a soft limit ends then
-    }
-    if (client->away() != sends_away_) client->move();
+void Clients::serve(Client& client, std::uint64_t now_us) {
+  client.queued_for_flush = false;
+  client.session().output_reported = false;
+  if (client.closed()) return;
+  const bool had_unsent = client.counted_unsent > 0;
+  flush(client);
+  if (client.closed()) return;
+  if (settings_.maxmemory_clients != 0) eviction_.count(client);
+  if (client.finished()) return leaving_.push_back(client.number());
+  if (had_unsent || client.unsent_bytes() > 0) {
+    check_output(client, now_us);  // also when all is written: the time of a soft limit ends then
   }
-  to_flush_.clear();
+  if (client.away() != sends_away_) client.move();
+}
+
+// All of them in this turn, or a publisher could outrun its subscribers. Who gets output during a breath comes in the
+// next one.
+void Clients::flush(std::uint64_t now_us) {
+  const std::size_t count = to_flush_.size();
+  if (count > 0) ++turns_;
+  served_ += count;
+  for (std::size_t i = 0, work = 0; i < count; ++i) {
+    Client& client = *to_flush_[i];
+    work += kWorkOfAWrite + client.session().output().size();
+    serve(client, now_us);
+    if (work < kWorkPerBreath) continue;
+    work = 0;
+    sink_.breathe();
+  }
+  to_flush_.erase(to_flush_.begin(), to_flush_.begin() + static_cast<std::ptrdiff_t>(count));
   drop_some_leaving();
   if (!crowd_.empty()) relieve_crowd();
   if (settings_.maxmemory_clients != 0) keep_memory_bound();

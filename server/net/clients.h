@@ -63,7 +63,7 @@ class Clients {
   void report();
   // False: nothing is left for the next turn, and what comes from other threads will begin one.
   [[nodiscard]] bool has_news() {
-    return !gone_.empty() || !leaving_.empty() || !relieved_.empty() ||
+    return !to_flush_.empty() || !gone_.empty() || !leaving_.empty() || !relieved_.empty() ||
            (threads_ != nullptr && !threads_->fall_asleep());
   }
   // Once a second: idle clients, soft limits, half-closed clients that are done, large buffers.
@@ -111,6 +111,7 @@ class Clients {
   void take_news();
   void hear(const io::News& news, std::string_view bytes);
   void put_off(const io::News& news, std::string_view bytes);
+  void serve(Client& client, std::uint64_t now_us);
   void flush(Client& client);
   void check_output(Client& client, std::uint64_t now_us);
   [[nodiscard]] bool is_crowded(const Client& client) const;
@@ -142,7 +143,7 @@ class Clients {
   std::uint64_t next_crowd_place_ = 1;
   std::size_t first_bytes_ = 0;  // what it had when it was looked at last, second by second
   std::uint32_t first_idle_s_ = 0;
-  std::vector<char> sealed_input_;  // empty before the first client with TLS
+  std::vector<char> sealed_input_;     // empty before the first client with TLS
   std::deque<std::uint64_t> leaving_;  // by their numbers; some may be gone already
   Pass pass_;
   ClientEviction eviction_;

@@ -369,8 +369,8 @@ void Server::end_turn() {
   clients_.flush(now_.monotonic_us);
   // Sockets are only watched after their loop has run once.
   if (peers_.take_needs_run()) uv_run(peer_loop_.get(), UV_RUN_NOWAIT);
-  const bool more = peers_.has_events() || log_thread_.ready() || bulk_thread_.ready() || clients_.has_news() ||
-                    handshakes_.has_work();
+  const bool more = std::exchange(breathed_, false) || peers_.has_events() || log_thread_.ready() ||
+                    bulk_thread_.ready() || clients_.has_news() || handshakes_.has_work();
   if (more) {
     uv_idle_start(again_.get(), [](uv_idle_t* idle) noexcept {
       auto* self = static_cast<Server*>(idle->data);
@@ -402,6 +402,11 @@ void Server::pump() {
   send_out();
   if (peers_.take_needs_run()) uv_run(peer_loop_.get(), UV_RUN_NOWAIT);
   pumping_ = false;
+}
+
+void Server::breathe() {
+  breathed_ = true;
+  pump();
 }
 
 void Server::serve_busy_clients() {

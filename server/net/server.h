@@ -120,6 +120,7 @@ class Server final : public replica::Host, private ClientSink {
 
   // ClientSink
   void begin_turn() noexcept override;
+  void breathe() override;
   replica::Session& client_connected(replica::ClientAddress address) override;
   std::span<char> input_space(replica::Session& session, std::size_t suggested) override;
   void client_input(replica::Session& session, std::size_t size) override;
@@ -196,6 +197,7 @@ class Server final : public replica::Host, private ClientSink {
   bool in_turn_ = false;
   bool put_off_ = false;  // the last turn's end waits for the sync that it asked for
   bool pumping_ = false;
+  bool breathed_ = false;        // the replica may have heard something since its turn ended
   std::uint64_t polled_us_ = 0;  // when the peer loop ran last
   std::uint64_t wake_us_ = 0;
   std::uint64_t next_second_us_ = 0;

@@ -27,6 +27,9 @@ class FakeReplica final : public ClientSink {
     if (clients != nullptr) clients->report();
     if (on_turn) on_turn();
   }
+  void breathe() override {
+    if (on_breath) on_breath();
+  }
   replica::Session& client_connected(replica::ClientAddress address) override {
     addresses.push_back(address);
     sessions.push_back(std::make_unique<replica::Session>(sessions.size() + 1, std::move(address)));
@@ -54,6 +57,7 @@ class FakeReplica final : public ClientSink {
   Clients* clients = nullptr;
   std::function<void(replica::Session&)> on_input;
   std::function<void()> on_turn;
+  std::function<void()> on_breath;
   std::vector<std::unique_ptr<replica::Session>> sessions;
   std::vector<replica::ClientAddress> addresses;
   std::vector<std::uint64_t> closed;

@@ -366,6 +366,30 @@ TEST_P(ClientsTest, ACrowdLeavesInSeveralTurns) {
   });
 }
 
+TEST_P(ClientsTest, PeersAreServedWhileACrowdIsAnswered) {
+  std::vector<int> fds(300);
+  for (int& fd : fds) fd = connect_client();
+  turns_until([&] { return clients_.count() == fds.size(); });
+  int breaths = 0;
+  replica_.on_breath = [&] {
+    ++breaths;
+    answer(*replica_.sessions.front(), "+published elsewhere\r\n");
+  };
+  const auto answer_all = [&](const std::string& reply) {
+    breaths = 0;
+    for (const auto& session : replica_.sessions) answer(*session, reply);
+    clients_.flush(now_us_);
+    EXPECT_TRUE(replica_.sessions.back()->output().empty()) << "in one turn, or a publisher could outrun them";
+  };
+  answer_all("+OK\r\n");
+  EXPECT_EQ(breaths, 1);
+  EXPECT_TRUE(clients_.has_news());
+  EXPECT_EQ(read_bytes(fds.front(), 27), "+OK\r\n+published elsewhere\r\n");
+  answer_all(std::string(128 << 10, 'x'));
+  EXPECT_GE(breaths, 8);
+  for (const int fd : fds) close(fd);
+}
+
 TEST_P(ClientsTest, UnfinishedRequestsOfAllClientsAreBounded) {
   settings_.client_memory_max = 100'000;
   std::vector<int> fds;
