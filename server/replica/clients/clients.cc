@@ -143,7 +143,7 @@ bool Clients::unblock(Session& session, bool with_error) {
 void Clients::reset(Session& session) {
   forget_transaction(session);
   monitors_.remove(session);
-  pubsub_.forget(session, state_.breather());
+  while (pubsub_.forget_some(session)) host_.pump();
   tracking_.disable(session);
   session.notices = Notices::kNone;
   users_.log_out(session);

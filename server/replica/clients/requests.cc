@@ -478,7 +478,7 @@ void Clients::answer(Session& session, const std::function<void(resp::Writer&)>&
 }
 
 void Clients::closed(Session& session) {
-  pubsub_.forget(session, state_.breather());
+  while (pubsub_.forget_some(session)) host_.pump();
   tracking_.disable(session);
   monitors_.remove(session);
   blocked_.remove(session);

@@ -51,15 +51,16 @@ bool PubSub::unsubscribe(Session& session, Kind kind, std::string_view name) {
   return true;
 }
 
-void PubSub::forget(Session& session, store::Breather& breather) {
-  store::Steps steps(breather);
+bool PubSub::forget_some(Session& session) {
+  std::size_t left = 256;
   for (const Kind kind : {Kind::kChannel, Kind::kPattern, Kind::kShardChannel}) {
     while (!names_of(session, kind).empty()) {
       const std::string name = *names_of(session, kind).begin();
       unsubscribe(session, kind, name);
-      steps.step();
+      if (--left == 0) return true;
     }
   }
+  return false;
 }
 
 const Subscriptions::Names& PubSub::names_of(const Session& session, Kind kind) {

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "server/replica/listeners/pushes.h"
-#include "server/store/breather.h"
 
 namespace redraft::replica {
 
@@ -24,7 +23,8 @@ class PubSub {
   // False when it was so already.
   bool subscribe(Session& session, Kind kind, std::string_view name);
   bool unsubscribe(Session& session, Kind kind, std::string_view name);
-  void forget(Session& session, store::Breather& breather);
+  // A few hundred at a time: true while there may be more.
+  [[nodiscard]] bool forget_some(Session& session);
 
   // To this node's subscribers; returns how many got it. A client that listens to the channel and to a matching pattern
   // gets it twice and counts twice.
