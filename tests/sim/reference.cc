@@ -27,7 +27,8 @@ std::string Reference::digest(std::string_view script) {
   return {sha.begin(), sha.end()};
 }
 
-void Reference::begin_entry(std::uint64_t index, std::uint64_t clock_ms) {
+void Reference::begin_entry(std::uint64_t index, std::uint64_t clock_ms, std::uint8_t level) {
+  store_.set_feature_level(level);
   index_ = index;
   clock_ms_ = clock_ms;
   store_.begin_entry(index, clock_ms);
@@ -56,6 +57,7 @@ resp::Reply Reference::run(const Command& command, const commands::Origin& origi
   context.arguments = arguments;
   context.clock_ms = clock_ms;
   context.index = index_;
+  context.level = store_.feature_level();
   context.origin = origin;
   context.applying = applying;
   context.may_block = false;

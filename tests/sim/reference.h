@@ -22,7 +22,7 @@ class Reference final : private commands::Surroundings, private store::Breather 
   // True for what it judges: scripts and functions, and what names one of its keys.
   [[nodiscard]] static bool judges(const Command& command);
 
-  void begin_entry(std::uint64_t index, std::uint64_t clock_ms);
+  void begin_entry(std::uint64_t index, std::uint64_t clock_ms, std::uint8_t level);
   // All nodes have it, by the log.
   [[nodiscard]] bool keeps_script(std::string_view sha) const { return store_.scripts().body(sha) != nullptr; }
   [[nodiscard]] static std::string digest(std::string_view script);

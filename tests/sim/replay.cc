@@ -99,7 +99,7 @@ Verdict Replay::entry(std::uint64_t index, raft::EntryType type, std::string_vie
       waiters_.clear();
       fragments_.clear();
     }
-    reference_.begin_entry(index, clock_ms_);
+    reference_.begin_entry(index, clock_ms_, read->header.feature_level);
     replica::CommandReader reader(read->commands);
     replica::CommandHeader header;
     Arguments arguments;

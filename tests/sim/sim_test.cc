@@ -29,6 +29,7 @@ TEST(Simulation, SeedsThatFoundSomethingKeepEveryPromise) {
     const char* what;
   };
   constexpr std::array kCases{
+      Case{910347, "a new option before the leader had heard that every member knows it"},
       Case{200158, "a directory emptied while a DEMOTE was on its way"},
       Case{201475, "... while a FORGET was on its way"},
       Case{300285, "... while a FORGET was in doubt"},
