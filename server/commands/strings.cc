@@ -177,12 +177,12 @@ constexpr std::size_t kLongValue = std::size_t{1} << 20;
 
 // A reply that grows is copied, hundreds of megabytes in one go: so it gets its whole room at the first long value.
 void reserve_for_values(Context& context, std::span<const std::string_view> keys) {
-  std::size_t bytes = context.reply.out().size();
+  std::size_t bytes = 0;
   for (const std::string_view key : keys) {
     StringText text;
     if (text.find(context, key)) bytes += text.size() + 32;
   }
-  context.reply.out().reserve(bytes);
+  reserve_reply(context, bytes);
 }
 
 }  // namespace

@@ -16,6 +16,18 @@ constexpr int kHookInterval = 256;
 constexpr std::uint64_t kBreathInterval = 10'000;
 // Parsing a byte of source takes longer than touching it.
 constexpr std::uint64_t kLibraryMemoryMax = std::uint64_t{32} << 20;
+constexpr std::size_t kTouchedAtOnce = std::size_t{1} << 20;
+
+// Lua fills a large string in one go, and most of that time would go into the first touch of each page.
+template <class Breathe>
+void touch_pages(void* block, std::size_t size, Breathe breathe) {
+  constexpr std::size_t kPage = 4096;
+  auto* const bytes = static_cast<volatile char*>(block);
+  for (std::size_t at = 0; at < size; at += kPage) {
+    bytes[at] = 0;
+    if (at % kTouchedAtOnce == 0) breathe();
+  }
+}
 
 struct Run {
   Machine* machine;
@@ -120,6 +132,7 @@ void* Machine::allocate(void* machine, void* block, std::size_t old_size, std::s
     self.steps_ += size / 32;
     if (self.steps_ >= self.breathe_at_) self.breathe();
   }
+  if (block == nullptr && size > kTouchedAtOnce) touch_pages(to, size, [&] { self.breathe(); });
   return to;
 }
 

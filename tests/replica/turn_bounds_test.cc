@@ -140,6 +140,23 @@ TEST(TurnBounds, PeersAreServedWithinARequestOfManyParts) {
   }
 }
 
+// Fresh memory can take milliseconds for each megabyte, on a virtual machine whose host has to find it first.
+TEST(TurnBounds, PeersAreServedWhileLargeValuesMove) {
+  LoneHost host;
+  host.settle();
+  Session& session = host.connect();
+  const auto pumps = [&](const std::string& requests) {
+    const std::uint64_t before = host.pumps;
+    static_cast<void>(host.ask(host.connect(), requests));
+    return host.pumps - before;
+  };
+  ASSERT_EQ(host.ask(session, "SETRANGE big 16777215 x\r\n"), ":16777216\r\n");
+  const std::uint64_t one = pumps("GET big\r\n");
+  EXPECT_GE(pumps("MULTI\r\nGET big\r\nGET big\r\nEXEC\r\n"), 2 * one + 16) << "the reply grows";
+  EXPECT_GE(pumps("MULTI\r\nGET big\r\nMGET big\r\nEXEC\r\n"), 2 * one + 16);
+  EXPECT_GE(pumps("EVAL \"return #redis.call('get','big')\" 0\r\n"), one + 16) << "Lua gets a copy";
+}
+
 TEST(TurnBounds, ACrowdIsNotCountedForEachOfItsClients) {
   LoneHost host;
   host.settle();
