@@ -70,8 +70,7 @@ void Replay::find_collisions(const WatchPlace& watch_place) {
 void Replay::gather_reads() {
   for (auto& [name, connection] : ledger_.connections()) {
     for (std::size_t i = 0; i < connection.size(); ++i) {
-      if (!connection[i].read) continue;
-      reads_.push_back({*connection[i].read, &connection, i, &connection[i]});
+      if (connection[i].read) reads_.push_back({*connection[i].read, &connection, i, &connection[i]});
       const Command& command = connection[i].operation.command;
       if (is(command, "EVAL")) tried_.emplace(Reference::digest(command[1]), command[1]);
     }
@@ -150,7 +149,7 @@ Verdict Replay::run_read(const Read& read) {
   return settle(record, model_.execute(command, clock_ms_, told ? &record.operation.reply : nullptr));
 }
 
-// A script that never came to a write is known to the nodes that ran it, and to nobody else. Where the client got no
+// A script that never came to a write is known to the nodes that took it, and to nobody else. Where the client got no
 // reply, nothing tells whether the node knew it.
 Verdict Replay::run_unlogged_script(const Read& read) {
   Record& record = *read.record;

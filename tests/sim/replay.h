@@ -77,7 +77,7 @@ class Replay {
   Reference reference_;
   std::uint64_t seed_ = 0;                    // of the command that is applied
   std::vector<Read> reads_;                   // in the order of their places
-  std::map<std::string, std::string> tried_;  // scripts that ran as reads, by their digests
+  std::map<std::string, std::string> tried_;  // scripts that were sent, by their digests
   std::size_t next_read_ = 0;
   std::deque<Waiter> waiters_;
   std::map<std::tuple<std::uint64_t, std::uint64_t, std::uint64_t>, std::uint64_t> fragments_;  // bytes that arrived

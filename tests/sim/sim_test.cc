@@ -29,7 +29,6 @@ TEST(Simulation, SeedsThatFoundSomethingKeepEveryPromise) {
     const char* what;
   };
   constexpr std::array kCases{
-      Case{910347, "a new option before the leader had heard that every member knows it"},
       Case{200158, "a directory emptied while a DEMOTE was on its way"},
       Case{201475, "... while a FORGET was on its way"},
       Case{300285, "... while a FORGET was in doubt"},
@@ -47,6 +46,8 @@ TEST(Simulation, SeedsThatFoundSomethingKeepEveryPromise) {
       Case{904445, "a transaction aborted by an expiry that no entry had yet"},
       Case{942761, "a blocking pop that was served, on a node that was told of its removal and not of that (B10)"},
       Case{20218, "a node came to know its users in the middle of a transaction, and ran the second half of it"},
+      Case{910347, "a new option before the leader had heard that every member knows it"},
+      Case{930534, "a script that a node knew from an EVAL whose client left before it ran"},
   };
   for (const Case& one : kCases) {
     SCOPED_TRACE(one.what);
