@@ -159,6 +159,14 @@ Status Log::enter_next_segment(std::uint64_t room) {
   return Done{};
 }
 
+Status Log::begin() {
+  if (ended_) return *ended_;
+  if (!segments_.empty()) return Done{};
+  Status done = enter_next_segment(0);
+  if (done) done = write({}, std::nullopt);
+  return done ? sync() : done;
+}
+
 Result<Sequence> Log::append(std::span<const Record> records) {
   if (ended_) return *ended_;
   const Sequence first = next_;

@@ -86,6 +86,8 @@ class Log {
 
   [[nodiscard]] const Recovery& recovery() const { return recovery_; }
 
+  // Makes the first segment, for which `open` may have found no room. Durable when this returns without error.
+  [[nodiscard]] Status begin();
   // Appends all records, with one write if they are below a MiB, and gives them the numbers from the returned one on.
   // Not durable until `sync` returns. Enters the next segment when they do not fit, which syncs the finished one first
   // (row 11). No record may be larger than the limits of record.h.

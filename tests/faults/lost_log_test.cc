@@ -79,5 +79,25 @@ TEST(LostLog, AFirstStartMayStopAnywhere) {
   }
 }
 
+TEST(LostLog, ADiskThatWasFullAtTheFirstStartHasLostNoLog) {
+  for (const bool has_peers : {false, true}) {
+    FaultFileSystem files;
+    files.set_capacity(11000);  // for the identity, and no segment
+    {
+      const Started node = start(files, has_peers);
+      ASSERT_FALSE(node.refused) << node.refused->message;
+      files.set_capacity(std::nullopt);
+      std::vector<DiskRequest> requests(1);
+      requests[0].bootstrap = ClusterId{1};
+      ASSERT_TRUE(node.storage->execute(std::move(requests)).ok());
+    }
+    files.kill();
+    const Started node = start(files, has_peers, 2);
+    ASSERT_FALSE(node.refused) << node.refused->message;
+    EXPECT_EQ(node.recovered->identity.cluster_id, ClusterId{1});
+    EXPECT_TRUE(node.recovered->restored.may_vote);
+  }
+}
+
 }  // namespace
 }  // namespace redraft::replica

@@ -48,6 +48,7 @@ TEST(Simulation, SeedsThatFoundSomethingKeepEveryPromise) {
       Case{20218, "a node came to know its users in the middle of a transaction, and ran the second half of it"},
       Case{910347, "a new option before the leader had heard that every member knows it"},
       Case{930534, "a script that a node knew from an EVAL whose client left before it ran"},
+      Case{931872, "a node that joined on a disk that had been full at its start, and took its log for lost"},
   };
   for (const Case& one : kCases) {
     SCOPED_TRACE(one.what);

@@ -295,7 +295,18 @@ Status Storage::forget_state() {
   return files_.sync_directory(snapshot_directory_);
 }
 
+// A past without a segment looks like a lost log (mark_lost_log), and the disk may have been full at the first start.
+Status Storage::begin_log() {
+  if (log_->newest_segment() != 0) return Done{};
+  const Result<bool> has_log = directory_.has_log();
+  if (!has_log) return has_log.error();
+  return *has_log ? Status(Done{}) : log_->begin();
+}
+
 Status Storage::write_metadata(const DiskRequest& request) {
+  if (request.bootstrap || request.raft.hard_state) {
+    if (Status begun = begin_log(); !begun) return begun;
+  }
   if (request.bootstrap) {
     wal::Identity identity = identity_;
     identity.cluster_id = *request.bootstrap;

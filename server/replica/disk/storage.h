@@ -148,6 +148,7 @@ class Storage {
   // After each sync, before anything is reported: a segment that holds acknowledged records is known to exist.
   [[nodiscard]] Status note_extent();
   // Identity, vote and mark: what has a file of its own.
+  [[nodiscard]] Status begin_log();
   [[nodiscard]] Status write_metadata(const DiskRequest& request);
   [[nodiscard]] std::vector<DiskDone> stall(std::vector<DiskRequest> requests);
   [[nodiscard]] Status finish(const DiskRequest& request, DiskDone& done);
