@@ -224,7 +224,7 @@ class Cluster:
         for node in self.nodes:
             if not node.alive:
                 node.start()
-        self.wait_leader()
+        self.wait_leader(60)
         wait_for(self._connected, "links between all nodes", 60)
 
     def _connected(self):

@@ -79,7 +79,7 @@ class Aborted(unittest.TestCase):
     def test_goes_on_serving(self):
         """A leader whose followers stand still waits for them, and may be told not to end after all."""
         with Cluster(options=["--election-timeout", "20000", "--shutdown-timeout", "60"]) as cluster:
-            leader = cluster.wait_leader(60)
+            leader = cluster.wait_leader()
             followers = cluster.followers()
             for node in followers:
                 node.signal(signal.SIGSTOP)
