@@ -10,9 +10,25 @@ const socket = {
 // After a notice of a hand-over a time-out is 10 s and ends the process.
 const quiet = { socket, maintNotifications: 'disabled' };
 
+let newest;
+
+// Rarely it waits for a node that hangs for as long as that does, whoever leads. Then it takes a new client.
+class StandsStill extends Error {}
+function inTime(promise) {
+  let timer;
+  const late = new Promise((_, reject) => {
+    timer = setTimeout(() => {
+      reject(new StandsStill('no answer'));
+      Promise.resolve().then(() => newest.destroy()).catch(() => {});
+    }, 5000);
+  });
+  return Promise.race([promise, late]).finally(() => clearTimeout(timer));
+}
+
 function connected(client) {
+  newest = client;
   client.on('error', () => {}); // commands tell, too
-  return client.connect();
+  return inTime(client.connect());
 }
 
 await work({
@@ -24,8 +40,8 @@ await work({
   })),
   sentinel: () => connected(createSentinel({
     name: 'mymaster',
-    sentinelRootNodes: nodes,
+    sentinelRootNodes: [...nodes],
     nodeClientOptions: quiet,
     sentinelClientOptions: quiet,
   })),
-}, (client, key, number) => client.rPush(key, number));
+}, (client, key, number) => inTime(client.rPush(key, number)), (_, error) => error instanceof StandsStill);
