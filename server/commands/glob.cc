@@ -54,9 +54,9 @@ bool element_matches(std::string_view pattern, std::size_t& at, char c, bool ign
   return as_number(literal, ignore_case) == as_number(c, ignore_case);
 }
 
-}  // namespace
-
-bool glob_matches(std::string_view pattern, std::string_view text, bool ignore_case) {
+bool matches(std::string_view pattern, std::string_view text, bool ignore_case, store::Steps& steps) {
+  constexpr std::size_t kReadPerStep = 4096;  // bytes of the pattern
+  steps.step();
   if (text.empty()) return pattern.empty();
   constexpr std::size_t kNone = std::string_view::npos;
   std::size_t at = 0;
@@ -65,7 +65,9 @@ bool glob_matches(std::string_view pattern, std::string_view text, bool ignore_c
   // earlier one could only give the later ones less to choose from.
   std::size_t behind_star = kNone;
   std::size_t uncovered = 0;
+  std::size_t read = 0;
   while (byte < text.size()) {
+    if (read >= kReadPerStep) steps.step(std::exchange(read, 0));
     if (at < pattern.size() && pattern[at] == '*') {
       while (at < pattern.size() && pattern[at] == '*') ++at;
       if (at == pattern.size()) return true;
@@ -73,7 +75,10 @@ bool glob_matches(std::string_view pattern, std::string_view text, bool ignore_c
       uncovered = byte;
       continue;
     }
-    if (at < pattern.size() && element_matches(pattern, at, text[byte], ignore_case)) {
+    const std::size_t element = at;
+    const bool fits = at < pattern.size() && element_matches(pattern, at, text[byte], ignore_case);
+    read += at - element;
+    if (fits) {
       ++byte;
       continue;
     }
@@ -83,6 +88,17 @@ bool glob_matches(std::string_view pattern, std::string_view text, bool ignore_c
   }
   while (at < pattern.size() && pattern[at] == '*') ++at;
   return at == pattern.size();
+}
+
+}  // namespace
+
+bool glob_matches(std::string_view pattern, std::string_view text, bool ignore_case) {
+  store::Steps unserved(nullptr);
+  return matches(pattern, text, ignore_case, unserved);
+}
+
+bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps) {
+  return matches(pattern, text, false, steps);
 }
 
 }  // namespace redraft::commands

@@ -2,6 +2,8 @@
 
 #include <string_view>
 
+#include "server/store/breather.h"
+
 namespace redraft::commands {
 
 // Whether `text` matches a glob-style pattern as KEYS, SCAN MATCH and PSUBSCRIBE know it (redis.io/commands/keys): `*`,
@@ -9,5 +11,7 @@ namespace redraft::commands {
 // many stars costs time proportional to its length times the text's, not exponential in the stars (CVE-2022-36021).
 // As in Redis an empty text matches only an empty pattern; callers for whom `*` means everything say so themselves.
 [[nodiscard]] bool glob_matches(std::string_view pattern, std::string_view text, bool ignore_case = false);
+// Where clients choose both, or there are many: that time can be seconds.
+[[nodiscard]] bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps);
 
 }  // namespace redraft::commands

@@ -145,8 +145,9 @@ void keys(Context& context) {
   const bool all = pattern == "*";
   const resp::Writer::Deferred whole = context.reply.defer();
   std::size_t count = 0;
+  store::Steps steps(context.breather);
   context.store.for_each_key(context.db, context.breather, [&](const store::Key& key) {
-    if (!all && !glob_matches(pattern, key.name())) return;
+    if (!all && !glob_matches(pattern, key.name(), steps)) return;
     context.reply.bulk(key.name());
     ++count;
   });

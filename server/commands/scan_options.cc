@@ -15,11 +15,12 @@ constexpr std::int64_t kCountMax = 10000;
 }  // namespace
 
 bool ScanOptions::matches(std::string_view text) const {
-  return !pattern || glob_matches(*pattern, text);
+  return !pattern || glob_matches(*pattern, text, steps);
 }
 
 std::optional<ScanOptions> parse_scan_options(Context& context, std::size_t first, bool knows_type) {
   ScanOptions options;
+  options.steps = store::Steps(context.breather);
   for (std::size_t i = first; i < context.argument_count(); ++i) {
     const bool has_value = i + 1 < context.argument_count();
     if (option_is(context, i, "novalues") && context.level >= kSecondLevel) {

@@ -205,8 +205,8 @@ class FakeNode final : public Actions {
   commands::AclUsers users_value;
   AclLog acl_log_value;
   Sessions none;
-  Pushes pushes{none, [](Session&) {}};
   store::NoBreather no_breather;
+  Pushes pushes{none, no_breather, [](Session&) {}};
   PubSub pubsub_value{pushes};
   MasterNews news;
   Tracking tracking_value{none, pushes, [] {}};

@@ -157,6 +157,58 @@ TEST(TurnBounds, PeersAreServedWhileLargeValuesMove) {
   EXPECT_GE(pumps("EVAL \"return #redis.call('get','big')\" 0\r\n"), one + 16) << "Lua gets a copy";
 }
 
+TEST(TurnBounds, PeersAreServedWhileACrowdIsTold) {
+  constexpr std::size_t kCrowd = 2560;
+  LoneHost host;
+  host.settle();
+  std::vector<Session*> crowd;
+  host.begin_turn();
+  for (std::size_t i = 0; i < kCrowd; ++i) {
+    crowd.push_back(&host.connect());
+    host.say(*crowd.back(), i % 2 == 0 ? "HELLO 3\r\n" : "");
+    host.say(*crowd.back(), "CLIENT TRACKING ON BCAST PREFIX k\r\nSUBSCRIBE news __keyevent@0__:del\r\n");
+    host.drain(*crowd.back());
+  }
+  host.replica().end_turn();
+  Session& session = host.connect();
+  const auto pumps = [&](const std::string& requests) {
+    const std::uint64_t before = host.pumps;
+    static_cast<void>(host.ask(session, requests));
+    return host.pumps - before;
+  };
+  const std::string text(16 * 1024, 'm');
+  EXPECT_GE(pumps(request({"PUBLISH", "news", text})), kCrowd * text.size() >> 20) << "once for each megabyte";
+  const std::string message = request({"message", "news", text});
+  for (std::size_t i = 0; i < kCrowd; ++i)
+    ASSERT_EQ(host.hear(*crowd[i]), (i % 2 == 0 ? ">" : "*") + message.substr(1));
+
+  EXPECT_GE(pumps("MSET k1 1 k2 2 k3 3 k4 4\r\n"), 4 * kCrowd / 256) << "invalidations";
+  ASSERT_EQ(host.ask(session, "MSET a 1 b 2 c 3 d 4\r\nCONFIG SET notify-keyspace-events Eg\r\n"), "+OK\r\n+OK\r\n");
+  EXPECT_GE(pumps("DEL a b c d\r\n"), 4 * kCrowd / 256) << "keyspace events";
+}
+
+// Such a pattern is read again from each byte of the name on.
+TEST(TurnBounds, PeersAreServedWhileAPatternIsMatched) {
+  LoneHost host;
+  host.settle();
+  const std::string pattern = "*" + std::string(4096, 'a') + "b";
+  const std::string name(8192, 'a');
+  for (const std::string& before : {request({"SET", name, "v"}), request({"SADD", "set", name}),
+                                    request({"SUBSCRIBE", name}), request({"PSUBSCRIBE", pattern})}) {
+    static_cast<void>(host.ask(host.connect(), before));
+  }
+  const std::vector<std::vector<std::string>> commands = {{"KEYS", pattern},
+                                                          {"SCAN", "0", "MATCH", pattern, "COUNT", "10000"},
+                                                          {"SSCAN", "set", "0", "MATCH", pattern},
+                                                          {"PUBSUB", "CHANNELS", pattern},
+                                                          {"PUBLISH", name, "message"}};
+  for (const std::vector<std::string>& words : commands) {
+    const std::uint64_t before = host.pumps;
+    static_cast<void>(host.ask(host.connect(), request(words)));
+    EXPECT_GE(host.pumps - before, 16U) << words.front();
+  }
+}
+
 TEST(TurnBounds, ACrowdIsNotCountedForEachOfItsClients) {
   LoneHost host;
   host.settle();

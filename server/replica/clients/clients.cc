@@ -22,7 +22,7 @@ Clients::Clients(Settings& settings, Host& host, Group& group, Peers& peers, loc
       trouble_(std::move(trouble)),
       command_names_(CommandNames::of(settings.values().renamed_commands).value()),
       users_(settings, state_.users(), sessions_, [this](Session& session) { close_deleted(session); }),
-      pushes_(sessions_, [this](Session& session) { output_.report(session); }),
+      pushes_(sessions_, state_.breather(), [this](Session& session) { output_.report(session); }),
       pubsub_(pushes_),
       tracking_(sessions_, pushes_, [this] { events_.observe_keys(); }),
       output_(host, group, sessions_, monitors_, statistics, timings, self, now),
@@ -57,11 +57,13 @@ void Clients::end_waits() {
 }
 
 void Clients::serve_early() {
+  events_.publish_relayed();
   release_early();
   process_resumed();
 }
 
 void Clients::push_events() {
+  events_.publish_relayed();
   events_.notice_lost_touch();
   if (tracking_.any()) tracking_.broadcast();
   redis_replicas_.turn();

@@ -79,7 +79,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   void close_all();
   // Monotonic; and whether something is to be done now.
   [[nodiscard]] std::uint64_t next_step_us() const;
-  [[nodiscard]] bool work_is_left() const { return !resumed_.empty(); }
+  [[nodiscard]] bool work_is_left() const { return !resumed_.empty() || events_.work_is_left(); }
 
   // ---- For node-local commands, clients.cc
   // Exactly one reply to a session that was held with Hold::kBlocked, which goes on.

@@ -3,6 +3,7 @@
 #include "server/commands/scripts.h"
 #include "server/replica/clients/clients.h"
 #include "server/replica/clients/keyspace_events.h"
+#include "server/replica/slice.h"
 
 namespace redraft::replica {
 namespace {
@@ -11,6 +12,8 @@ namespace {
 constexpr std::uint64_t kHeardWithin_us = 3'000'000;
 // Past so many bytes on their way to a node a message is not sent there; that node notices by its number.
 constexpr std::size_t kRelayUnsentMax = std::size_t{64} << 20;
+// Past so many that have come and wait, this node cannot keep up with the one that publishes.
+constexpr std::size_t kRelayedMax = std::size_t{64} << 20;
 
 }  // namespace
 
@@ -47,15 +50,37 @@ void Events::relay_ready(std::uint64_t node) {
 }
 
 void Events::relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame) {
-  const bool whole = relay_.receive(from, boot, frame.view(), [this](const Relay::Message& message) {
-    clients_.pubsub().publish(message.channel, message.text, message.sharded);
-  });
-  if (whole) return;
+  if (relay_.receive(from, boot, frame.view(), [this](const Relay::Message& message) { keep_relayed(message); }))
+    return;
   host_.log(LogLevel::kNotice, "Messages published on node " + std::to_string(from) + " were missed");
   miss_messages();
 }
 
+void Events::keep_relayed(const Relay::Message& message) {
+  if (!clients_.pubsub().any()) return;
+  if (relayed_memory_ > kRelayedMax) {
+    host_.log(LogLevel::kNotice,
+              "Messages of other nodes came faster than this node's subscribers could be given them");
+    return miss_messages();
+  }
+  relayed_.push_back({message.sharded, std::string(message.channel), std::string(message.text)});
+  relayed_memory_ += relayed_.back().memory();
+}
+
+void Events::publish_relayed() {
+  if (relayed_.empty()) return;
+  const Slice slice(host_);
+  do {
+    const Relayed message = std::move(relayed_.front());
+    relayed_.pop_front();
+    relayed_memory_ -= message.memory();
+    clients_.pubsub().publish(message.channel, message.text, message.sharded);
+  } while (!relayed_.empty() && !slice.over());
+}
+
 void Events::miss_messages() {
+  relayed_.clear();
+  relayed_memory_ = 0;
   if (!clients_.pubsub().any()) return;
   clients_.sessions().for_each([this](Session& session) {
     if (session.subscribed() && !session.closing) clients_.close_after_replies(session);

@@ -1,8 +1,10 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "server/commands/context.h"
@@ -34,7 +36,10 @@ class Events final : public store::Observer {
   // The same out of an entry, which every node applies.
   std::uint64_t publish_applied(std::string_view channel, std::string_view message, bool sharded);
   void relay_ready(std::uint64_t node);
+  // It may come in a breath, so its message waits for `publish_relayed`, which takes a slice of each turn.
   void relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame);
+  void publish_relayed();
+  [[nodiscard]] bool work_is_left() const { return !relayed_.empty(); }
 
   // A keyspace event, if notify-keyspace-events wants it.
   void notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db);
@@ -63,6 +68,14 @@ class Events final : public store::Observer {
   void notice_lost_touch();
 
  private:
+  struct Relayed {
+    bool sharded;
+    std::string channel;
+    std::string text;
+    [[nodiscard]] std::size_t memory() const { return sizeof(Relayed) + channel.size() + text.size(); }
+  };
+
+  void keep_relayed(const Relay::Message& message);
   [[nodiscard]] bool in_touch() const;
 
   Clients& clients_;
@@ -74,6 +87,8 @@ class Events final : public store::Observer {
   const Self& self_;
   const Time& now_;
   Relay relay_;
+  std::deque<Relayed> relayed_;
+  std::size_t relayed_memory_ = 0;
   std::uint32_t event_bits_ = 0;                           // notify-keyspace-events
   bool told_to_forget_ = false;                            // by the command that runs
   std::map<std::uint64_t, std::uint64_t> peers_heard_us_;  // by node: its last status

@@ -1,7 +1,5 @@
 #include "server/replica/listeners/pubsub.h"
 
-#include <array>
-
 #include "server/commands/glob.h"
 
 namespace redraft::replica {
@@ -76,8 +74,8 @@ std::uint64_t PubSub::publish(std::string_view channel, std::string_view message
   }
   if (sharded) return receivers;
   for (const auto& [pattern, sessions] : patterns_) {
-    if (commands::glob_matches(pattern, channel))
-      receivers += send_all(sessions, "pmessage", pattern, channel, message);
+    if (!commands::glob_matches(pattern, channel, pushes_.steps())) continue;
+    receivers += send_all(sessions, "pmessage", pattern, channel, message);
   }
   return receivers;
 }
@@ -85,20 +83,21 @@ std::uint64_t PubSub::publish(std::string_view channel, std::string_view message
 // Encoded once for each protocol.
 std::uint64_t PubSub::send_all(const std::map<std::uint64_t, Session*>& sessions, std::string_view word,
                                std::string_view pattern, std::string_view channel, std::string_view message) {
-  std::array<std::string, 2> encoded;
-  for (const auto& [id, session] : sessions) {
-    const resp::Writer::Protocol protocol = session->writer().protocol();
-    std::string& bytes = encoded[session->writer().resp3() ? 1 : 0];
-    if (bytes.empty()) {
-      resp::Writer writer(bytes, protocol);
-      const bool by_pattern = word == "pmessage";
-      writer.push(by_pattern ? 4 : 3);
-      writer.bulk(word);
-      if (by_pattern) writer.bulk(pattern);
-      writer.bulk(channel);
-      writer.bulk(message);
+  for (const auto protocol : {resp::Writer::Protocol::kResp2, resp::Writer::Protocol::kResp3}) {
+    std::string bytes;
+    for (const auto& [id, session] : sessions) {
+      if (session->writer().protocol() != protocol) continue;
+      if (bytes.empty()) {
+        resp::Writer writer(bytes, protocol);
+        const bool by_pattern = word == "pmessage";
+        writer.push(by_pattern ? 4 : 3);
+        writer.bulk(word);
+        if (by_pattern) writer.bulk(pattern);
+        writer.bulk(channel);
+        writer.bulk(message);
+      }
+      pushes_.send(*session, bytes);
     }
-    pushes_.send(*session, bytes);
   }
   return sessions.size();
 }

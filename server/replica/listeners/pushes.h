@@ -1,12 +1,13 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "server/replica/listeners/sessions.h"
+#include "server/store/breather.h"
 
 namespace redraft::replica {
 
@@ -15,8 +16,9 @@ namespace redraft::replica {
 // execution. While a command runs its own reply may be half written, and all pushes wait for its end.
 class Pushes {
  public:
-  // `report` is told of each session that has got output. Both outlive this.
-  Pushes(Sessions& sessions, std::function<void(Session&)> report) : sessions_(sessions), report_(std::move(report)) {}
+  // `report` is told of each session that has got output. All outlive this.
+  Pushes(Sessions& sessions, store::Breather& breather, std::function<void(Session&)> report)
+      : sessions_(sessions), steps_(breather), report_(std::move(report)) {}
 
   // Around the execution of a command; they nest.
   void begin_command() { ++running_; }
@@ -35,19 +37,24 @@ class Pushes {
   };
 
   // One whole push or message, encoded for that session's protocol. A session that is closing gets nothing more.
+  // Breathes, so nothing that happens in a breath may send.
   void send(Session& session, std::string_view bytes);
+  // For other work that grows with the number of listeners.
+  [[nodiscard]] store::Steps& steps() { return steps_; }
 
  private:
   struct Waiting {
     std::uint64_t session;
-    std::size_t size;  // of its bytes in `bytes_`
+    std::size_t begin;  // in `bytes_`, which has the same bytes once for all in a row that get them
+    std::size_t size;
   };
   void flush();
 
   Sessions& sessions_;
+  store::Steps steps_;
   std::function<void(Session&)> report_;
   std::uint32_t running_ = 0;
-  std::vector<Waiting> waiting_;
+  std::deque<Waiting> waiting_;
   std::string bytes_;
 };
 

@@ -150,6 +150,7 @@ void Tracking::broadcast() {
       if (session == nullptr || session->tracking == nullptr) continue;
       std::vector<std::string_view> keys;
       for (const auto& [key, by] : changed) {
+        pushes_.steps().step();
         if (!session->tracking->no_loop || by != id) keys.emplace_back(key);
       }
       if (!keys.empty()) invalidate(*session, keys);

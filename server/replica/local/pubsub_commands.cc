@@ -61,8 +61,9 @@ void unsubscribe_all(LocalContext& context, std::string_view word, Kind kind) {
 void answer_names(LocalContext& context, Kind kind) {
   const bool all = context.arguments.size() == 2;
   std::vector<std::string_view> shown;
+  store::Steps steps(context.actions.breather());
   for (const std::string_view name : context.actions.pubsub().names(kind)) {
-    if (all || commands::glob_matches(context.arguments[2], name)) shown.push_back(name);
+    if (all || commands::glob_matches(context.arguments[2], name, steps)) shown.push_back(name);
   }
   context.reply.array(shown.size());
   for (const std::string_view name : shown) context.reply.bulk(name);
