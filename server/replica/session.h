@@ -65,10 +65,11 @@ struct Pending {
   bool settled = false;    // kRead: the write behind it is being applied, and is its barrier
   // kWrite: applied, found nothing, and its waiter is in the store. kRead: ran, found nothing, and waits on this node.
   bool blocked = false;
-  bool caching = false;   // CLIENT CACHING came before it
-  bool may_wait = false;  // kWrite: a blocking command, so nothing behind it is taken before it is answered
-  bool tries = false;     // kRead: a script that may turn out to write, and then becomes a kWrite
-  bool has_id = false;    // CLIENT ONCE came before it
+  bool caching = false;     // CLIENT CACHING came before it
+  bool may_wait = false;    // kWrite: a blocking command, so nothing behind it is taken before it is answered
+  bool tries = false;       // kRead: a script that may turn out to write, and then becomes a kWrite
+  bool has_id = false;      // CLIENT ONCE came before it
+  bool prefetched = false;  // kRead: its keys were
   const commands::Command* command = nullptr;
   std::uint64_t batch = 0;   // kWrite: its batch. kRead: runs at the apply of this batch (0: by its round)
   std::uint64_t round = 0;   // kRead: its read round (0: by its batch)

@@ -305,7 +305,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
 
   // reading.cc
   void pass_read_rounds();
-  [[nodiscard]] std::size_t prefetch_reads(std::span<const SessionId> sessions);
+  std::size_t prefetch_reads(std::span<const SessionId> sessions);
   void cancel_reads();
   bool run_read(Session& session);
   bool refuse_read(Session& session, const Pending& head, Arguments arguments);

@@ -1,3 +1,4 @@
+#include <array>
 #include <exception>
 #include <set>
 #include <utility>
@@ -47,10 +48,11 @@ std::size_t Clients::prefetch_reads(std::span<const SessionId> sessions) {
   std::size_t seen = 0;
   std::size_t looked_at = 0;  // many name no key
   for (; seen < sessions.size() && !group.full() && looked_at < kReadsPerPump; ++seen) {
-    const Session* const session = sessions_.find(sessions[seen]);
+    Session* const session = sessions_.find(sessions[seen]);
     if (session == nullptr) continue;
-    for (const Pending& pending : session->pending) {
+    for (Pending& pending : session->pending) {
       if (pending.kind != Pending::Kind::kRead || group.full() || ++looked_at > kReadsPerPump) break;
+      pending.prefetched = true;
       CommandReader reader(std::string_view(session->arena).substr(pending.offset, pending.size));
       if (reader.next(header, lookahead_arguments_)) group.add(*pending.command, pending.db, lookahead_arguments_);
     }
@@ -90,6 +92,7 @@ void Clients::drain(Session& session) {
       const bool passed =
           head.batch != 0 ? head.batch <= group_.resolved_batch() : head.round <= group_.reads().passed();
       if (head.blocked || (!head.cancelled && (!passed || waits_for_reader(session)))) return;
+      if (!head.prefetched && !head.cancelled && session.pending.size() > 1) prefetch_reads(std::array{session.id()});
       if (!run_read(session)) return;
       end_read_wait(session);
     } else {
