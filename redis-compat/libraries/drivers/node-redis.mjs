@@ -10,25 +10,9 @@ const socket = {
 // After a notice of a hand-over a time-out is 10 s and ends the process.
 const quiet = { socket, maintNotifications: 'disabled' };
 
-let newest;
-
-// Rarely it waits for a node that hangs for as long as that does, whoever leads. Then it takes a new client.
-class StandsStill extends Error {}
-function inTime(promise) {
-  let timer;
-  const late = new Promise((_, reject) => {
-    timer = setTimeout(() => {
-      reject(new StandsStill('no answer'));
-      Promise.resolve().then(() => newest.destroy()).catch(() => {});
-    }, 5000);
-  });
-  return Promise.race([promise, late]).finally(() => clearTimeout(timer));
-}
-
 function connected(client) {
-  newest = client;
   client.on('error', () => {}); // commands tell, too
-  return inTime(client.connect());
+  return client.connect();
 }
 
 await work({
@@ -40,8 +24,10 @@ await work({
   })),
   sentinel: () => connected(createSentinel({
     name: 'mymaster',
-    sentinelRootNodes: [...nodes],
+    sentinelRootNodes: nodes,
     nodeClientOptions: quiet,
-    sentinelClientOptions: quiet,
+    // It listens to a Sentinel, and silence would be a time-out. Each one begins the search for the leader anew, which
+    // takes as long beside a node that hangs, and then may never end.
+    sentinelClientOptions: { ...quiet, pingInterval: 100 },
   })),
-}, (client, key, number) => inTime(client.rPush(key, number)), (_, error) => error instanceof StandsStill);
+}, (client, key, number) => client.rPush(key, number));
