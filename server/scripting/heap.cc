@@ -105,6 +105,7 @@ std::string Heap::save() const {
 }
 
 void Heap::restore(std::string_view image) {
+  commit(image.size());
   std::memcpy(base_, image.data(), image.size());
 }
 
