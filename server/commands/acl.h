@@ -88,7 +88,7 @@ struct AclVerdict {
   [[nodiscard]] bool ok() const { return denial == AclDenial::kNone; }
 };
 [[nodiscard]] AclVerdict check_acl(const AclUser& user, const Command& command,
-                                   std::span<const std::string_view> arguments);
+                                   std::span<const std::string_view> arguments, store::Breather* breather = nullptr);
 // One selector permits the command and to read every key.
 [[nodiscard]] bool reads_every_key(const AclUser& user, const Command& command,
                                    std::span<const std::string_view> arguments);

@@ -246,7 +246,7 @@ bool command_allowed(const AclSelector& selector, const Command& command, std::s
                              [&](const std::string& argument) { return equals_ignoring_case(arguments[1], argument); });
 }
 
-bool key_allowed(const AclSelector& selector, const FoundKey& found, std::string_view key) {
+bool key_allowed(const AclSelector& selector, const FoundKey& found, std::string_view key, store::Steps& steps) {
   bool reads = false;
   bool writes = false;
   for (const std::string_view flag : found.flags) {
@@ -255,22 +255,22 @@ bool key_allowed(const AclSelector& selector, const FoundKey& found, std::string
   }
   return std::ranges::any_of(selector.keys, [&](const AclSelector::KeyPattern& pattern) {
     if ((reads && !pattern.read) || (writes && !pattern.write)) return false;
-    return glob_matches(pattern.pattern, key);
+    return glob_matches(pattern.pattern, key, steps);
   });
 }
 
-AclVerdict check_keys(const AclSelector& selector, const Command& command,
-                      std::span<const std::string_view> arguments) {
+AclVerdict check_keys(const AclSelector& selector, const Command& command, std::span<const std::string_view> arguments,
+                      store::Steps& steps) {
   if (selector.all_keys || (command.range.first == 0 && command.find_keys == nullptr)) return {};
   for (const FoundKey& found : find_keys_with_flags(command, arguments)) {
     if (std::ranges::find(found.flags, "not_key") != found.flags.end()) continue;
-    if (!key_allowed(selector, found, arguments[found.position])) return {AclDenial::kKey, found.position};
+    if (!key_allowed(selector, found, arguments[found.position], steps)) return {AclDenial::kKey, found.position};
   }
   return {};
 }
 
 AclVerdict check_channels(const AclSelector& selector, const Command& command,
-                          std::span<const std::string_view> arguments) {
+                          std::span<const std::string_view> arguments, store::Steps& steps) {
   if (selector.all_channels) return {};
   std::size_t last = 0;
   const bool patterns = command.id == CommandId::kPsubscribe;
@@ -282,7 +282,8 @@ AclVerdict check_channels(const AclSelector& selector, const Command& command,
   for (std::size_t i = 1; i <= last && i < arguments.size(); ++i) {
     // A pattern may match anything, so it must be one of the user's own, letter by letter.
     const bool allowed = std::ranges::any_of(selector.channels, [&](const std::string& channel) {
-      return patterns ? channel == arguments[i] : glob_matches(channel, arguments[i]);
+      steps.step();
+      return patterns ? channel == arguments[i] : glob_matches(channel, arguments[i], steps);
     });
     if (!allowed) return {AclDenial::kChannel, i};
   }
@@ -290,19 +291,21 @@ AclVerdict check_channels(const AclSelector& selector, const Command& command,
 }
 
 AclVerdict check_selector(const AclSelector& selector, const Command& command,
-                          std::span<const std::string_view> arguments) {
+                          std::span<const std::string_view> arguments, store::Steps& steps) {
   if (!command_allowed(selector, command, arguments)) return {AclDenial::kCommand, 0};
-  const AclVerdict by_keys = check_keys(selector, command, arguments);
-  return by_keys.ok() ? check_channels(selector, command, arguments) : by_keys;
+  const AclVerdict by_keys = check_keys(selector, command, arguments, steps);
+  return by_keys.ok() ? check_channels(selector, command, arguments, steps) : by_keys;
 }
 
 }  // namespace
 
 // One selector must permit all of it. Of several refusals the one that came furthest is told.
-AclVerdict check_acl(const AclUser& user, const Command& command, std::span<const std::string_view> arguments) {
+AclVerdict check_acl(const AclUser& user, const Command& command, std::span<const std::string_view> arguments,
+                     store::Breather* breather) {
+  store::Steps steps(breather);
   AclVerdict told{AclDenial::kCommand, 0};
   for (const AclSelector& selector : user.selectors) {
-    const AclVerdict verdict = check_selector(selector, command, arguments);
+    const AclVerdict verdict = check_selector(selector, command, arguments, steps);
     if (verdict.ok()) return verdict;
     if (verdict.denial > told.denial || (verdict.denial == told.denial && verdict.position > told.position)) {
       told = verdict;
@@ -312,10 +315,11 @@ AclVerdict check_acl(const AclUser& user, const Command& command, std::span<cons
 }
 
 bool reads_every_key(const AclUser& user, const Command& command, std::span<const std::string_view> arguments) {
+  store::Steps steps(nullptr);
   return std::ranges::any_of(user.selectors, [&](const AclSelector& selector) {
     const auto any = [](const AclSelector::KeyPattern& key) { return key.read && key.pattern == "*"; };
     return (selector.all_keys || std::ranges::any_of(selector.keys, any)) &&
-           check_selector(selector, command, arguments).ok();
+           check_selector(selector, command, arguments, steps).ok();
   });
 }
 

@@ -63,6 +63,7 @@ class Combination {
   [[nodiscard]] std::optional<std::size_t> size() {
     std::size_t longest = 0;
     for (const std::string_view source : sources_) {
+      breaths_.step();
       StringText text;
       if (!text.find_or_answer(context_, source)) return std::nullopt;
       longest = std::max(longest, text.size());
@@ -73,6 +74,7 @@ class Combination {
   // Bytes [offset, offset + count) of the result. Sources are looked up anew, since writing may move them.
   [[nodiscard]] const std::string& bytes(std::size_t offset, std::size_t count) {
     for (std::size_t i = 0; i < sources_.size(); ++i) {
+      breaths_.step(count);
       StringText text;
       std::ignore = text.find(context_, sources_[i]);
       read_padded(text, offset, count, i == 0 ? result_ : operand_);
@@ -86,6 +88,7 @@ class Combination {
 
  private:
   Context& context_;
+  Breaths breaths_{context_};
   Operation operation_;
   std::span<const std::string_view> sources_;
   std::string result_;
@@ -113,10 +116,8 @@ void bitop(Context& context) {
   if (std::ranges::find(sources, to) == sources.end()) remove_key(context, to);
   // The first piece from the whole of what fits a key's own block, so that a short result is written at once.
   constexpr std::size_t kPiece = store::Key::kInlineMax;
-  Breaths breaths(context);
   for (std::size_t at = 0; at < *size; at += kPiece) {
     context.store.write_range(context.db, to, at, combination.bytes(at, std::min(kPiece, *size - at)));
-    breaths.step();
   }
   clear_deadline(context, to);
   changed(context, to);

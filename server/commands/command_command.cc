@@ -328,7 +328,7 @@ void write_docs(const Command& command, resp::Writer& reply) {
   }
 }
 
-void answer_docs(Arguments names, resp::Writer& reply) {
+void answer_docs(Arguments names, resp::Writer& reply, store::Steps& steps) {
   if (names.empty()) {
     reply.map(count_top_level());
     for (const Command& command : all_commands()) {
@@ -339,6 +339,7 @@ void answer_docs(Arguments names, resp::Writer& reply) {
   const auto deferred = reply.defer();
   std::size_t found = 0;
   for (const std::string_view name : names) {
+    steps.step();
     const Command* command = find_command_named(name);
     if (command == nullptr) continue;
     write_docs(*command, reply);
@@ -347,7 +348,7 @@ void answer_docs(Arguments names, resp::Writer& reply) {
   reply.end_map(deferred, found);
 }
 
-void answer_list(Arguments options, resp::Writer& reply) {
+void answer_list(Arguments options, resp::Writer& reply, store::Steps& steps) {
   const bool filtered = !options.empty();
   const bool well_formed = options.size() == 3 && equals_ignoring_case(options[0], "filterby");
   const bool by_module = well_formed && equals_ignoring_case(options[1], "module");
@@ -366,7 +367,7 @@ void answer_list(Arguments options, resp::Writer& reply) {
   for (const Command& command : all_commands()) {
     if (by_module) break;  // no command comes from a module
     if (by_category && (command.categories & category) == 0) continue;
-    if (by_pattern && !glob_matches(options[2], command.name, true)) continue;
+    if (by_pattern && !glob_matches(options[2], command.name, steps, true)) continue;
     reply.bulk(command.name);
     ++found;
   }
@@ -477,12 +478,14 @@ bool is_command_command(const Command& command) {
   return command.name == "command" || command.name.starts_with("command|");
 }
 
-void answer_command_command(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply) {
+void answer_command_command(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply,
+                            store::Breather& breather) {
+  store::Steps steps(breather);
   switch (command.id) {
     case CommandId::kCommandCount:
       return reply.integer(static_cast<std::int64_t>(count_top_level()));
     case CommandId::kCommandDocs:
-      return answer_docs(arguments.subspan(2), reply);
+      return answer_docs(arguments.subspan(2), reply, steps);
     case CommandId::kCommandGetkeys:
       return answer_getkeys(arguments.subspan(2), false, reply);
     case CommandId::kCommandGetkeysandflags:
@@ -494,10 +497,13 @@ void answer_command_command(const Command& command, std::span<const std::string_
     case CommandId::kCommandInfo:
       if (arguments.size() == 2) return write_all_info(reply);
       reply.array(arguments.size() - 2);
-      for (const std::string_view name : arguments.subspan(2)) write_info(find_command_named(name), reply);
+      for (const std::string_view name : arguments.subspan(2)) {
+        steps.step();
+        write_info(find_command_named(name), reply);
+      }
       return;
     case CommandId::kCommandList:
-      return answer_list(arguments.subspan(2), reply);
+      return answer_list(arguments.subspan(2), reply, steps);
     default:
       return write_all_info(reply);
   }

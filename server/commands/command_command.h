@@ -8,6 +8,7 @@
 
 #include "resp/writer.h"
 #include "server/commands/command.h"
+#include "server/store/breather.h"
 
 namespace redraft::commands {
 
@@ -27,6 +28,7 @@ struct FoundKey {
 
 // Answers COMMAND, COMMAND COUNT|DOCS|GETKEYS|GETKEYSANDFLAGS|HELP|INFO|LIST (redis.io/commands/command): one reply,
 // from the table alone, on any node. `arguments` fit the arity of `command`, the line that find_command gave.
-void answer_command_command(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply);
+void answer_command_command(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply,
+                            store::Breather& breather);
 
 }  // namespace redraft::commands

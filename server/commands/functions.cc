@@ -215,8 +215,9 @@ void function_list(Context& context) {
   resp::Writer& reply = context.reply;
   const auto whole = reply.defer();
   std::size_t count = 0;
+  store::Steps steps(context.breather);
   for (const auto& [name, library] : context.store.scripts().libraries()) {
-    if (named && !glob_matches(pattern, name, true)) continue;
+    if (named && !glob_matches(pattern, name, steps, true)) continue;
     ++count;
     reply.map(with_code ? 4 : 3);
     reply.bulk("library_name");

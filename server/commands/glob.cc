@@ -54,7 +54,9 @@ bool element_matches(std::string_view pattern, std::size_t& at, char c, bool ign
   return as_number(literal, ignore_case) == as_number(c, ignore_case);
 }
 
-bool matches(std::string_view pattern, std::string_view text, bool ignore_case, store::Steps& steps) {
+}  // namespace
+
+bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps, bool ignore_case) {
   constexpr std::size_t kReadPerStep = 4096;  // bytes of the pattern
   steps.step();
   if (text.empty()) return pattern.empty();
@@ -90,15 +92,9 @@ bool matches(std::string_view pattern, std::string_view text, bool ignore_case, 
   return at == pattern.size();
 }
 
-}  // namespace
-
 bool glob_matches(std::string_view pattern, std::string_view text, bool ignore_case) {
   store::Steps unserved(nullptr);
-  return matches(pattern, text, ignore_case, unserved);
-}
-
-bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps) {
-  return matches(pattern, text, false, steps);
+  return glob_matches(pattern, text, unserved, ignore_case);
 }
 
 }  // namespace redraft::commands

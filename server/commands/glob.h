@@ -12,6 +12,7 @@ namespace redraft::commands {
 // As in Redis an empty text matches only an empty pattern; callers for whom `*` means everything say so themselves.
 [[nodiscard]] bool glob_matches(std::string_view pattern, std::string_view text, bool ignore_case = false);
 // Where clients choose both, or there are many: that time can be seconds.
-[[nodiscard]] bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps);
+[[nodiscard]] bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps,
+                                bool ignore_case = false);
 
 }  // namespace redraft::commands

@@ -132,7 +132,7 @@ Called ScriptCalls::call_elsewhere(const Command& command, std::span<const std::
       break;
   }
   if (is_command_command(command)) {
-    answer_command_command(command, arguments, reply);
+    answer_command_command(command, arguments, reply, context_.breather);
     return {};
   }
   return refuse(kNotFromScript);

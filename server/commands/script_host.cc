@@ -42,7 +42,7 @@ bool read_first_line(std::string_view body, scripting::Shebang& shebang, scripti
 
 }  // namespace
 
-ScriptHost::ScriptHost() = default;
+ScriptHost::ScriptHost(store::Breather* breather) : breather_(breather) {}
 ScriptHost::~ScriptHost() = default;
 
 std::string_view ScriptHost::Running::busy_error() const {
@@ -51,7 +51,10 @@ std::string_view ScriptHost::Running::busy_error() const {
 }
 
 scripting::Machine& ScriptHost::machine() {
-  if (machine_ == nullptr) machine_ = std::make_unique<scripting::Machine>();
+  if (machine_ != nullptr) return *machine_;
+  machine_ = std::make_unique<scripting::Machine>([this] {
+    if (breather_ != nullptr) breather_->breathe();
+  });
   return *machine_;
 }
 

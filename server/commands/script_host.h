@@ -46,7 +46,8 @@ class ScriptHost {
     scripting::Image image;
   };
 
-  ScriptHost();
+  // `breather` outlives it; nullptr: nobody is to be served.
+  explicit ScriptHost(store::Breather* breather = nullptr);
   ~ScriptHost();
   ScriptHost(const ScriptHost&) = delete;
   ScriptHost& operator=(const ScriptHost&) = delete;
@@ -153,12 +154,13 @@ class ScriptHost {
   };
   void forget_oldest();
 
+  store::Breather* breather_;
   std::unique_ptr<scripting::Machine> machine_;
   std::map<std::string, Script, std::less<>> scripts_;
   std::list<std::string_view> by_use_;  // oldest first; views of the keys
   std::size_t bytes_ = 0;
   std::map<std::string, LoadedLibrary, std::less<>> libraries_;
-  std::size_t library_bytes_ = 0;  // of their images
+  std::size_t library_bytes_ = 0;                         // of their images
   std::set<std::string, std::less<>> writing_functions_;  // of the libraries that are kept
   bool wants_log_ = false;
   bool killed_ = false;

@@ -172,7 +172,7 @@ bool load_key(Context& context, const SortOptions& options, TextPool& texts, Ite
 bool load_keys(Context& context, const SortOptions& options, Items& items) {
   Breaths breaths(context);
   return std::ranges::all_of(items.all, [&](Item& item) {
-    breaths.step();
+    breaths.step(item.element.size() + (options.by ? options.by->size() : 0));
     return load_key(context, options, items.texts, item);
   });
 }
@@ -191,7 +191,7 @@ int compare(const SortOptions& options, const Item& a, const Item& b) {
 void sort_items(Context& context, const SortOptions& options, std::vector<Item>& items, Places shown) {
   Breaths breaths(context);
   const auto before = [&](const Item& a, const Item& b) {
-    breaths.step();
+    breaths.step(a.text.value_or(a.element).size());
     const int order = compare(options, a, b);
     return order == 0 ? a.place < b.place : (order < 0) != options.descending;
   };
@@ -210,7 +210,7 @@ void answer_items(Context& context, const SortOptions& options, std::span<const 
     if (options.get.empty()) context.reply.bulk(item.element);
     for (const std::string_view pattern : options.get) {
       const std::optional<std::string> found = look_up(context, pattern, item.element);
-      breaths.step(found ? found->size() : 0);
+      breaths.step(pattern.size() + (found ? found->size() : 0));
       found ? context.reply.bulk(*found) : context.reply.null();
     }
   }
@@ -230,6 +230,7 @@ void store_items(Context& context, const SortOptions& options, std::span<const I
     if (options.get.empty()) result.emplace_back(item.element);
     for (const std::string_view pattern : options.get) {
       result.push_back(look_up(context, pattern, item.element).value_or(std::string()));
+      breaths.step(pattern.size() + result.back().size());
     }
   }
   store_list(context, key, result);

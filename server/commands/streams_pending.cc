@@ -341,7 +341,12 @@ void xautoclaim(Context& context) {
   context.reply.array(3);
   answer_id(context, found.cursor);
   context.reply.array(found.claimed.size());
-  for (const StreamId id : found.claimed) answer_claimed(context, claim, id);
+  Breaths breaths(context);
+  for (const StreamId id : found.claimed) {
+    const std::size_t before = context.reply.out().size();
+    answer_claimed(context, claim, id);
+    breaths.step(context.reply.out().size() - before);
+  }
   context.reply.array(found.deleted.size());
   for (const StreamId id : found.deleted) answer_id(context, id);
 }

@@ -232,7 +232,7 @@ void Server::deliver() {
     bulk_done_.pop_front();
     replica_->bulk_done(std::move(done));
   }
-  if (stopping_ || !loader_ || !loader_->ready()) return;
+  if (stopping_ || pumping_ || !loader_ || !loader_->ready()) return;
   for (LoadResult& result : loader_->take()) {
     if (const auto* progress = std::get_if<Progress>(&result)) {
       replica_->loading_progress(progress->bytes_read, progress->bytes_total);

@@ -3,7 +3,7 @@
 
 # redis.conf and its names; everything that reads a setting may use it.
 add_library(settings settings.cc settings_file.cc settings_table.cc settings_text.cc)
-target_link_libraries(settings PUBLIC basics)
+target_link_libraries(settings PUBLIC basics PRIVATE commands)
 
 # What INFO, COMMANDLOG and LATENCY show of commands.
 add_library(metrics metrics/command_log.cc metrics/hot_keys.cc metrics/latency_monitor.cc metrics/secrets.cc metrics/timings.cc)

@@ -3,66 +3,12 @@
 #include <algorithm>
 #include <charconv>
 
+#include "server/commands/glob.h"
 #include "server/replica/settings_table.h"
 
 namespace redraft::replica {
 
 namespace {
-
-// The glob of CONFIG GET: names are ASCII and matched without regard to case.
-bool matches(std::string_view pattern, std::string_view name) {
-  std::size_t p = 0;
-  std::size_t n = 0;
-  std::size_t star = std::string_view::npos;
-  std::size_t resume = 0;
-  const auto fold = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
-  // Matches one pattern element at `p` and returns where the next begins; npos if it does not match.
-  const auto one = [&](char c) -> std::size_t {
-    if (p >= pattern.size()) return std::string_view::npos;
-    if (pattern[p] == '?') return p + 1;
-    if (pattern[p] == '[') {
-      std::size_t i = p + 1;
-      const bool negated = i < pattern.size() && pattern[i] == '^';
-      if (negated) ++i;
-      bool found = false;
-      while (i < pattern.size() && pattern[i] != ']') {
-        if (i + 2 < pattern.size() && pattern[i + 1] == '-' && pattern[i + 2] != ']') {
-          const char low = std::min(fold(pattern[i]), fold(pattern[i + 2]));
-          const char high = std::max(fold(pattern[i]), fold(pattern[i + 2]));
-          found = found || (c >= low && c <= high);
-          i += 3;
-        } else {
-          if (pattern[i] == '\\' && i + 1 < pattern.size()) ++i;
-          found = found || fold(pattern[i]) == c;
-          ++i;
-        }
-      }
-      return found != negated ? std::min(i + 1, pattern.size()) : std::string_view::npos;
-    }
-    std::size_t at = p;
-    if (pattern[at] == '\\' && at + 1 < pattern.size()) ++at;
-    return fold(pattern[at]) == c ? at + 1 : std::string_view::npos;
-  };
-  while (n < name.size()) {
-    if (p < pattern.size() && pattern[p] == '*') {
-      star = p++;
-      resume = n;
-      continue;
-    }
-    const std::size_t next = one(name[n]);
-    if (next != std::string_view::npos) {
-      p = next;
-      ++n;
-    } else if (star != std::string_view::npos) {
-      p = star + 1;
-      n = ++resume;
-    } else {
-      return false;
-    }
-  }
-  while (p < pattern.size() && pattern[p] == '*') ++p;
-  return p == pattern.size();
-}
 
 bool is_loopback(std::string_view address) {
   if (!address.empty() && address.front() == '-') address.remove_prefix(1);
@@ -93,18 +39,21 @@ Settings::~Settings() = default;
 Settings::Settings(Settings&&) noexcept = default;
 Settings& Settings::operator=(Settings&&) noexcept = default;
 
-void Settings::match(std::string_view pattern, std::map<std::string, std::string>& into) const {
+void Settings::match(std::string_view pattern, std::map<std::string, std::string>& into,
+                     store::Breather* breather) const {
   // A full name shows hidden ones too and comes back as it was written, as in Redis.
   if (pattern.find_first_of("*?[") == std::string_view::npos) {
     const std::string* text = find(pattern);
     if (text != nullptr) into.emplace(pattern, *text);
     return;
   }
+  store::Steps steps(breather);
+  const auto matches = [&](std::string_view name) { return commands::glob_matches(pattern, name, steps, true); };
   for (const Directive& directive : all_directives()) {
     if (directive.is(Directive::kHidden)) continue;
     const std::string& text = texts_->of(directive);
-    if (matches(pattern, directive.name)) into.emplace(directive.name, text);
-    if (!directive.alias.empty() && matches(pattern, directive.alias)) into.emplace(directive.alias, text);
+    if (matches(directive.name)) into.emplace(directive.name, text);
+    if (!directive.alias.empty() && matches(directive.alias)) into.emplace(directive.alias, text);
   }
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "server/store/breather.h"
 
 namespace redraft::replica {
 
@@ -154,7 +155,8 @@ class Settings {
   [[nodiscard]] Values& values() { return values_; }
 
   // CONFIG GET: (name, text) pairs that match the glob pattern.
-  void match(std::string_view pattern, std::map<std::string, std::string>& into) const;
+  void match(std::string_view pattern, std::map<std::string, std::string>& into,
+             store::Breather* breather = nullptr) const;
   [[nodiscard]] const std::string* find(std::string_view name) const;
   [[nodiscard]] bool known(std::string_view name) const;
   [[nodiscard]] bool immutable(std::string_view name) const;

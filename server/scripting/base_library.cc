@@ -94,7 +94,7 @@ int load_text(lua_State* lua, std::string_view text, const char* name) {
     blanked.append(" ").append(text);
     text = blanked;
   }
-  if (luaL_loadbuffer(lua, text.data(), text.size(), name) == 0) return 1;
+  if (Machine::load(lua, text, name) == 0) return 1;
   lua_pushnil(lua);
   lua_insert(lua, -2);
   return 2;

@@ -1,6 +1,7 @@
 #include "server/scripting/machine.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <lua5.1/lua.hpp>
 
@@ -17,6 +18,9 @@ constexpr std::uint64_t kBreathInterval = 10'000;
 // Parsing a byte of source takes longer than touching it.
 constexpr std::uint64_t kLibraryMemoryMax = std::uint64_t{32} << 20;
 constexpr std::size_t kTouchedAtOnce = std::size_t{1} << 20;
+constexpr std::size_t kParsedAtOnce = 1024;
+// With more memory one instruction can take long: it may compare long strings, or look through an emptied table.
+constexpr std::size_t kSmallHeap = std::size_t{1} << 20;
 
 // Lua fills a large string in one go, and most of that time would go into the first touch of each page.
 template <class Breathe>
@@ -83,7 +87,7 @@ void set_global(lua_State* lua, const char* name) {
 
 }  // namespace
 
-Machine::Machine() {
+Machine::Machine(std::function<void()> serve_peers) : serve_peers_(std::move(serve_peers)) {
   lua_ = lua_newstate(&Machine::allocate, this);
   ensure(lua_ != nullptr, "an empty Lua state fits into its heap");
   const int built = lua_cpcall(lua_, &Machine::build, this);
@@ -164,6 +168,7 @@ void Machine::check_ended(lua_State* lua) {
 
 void Machine::count_hook(lua_State* lua, lua_Debug* /*where*/) {
   Machine& machine = of(lua);
+  if (machine.heap_.used() > kSmallHeap) machine.serve_peers_();
   machine.charge(lua, kHookInterval);
   machine.check_ended(lua);
 }
@@ -218,13 +223,24 @@ void Machine::end_run() {
   if (argument_buffer.capacity() > kKept) std::string().swap(argument_buffer);
 }
 
+int Machine::load(lua_State* lua, std::string_view source, const char* name) {
+  const auto next_piece = [](lua_State* state, void* unread, std::size_t* size) {
+    auto& rest = *static_cast<std::string_view*>(unread);
+    if (rest.size() > kParsedAtOnce) of(state).serve_peers_();
+    const std::string_view piece = rest.substr(0, kParsedAtOnce);
+    rest.remove_prefix(*size = piece.size());
+    return piece.data();
+  };
+  return lua_load(lua, next_piece, &source, name);
+}
+
 int Machine::compile_main(lua_State* lua) {
   auto& self = *static_cast<Machine*>(lua_touserdata(lua, 1));
   const std::string_view source = self.code_;
   // Byte code begins with ESC; Lua does not check it, so it gets no further than the parser.
   const bool byte_code = source.starts_with('\33');
   if (byte_code) return luaL_error(lua, "user_script:1: unexpected symbol near char(27)");
-  if (luaL_loadbuffer(lua, source.data(), source.size(), "@user_script") != 0) return lua_error(lua);
+  if (load(lua, source, "@user_script") != 0) return lua_error(lua);
   if (!self.code_is_kept_) return 0;
   lua_setfield(lua, LUA_REGISTRYINDEX, kMainKey);
   lua_settop(lua, 0);
@@ -251,8 +267,7 @@ int Machine::load_main(lua_State* lua) {
   auto& self = *static_cast<Machine*>(lua_touserdata(lua, 1));
   lua_newtable(lua);
   lua_setfield(lua, LUA_REGISTRYINDEX, kFunctionsKey);
-  if (self.code_.starts_with('\33') ||
-      luaL_loadbuffer(lua, self.code_.data(), self.code_.size(), "@user_function") != 0) {
+  if (self.code_.starts_with('\33') || load(lua, self.code_, "@user_function") != 0) {
     if (lua_gettop(lua) == 1) lua_pushliteral(lua, "user_function:1: unexpected symbol near char(27)");
     lua_pushfstring(lua, "Error compiling function: %s", lua_tostring(lua, -1));
     return lua_error(lua);

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -80,7 +81,8 @@ enum class Ending : std::uint8_t {
 // so no call sees another's. One per replica; not thread-safe, does not nest.
 class Machine {
  public:
-  Machine();
+  // `serve_peers` is called in work that steps do not count well; nothing depends on when.
+  explicit Machine(std::function<void()> serve_peers = [] {});
   ~Machine();
   Machine(const Machine&) = delete;
   Machine& operator=(const Machine&) = delete;
@@ -100,6 +102,8 @@ class Machine {
 
   // ---- For the libraries, while a script runs
   [[nodiscard]] static Machine& of(lua_State* lua);
+  // As luaL_loadbuffer.
+  [[nodiscard]] static int load(lua_State* lua, std::string_view source, const char* name);
   // Counts work; ends the script when it was too much. Does not return then.
   void charge(lua_State* lua, std::uint64_t steps) {
     steps_ += steps;
@@ -138,6 +142,7 @@ class Machine {
   Ending run(const Image& image, const Invocation& invocation, Outside& outside, bool function, resp::Writer& reply);
   void answer_error(std::string_view name, resp::Writer& reply);
 
+  std::function<void()> serve_peers_;
   Heap heap_;
   lua_State* lua_ = nullptr;
   Image pristine_;

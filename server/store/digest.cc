@@ -98,10 +98,10 @@ std::string Store::digest_of_rest(std::string_view more, bool with_replies) cons
 
 std::string Store::digest_of(std::uint32_t db, std::string_view name) const {
   Digest digest;
-  NoBreather breather;
+  NoBreather nobody;
   if (const Key* key = find(db, name)) {
     std::string text(1, static_cast<char>(key->type()));
-    put_value(text, *key, true, breather);
+    put_value(text, *key, true, shared_.breather != nullptr ? *shared_.breather : nobody);
     digest.add(text);
   }
   return digest.hex();

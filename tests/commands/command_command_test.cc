@@ -19,7 +19,8 @@ std::string answer(std::vector<std::string_view> arguments, Protocol protocol = 
   resp::Writer reply(out, protocol);
   const Command* command = find_command(arguments);
   EXPECT_TRUE(command != nullptr && is_command_command(*command) && arity_fits(*command, arguments.size()));
-  answer_command_command(*command, arguments, reply);
+  store::NoBreather breather;
+  answer_command_command(*command, arguments, reply, breather);
   return out;
 }
 

@@ -129,6 +129,12 @@ TEST(TurnBounds, PeersAreServedWithinARequestOfManyParts) {
   EXPECT_GE(loops(many({"ZADD", "z"}, {"#", "#"}, "")), 2U) << "read and added";
   EXPECT_GE(loops(many({"GEOADD", "g"}, {"1", "1", "#"}, "")), 2U);
   EXPECT_GE(loops(many({"BITFIELD", "b"}, {"GET", "u8", "#"}, "")), 2U);
+  EXPECT_GE(loops(many({"BITOP", "OR", "c"}, {"z#"}, "")), 1U);
+  EXPECT_GE(loops(many({"COMMAND", "INFO"}, {"#"}, "")), 1U);
+  EXPECT_GE(loops(many({"COMMAND", "DOCS"}, {"#"}, "")), 1U);
+  EXPECT_GE(loops(many({"CONFIG", "GET"}, {"#"}, "")), 1U);
+  EXPECT_GE(loops(many({"LATENCY", "HISTOGRAM"}, {"#"}, "")), 1U);
+  EXPECT_GE(loops(request({"SCRIPT", "LOAD", std::string(kParts * 8, ' ')})), 1U);
   static_cast<void>(host.ask(session, "CLIENT TRACKING ON\r\n"));
   EXPECT_GE(loops(many({"MGET"}, {"#"}, "")), 2U) << "read and remembered";
   for (const std::string pop : {"BLPOP", "BZPOPMIN"}) {
@@ -193,15 +199,19 @@ TEST(TurnBounds, PeersAreServedWhileAPatternIsMatched) {
   host.settle();
   const std::string pattern = "*" + std::string(4096, 'a') + "b";
   const std::string name(8192, 'a');
-  for (const std::string& before : {request({"SET", name, "v"}), request({"SADD", "set", name}),
-                                    request({"SUBSCRIBE", name}), request({"PSUBSCRIBE", pattern})}) {
+  for (const std::string& before :
+       {request({"SET", name, "v"}), request({"SADD", "set", name}), request({"SUBSCRIBE", name}),
+        request({"PSUBSCRIBE", pattern}), request({"ACL", "SETUSER", "user", "+get", "~" + pattern})}) {
     static_cast<void>(host.ask(host.connect(), before));
   }
   const std::vector<std::vector<std::string>> commands = {{"KEYS", pattern},
                                                           {"SCAN", "0", "MATCH", pattern, "COUNT", "10000"},
                                                           {"SSCAN", "set", "0", "MATCH", pattern},
                                                           {"PUBSUB", "CHANNELS", pattern},
-                                                          {"PUBLISH", name, "message"}};
+                                                          {"PUBLISH", name, "message"},
+                                                          {"COMMAND", "LIST", "FILTERBY", "PATTERN", "*[" + name + "]"},
+                                                          {"CONFIG", "GET", "*[" + name + "]"},
+                                                          {"ACL", "DRYRUN", "user", "GET", name}};
   for (const std::vector<std::string>& words : commands) {
     const std::uint64_t before = host.pumps;
     static_cast<void>(host.ask(host.connect(), request(words)));

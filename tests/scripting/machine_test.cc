@@ -5,6 +5,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "resp/writer.h"
@@ -185,6 +186,24 @@ TEST(Machine, WhatAScriptDidBeforeItsBudgetEndedStays) {
 }
 
 // Lua's own matcher recurses without a bound (5.1.5, lstrlib.c) and so ends the process.
+TEST(Machine, RunsCodeOfMegabytes) {
+  Machine machine;
+  for (const std::size_t size : {900'000U, 1'100'000U, 5'000'000U}) {
+    EXPECT_EQ(run(machine, "return #'" + std::string(size, 'a') + "'").reply, ":" + std::to_string(size) + "\r\n");
+  }
+}
+
+TEST(Machine, ServesPeersWhereStepsSayLittle) {
+  std::size_t served = 0;
+  Machine machine([&served] { ++served; });
+  EXPECT_EQ(run(machine, "for i = 1, 25600 do end return 1").reply, ":1\r\n");
+  EXPECT_EQ(served, 0U);
+  EXPECT_EQ(run(machine, "local s = string.rep('a', 2e6) for i = 1, 25600 do end return 1").reply, ":1\r\n");
+  EXPECT_GE(std::exchange(served, 0), 100U) << "beside a long string";
+  EXPECT_EQ(run(machine, "return loadstring(string.rep(' ', 102400) .. 'return 1')()").reply, ":1\r\n");
+  EXPECT_GE(served, 100U) << "in the parser";
+}
+
 TEST(Machine, APatternCannotExhaustTheStack) {
   Machine machine;
   EXPECT_EQ(run(machine, "return {pcall(string.find, ('x'):rep(1e5), ('x?'):rep(1e5))}").reply,

@@ -41,9 +41,10 @@ bool permitted_while_subscribed(CommandId id) {
 }
 
 AclVerdict verdict_of(const commands::AclUsers& users, std::uint32_t user_id, const Command& command,
-                      Users::Arguments arguments) {
+                      Users::Arguments arguments, store::Breather& breather) {
   const AclUser* user = users.find(user_id);
-  return user == nullptr ? AclVerdict{AclDenial::kCommand, 0} : commands::check_acl(*user, command, arguments);
+  return user == nullptr ? AclVerdict{AclDenial::kCommand, 0}
+                         : commands::check_acl(*user, command, arguments, &breather);
 }
 
 // What let a client in as `before` does so as `now`, too.
@@ -59,7 +60,7 @@ std::string_view reason_of(AclDenial denial) {
 
 std::string Users::objection(const Session& session, const Command& command, Arguments arguments, Time now) {
   if (session.restricted && !command.is(commands::kNoAuth)) {
-    const AclVerdict verdict = verdict_of(present(), session.user_id, command, arguments);
+    const AclVerdict verdict = verdict_of(present(), session.user_id, command, arguments, breather_);
     if (!verdict.ok()) {
       note_denial(&session, command, arguments, session.transaction.open ? "multi" : "toplevel", now);
       return "NOPERM " + commands::describe_denial(session.user, command, verdict);
@@ -77,7 +78,7 @@ std::string Users::objection(const Session& session, const Command& command, Arg
 void Users::note_denial(const Session* session, const Command& command, Arguments arguments, std::string_view context,
                         Time now) {
   if (session == nullptr) return;
-  const AclVerdict verdict = verdict_of(present(), session->user_id, command, arguments);
+  const AclVerdict verdict = verdict_of(present(), session->user_id, command, arguments, breather_);
   if (verdict.ok()) return;
   local::AclLog::Entry entry;
   entry.reason = reason_of(verdict.denial);
@@ -162,7 +163,7 @@ bool Users::may_listen(const Session& session) const {
     const Command command{.name = command_name, .id = id, .flags = commands::kNoAuth};  // the channels alone count
     std::vector<std::string_view> arguments{command_name};
     arguments.insert(arguments.end(), names.begin(), names.end());
-    return commands::check_acl(*user, command, arguments).ok();
+    return commands::check_acl(*user, command, arguments, &breather_).ok();
   };
   return all("subscribe", CommandId::kSubscribe, PubSub::names_of(session, PubSub::Kind::kChannel)) &&
          all("psubscribe", CommandId::kPsubscribe, PubSub::names_of(session, PubSub::Kind::kPattern)) &&
@@ -233,7 +234,7 @@ void Users::judge_anew(Session& session, const commands::AclUsers& before) {
   session.restricted = !now->unrestricted();
   if (!session.restricted) return;
   const Command* monitor = commands::find_command(CommandId::kMonitor);
-  const bool may_monitor = !session.monitor || verdict_of(present(), now->id, *monitor, {}).ok();
+  const bool may_monitor = !session.monitor || verdict_of(present(), now->id, *monitor, {}, breather_).ok();
   if (!may_monitor || (session.subscribed() && !may_listen(session))) close_(session);
 }
 

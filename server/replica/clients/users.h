@@ -34,9 +34,9 @@ class Users {
   using Arguments = std::span<const std::string_view>;
 
   // All outlive this. `applied`: those of the state. `close` ends a connection after its replies.
-  Users(const Settings& settings, const commands::AclUsers& applied, Sessions& sessions,
+  Users(const Settings& settings, const commands::AclUsers& applied, Sessions& sessions, store::Breather& breather,
         std::function<void(Session&)> close)
-      : settings_(settings), users_(applied), sessions_(sessions), close_(std::move(close)) {}
+      : settings_(settings), users_(applied), sessions_(sessions), breather_(breather), close_(std::move(close)) {}
 
   // By whom clients are judged.
   [[nodiscard]] const commands::AclUsers& present() const { return state_ == State::kExpected ? expected_ : users_; }
@@ -86,6 +86,7 @@ class Users {
   const Settings& settings_;
   const commands::AclUsers& users_;
   Sessions& sessions_;
+  store::Breather& breather_;
   std::function<void(Session&)> close_;
   State state_ = State::kUnknown;
   commands::AclUsers expected_;  // in that state

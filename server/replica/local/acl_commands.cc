@@ -177,7 +177,7 @@ void acl_dryrun(LocalContext& context) {
   if (!commands::arity_fits(*command, request.size())) {
     return context.reply.error("ERR wrong number of arguments for '" + std::string(command->name) + "' command");
   }
-  const AclVerdict verdict = commands::check_acl(*user, *command, request);
+  const AclVerdict verdict = commands::check_acl(*user, *command, request, &context.actions.breather());
   if (verdict.ok()) return context.reply.ok();
   const std::string_view object =
       verdict.denial == commands::AclDenial::kCommand ? std::string_view() : request[verdict.position];

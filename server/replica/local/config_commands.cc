@@ -25,8 +25,10 @@ std::string file_line(const Directive& directive, const std::string& text) {
 
 void config_get(LocalContext& context) {
   std::map<std::string, std::string> found;
+  store::Breather& breather = context.actions.breather();
   for (const std::string_view pattern : context.arguments.subspan(2)) {
-    context.actions.settings().match(pattern, found);
+    context.actions.settings().match(pattern, found, &breather);
+    breather.breathe();
   }
   context.reply.map(found.size());
   for (const auto& [name, text] : found) {

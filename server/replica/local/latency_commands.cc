@@ -127,7 +127,9 @@ void latency_histogram(LocalContext& context) {
   if (context.arguments.size() == 2) {
     for (const commands::Command& command : commands::all_commands()) show(command);
   } else {
+    store::Steps steps(context.actions.breather());
     for (const std::string_view name : context.arguments.subspan(2)) {
+      steps.step();
       // The log's stages have no place among the commands, but can be asked for.
       if (const Histogram* stage = monitor.stage(name); stage != nullptr && stage->count() != 0) {
         answer_histogram(context.reply, name, *stage);

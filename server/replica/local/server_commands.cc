@@ -12,7 +12,7 @@
 namespace redraft::replica::local {
 
 void command_command(LocalContext& context) {
-  commands::answer_command_command(context.command, context.arguments, context.reply);
+  commands::answer_command_command(context.command, context.arguments, context.reply, context.actions.breather());
 }
 
 void time(LocalContext& context) {

@@ -60,8 +60,11 @@ bool read_options(LocalContext& context, Request& request) {
 }
 
 // Prefixes of which one begins with the other would tell a client of a key twice. Empty when there are none.
-std::string overlap(const Request& request, const TrackingState* present) {
-  const auto overlaps = [](std::string_view a, std::string_view b) { return a.starts_with(b) || b.starts_with(a); };
+std::string overlap(const Request& request, const TrackingState* present, store::Steps steps) {
+  const auto overlaps = [&steps](std::string_view a, std::string_view b) {
+    steps.step(std::min(a.size(), b.size()));
+    return a.starts_with(b) || b.starts_with(a);
+  };
   const auto describe = [](std::string_view a, std::string_view which, std::string_view b) {
     return "ERR Prefix '" + std::string(a) + "' overlaps with " + std::string(which) + " prefix '" + std::string(b) +
            "'. Prefixes for a single client must not overlap.";
@@ -82,7 +85,7 @@ std::string overlap(const Request& request, const TrackingState* present) {
 }
 
 // What speaks against the options, or nothing.
-std::string objection(const Request& request, const TrackingState* present) {
+std::string objection(const Request& request, const TrackingState* present, store::Breather& breather) {
   const TrackingState& wanted = request.state;
   if (!wanted.broadcast && !request.prefixes.empty()) return "ERR PREFIX option requires BCAST mode to be enabled";
   if (present != nullptr && present->broadcast != wanted.broadcast) return std::string(kOtherBroadcastMode);
@@ -93,7 +96,7 @@ std::string objection(const Request& request, const TrackingState* present) {
   if (present != nullptr && ((wanted.opt_in && present->opt_out) || (wanted.opt_out && present->opt_in))) {
     return std::string(kOtherOptMode);
   }
-  return wanted.broadcast ? overlap(request, present) : std::string();
+  return wanted.broadcast ? overlap(request, present, store::Steps(breather)) : std::string();
 }
 
 }  // namespace
@@ -107,7 +110,7 @@ void client_tracking(LocalContext& context) {
     return context.reply.ok();
   }
   if (!argument_is(context, 2, "on")) return context.reply.error(kSyntaxError);
-  const std::string why = objection(request, session.tracking.get());
+  const std::string why = objection(request, session.tracking.get(), context.actions.breather());
   if (!why.empty()) return context.reply.error(why);
   for (const std::string_view prefix : request.prefixes) request.state.prefixes.emplace(prefix);
   context.actions.tracking().enable(session, std::move(request.state));

@@ -200,7 +200,7 @@ std::string StateMachine::refusal(std::uint32_t user, const Command& command, Ar
   if (users_.unrestricted(user)) return {};
   const commands::AclUser* known = users_.find(user);
   if (known == nullptr) return "NOPERM The user of this command was deleted";
-  const commands::AclVerdict verdict = commands::check_acl(*known, command, arguments);
+  const commands::AclVerdict verdict = commands::check_acl(*known, command, arguments, &breather_);
   return verdict.ok() ? std::string() : "NOPERM " + commands::describe_denial(users_.name_of(user), command, verdict);
 }
 

@@ -123,7 +123,7 @@ class StateMachine {
   std::unique_ptr<store::Store> store_;
   Fragments fragments_;
   commands::AclUsers users_;
-  commands::ScriptHost scripts_;
+  commands::ScriptHost scripts_{&breather_};
   bool replicating_ = false;  // the transaction that runs is what another server has done (REPLICAOF)
   std::optional<AuditRange> disputed_;
   raft::LogIndex applied_;

@@ -153,7 +153,7 @@ bool StateMachine::refuse_queued(commands::Context& context, const Command& comm
   if (users_.unrestricted(context.user)) return false;
   const commands::AclUser* user = users_.find(context.user);
   const commands::AclVerdict verdict = user == nullptr ? commands::AclVerdict{commands::AclDenial::kCommand, 0}
-                                                       : commands::check_acl(*user, command, arguments);
+                                                       : commands::check_acl(*user, command, arguments, &breather_);
   if (verdict.ok()) return false;
   replies_.denied(command, arguments, "multi");
   const std::string_view why = verdict.denial == commands::AclDenial::kCommand
