@@ -302,6 +302,14 @@ class Large(Untouched):
                 self.assertEqual(len(read), len(value))
             connection.ask("DEL", "t")
 
+    def test_a_large_change_of_users(self):
+        with cluster.followers()[0].connect(timeout=60) as follower:
+            self.assertEqual(follower.ask("ACL", "SETUSER", "wide", "~" + "a" * (MIB - 200)), b"OK")
+            change = ("ACL", "SETUSER", "wide", "~" + "b" * 2 * MIB)
+            self.assertEqual(follower.call(*change).value, b"ERR A change of more than 1 MB must be sent to the leader")
+        self.assertEqual(self.witness.ask(*change), b"OK")
+        self.assertEqual(self.witness.ask("ACL", "DELUSER", "wide"), 1)
+
     def test_many_arguments(self):
         with self.leader.connect(timeout=60) as connection:
             count = 500_000

@@ -129,6 +129,10 @@ void Clients::propose_or_forward(Session& session, const commands::Command& comm
                                  std::span<const std::string_view> arguments) {
   if (group_.leading()) return propose_for(session, command.id, command, arguments);
   const CommandHeader header{.id = command.id, .connection = connection_of(session), .number = session.command_number};
+  if (!Pipeline::fits(encoded_size(header, arguments))) {  // nor into a frame
+    session.writer().error("ERR A change of more than 1 MB must be sent to the leader");
+    return output_.report(session);
+  }
   std::string encoded;
   append_command(encoded, header, arguments);
   if (group_.raft() == nullptr || !peers_.forward(group_.raft()->leader().value, encoded)) {
