@@ -14,7 +14,7 @@ struct ScanOptions {
   std::optional<std::string_view> type;     // SCAN only
   std::size_t count = 10;
   bool no_values = false;  // HSCAN only
-  mutable store::Steps steps{nullptr};
+  mutable store::Steps steps{nullptr};  // of all `matches` together
 
   [[nodiscard]] bool matches(std::string_view text) const;
 };

@@ -160,7 +160,7 @@ class ScriptHost {
   std::list<std::string_view> by_use_;  // oldest first; views of the keys
   std::size_t bytes_ = 0;
   std::map<std::string, LoadedLibrary, std::less<>> libraries_;
-  std::size_t library_bytes_ = 0;                         // of their images
+  std::size_t library_bytes_ = 0;  // of their images
   std::set<std::string, std::less<>> writing_functions_;  // of the libraries that are kept
   bool wants_log_ = false;
   bool killed_ = false;

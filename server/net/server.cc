@@ -232,6 +232,7 @@ void Server::deliver() {
     bulk_done_.pop_front();
     replica_->bulk_done(std::move(done));
   }
+  // Not in a breath: the start replaces the users that a request is being judged by.
   if (stopping_ || pumping_ || !loader_ || !loader_->ready()) return;
   for (LoadResult& result : loader_->take()) {
     if (const auto* progress = std::get_if<Progress>(&result)) {

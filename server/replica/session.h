@@ -69,7 +69,7 @@ struct Pending {
   bool may_wait = false;    // kWrite: a blocking command, so nothing behind it is taken before it is answered
   bool tries = false;       // kRead: a script that may turn out to write, and then becomes a kWrite
   bool has_id = false;      // CLIENT ONCE came before it
-  bool prefetched = false;  // kRead: its keys were
+  bool prefetched = false;  // kRead: its keys are on their way into the cache
   const commands::Command* command = nullptr;
   std::uint64_t batch = 0;   // kWrite: its batch. kRead: runs at the apply of this batch (0: by its round)
   std::uint64_t round = 0;   // kRead: its read round (0: by its batch)

@@ -185,7 +185,6 @@ TEST(Machine, WhatAScriptDidBeforeItsBudgetEndedStays) {
   EXPECT_TRUE(outcome.reply.starts_with("-ERR Script ended: its budget of steps is used up")) << outcome.reply;
 }
 
-// Lua's own matcher recurses without a bound (5.1.5, lstrlib.c) and so ends the process.
 TEST(Machine, RunsCodeOfMegabytes) {
   Machine machine;
   for (const std::size_t size : {900'000U, 1'100'000U, 5'000'000U}) {
@@ -204,6 +203,7 @@ TEST(Machine, ServesPeersWhereStepsSayLittle) {
   EXPECT_GE(served, 100U) << "in the parser";
 }
 
+// Lua's own matcher recurses without a bound (5.1.5, lstrlib.c) and so ends the process.
 TEST(Machine, APatternCannotExhaustTheStack) {
   Machine machine;
   EXPECT_EQ(run(machine, "return {pcall(string.find, ('x'):rep(1e5), ('x?'):rep(1e5))}").reply,

@@ -50,8 +50,8 @@ void Events::relay_ready(std::uint64_t node) {
 }
 
 void Events::relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame) {
-  if (relay_.receive(from, boot, frame.view(), [this](const Relay::Message& message) { keep_relayed(message); }))
-    return;
+  const auto keep = [this](const Relay::Message& message) { keep_relayed(message); };
+  if (relay_.receive(from, boot, frame.view(), keep)) return;
   host_.log(LogLevel::kNotice, "Messages published on node " + std::to_string(from) + " were missed");
   miss_messages();
 }

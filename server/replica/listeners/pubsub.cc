@@ -80,7 +80,7 @@ std::uint64_t PubSub::publish(std::string_view channel, std::string_view message
   return receivers;
 }
 
-// Encoded once for each protocol.
+// Encoded once for each protocol, and sent to all of it in a row: then it waits only once.
 std::uint64_t PubSub::send_all(const std::map<std::uint64_t, Session*>& sessions, std::string_view word,
                                std::string_view pattern, std::string_view channel, std::string_view message) {
   for (const auto protocol : {resp::Writer::Protocol::kResp2, resp::Writer::Protocol::kResp3}) {
