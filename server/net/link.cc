@@ -12,6 +12,9 @@
 namespace redraft::net {
 namespace {
 
+// libuv would read 32 buffers in a row, 8 MB into fresh memory, and clients wait meanwhile.
+constexpr std::size_t kBurstMax = std::size_t{256} << 10;
+
 // libuv takes buffers as char*, and only reads what is written.
 uv_buf_t buffer_of(std::string_view bytes) {
   return uv_buf_init(const_cast<char*>(bytes.data()), static_cast<unsigned>(bytes.size()));
@@ -79,10 +82,11 @@ std::string Link::remote_host() const {
   return socket_ == nullptr ? std::string() : host_by(uv_tcp_getpeername, socket_->tcp);
 }
 
+// An empty buffer ends libuv's reading for this run of its loop, with UV_ENOBUFS.
 void Link::allocate(uv_handle_t* handle, std::size_t, uv_buf_t* buffer) {
   auto* self = static_cast<Link*>(handle->data);
   if (self != nullptr && !self->decided_) self->decide();
-  if (self == nullptr || !self->up_ || !self->objection_.empty()) {
+  if (self == nullptr || !self->up_ || !self->objection_.empty() || self->burst_bytes_ >= kBurstMax) {
     *buffer = uv_buf_init(nullptr, 0);
     return;
   }
@@ -91,16 +95,21 @@ void Link::allocate(uv_handle_t* handle, std::size_t, uv_buf_t* buffer) {
   *buffer = uv_buf_init(space.data(), static_cast<unsigned>(space.size()));
 }
 
-void Link::read(uv_stream_t* stream, ssize_t size, const uv_buf_t*) {
+void Link::read(uv_stream_t* stream, ssize_t size, const uv_buf_t* buffer) {
   auto* self = static_cast<Link*>(stream->data);
-  if (self == nullptr || size == 0) return;
-  if (size == UV_ENOBUFS) return self->fail(self->objection_);
+  if (self == nullptr) return;
+  if (size == UV_ENOBUFS && !self->objection_.empty()) return self->fail(self->objection_);
+  if (size == 0 || size == UV_ENOBUFS) {
+    self->burst_bytes_ = 0;
+    return;
+  }
   if (size < 0) {
     self->fail(size == UV_EOF ? "closed by the peer" : uv_strerror(static_cast<int>(size)));
     return;
   }
   const auto bytes = static_cast<std::size_t>(size);
   self->tls_ != nullptr ? self->received_sealed(bytes) : self->received(bytes);
+  if (bytes < buffer->len) self->burst_bytes_ = 0;
 }
 
 // TLS begins with a record of type 22 and version 3.x; as a length that would be too much for a greeting of ours.
@@ -132,7 +141,10 @@ void Link::received_sealed(std::size_t size) {
 void Link::received(std::size_t size) {
   const bool sound = reader_.received(scratch_.plain, size, arrived_);
   heard_ = heard_ || !arrived_.empty();
-  for (SharedBytes& frame : arrived_) events_.frame(*this, std::move(frame));
+  for (SharedBytes& frame : arrived_) {
+    burst_bytes_ += frame.size();
+    events_.frame(*this, std::move(frame));
+  }
   arrived_.clear();
   if (sound) return;
   garbled_ = true;

@@ -17,7 +17,8 @@ namespace redraft::net {
 
 // One connected peer socket: frames in, frames out. Lives on the peer loop's thread. Frames given to `queue` leave
 // together in one gather write at `flush`; what the kernel does not take waits as a libuv write that keeps the buffers
-// alive, and later frames wait behind it. With TLS, frames wait for its handshake too.
+// alive, and later frames wait behind it. With TLS, frames wait for its handshake too. Of frames that have piled up,
+// one run of the loop takes only some.
 class Link {
  public:
   // Shared by all links, and outlive them.
@@ -84,6 +85,7 @@ class Link {
   bool up_ = true;
   bool heard_ = false;
   bool garbled_ = false;
+  std::size_t burst_bytes_ = 0;       // of whole frames, since libuv last left the socket alone
   std::vector<SharedBytes> arrived_;  // empty between reads; kept for its memory
 
   std::vector<replica::Frame> queued_;

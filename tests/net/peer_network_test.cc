@@ -208,6 +208,25 @@ TEST(PeerNetwork, WritesThatTheKernelDoesNotTakeWaitInOrder) {
   settle({&a, &b}, [&] { return a.network().unsent_bytes(link) == 0; });
 }
 
+TEST(PeerNetwork, OneTurnTakesOnlyAPartOfWhatHasPiledUp) {
+  constexpr std::size_t kFrames = 1000;
+  const SharedBytes payload = SharedBytes::copy_of(std::string(60'000, 'p'));
+  Side a(1);
+  Side b(2);
+  a.dial(b.listen());
+  settle({&a, &b}, [&] { return a.all<LinkUp>().size() == 2 && b.all<LinkUp>().size() == 2; });
+  const replica::LinkId link = a.all<LinkUp>()[0].link;
+  for (std::size_t i = 0; i < kFrames; ++i) ASSERT_TRUE(a.network().send(link, frame_of("", {payload})));
+  for (std::size_t came = 0; came < kFrames;) {
+    a.turn();
+    b.events.clear();
+    b.turn();
+    ASSERT_TRUE(b.all<LinkDown>().empty());
+    ASSERT_LT(b.events.size() * payload.size(), std::size_t{1} << 20);
+    came += b.events.size();
+  }
+}
+
 TEST(PeerNetwork, GarbageLengthsEndOnlyTheirLink) {
   Side side(1);
   const std::uint16_t port = side.listen();
