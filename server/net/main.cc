@@ -252,6 +252,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
     pid_file.reset();
     _exit(status);
   }
+  server->abandon_data();
   server.reset();
   if (const Status ended = (*storage)->end(); !ended.ok()) return refuse(ended.error(), ExitStatus::kDiskFailed);
   return status;

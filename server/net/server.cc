@@ -20,6 +20,7 @@
 #include "server/net/process.h"
 #include "server/net/process_view.h"
 #include "server/net/say.h"
+#include "server/store/store.h"
 
 namespace redraft::net {
 namespace {
@@ -130,6 +131,11 @@ int Server::run() {
   clients_.close_all();
   handshakes_.close_all();
   return stopping_.value_or(static_cast<int>(ExitStatus::kClean));
+}
+
+void Server::abandon_data() {
+  [[maybe_unused]] static const store::Store* volatile abandoned = nullptr;  // so that a search for leaks finds none
+  abandoned = replica_->take_store().release();
 }
 
 void Server::watch_signal(int signal_number) {

@@ -69,6 +69,8 @@ class Server final : public replica::Host, private ClientSink {
   [[nodiscard]] int run();
   // `run` came back before the data was loaded; the server's destructor would wait for that.
   [[nodiscard]] bool loading() const { return loader_.has_value(); }
+  // After `run`, in a process that ends: the keys are never freed. The kernel takes their memory back much sooner.
+  void abandon_data();
 
   // replica::Host
   void output_ready(replica::Session& session) override { clients_.output_ready(session); }

@@ -95,6 +95,8 @@ class Replica {
 
   // SIGTERM, SHUTDOWN: answer what is pending, hand leadership over, then Host::stop. Bounded in time.
   void terminate(int exit_status);
+  // The last call before the destructor, which else frees key after key.
+  [[nodiscard]] std::unique_ptr<store::Store> take_store();
 
   // What node-local commands (`local/`), the host and tests look at.
   [[nodiscard]] Phase phase() const;

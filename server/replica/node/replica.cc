@@ -99,6 +99,9 @@ const raft::Raft* Replica::raft() const {
 store::Store* Replica::store() {
   return node_->group().state().store();
 }
+std::unique_ptr<store::Store> Replica::take_store() {
+  return node_->group().state().take_store();
+}
 Sessions& Replica::sessions() {
   return node_->clients().sessions();
 }

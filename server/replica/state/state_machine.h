@@ -36,6 +36,8 @@ class StateMachine {
   // A snapshot's state takes the place of this one, which is returned: to free it can take seconds.
   [[nodiscard]] std::unique_ptr<store::Store> become(std::unique_ptr<store::Store> store, Fragments fragments,
                                                      raft::LogIndex applied, raft::Term term);
+  // Nothing is applied or read after this.
+  [[nodiscard]] std::unique_ptr<store::Store> take_store() { return std::move(store_); }
 
   // What an entry has done besides changing data.
   struct Effects {
