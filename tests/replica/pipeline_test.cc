@@ -41,6 +41,17 @@ class PipelineTest : public ::testing::Test {
     }
   }
 
+  void took(int commands, std::uint64_t ns) {
+    for (int i = 0; i < commands; ++i) pipeline_.applied(CommandHeader{}.id, ns);
+  }
+  // Into how many entries so many commands go that come at once.
+  int entries_for(int commands) {
+    arrive(commands);
+    int entries = 0;
+    for (; !pipeline_.empty(); ++entries) close(now_us_);
+    return entries;
+  }
+
   Pipeline pipeline_;
   raft::LogIndex last_;
   std::uint64_t now_us_ = 1'000'000;
@@ -158,10 +169,26 @@ TEST_F(PipelineTest, SlowCommandsAreFewInAnEntry) {
   };
   const std::size_t while_fast = gather();
   EXPECT_GT(while_fast, 1000U);
-  pipeline_.applied(header.id, 1'000'000);
+  for (int i = 0; i < 2; ++i) pipeline_.applied(header.id, 1'000'000);
   EXPECT_EQ(gather(), 5U);
   for (int i = 0; i < 200; ++i) pipeline_.applied(header.id, 1000);
   EXPECT_EQ(gather(), while_fast);
+}
+
+TEST_F(PipelineTest, OneCommandThatWasInterruptedSaysNothingOfTheNext) {
+  for (int i = 0; i < 10; ++i) {
+    took(1000, 1000);
+    took(1, 10'000'000);
+    EXPECT_EQ(entries_for(1000), 1);
+  }
+}
+
+TEST_F(PipelineTest, SlowCommandsAmongFastOnesAreBelieved) {
+  for (int i = 0; i < 2; ++i) {
+    took(20, 1000);
+    took(1, 10'000'000);
+  }
+  EXPECT_EQ(entries_for(100), 100);
 }
 
 // What they take shows only when they run: a few at first, and never more than a hundred.

@@ -10,12 +10,13 @@ namespace {
 constexpr std::uint64_t kLeastOfScripts_ns = 50'000;
 constexpr std::uint64_t kUnknownScript_ns = 1'000'000;  // until some have run: hundreds may come at once
 constexpr std::uint64_t kMemory = 8;                    // so slowly a cheap one makes an expensive one forgotten
+constexpr std::uint64_t kMemoryOfSlowest = 64;
 
 }  // namespace
 
 CommandCosts::CommandCosts() : costs_(static_cast<std::size_t>(commands::CommandId::kTransaction) + 1) {
   const auto runs_others = [this](commands::CommandId id) {
-    costs_[static_cast<std::size_t>(id)] = {kLeastOfScripts_ns, kUnknownScript_ns};
+    costs_[static_cast<std::size_t>(id)] = {kLeastOfScripts_ns, kUnknownScript_ns, kUnknownScript_ns};
   };
   runs_others(commands::CommandId::kTransaction);
   for (const commands::Command& command : commands::all_commands()) {
@@ -28,7 +29,8 @@ CommandCosts::CommandCosts() : costs_(static_cast<std::size_t>(commands::Command
 void CommandCosts::took(commands::CommandId id, std::uint64_t ns) {
   Cost& cost = costs_[number_of(id)];
   const std::uint64_t slowly = cost.expected_ns - cost.expected_ns / kMemory;
-  cost.expected_ns = std::max({ns, slowly, cost.least_ns});
+  cost.expected_ns = std::max({std::min(ns, cost.slowest_ns), slowly, cost.least_ns});
+  cost.slowest_ns = std::max(ns, cost.slowest_ns - cost.slowest_ns / kMemoryOfSlowest);
 }
 
 }  // namespace redraft::replica

@@ -8,7 +8,8 @@
 namespace redraft::replica {
 
 // What a command takes to apply, judged by the last ones of its kind. A script may take anything, so it is never
-// expected to be as fast as the fastest.
+// expected to be as fast as the fastest. One slow command alone is not believed: the time is the wall's, and the thread
+// may have been off its processor.
 class CommandCosts {
  public:
   CommandCosts();
@@ -20,6 +21,7 @@ class CommandCosts {
   struct Cost {
     std::uint64_t least_ns = 0;
     std::uint64_t expected_ns = 0;
+    std::uint64_t slowest_ns = 0;  // lately, believed or not
   };
 
   [[nodiscard]] std::size_t number_of(commands::CommandId id) const {
