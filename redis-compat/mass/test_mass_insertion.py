@@ -126,6 +126,16 @@ class MassInsertion(unittest.TestCase):
         """What else takes millions of keys to reach is reached at once."""
         self.insert(200_000, ["--client-memory-max", "1mb", "--snapshot-log-bytes", "8mb"], 64 * MEGABYTE)
 
+    def test_a_log_far_smaller_than_the_data_is_said_once(self):
+        """The log of 32 MB is written five times over with one key, and then eight times with new ones."""
+        with Cluster(size=1, options=["--snapshot-log-bytes", "32mb", "--snapshot-tail-bytes", "0"]) as cluster:
+            node = cluster.wait_leader()
+            with node.connect(timeout=120) as connection:
+                for keys, count in ((["same"] * 1600, 0), (range(2560), 1)):
+                    for key in keys:
+                        connection.ask("SET", key, "v" * 100_000)
+                    self.assertEqual(node.log.read_text().count("make snapshot-log-bytes"), count)
+
     def test_slow_scripts(self):
         """An entry is applied whole, and a thousand scripts of a millisecond fit into one."""
         flood = command("EVAL", "for i = 1, 100000 do end return redis.call('INCR', KEYS[1])", 1, "n") * 10

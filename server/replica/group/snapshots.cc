@@ -19,6 +19,10 @@ constexpr std::uint64_t kResend_us = 500'000;
 constexpr std::uint64_t kReceiveSilence_us = 20'000'000;
 constexpr std::uint64_t kRetryAfterFailure_us = 10'000'000;
 constexpr std::uint64_t kRetryWithRoom_us = 1'000'000;
+// A log is too small if the data is so many times as large, and two snapshots begin within so short a time.
+constexpr std::uint64_t kDataPerLogMax = 4;
+constexpr std::uint64_t kOften_us = 300'000'000;
+constexpr std::uint64_t kAdviceInterval_us = 3'600'000'000;
 
 // Bulk frames: one byte of kind, the file's key, an offset; a piece is followed by its bytes.
 enum BulkFrame : char { kPiece = 1, kProgress = 2 };
@@ -87,6 +91,7 @@ void Snapshots::turn(Time now, const Load& load) {
   now_ = now;
   tell_bounds();
   if (due() && !taking_ && !receiving_ && now.monotonic_us >= retry_at_us_) {
+    if (bytes_since_ >= bounds_.snapshot_interval()) advise_larger_log();
     Status begun = begin(now);
     ensure(begun.ok(), "a snapshot can begin when none is being taken");
   }
@@ -109,6 +114,20 @@ double Snapshots::log_share() const {
   const Values& values = settings_.values();
   return std::max(static_cast<double>(entries_since_) / static_cast<double>(values.snapshot_log_entries),
                   static_cast<double>(bytes_since_) / static_cast<double>(bounds_.snapshot_interval()));
+}
+
+// The log keeps its bound, so much data is written again for every little of it. Only the operator knows whether the
+// disk has room for more (as PostgreSQL asks for a larger max_wal_size).
+void Snapshots::advise_larger_log() {
+  const std::uint64_t now_us = now_.monotonic_us;
+  const bool often = now_us < std::exchange(often_until_us_, now_us + kOften_us);
+  const std::uint64_t data = node_.live_store().used_memory();
+  if (!often || data / kDataPerLogMax < bounds_.bytes || now_us < advise_at_us_) return;
+  advise_at_us_ = now_us + kAdviceInterval_us;
+  host_.log(LogLevel::kWarning, "All " + std::to_string(data >> 20) + " MB of data go into a snapshot for every " +
+                                    std::to_string(bounds_.snapshot_interval() >> 20) +
+                                    " MB of writes, which slows writes down. If the disk has room, make "
+                                    "snapshot-log-bytes about as large as the data");
 }
 
 // One slice. Waits while the disk is behind, so that copies do not pile up.

@@ -100,6 +100,7 @@ class Snapshots {
 
   void tell_bounds();
   void make_room();
+  void advise_larger_log();
   void walk(const Load& load);
   void submit_gathered();
   [[nodiscard]] double log_share() const;
@@ -120,7 +121,9 @@ class Snapshots {
   LogBounds bounds_;      // as the disk's side knows them
   std::uint64_t entries_since_ = 0;
   std::uint64_t bytes_since_ = 0;
-  std::uint64_t retry_at_us_ = 0;  // after a failure
+  std::uint64_t retry_at_us_ = 0;     // after a failure
+  std::uint64_t often_until_us_ = 0;  // a snapshot that begins before follows the last one closely
+  std::uint64_t advise_at_us_ = 0;    // not again before
   bool wanted_ = false;
   double first_share_ = 1;  // of the log that makes a snapshot due, for the first one
   std::optional<Taking> taking_;
