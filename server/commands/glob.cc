@@ -92,9 +92,4 @@ bool glob_matches(std::string_view pattern, std::string_view text, store::Steps&
   return at == pattern.size();
 }
 
-bool glob_matches(std::string_view pattern, std::string_view text, bool ignore_case) {
-  store::Steps unserved(nullptr);
-  return glob_matches(pattern, text, unserved, ignore_case);
-}
-
 }  // namespace redraft::commands

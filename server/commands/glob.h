@@ -10,8 +10,7 @@ namespace redraft::commands {
 // `?`, `[a-c]`, `[^a]`, and `\` before a character that means itself. Works on bytes; never allocates. A pattern with
 // many stars costs time proportional to its length times the text's, not exponential in the stars (CVE-2022-36021).
 // As in Redis an empty text matches only an empty pattern; callers for whom `*` means everything say so themselves.
-[[nodiscard]] bool glob_matches(std::string_view pattern, std::string_view text, bool ignore_case = false);
-// Where clients choose both, or there are many: that time can be seconds.
+// Clients choose both, so that time can be seconds: it is counted in `steps`.
 [[nodiscard]] bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps,
                                 bool ignore_case = false);
 

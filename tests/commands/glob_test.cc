@@ -7,6 +7,11 @@
 namespace redraft::commands {
 namespace {
 
+bool matches(std::string_view pattern, std::string_view text, bool ignore_case = false) {
+  store::Steps unserved(nullptr);
+  return glob_matches(pattern, text, unserved, ignore_case);
+}
+
 struct GlobCase {
   const char* pattern;
   const char* text;
@@ -48,13 +53,12 @@ TEST(Glob, MatchesAsRedisDoes) {
       {"ab", "abc", false},
       {"[\x80-\xff]", "\xc3", true},
   };
-  for (const GlobCase& c : cases)
-    EXPECT_EQ(glob_matches(c.pattern, c.text), c.matches) << c.pattern << " on " << c.text;
+  for (const GlobCase& c : cases) EXPECT_EQ(matches(c.pattern, c.text), c.matches) << c.pattern << " on " << c.text;
 }
 
 TEST(Glob, IgnoresCaseWhereAsked) {
-  EXPECT_TRUE(glob_matches("FoO*[A-C]", "foobarb", true));
-  EXPECT_FALSE(glob_matches("FoO*", "foo", false));
+  EXPECT_TRUE(matches("FoO*[A-C]", "foobarb", true));
+  EXPECT_FALSE(matches("FoO*", "foo", false));
 }
 
 // CVE-2022-36021: backtracking at every star would take longer than the test may.
@@ -62,7 +66,7 @@ TEST(Glob, ManyStarsAreNotExponential) {
   std::string pattern;
   for (int i = 0; i < 50; ++i) pattern += "a*";
   pattern += "b";
-  EXPECT_FALSE(glob_matches(pattern, std::string(10000, 'a')));
+  EXPECT_FALSE(matches(pattern, std::string(10000, 'a')));
 }
 
 }  // namespace
