@@ -19,7 +19,7 @@ constexpr microseconds kUpkeepInterval{5'000};
 constexpr microseconds kUpkeepDoneInterval{200'000};
 constexpr std::int64_t kUsualShare = 8;  // a new time counts an eighth of what is usual
 constexpr microseconds kNoSpaceRetry{200'000};
-constexpr microseconds kReserveRetry{500'000};
+constexpr microseconds kReserveRetry{500'000};  // between two looks for room; once there is some, writes wait for us
 
 }  // namespace
 
@@ -94,7 +94,7 @@ LogWork::Again LogWork::run(std::vector<replica::DiskRequest>&& requests,
   }
   upkeep_done_ = *done;
   upkeep_at_ = now + (upkeep_done_ ? kUpkeepDoneInterval : kUpkeepInterval);
-  if (storage_.reserve_spent()) return kReserveRetry;
+  if (upkeep_done_ && storage_.reserve_spent()) return kReserveRetry;
   return kQuiet;
 }
 

@@ -78,6 +78,19 @@ class OnSmallDisks(unittest.TestCase):
                 wait_for(lambda: connection.call("SET", "after", "1").value == b"OK", "writes again", 30)
             cluster.wait_equal()
 
+    def test_a_large_reserve_is_back_soon(self):
+        """Writes wait for it, so it is not made at the pace at which room is looked for."""
+        self.mount(512)
+        reserve, filler = self.mounts[0] / "data/reserve", self.mounts[0] / "filler"
+        options = ["--log-segment-size", "4mb", "--disk-reserve", "100mb"]
+        with Cluster(size=1, options=options, directories=[self.mounts[0] / "data"]) as cluster:
+            wait_for(lambda: reserve.stat().st_size == 100 << 20, "the reserve", 30)
+            subprocess.run(["sh", "-c", f"cat /dev/zero > {filler} 2>/dev/null"])
+            with cluster.connect(timeout=30) as connection:
+                wait_for(lambda: connection.call("SET", "k", "x" * 500_000).is_error, "a full disk", 30)
+                filler.unlink()
+                wait_for(lambda: connection.call("SET", "after", "1").value == b"OK", "writes again", 30)
+
     def test_a_log_that_filled_the_disk_is_cut(self):
         """Nobody else makes room: the node does, by a snapshot."""
         self.mount(64)
