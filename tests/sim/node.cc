@@ -137,22 +137,30 @@ void Node::start() {
   boot_ = told_member_ = 0;
   replica_ = std::make_unique<replica::Replica>(settings_, *this, random_.next(), read_clocks());
   network_.process_up(id_, *this);
-  schedule_.after(random_.between(200, 20'000), while_alive([this] {
-                    inbox_.push_back([this] {
-                      auto recovered = storage_->recover([](std::uint64_t, std::uint64_t) {});
-                      if (!recovered) {
-                        const Error error = recovered.error();
-                        watcher_.cannot_start(*this, error);
-                        return;
-                      }
-                      watcher_.started(*this, **recovered);
-                      boot_ = (*recovered)->identity.boot;
-                      log_bytes_ = (*recovered)->log_bytes;
-                      replica_->start(std::move(*recovered));
-                    });
+  load_after(random_.between(200, 20'000));
+  wake();
+}
+
+void Node::load_after(std::uint64_t delay_us) {
+  schedule_.after(delay_us, while_alive([this] {
+                    inbox_.push_back([this] { load(); });
                     wake();
                   }));
-  wake();
+}
+
+// As in the server, never in a breath: the replica is in the middle of a request, and a start that fails ends it.
+void Node::load() {
+  if (pumping_) return load_after(1);
+  auto recovered = storage_->recover([](std::uint64_t, std::uint64_t) {});
+  if (!recovered) {
+    const Error error = recovered.error();
+    watcher_.cannot_start(*this, error);
+    return;
+  }
+  watcher_.started(*this, **recovered);
+  boot_ = (*recovered)->identity.boot;
+  log_bytes_ = (*recovered)->log_bytes;
+  replica_->start(std::move(*recovered));
 }
 
 void Node::kill() {

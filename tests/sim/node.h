@@ -186,6 +186,8 @@ class Node final : public replica::Host, public Endpoint {
   [[nodiscard]] std::uint64_t cost_of_commands_us(std::uint64_t applied_before);
   [[nodiscard]] std::uint64_t to_schedule_us(std::uint64_t monotonic_us) const;
   void end_process(bool power);
+  void load_after(std::uint64_t delay_us);
+  void load();
   void finish_half_done_work();
   void wake();
   [[nodiscard]] bool open_turn();

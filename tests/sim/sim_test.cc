@@ -49,6 +49,7 @@ TEST(Simulation, SeedsThatFoundSomethingKeepEveryPromise) {
       Case{910347, "a new option before the leader had heard that every member knows it"},
       Case{930534, "a script that a node knew from an EVAL whose client left before it ran"},
       Case{931872, "a node that joined on a disk that had been full at its start, and took its log for lost"},
+      Case{971628, "a start that was refused in the breath of a large request, which only the simulator allowed"},
   };
   for (const Case& one : kCases) {
     SCOPED_TRACE(one.what);
