@@ -54,14 +54,15 @@ Server::Server(replica::Settings& settings, FileSystem& files, replica::Storage&
       storage_(storage),
       peers_(peer_loop_.get(), FrameReader::Bounds{kFrameMax, raft::kHandshakeSizeMax + 1},
              [](std::span<char> into) { net::random_bytes(into); }),
+      results_bell_(main_loop_.get(), [this] { in_turn_ ? deliver() : open_turn(false); }),
       log_work_(storage),
       snapshot_files_(files, storage.snapshot_directory()),
-      log_thread_(peer_loop_.get(), "log",
+      log_thread_("log", &results_bell_,
                   [this](std::vector<replica::DiskRequest>&& requests, Log::Results& results) {
                     return log_work_.run(std::move(requests),
                                          [&](std::vector<replica::DiskDone>&& done) { results.post(std::move(done)); });
                   }),
-      bulk_thread_(peer_loop_.get(), "snapshot",
+      bulk_thread_("snapshot", &results_bell_,
                    [this](std::vector<replica::BulkRequest>&& requests, Bulk::Results& results) {
                      for (replica::BulkRequest& request : requests) {
                        std::vector<replica::BulkDone> done;
@@ -72,7 +73,7 @@ Server::Server(replica::Settings& settings, FileSystem& files, replica::Storage&
                    }),
       relay_([this] { return turn(); }),
       clients_(*this, settings.values()),
-      certificates_(main_loop_.get(), settings),
+      certificates_(settings),
       handshakes_(settings, certificates_, clients_),
       calls_(
           main_loop_.get(), [this] { return peers_by_tls() ? certificates_.get() : nullptr; },
@@ -94,9 +95,6 @@ Server::Server(replica::Settings& settings, FileSystem& files, replica::Storage&
   uv_check_start(turn_end_.get(), [](uv_check_t* check) noexcept {
     if (auto* self = static_cast<Server*>(check->data)) self->end_turn();
   });
-  late_signal_ = make_handle<uv_async_t>(this, [this](uv_async_t* async) {
-    return uv_async_init(peer_loop_.get(), async, [](uv_async_t*) {});  // the wake-up is all: `deliver` looks
-  });
   again_ = make_handle<uv_idle_t>(this, [this](uv_idle_t* idle) { return uv_idle_init(main_loop_.get(), idle); });
   peers_.encrypt({.context = [this] { return certificates_.get(); }, .required = [this] { return peers_by_tls(); }});
   const std::uint64_t io_threads = number(settings, "io-threads");
@@ -111,7 +109,7 @@ Server::~Server() = default;
 // ---- Life
 
 int Server::run() {
-  loader_.emplace(peer_loop_.get(), "load", [this](std::vector<Load>&&, Loader::Results& results) {
+  loader_.emplace("load", &results_bell_, [this](std::vector<Load>&&, Loader::Results& results) {
     Result<Loaded> loaded = storage_.recover([&results](std::uint64_t bytes_read, std::uint64_t bytes_total) {
       std::vector<LoadResult> progress;
       progress.emplace_back(Progress{bytes_read, bytes_total});
@@ -340,7 +338,7 @@ LoopRelay::Turn Server::sync_itself() {
       const std::lock_guard lock(late_mutex_);
       late_ = std::move(done);
     }
-    uv_async_send(late_signal_.get());
+    results_bell_.ring();
     return LoopRelay::Turn::kLost;
   }
   own_sync_done(std::move(done));

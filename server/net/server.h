@@ -19,6 +19,7 @@
 #include "server/net/clock.h"
 #include "server/net/disk_threads.h"
 #include "server/net/disk_use.h"
+#include "server/net/doorbell.h"
 #include "server/net/handle.h"
 #include "server/net/import/follower.h"
 #include "server/net/listener.h"
@@ -36,9 +37,9 @@
 namespace redraft::net {
 
 // The libuv driver of one Replica. Two loops on one thread: the main loop has clients and signals, the peer loop has
-// everything Raft needs (peer sockets, completions of the disk threads). The main loop sleeps on the peer loop's own
-// descriptor. So a command that takes long can serve Raft alone by running the peer loop, and nothing of a client is
-// touched meanwhile; docs/decisions/0001-long-work-pump.md says why.
+// the peers' sockets. The main loop sleeps on the peer loop's own descriptor. So a command that takes long can serve
+// Raft alone by running the peer loop and taking the disk threads' results, and nothing of a client is touched
+// meanwhile; docs/decisions/0001-long-work-pump.md says why.
 //
 // A turn, from the first callback after the main loop wakes to the last:
 //
@@ -170,6 +171,7 @@ class Server final : public replica::Host, private ClientSink {
   Loop main_loop_;
   Loop peer_loop_;
   PeerNetwork peers_;
+  Doorbell results_bell_;                  // another thread has something for `deliver`
   LogWork log_work_;                       // of the log's thread
   replica::SnapshotFiles snapshot_files_;  // of the snapshots' thread
   std::optional<Loader> loader_;
@@ -214,7 +216,6 @@ class Server final : public replica::Host, private ClientSink {
 
   std::mutex late_mutex_;                // guards late_, between the threads that relay the loop
   std::vector<replica::DiskDone> late_;  // of a sync that outlasted its thread's hold of the loop
-  UniqueHandle<uv_async_t> late_signal_;
 
   std::optional<int> stopping_;         // exit status
   std::uint64_t stop_deadline_us_ = 0;  // output that is not written by then is lost

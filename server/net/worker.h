@@ -1,8 +1,8 @@
 #pragma once
 
 #include <pthread.h>
-#include <uv.h>
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <functional>
@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/net/handle.h"
+#include "server/net/doorbell.h"
 
 namespace redraft::net {
 
@@ -40,13 +40,9 @@ class Worker {
   // On the thread, with everything that was posted since its last call, in order. Throws nothing.
   using Run = std::function<Again(std::vector<In>&&, Results&)>;
 
-  // `name` is shown by ps -T and debuggers; at most 15 characters.
-  Worker(uv_loop_t* loop, const std::string& name, Run run) : run_(std::move(run)) {
-    async_ = make_handle<uv_async_t>(this, [loop](uv_async_t* async) {
-      return uv_async_init(loop, async, [](uv_async_t* signalled) {
-        if (auto* self = static_cast<Worker*>(signalled->data)) self->ready_ = true;
-      });
-    });
+  // `name` is shown by ps -T and debuggers; at most 15 characters. `bell` outlives it, and rings when results have
+  // come; null for an owner that looks by itself.
+  Worker(const std::string& name, const Doorbell* bell, Run run) : run_(std::move(run)), bell_(bell) {
     thread_ = std::thread([this] { work(); });
     pthread_setname_np(thread_.native_handle(), name.c_str());
   }
@@ -83,11 +79,11 @@ class Worker {
     wake_.notify_one();
   }
 
-  // Results are there: set while the loop runs, cleared by `take`.
+  // Results are there.
   [[nodiscard]] bool ready() const { return ready_; }
   [[nodiscard]] std::vector<Out> take() {
-    ready_ = false;
     const std::lock_guard lock(mutex_);
+    ready_ = false;
     return std::exchange(results_, {});
   }
 
@@ -118,21 +114,21 @@ class Worker {
     bool signal = false;
     {
       const std::lock_guard lock(mutex_);
-      signal = results_.empty();  // else the loop has been told and has not come yet
+      signal = !ready_.exchange(true);  // else the loop has been told and has not come yet
       results_.insert(results_.end(), std::make_move_iterator(results.begin()), std::make_move_iterator(results.end()));
     }
-    if (signal) uv_async_send(async_.get());
+    if (signal && bell_ != nullptr) bell_->ring();
   }
 
   Run run_;
-  bool ready_ = false;  // of the loop's thread
-  UniqueHandle<uv_async_t> async_;
+  const Doorbell* bell_;
 
   std::mutex mutex_;  // guards what follows, up to the thread
   std::condition_variable wake_;
   std::vector<In> inputs_;
   std::vector<Out> results_;
-  bool idle_ = false;  // the thread waits and must be woken
+  std::atomic<bool> ready_ = false;  // read without the lock
+  bool idle_ = false;                // the thread waits and must be woken
   bool stopping_ = false;
   bool poked_ = false;
 

@@ -16,7 +16,8 @@ using Numbers = Worker<int, int>;
 TEST(Worker, GivesEveryResultInOrder) {
   Loop loop;
   std::size_t calls = 0;  // of the thread
-  Numbers worker(loop.get(), "test", [&calls](std::vector<int>&& inputs, Numbers::Results& results) {
+  const Doorbell bell(loop.get(), [] {});
+  Numbers worker("test", &bell, [&calls](std::vector<int>&& inputs, Numbers::Results& results) {
     ++calls;
     for (int& number : inputs) number *= 2;
     results.post(std::move(inputs));
@@ -46,7 +47,8 @@ TEST(Worker, GathersWhatComesWhileItIsBusy) {
   std::mutex gate;
   std::vector<std::size_t> sizes;
   {
-    Numbers worker(loop.get(), "test", [&](std::vector<int>&& inputs, Numbers::Results&) {
+    const Doorbell bell(loop.get(), [] {});
+    Numbers worker("test", &bell, [&](std::vector<int>&& inputs, Numbers::Results&) {
       const std::lock_guard wait(gate);
       sizes.push_back(inputs.size());
       return Numbers::Again{};
@@ -65,7 +67,8 @@ TEST(Worker, GathersWhatComesWhileItIsBusy) {
 
 TEST(Worker, RunsAgainWithoutInputsWhenItAskedTo) {
   Loop loop;
-  Numbers worker(loop.get(), "test", [idle = 0](std::vector<int>&& inputs, Numbers::Results& results) mutable {
+  const Doorbell bell(loop.get(), [] {});
+  Numbers worker("test", &bell, [idle = 0](std::vector<int>&& inputs, Numbers::Results& results) mutable {
     if (!inputs.empty()) return Numbers::Again{std::chrono::microseconds(1)};
     results.post({++idle});
     return idle < 3 ? Numbers::Again{std::chrono::microseconds(1)} : Numbers::Again{};
@@ -84,7 +87,8 @@ TEST(Worker, FinishesWhatWasPostedBeforeItGoes) {
   Loop loop;
   int done = 0;
   {
-    Numbers worker(loop.get(), "test", [&done](std::vector<int>&& inputs, Numbers::Results& results) {
+    const Doorbell bell(loop.get(), [] {});
+    Numbers worker("test", &bell, [&done](std::vector<int>&& inputs, Numbers::Results& results) {
       done += static_cast<int>(inputs.size());
       results.post(std::move(inputs));  // nobody takes them
       return Numbers::Again{};

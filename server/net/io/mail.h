@@ -15,7 +15,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/net/handle.h"
+#include "base/check.h"
+#include "server/net/doorbell.h"
 #include "server/replica/input.h"
 
 namespace redraft::net::io {
@@ -110,13 +111,7 @@ template <class Record>
 class Mailbox {
  public:
   // `woken` runs on the loop's thread.
-  Mailbox(uv_loop_t* loop, std::function<void()> woken) : woken_(std::move(woken)) {
-    async_ = make_handle<uv_async_t>(this, [loop](uv_async_t* async) {
-      return uv_async_init(loop, async, [](uv_async_t* signalled) noexcept {
-        if (auto* self = static_cast<Mailbox*>(signalled->data)) self->woken_();
-      });
-    });
-  }
+  Mailbox(uv_loop_t* loop, std::function<void()> woken) : bell_(loop, std::move(woken)) {}
 
   // ---- Of the thread that has the loop
 
@@ -151,7 +146,7 @@ class Mailbox {
       size = mail_.size();
       wake = std::exchange(asleep_, false);
     }
-    if (wake) uv_async_send(async_.get());
+    if (wake) bell_.ring();
     return size;
   }
   // Until no more than so many bytes lie here, or the box is closed.
@@ -169,7 +164,7 @@ class Mailbox {
       closed_ = true;
     }
     taken_.notify_all();
-    uv_async_send(async_.get());
+    bell_.ring();
   }
   [[nodiscard]] bool closed() {
     const std::lock_guard lock(mutex_);
@@ -177,8 +172,7 @@ class Mailbox {
   }
 
  private:
-  std::function<void()> woken_;
-  UniqueHandle<uv_async_t> async_;
+  Doorbell bell_;
 
   std::mutex mutex_;  // guards what follows
   std::condition_variable taken_;

@@ -9,6 +9,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "server/net/doorbell.h"
 #include "server/net/listener.h"
 #include "server/net/process.h"
 #include "server/net/proxy/own_node.h"
@@ -59,8 +60,8 @@ class ProxyPort::Thread {
   std::uint64_t certificates_read_ms_ = 0;
   std::mutex passed_mutex_;
   std::vector<std::unique_ptr<net::PassedClient>> passed_;
-  net::UniqueHandle<uv_async_t> passed_signal_;
-  net::UniqueHandle<uv_async_t> stop_;
+  net::Doorbell passed_bell_{loop_.get(), [this] { accept_passed(); }};
+  net::Doorbell stop_bell_{loop_.get(), [this] { uv_stop(loop_.get()); }};
   net::UniqueHandle<uv_timer_t> ticks_;
   net::UniqueHandle<uv_prepare_t> turn_end_;
   std::vector<std::unique_ptr<net::Listener>> listeners_;
@@ -81,13 +82,6 @@ ProxyPort::Thread::Thread(const Options& options)
       clients_max_(std::min<std::uint64_t>(options.clients_max, net::take_all_descriptors() / kDescriptorsPerClient)),
       tls_(options.tls),
       proof_(options.proof) {
-  passed_signal_ = net::make_handle<uv_async_t>(this, [this](uv_async_t* handle) {
-    return uv_async_init(loop_.get(), handle,
-                         [](uv_async_t* signal) { static_cast<Thread*>(signal->data)->accept_passed(); });
-  });
-  stop_ = net::make_handle<uv_async_t>(this, [this](uv_async_t* handle) {
-    return uv_async_init(loop_.get(), handle, [](uv_async_t* signal) { uv_stop(signal->loop); });
-  });
   ticks_ =
       net::make_handle<uv_timer_t>(this, [this](uv_timer_t* handle) { return uv_timer_init(loop_.get(), handle); });
   turn_end_ = net::make_handle<uv_prepare_t>(
@@ -96,7 +90,7 @@ ProxyPort::Thread::Thread(const Options& options)
 
 ProxyPort::Thread::~Thread() {
   if (!thread_.joinable()) return;
-  uv_async_send(stop_.get());
+  stop_bell_.ring();
   thread_.join();
 }
 
@@ -188,7 +182,7 @@ void ProxyPort::Thread::accept(net::UniqueStream socket, bool by_tls) {
 void ProxyPort::Thread::take(std::unique_ptr<net::PassedClient> client) {
   const std::lock_guard lock(passed_mutex_);
   passed_.push_back(std::move(client));
-  uv_async_send(passed_signal_.get());
+  passed_bell_.ring();
 }
 
 void ProxyPort::Thread::accept_passed() {

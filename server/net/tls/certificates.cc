@@ -100,7 +100,7 @@ void Certificates::watch_files() {
   if (interval == 0 || context_ == nullptr || ++seconds_ < interval) return;
   seconds_ = 0;
   if (!reader_) {
-    reader_.emplace(loop_, "certificates", [](std::vector<Look>&& looks, Reader::Results& results) {
+    reader_.emplace("certificates", nullptr, [](std::vector<Look>&& looks, Reader::Results& results) {
       for (const Look& look : looks) {
         if (state_of_files(look.options) == look.known) continue;
         std::vector<Found> found;

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <uv.h>
-
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -22,7 +20,7 @@ namespace redraft::net::tls {
 class Certificates {
  public:
   // Both outlive it.
-  Certificates(uv_loop_t* loop, const replica::Settings& settings) : loop_(loop), settings_(settings) {}
+  explicit Certificates(const replica::Settings& settings) : settings_(settings) {}
 
   // At start. A certificate that has expired is only told then: a node that refused to start would leave its cluster
   // alone. So are broken ones where nothing needs them: peers may begin to.
@@ -51,7 +49,6 @@ class Certificates {
   [[nodiscard]] static Found read_files(const Options& options);
   void take(Found found);
 
-  uv_loop_t* loop_;
   const replica::Settings& settings_;
   Options options_;    // that `context_` was read with
   std::string files_;  // and their state, whether or not they could be used
