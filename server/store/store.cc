@@ -91,13 +91,14 @@ Store::Place Store::place(std::uint32_t db, std::string_view name) const {
 
 namespace {
 
-// Steps in turn until all are done.
+// In turn, until all are done.
 void take_steps(std::span<TrieApproach> searches) {
   std::array<TrieApproach*, Store::kPrefetchMax> under_way;
   std::size_t left = 0;
   for (TrieApproach& search : searches) under_way[left++] = &search;
   while (left > 0) {
     const auto begin = under_way.begin();
+    std::for_each(begin, begin + left, [](const TrieApproach* search) { search->ask(); });
     const auto end = std::remove_if(begin, begin + left, [](TrieApproach* search) { return !search->step(); });
     left = static_cast<std::size_t>(end - begin);
   }
@@ -112,9 +113,11 @@ void Store::prefetch(std::span<const KeyName> names) const {
   for (std::size_t i = 0; i < names.size(); ++i) {
     if (names[i].db >= databases_.size()) continue;
     const Database& database = *databases_[names[i].db];
-    const std::uint64_t hash = hash_of(shared_.hash_seed, names[i].name);
-    searches[i] = database.slot(slot_of(names[i].name)).approach(hash);
-    if (names[i].db == 0) watch_table_.prefetch(hash);  // it is what `watch_hash` gives for that database
+    searches[i] = database.slot(slot_of(names[i].name)).approach(hash_of(shared_.hash_seed, names[i].name));
+  }
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    // For that database `watch_hash` gives the same.
+    if (names[i].changes && names[i].db == 0) watch_table_.prefetch(searches[i].hash());
   }
   take_steps(std::span(searches).first(names.size()));
   for (std::size_t i = 0; i < names.size(); ++i) {

@@ -100,6 +100,7 @@ class Store {
   struct KeyName {
     std::uint32_t db = 0;
     std::string_view name;
+    bool changes = false;  // the command may change it
     // The first and the last argument behind the key, where a command has some: one of them names an element.
     std::string_view first = {};
     std::string_view last = {};

@@ -2,7 +2,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 
+#include "base/prefetch.h"
 #include "server/store/part.h"
 
 namespace redraft::store {
@@ -34,40 +36,43 @@ struct TrieInner {
   return reinterpret_cast<TrieInner*>(node & ~TrieNode{1});
 }
 
-// A search in steps, each of which asks the processor for the memory that the next one reads. Many searches that take
-// their steps in turn wait for memory together instead of one after the other (the idea of
-// valkey-io/valkey:src/memory_prefetch.c). It changes nothing and holds only while nothing else changes the trie.
+// A search in steps. Many searches that first all ask the processor for what their next steps read, and then take them,
+// wait for memory together instead of one after the other (the idea of valkey-io/valkey:src/memory_prefetch.c). It
+// changes nothing and holds only while nothing else changes the trie.
 class TrieApproach {
  public:
   TrieApproach() = default;
-  TrieApproach(const TrieNode& root, std::uint64_t hash) : node_(&root), hash_(hash) { __builtin_prefetch(node_); }
+  TrieApproach(const TrieNode& root, std::uint64_t hash) : node_(&root), hash_(hash), first_(node_), second_(node_) {}
 
+  // Apart from `step`, whose branches are often guessed wrong: that keeps the next searches from asking meanwhile.
+  void ask() const {
+    prefetch(first_);
+    prefetch(second_);
+  }
   // False: all that `find` will read is on its way.
   [[nodiscard]] bool step() {
     if (node_ != nullptr) {
       const TrieNode node = *node_;
-      node_ = nullptr;
       if (is_inner(node)) {
-        node_ = &inner_of(node)->child[hash_ >> bit_-- & 1];
-        __builtin_prefetch(node_);
+        first_ = second_ = node_ = &inner_of(node)->child[hash_ >> bit_-- & 1];
         return true;
       }
+      node_ = nullptr;
       leaf_ = reinterpret_cast<TrieLeaf*>(node);
       if (leaf_ == nullptr) return false;
-      __builtin_prefetch(leaf_);
-      __builtin_prefetch(leaf_->tags() + kCacheLine);
+      first_ = leaf_;
+      second_ = leaf_->tags() + kCacheLine;
       return true;
     }
     if (leaf_ == nullptr) return false;
     const std::uint8_t* tags = leaf_->tags();
-    for (std::uint32_t i = 0; i < leaf_->count; ++i) {
-      if (tags[i] != TrieLeaf::tag(hash_)) continue;
-      candidate_ = leaf_->pointers()[i];
-      __builtin_prefetch(candidate_);
-    }
+    const auto* found = static_cast<const std::uint8_t*>(std::memchr(tags, TrieLeaf::tag(hash_), leaf_->count));
+    if (found != nullptr) candidate_ = leaf_->pointers()[found - tags];
+    prefetch(candidate_);
     leaf_ = nullptr;
     return false;
   }
+  [[nodiscard]] std::uint64_t hash() const { return hash_; }
   // What the search has come to: most often the item, else one that looks like it or nullptr.
   [[nodiscard]] const void* candidate() const { return candidate_; }
 
@@ -77,6 +82,8 @@ class TrieApproach {
   TrieLeaf* leaf_ = nullptr;
   const void* candidate_ = nullptr;
   std::uint64_t hash_ = 0;
+  const void* first_ = nullptr;  // what the next step reads
+  const void* second_ = nullptr;
   int bit_ = 63;
 };
 

@@ -128,6 +128,22 @@ TEST(HashTrie, AnApproachEndsAndChangesNothing) {
   EXPECT_FALSE(none.step());
 }
 
+// But for those whose byte of the hash an earlier item of their leaf has, too.
+TEST(HashTrie, AnApproachComesToTheItem) {
+  constexpr int kItems = 5000;
+  Pair pair;
+  for (int i = 0; i < kItems; ++i) pair.insert(std::to_string(i));
+  int reached = 0;
+  for (int i = 0; i < kItems; ++i) {
+    const std::string key = std::to_string(i);
+    TrieApproach approach = pair.trie.approach(pair.hash_of(key));
+    do approach.ask();
+    while (approach.step());
+    if (approach.candidate() == pair.trie.find(pair.hash_of(key), key).item()) ++reached;
+  }
+  EXPECT_GT(reached, kItems * 9 / 10);
+}
+
 // No operation moves more than a leaf per level that it splits, however many keys there are, and whether or not they
 // share their first bits as keys with one hash tag do.
 TEST(HashTrie, NoOperationMovesMoreThanItsBound) {

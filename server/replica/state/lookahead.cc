@@ -15,7 +15,7 @@ void KeyGroup::add(const commands::Command& command, std::uint32_t db, std::span
   for (std::ptrdiff_t at = range.first; at <= last && !full(); at += std::max<std::ptrdiff_t>(range.step, 1)) {
     const auto place = static_cast<std::size_t>(at);
     store::Store::KeyName& name = names_[count_++];
-    name = {.db = db, .name = arguments[place]};
+    name = {.db = db, .name = arguments[place], .changes = !command.is(commands::kReadonly)};
     if (!is_only) continue;
     name.first = arguments[place + 1];
     name.last = arguments.back();
@@ -29,7 +29,7 @@ void KeyGroup::add_movable(const commands::Command& command, std::uint32_t db,
   command.find_keys(arguments, positions_);
   for (const std::uint32_t place : positions_) {
     if (full()) return;
-    names_[count_++] = {.db = db, .name = arguments[place]};
+    names_[count_++] = {.db = db, .name = arguments[place], .changes = !command.is(commands::kReadonly)};
   }
 }
 
