@@ -53,14 +53,17 @@ class Ring {
   [[nodiscard]] auto begin() const { return Cursor<const Ring, const T>(this, 0); }
   [[nodiscard]] auto end() const { return Cursor<const Ring, const T>(this, size_); }
 
+  // Where the next element will lie, if there is room for it.
+  [[nodiscard]] const T* next_slot() const { return size_ < slots_.size() ? &(*this)[size_] : nullptr; }
+
   void push_back(T element) {
     if (size_ == slots_.size()) grow();
     (*this)[size_++] = std::move(element);
   }
   void pop_front() {
     slots_[head_] = T{};
-    head_ = (head_ + 1) & (slots_.size() - 1);
     --size_;
+    head_ = empty() ? 0 : (head_ + 1) & (slots_.size() - 1);  // a short queue keeps to memory that the cache has
   }
   void pop_back() {
     back() = T{};

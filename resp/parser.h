@@ -61,6 +61,12 @@ class RequestParser {
   // After kError: for Writer::error, e.g. "ERR Protocol error: invalid bulk length".
   [[nodiscard]] const std::string& error() const { return error_; }
 
+  // Asks the processor for the memory that the next `parse` writes to.
+  void prefetch() const {
+    __builtin_prefetch(pieces_.data());
+    __builtin_prefetch(arguments_.data());
+  }
+
   // Both take effect from the next length that is read. False by default: a server without password says true at once.
   void set_authenticated(bool authenticated) { authenticated_ = authenticated; }
   void set_bulk_max(std::int64_t bulk_max) { limits_.bulk_max = bulk_max; }

@@ -32,7 +32,8 @@ void prefetch_clients(const io::Threads& threads) {
     if (news.socket->client == nullptr) continue;
     replica::Session& session = news.socket->client->session();
     prefetch(session.input.space().data(), std::min<std::size_t>(news.size, kUsualRequest));
-    prefetch(session.parser.arguments().data());
+    session.parser.prefetch();
+    prefetch(session.pending.next_slot(), sizeof(replica::Pending));
     prefetch(session.arena.data());
   }
 }

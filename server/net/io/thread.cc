@@ -2,7 +2,6 @@
 
 #include <pthread.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -155,7 +154,7 @@ void Thread::ready(Socket& socket, bool failed, int events) {
 void Thread::read(Socket& socket) {
   const std::size_t wanted = socket.read_size_;
   const std::span<char> space = socket.tls_ != nullptr ? std::span(sealed_input_).first(wanted) : news_.space(wanted);
-  const ssize_t size = ::read(socket.fd_, space.data(), space.size());
+  const ssize_t size = recv(socket.fd_, space.data(), space.size(), MSG_DONTWAIT);
   if (size < 0) {
     if (errno == EAGAIN || errno == EINTR) return;
     lose_reader(socket);

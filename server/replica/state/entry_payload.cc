@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/little_endian.h"
+#include "base/prefetch.h"
 #include "base/varint.h"
 
 namespace redraft::replica {
@@ -14,6 +15,8 @@ namespace {
 constexpr char kPayloadVersion = 1;
 // version, feature level, clock, seed, node
 constexpr std::size_t kHeaderSize = 2 + 8 + 8 + 8;
+// A payload's memory is fresh, and a write that waits for it holds up all after it. So it is asked for ahead.
+constexpr std::size_t kPrefetchedMax = 512;
 
 }  // namespace
 
@@ -74,6 +77,7 @@ void PayloadWriter::begin() {
 void PayloadWriter::add(const CommandHeader& header, std::span<const std::string_view> arguments, std::size_t size) {
   if (buffer_.empty()) begin();
   char* const to = buffer_.extend(size);
+  prefetch(to + size, std::min(2 * size, kPrefetchedMax));
   char* const end = encode_command(to, header, arguments);
   ensure(end == to + size, "a command takes exactly the bytes that were reserved for it");
   ++count_;
@@ -108,7 +112,7 @@ bool CommandReader::next(CommandHeader& header, std::vector<std::string_view>& a
   std::uint64_t db = 0;
   std::uint64_t user = 0;
   std::uint64_t count = 0;
-  malformed_ = true;  // until all of it is read
+  malformed_ = true;              // until all of it is read
   std::string_view rest = rest_;  // stays in registers, which a member cannot
   if (!take_varint(rest, id) || id > 0xffff || !take_varint(rest, header.connection) ||
       !take_varint(rest, header.number) || !take_varint(rest, db) || db > 0xffffffff || !take_varint(rest, user) ||
