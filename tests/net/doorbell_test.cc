@@ -26,9 +26,9 @@ TEST(Doorbell, IsHeardOnceForAllRingsSoFar) {
   EXPECT_EQ(heard, 2);
 }
 
-// The least processor time that the work took in some runs.
+// The median processor time of some runs.
 template <class Work>
-std::int64_t least_ns(Work work) {
+std::int64_t usual_ns(Work work) {
   const auto used_ns = [] {
     timespec used{};
     clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
@@ -40,7 +40,8 @@ std::int64_t least_ns(Work work) {
     work();
     times.push_back(used_ns() - before);
   }
-  return std::ranges::min(times);
+  std::ranges::sort(times);
+  return times[times.size() / 2];
 }
 
 // Both have one processor, and who rings gives way at once: it is still in its system call when the loop runs.
@@ -57,12 +58,12 @@ TEST(Doorbell, TheLoopDoesNotSpinWhileWhoRangWaitsForItsProcessor) {
     std::thread other([&] {
       const sched_param none{};
       EXPECT_EQ(sched_setscheduler(0, SCHED_IDLE, &none), 0);
-      others_ns = least_ns([&] {
+      others_ns = usual_ns([&] {
         uv_run(others.get(), UV_RUN_ONCE);
         bell.ring();
       });
     });
-    const std::int64_t loops_ns = least_ns([&] {
+    const std::int64_t loops_ns = usual_ns([&] {
       others_bell.ring();
       uv_run(loop.get(), UV_RUN_ONCE);
     });

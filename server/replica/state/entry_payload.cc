@@ -112,7 +112,7 @@ bool CommandReader::next(CommandHeader& header, std::vector<std::string_view>& a
   std::uint64_t db = 0;
   std::uint64_t user = 0;
   std::uint64_t count = 0;
-  malformed_ = true;              // until all of it is read
+  malformed_ = true;  // until all of it is read
   std::string_view rest = rest_;  // stays in registers, which a member cannot
   if (!take_varint(rest, id) || id > 0xffff || !take_varint(rest, header.connection) ||
       !take_varint(rest, header.number) || !take_varint(rest, db) || db > 0xffffffff || !take_varint(rest, user) ||
