@@ -1,5 +1,6 @@
 """What service managers, log rotation and an operator's mistakes do to a start."""
 
+import contextlib
 import os
 import resource
 import socket
@@ -9,7 +10,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).parent))
 
-from cluster import wait_for  # noqa: E402
+from cluster import Process, wait_for  # noqa: E402
 from single import LIMIT_S, SingleNode  # noqa: E402
 
 
@@ -130,3 +131,13 @@ class Descriptors(SingleNode):
                               timeout=LIMIT_S)
         self.assertEqual(done.returncode, 1, done.stdout)
         self.assertIn(b"Your current 'ulimit -n' of 32 is not enough for the server to start.", done.stdout)
+
+    def test_io_threads_leave_room_for_all_clients(self):
+        command = ["prlimit", "--nofile=400:", *self.command("--io-threads", 128, "--maxclients", 300)]
+        node = Process(self.directory / "data", self.port, command)
+        node.start()
+        self.addCleanup(node.kill)
+        wait_for(lambda: self.judges(node), "an answer", LIMIT_S)
+        with contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(node.connect()) for _ in range(299)]
+            self.assertEqual({client.call("PING").value for client in clients}, {b"PONG"})

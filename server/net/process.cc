@@ -23,6 +23,7 @@ namespace {
 
 // Listeners, log segments, snapshots, loops and links to peers. Redis reserves 32 (CONFIG_MIN_RESERVED_FDS).
 constexpr rlim_t kReservedDescriptors = 64 + PeerNetwork::kInboundMax;
+constexpr rlim_t kDescriptorsPerIoThread = 6;  // four of its loop, and two doorbells
 
 Error system_error(const std::string& what) {
   return Error{ErrorCode::kIo, what + ": " + std::strerror(errno)};
@@ -140,7 +141,7 @@ std::uint64_t take_all_descriptors() {
   return limit.rlim_cur - std::min<rlim_t>(limit.rlim_cur, kReservedDescriptors);
 }
 
-Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients) {
+Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients, std::uint64_t io_threads) {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
     say::warning(
@@ -149,7 +150,8 @@ Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients) {
         std::strerror(errno));
     return maxclients;
   }
-  const rlim_t wanted = maxclients + kReservedDescriptors;
+  const rlim_t reserved = kReservedDescriptors + (io_threads - 1) * kDescriptorsPerIoThread;
+  const rlim_t wanted = maxclients + reserved;
   const rlim_t before = limit.rlim_cur;
   if (before >= wanted) return maxclients;
   limit.rlim_cur = wanted;
@@ -165,13 +167,13 @@ Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients) {
     say::notice("Increased maximum number of open files to {} (it was originally set to {}).", wanted, before);
     return maxclients;
   }
-  if (limit.rlim_cur <= kReservedDescriptors) {
+  if (limit.rlim_cur <= reserved) {
     return Error{ErrorCode::kInvalid, "Your current 'ulimit -n' of " + std::to_string(before) +
                                           " is not enough for the server to start. Please increase your open file "
                                           "limit to at least " +
                                           std::to_string(wanted) + ". Exiting."};
   }
-  const auto fits = static_cast<std::uint32_t>(limit.rlim_cur - kReservedDescriptors);
+  const auto fits = static_cast<std::uint32_t>(limit.rlim_cur - reserved);
   say::warning("You requested maxclients of {} requiring at least {} max file descriptors.", maxclients, wanted);
   say::warning("Server can't set maximum open files to {} because of OS error: {}.", wanted, std::strerror(failure));
   say::warning(

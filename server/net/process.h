@@ -31,9 +31,9 @@ class PidFile {
   std::string path_;
 };
 
-// Raises RLIMIT_NOFILE so that `maxclients` connections fit beside our own files, and returns how many fit: fewer when
-// the hard limit forbids it. An error when not even one would.
-[[nodiscard]] Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients);
+// Raises RLIMIT_NOFILE so that `maxclients` connections fit beside our own files and those of `io_threads`, and
+// returns how many fit: fewer when the hard limit forbids it. An error when not even one would.
+[[nodiscard]] Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients, std::uint64_t io_threads);
 // Raises it as far as the system allows; returns how many descriptors clients may have.
 [[nodiscard]] std::uint64_t take_all_descriptors();
 // Judged by one that was just opened.

@@ -486,7 +486,8 @@ void Server::setting_changed(std::string_view name) {
     set_log_form(log_form(*settings_.find("log-format"), *settings_.find("log-timestamp-format")));
   }
   if (name != "maxclients") return;
-  const Result<std::uint32_t> fits = raise_descriptor_limit(settings_.values().maxclients);
+  const Result<std::uint32_t> fits =
+      raise_descriptor_limit(settings_.values().maxclients, number(settings_, "io-threads"));
   if (fits.ok() && *fits == settings_.values().maxclients) return;
   const std::uint32_t kept = fits.ok() ? *fits : static_cast<std::uint32_t>(clients_.count());
   if (const Status set = settings_.set("maxclients", std::to_string(kept)); !set.ok()) {
