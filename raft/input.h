@@ -45,8 +45,8 @@ struct Persisted {
 // The disk has no room and tries again by itself: what waits for it is late, not stuck (storage-faults row 7).
 struct DiskFull {};
 
-// Whether the disk has no room for new entries. Who says so hands leadership to a follower that has, and stands for
-// election last, so that it leads only where nobody else could take writes either.
+// Whether the disk has no room for new entries. Who says so hands leadership to a follower if a majority has, and
+// stands for election last, so that it leads only where nobody else could take writes either.
 struct DiskRoom {
   bool full = false;
 };

@@ -283,6 +283,13 @@ void Raft::tick_follower() {
 // it gives up, if its own disk is stuck (storage-faults row 18), or to somebody who can take writes, if it is full.
 void Raft::hand_over_for_disk() {
   if (transfer_target_.value != 0 || term_start_index_.value == 0) return;
+  // A full disk cannot take a vote: without a majority that has room nobody would lead, and reads would end too.
+  const auto has_room = [this](NodeId id) {
+    const Progress* progress = find_progress(id);
+    return progress != nullptr && progress->has_room && progress->recently_active &&
+           progress->match_index == log_.last_index();
+  };
+  if (disk_full_ && !is_quorum(configuration(), has_room)) return;
   for (const Progress& progress : progress_) {
     const bool caught_up = progress.vouches && progress.match_index == log_.last_index();
     if (!caught_up || !progress.recently_active || !configuration().is_voter(progress.node)) continue;

@@ -177,7 +177,7 @@ const Rule kElections[] = {
        EXPECT_NE(bench.said<TimeoutNow>(), nullptr);
        EXPECT_TRUE(bench.raft->is_leader());
      }},
-    {"DiskFullHandsOver", "Storage-faults row 7: a leader without room asks a follower that has everything and room",
+    {"DiskFullHandsOver", "Storage-faults row 7: a leader without room yields when a majority has everything and room",
      [] {
        Bench bench;
        bench.lead();
@@ -192,8 +192,26 @@ const Rule kElections[] = {
        reply.has_room = true;
        bench.receive(3, reply);
        bench.tick(1);
-       EXPECT_NE(bench.said<TimeoutNow>(3), nullptr);
+       EXPECT_EQ(bench.said<TimeoutNow>(), nullptr);  // nobody could write down a vote for it
+       bench.receive(2, reply);
+       bench.tick(1);
+       EXPECT_NE(bench.said<TimeoutNow>(), nullptr);
        EXPECT_TRUE(bench.raft->is_leader());
+     }},
+    {"DiskFullKeepsLeading", "Storage-faults row 7: a follower that lacks entries may have lost its room over them",
+     [] {
+       Bench bench;
+       bench.lead();
+       bench.persist();
+       AppendEntriesReply reply;
+       reply.term = bench.raft->term();
+       reply.has_room = true;
+       bench.receive(2, reply);
+       reply.match_index = bench.raft->last_index();
+       bench.receive(3, reply);
+       bench.step(DiskRoom{.full = true});
+       bench.tick(1);
+       EXPECT_EQ(bench.said<TimeoutNow>(), nullptr);
      }},
     {"DiskFullStandsLast", "Storage-faults row 7: who has no room leads only where nobody else stands",
      [] {
