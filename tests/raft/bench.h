@@ -50,11 +50,13 @@ struct Bench {
   }
   std::uint64_t now_us = 0;
   // Through an election, to the point where the term-start entry is proposed.
-  void lead() {
+  void lead(std::uint64_t majority = 2) {
     step(Campaign{});
-    receive(2, RequestVoteReply{Term{raft->term().value + 1}, true, true});
+    const RequestVoteReply pre_vote{Term{raft->term().value + 1}, true, true};
+    for (std::uint64_t voter = 2; voter <= majority; ++voter) receive(voter, pre_vote);
     persist();
-    receive(2, RequestVoteReply{raft->term(), false, true});
+    const RequestVoteReply vote{raft->term(), false, true};
+    for (std::uint64_t voter = 2; voter <= majority; ++voter) receive(voter, vote);
     ASSERT_TRUE(out.became_leader);
     Propose start_of_term;
     start_of_term.type = EntryType::kTermStart;

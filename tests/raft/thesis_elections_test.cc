@@ -198,6 +198,21 @@ const Rule kElections[] = {
        EXPECT_NE(bench.said<TimeoutNow>(), nullptr);
        EXPECT_TRUE(bench.raft->is_leader());
      }},
+    {"DiskFullPassesOverTheFull", "Storage-faults row 7: the follower that is asked to lead has room itself",
+     [] {
+       Bench bench(Cluster::voters(5));
+       bench.lead(3);
+       bench.persist();
+       AppendEntriesReply reply;
+       reply.term = bench.raft->term();
+       reply.match_index = bench.raft->last_index();
+       bench.receive(2, reply);
+       reply.has_room = true;
+       for (const std::uint64_t follower : {3u, 4u, 5u}) bench.receive(follower, reply);
+       bench.step(DiskRoom{.full = true});
+       bench.tick(1);
+       EXPECT_NE(bench.said<TimeoutNow>(3), nullptr);
+     }},
     {"DiskFullKeepsLeading", "Storage-faults row 7: a follower that lacks entries may have lost its room over them",
      [] {
        Bench bench;
