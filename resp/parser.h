@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/prefetch.h"
+
 namespace redraft::resp {
 
 // What a client may send, in bytes and counts. Checked as soon as a length is known, before anything is reserved for
@@ -63,8 +65,8 @@ class RequestParser {
 
   // Asks the processor for the memory that the next `parse` writes to.
   void prefetch() const {
-    __builtin_prefetch(pieces_.data());
-    __builtin_prefetch(arguments_.data());
+    redraft::prefetch(pieces_.data());
+    redraft::prefetch(arguments_.data());
   }
 
   // Both take effect from the next length that is read. False by default: a server without password says true at once.

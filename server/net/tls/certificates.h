@@ -19,7 +19,7 @@ namespace redraft::net::tls {
 // not fit, or has expired, leaves the old ones in force. Lives on a loop's thread.
 class Certificates {
  public:
-  // Both outlive it.
+  // `settings` outlives it.
   explicit Certificates(const replica::Settings& settings) : settings_(settings) {}
 
   // At start. A certificate that has expired is only told then: a node that refused to start would leave its cluster
