@@ -2,7 +2,9 @@
 
 import os
 import random
+import subprocess
 import sys
+import tempfile
 import time
 import unittest
 from pathlib import Path
@@ -39,6 +41,29 @@ XDELEX x ACKED IDS 2 ID ID
 XDELEX x DELREF IDS 1 ID
 XACKDEL x G IDS 2 ID ID
 XACKDEL x G ACKED IDS 2 ID ID"""
+
+SMALL_CHANGES = """\
+PFADD hll a b c d e f g h
+PFCOUNT hll
+PFMERGE hll other
+APPEND text y
+SETRANGE text 7 y
+GETEX text EX 1000
+BITFIELD bits SET u8 0 1
+LSET list 5 y
+LMPOP 1 list LEFT
+SPOP set
+ZINCRBY zset 1 m1
+ZREMRANGEBYLEX zset [m2 [m2
+HINCRBYFLOAT hash m1 0.5
+HSETEX hash EX 1000 FIELDS 1 m2 y
+HGETDEL hash FIELDS 1 m3
+XADD stream MAXLEN ~ 400 * f y
+XGROUP CREATE stream g 0
+XREADGROUP GROUP g c COUNT 1 STREAMS stream >
+XAUTOCLAIM stream g d 0 0
+COPY set copy
+EXPIRE zset 1000"""
 
 
 class Replica(unittest.TestCase):
@@ -148,6 +173,37 @@ class Replica(unittest.TestCase):
         self.node.ask("HGETDEL", "stays", "FIELDS", "1", "c")
         wait_for(lambda: self.replica.ask("EXISTS", "old", "stays") == 0, "their ends at the replica")
         self.expect_equal()
+
+    def test_a_small_change_of_a_large_value_sends_few_bytes(self):
+        many = [f"m{i}" for i in range(5000)]
+        pairs = [word for member in many for word in (1, member)]
+        for words in (("PFADD", "hll", *many), ("PFADD", "other", *many[:9]), ("RPUSH", "list", *many),
+                      ("SADD", "set", *many), ("ZADD", "zset", *pairs), ("HSET", "hash", *pairs[::-1]),
+                      ("SET", "text", "x" * 50_000), ("SETBIT", "bits", 400_000, 1)):
+            self.node.ask(*words)
+        for member in many[:500]:
+            self.node.ask("XADD", "stream", "*", "f", member)
+        self.follow(self.cluster.wait_leader())
+
+        def received():
+            self.wait_for_all()
+            return int(self.replica.info("replication")["slave_repl_offset"])
+        for line in SMALL_CHANGES.splitlines():
+            before = received()
+            self.node.ask(*line.split())
+            self.assertLess(received() - before, 1000, line)
+        self.expect_equal()
+
+    def test_functions_rdb(self):
+        self.node.ask("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nredis.register_function('f', function() end)")
+        self.node.ask("HSETEX", "a key", "EX", "1000", "FIELDS", "1", "f", "v")
+        with tempfile.TemporaryDirectory() as directory:
+            path = Path(directory) / "functions.rdb"
+            subprocess.run(["redis-cli", "-p", str(self.cluster.followers()[0].port), "--functions-rdb", path],
+                           check=True, capture_output=True, timeout=60)
+            report = subprocess.run(["redis-check-rdb", path], check=True, capture_output=True).stdout
+            self.assertIn(b" 0 keys read", report)
+            self.assertIn(b"register_function", path.read_bytes())
 
     def test_it_goes_on_after_a_lost_connection(self):
         self.follow(self.cluster.wait_leader())

@@ -47,6 +47,9 @@ void RedisReplicas::configure(Session& session, std::span<const std::string_view
     } else if (is("rdb-only")) {
       replica.dump_only = value == "1";
       replica.form = replica.dump_only ? SnapshotDump::Form::kRdbAlone : SnapshotDump::Form::kRdb;
+    } else if (is("rdb-filter-only")) {
+      replica.functions_only = commands::equals_ignoring_case(value, "functions");
+      if (!replica.functions_only) return reply.error("ERR Unsupported rdb-filter-only option: " + std::string(value));
     } else if (is("snapshot-only")) {
       replica.dump_only = value == "1";
       replica.form = replica.dump_only ? SnapshotDump::Form::kOwn : SnapshotDump::Form::kRdb;
@@ -222,7 +225,7 @@ void RedisReplicas::go_on(Replica& replica) {
     BulkRequest next{.kind = BulkRequest::Kind::kDump, .node = replica.session->id()};
     next.index = replica.snapshot;
     next.size = kPieceOfDump;
-    next.dump_form = replica.form;
+    next.dump_form = replica.functions_only ? SnapshotDump::Form::kFunctions : replica.form;
     host_.submit(std::move(next));
   }
   if (replica.stage != Stage::kOnline || replica.offset == backlog_.end()) return;

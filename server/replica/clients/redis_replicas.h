@@ -68,6 +68,7 @@ class RedisReplicas {
     bool takes_stale = false;   // capa stale, which is ours: whatever this node has will do
     bool resumes = false;       // PSYNC, not SYNC
     bool dump_only = false;
+    bool functions_only = false;  // rdb-filter-only functions
     SnapshotDump::Form form = SnapshotDump::Form::kRdb;
     std::string port;
     std::string address;

@@ -30,7 +30,7 @@ SnapshotDump::SnapshotDump(std::unique_ptr<snapshot::SnapshotReader> reader, For
     : reader_(std::move(reader)), form_(form), keys_([this](std::uint32_t db, const store::Key& key) {
         begin();
         // A key that has expired does not exist any more.
-        if (!keys_.store()->has_expired(key)) file_.key(*keys_.store(), db, key);
+        if (form_ != Form::kFunctions && !keys_.store()->has_expired(key)) file_.key(*keys_.store(), db, key);
       }) {}
 
 // What stands before the first key.
@@ -69,7 +69,8 @@ Status SnapshotDump::survey(const snapshot::Chunk* chunk) {
   if (chunk != nullptr) return chunk->kind == kStoreChunk ? keys_.survey(chunk->bytes) : Status(Done{});
   surveyed_ = true;
   reader_->rewind();
-  if (form_ != Form::kRdb && keys_.fields_expire()) file_.keep_field_deadlines(form_ == Form::kValkey);
+  const bool keeps_field_ttls = form_ == Form::kRdbAlone || form_ == Form::kValkey;
+  if (keeps_field_ttls && keys_.fields_expire()) file_.keep_field_deadlines(form_ == Form::kValkey);
   return Done{};
 }
 

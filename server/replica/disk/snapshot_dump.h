@@ -18,10 +18,11 @@ namespace redraft::replica {
 class SnapshotDump {
  public:
   enum class Form : std::uint8_t {
-    kRdb,       // a stream of changes follows, which ends the fields of hashes whose time is over
-    kRdbAlone,  // their deadlines are in it, if there are any, and Redis before 7.4 refuses it
-    kValkey,    // the same for Valkey 9
-    kOwn        // the snapshot as it is
+    kRdb,        // a stream of changes follows, which ends the fields of hashes whose time is over
+    kRdbAlone,   // their deadlines are in it, if there are any, and Redis before 7.4 refuses it
+    kValkey,     // the same for Valkey 9
+    kFunctions,  // an RDB file with the function libraries and no keys
+    kOwn         // the snapshot as it is
   };
   [[nodiscard]] static Result<std::unique_ptr<SnapshotDump>> open(FileSystem& files, const std::string& directory,
                                                                   std::uint64_t index, Form form);
