@@ -6,6 +6,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/check.h"
 #include "resp/number.h"
 #include "server/net/export/output_file.h"
 #include "server/net/export/sync_error.h"
@@ -65,6 +66,7 @@ Status back_up(const ToolOptions& options, const ServerAddress& server, bool all
   if (Status opened = output.open(); !opened) return opened;
   if (Status asked = ask_for_snapshot(client, allow_stale); !asked) return asked;
   if (Status received = receive_snapshot(client, pace, output, check); !received) return received;
+  ensure(output.size() == check.key().size, "the backup has exactly the bytes that were verified");
   return output.finish();
 }
 

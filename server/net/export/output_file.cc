@@ -10,6 +10,8 @@
 #include <optional>
 #include <system_error>
 
+#include "base/check.h"
+
 namespace redraft::net {
 namespace {
 
@@ -44,6 +46,7 @@ Error OutputFile::stream_error() const {
 }
 
 Status OutputFile::open() {
+  ensure(!is_open() && size_ == 0, "an output file is opened once");
   const std::optional<std::filesystem::path> target = path_ == "-" ? std::nullopt : regular_target(path_);
   if (!target) {
     stream_ = path_ == "-" ? dup(STDOUT_FILENO) : ::open(path_.c_str(), O_WRONLY | O_TRUNC | O_NOCTTY | O_CLOEXEC);
@@ -58,6 +61,7 @@ Status OutputFile::open() {
 }
 
 Status OutputFile::write(std::string_view bytes) {
+  ensure(is_open(), "an output file is written between open and finish");
   const std::uint64_t offset = std::exchange(size_, size_ + bytes.size());
   if (file_ != nullptr) return file_->write_at(offset, std::array{bytes});
   while (!bytes.empty()) {
@@ -69,6 +73,8 @@ Status OutputFile::write(std::string_view bytes) {
 }
 
 Status OutputFile::finish() {
+  ensure(is_open(), "an output file is finished once, after it was opened");
+  ensure(file_ == nullptr || stream_ < 0, "the output goes to a temporary file or to a stream, never to both");
   if (file_ == nullptr) {
     // Standard output may be a file, whose write errors show only now. Pipes and terminals cannot be synced.
     const bool synced = fdatasync(stream_) == 0 || errno == EINVAL || errno == EROFS;

@@ -29,6 +29,7 @@ class OutputFile {
   [[nodiscard]] std::uint64_t size() const { return size_; }
 
  private:
+  [[nodiscard]] bool is_open() const { return file_ != nullptr || stream_ >= 0; }
   [[nodiscard]] Error stream_error() const;
 
   std::unique_ptr<FileSystem> files_ = posix_file_system();
