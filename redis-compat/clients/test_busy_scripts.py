@@ -81,6 +81,19 @@ class BusyScripts(unittest.TestCase):
             self.assertEqual(prober.ask("SCRIPT", "KILL"), b"OK")
         self.assertTrue(other.at_end())
 
+    def test_a_retry_waits_for_the_script_and_gets_its_first_reply(self):
+        once = ("CLIENT", "ONCE", f"{time.time_ns() // 1_000_000}-busy")
+        self.connection.ask(*once)
+        first = self.connection.call("INCR", "retried").value
+        other = self.start("EVAL", "while true do end", "0")
+        with self.leader.connect(timeout=60) as retrying:
+            self.assertEqual(retrying.ask(*once), b"OK")
+            retrying.send("INCR", "retried")
+            self.assertEqual(other.call("GET", "k").value, EVAL_BUSY)
+            self.assertEqual(other.ask("SCRIPT", "KILL"), b"OK")
+            self.assertTrue(self.connection.read().is_error)
+            self.assertEqual(retrying.read().value, first)
+
     def test_a_function_is_killed(self):
         self.connection.ask("FUNCTION", "LOAD", LIBRARY)
         other = self.start("FCALL", "spin", "0")

@@ -24,6 +24,7 @@ enum FeatureLevel : std::uint8_t {
   // In a logged script, DBSIZE, KEYS, SCAN, RANDOMKEY and MEMORY USAGE are deterministic, and OBJECT IDLETIME and
   // OBJECT FREQ fail.
   // FUNCTION RESTORE keeps a function that moves between two libraries.
+  // CLIENT ONCE ids from a fast clock do not push out current ids (store::Answers::Policy).
   kThirdLevel = 3,
 };
 inline constexpr std::uint8_t kNewestLevel = kThirdLevel;

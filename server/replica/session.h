@@ -72,6 +72,7 @@ struct Pending {
   bool may_wait = false;    // kWrite: a blocking command, so nothing behind it is taken before it is answered
   bool tries = false;       // kRead: a script that may turn out to write, and then becomes a kWrite
   bool has_id = false;      // CLIENT ONCE came before it
+  bool refused = false;     // kRead: a refused write with an id; its only argument is the error
   bool prefetched = false;  // kRead: its keys are on their way into the cache
   const commands::Command* command = nullptr;
   std::uint64_t batch = 0;   // kWrite: its batch. kRead: runs at the apply of this batch (0: by its round)
@@ -225,6 +226,7 @@ class Session {
   // CLIENT ONCE: the id of the next command or transaction, and the number of the request that brought it.
   std::string once;
   std::uint64_t once_number = 0;
+  bool once_redirected = false;  // CLIENT ONCE was answered with a redirect
 
   Transaction transaction;
   std::vector<Watched> watched;

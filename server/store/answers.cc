@@ -50,7 +50,7 @@ std::optional<Answers::Id> Answers::read(std::string_view text) {
 }
 
 // A reply: the index, then 0 if it is not kept, else its size with a bit for the protocol; then its bytes.
-Answers::Use Answers::look_up(const Id& id, std::uint64_t now_ms, Answer& answer) const {
+Answers::Use Answers::look_up(const Id& id, std::uint64_t now_ms, Answer& answer, Policy policy) const {
   if (const auto second = seconds_.find(id.made_ms / 1000); second != seconds_.end()) {
     const Second& made = second->second;
     if (const auto place = made.places.find(id.hash); place != made.places.end()) {
@@ -64,7 +64,23 @@ Answers::Use Answers::look_up(const Id& id, std::uint64_t now_ms, Answer& answer
     }
   }
   if (id.made_ms < forgotten_ms_ || id.made_ms + kKept_ms < now_ms) return Use::kForgotten;
-  return id.made_ms > now_ms + kAhead_ms ? Use::kTooNew : Use::kNever;
+  if (id.made_ms > now_ms + kAhead_ms) return Use::kTooNew;
+  // A future id cannot be forgotten early, so it is refused when there is no room for it.
+  const bool limited = policy == Policy::kSeparateLimits && id.made_ms / 1000 >= first_future_second(now_ms);
+  return limited && future_usage(now_ms).ids >= kIdsMax ? Use::kTooNew : Use::kNever;
+}
+
+std::uint64_t Answers::first_future_second(std::uint64_t now_ms) {
+  return (now_ms + kCurrent_ms) / 1000 + 1;
+}
+
+Answers::Usage Answers::future_usage(std::uint64_t now_ms) const {
+  Usage usage;
+  for (auto second = seconds_.lower_bound(first_future_second(now_ms)); second != seconds_.end(); ++second) {
+    usage.ids += second->second.count();
+    usage.reply_bytes += second->second.replies.size();
+  }
+  return usage;
 }
 
 // The more ids come in a second, the fewer seconds are kept: so this costs kIdsMax lookups a second at most.
@@ -89,12 +105,12 @@ void Answers::add(const Id& id, std::uint64_t index, bool resp3, std::string_vie
     made.replies += reply;
   }
   reply_bytes_ += made.replies.size() - before;
-  if (reply_bytes_ > kRepliesMax) drop_replies();
+  if (reply_bytes_ > kRepliesMax) drop_replies(0);
 }
 
-// Of the oldest second that has any.
-void Answers::drop_replies() {
-  const auto oldest = std::ranges::find_if(seconds_, [](const auto& one) { return !one.second.replies.empty(); });
+void Answers::drop_replies(std::uint64_t first_second) {
+  const auto oldest = std::find_if(seconds_.lower_bound(first_second), seconds_.end(),
+                                   [](const auto& one) { return !one.second.replies.empty(); });
   if (oldest == seconds_.end()) return;
   Second& made = oldest->second;
   reply_bytes_ -= made.replies.size();
@@ -103,9 +119,18 @@ void Answers::drop_replies() {
   made.replies = {};
 }
 
-void Answers::forget(std::uint64_t now_ms) {
-  while (!seconds_.empty() && (count_ > kIdsMax || (seconds_.begin()->first + 1) * 1000 + kKept_ms < now_ms)) {
+void Answers::forget(std::uint64_t now_ms, Policy policy) {
+  const bool separate = policy == Policy::kSeparateLimits;
+  while (!seconds_.empty()) {
+    const std::uint64_t end_ms = (seconds_.begin()->first + 1) * 1000;
+    bool too_many = count_ > kIdsMax;
+    if (too_many && separate) too_many = end_ms + kCurrent_ms < now_ms && count_ - future_usage(now_ms).ids > kIdsMax;
+    if (!too_many && end_ms + kKept_ms >= now_ms) break;
     forget_oldest();
+  }
+  constexpr std::size_t kFutureRepliesMax = kRepliesMax / 2;
+  while (separate && reply_bytes_ > kFutureRepliesMax && future_usage(now_ms).reply_bytes > kFutureRepliesMax) {
+    drop_replies(first_future_second(now_ms));
   }
 }
 

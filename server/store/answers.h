@@ -37,13 +37,21 @@ class Answers {
   };
   static constexpr std::string_view kReplyNotKept = "ONCEDONE The command has run, and its reply is not kept";
   enum class Use : std::uint8_t { kNever, kAnswered, kForgotten, kTooNew };
+  // How the number of ids is bounded.
+  enum class Policy : std::uint8_t {
+    // Feature level 2: all ids share kIdsMax, so ids from a fast clock can push out those that are current.
+    kOneLimit,
+    // Future ids have limits of their own, and the ids of the last seconds are always kept.
+    kSeparateLimits,
+  };
   // `answer` is filled in for kAnswered.
-  [[nodiscard]] Use look_up(const Id& id, std::uint64_t now_ms, Answer& answer) const;
+  [[nodiscard]] Use look_up(const Id& id, std::uint64_t now_ms, Answer& answer,
+                            Policy policy = Policy::kSeparateLimits) const;
   // For an id that has no time of its own, and was added with that of its use: the newest one since then.
   [[nodiscard]] std::optional<Id> find(std::uint64_t hash, std::uint64_t since_ms) const;
   void add(const Id& id, std::uint64_t index, bool resp3, std::string_view reply);
-  // What is too old or too many. For every entry, before its commands.
-  void forget(std::uint64_t now_ms);
+  // Drops the ids that are too old or too many. Call it for every entry, before its commands.
+  void forget(std::uint64_t now_ms, Policy policy = Policy::kSeparateLimits);
 
   // ---- Blocking commands with an id: they have not run until they are served.
   struct Asked {
@@ -66,7 +74,8 @@ class Answers {
   [[nodiscard]] bool restore_setting(std::string_view name, std::string_view value);
 
   static constexpr std::uint64_t kKept_ms = 600'000;
-  static constexpr std::uint64_t kAhead_ms = 60'000;  // a client's clock may be so much ahead
+  static constexpr std::uint64_t kAhead_ms = 60'000;   // a client's clock may be so much ahead
+  static constexpr std::uint64_t kCurrent_ms = 2'000;  // ids this close to the present are neither old nor future
   static constexpr std::size_t kIdsMax = 500'000;
   static constexpr std::size_t kRepliesMax = std::size_t{16} << 20;  // bytes
   static constexpr std::size_t kReplyMax = std::size_t{1} << 20;
@@ -82,8 +91,16 @@ class Answers {
     [[nodiscard]] std::size_t count() const { return ids.size() / sizeof(std::uint64_t); }
   };
 
+  struct Usage {
+    std::size_t ids = 0;
+    std::size_t reply_bytes = 0;
+  };
+
+  [[nodiscard]] static std::uint64_t first_future_second(std::uint64_t now_ms);
+  [[nodiscard]] Usage future_usage(std::uint64_t now_ms) const;
   void forget_oldest();
-  void drop_replies();
+  // Drops the replies of the oldest second, from `first_second` on, that has any.
+  void drop_replies(std::uint64_t first_second);
   [[nodiscard]] bool restore_second(std::uint64_t second, std::string_view value);
   [[nodiscard]] bool restore_waits(std::string_view value);
 

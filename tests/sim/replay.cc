@@ -368,6 +368,13 @@ Verdict Replay::settle(Record& record, const resp::Reply& expected) {
   return std::nullopt;
 }
 
+// A leader that takes no writes answers a retry from its table of ids, without a log entry.
+bool Replay::is_answered_by_id(const Command& previous, const resp::Reply& reply) const {
+  if (previous.size() != 3 || !is(previous, "CLIENT") || previous[1] != "ONCE") return false;
+  const auto first = answered_.find(previous[2]);
+  return reply.text.starts_with("ONCELATE ") || (first != answered_.end() && first->second == reply);
+}
+
 Verdict Replay::finish() {
   if (undecided_) return std::nullopt;
   if (next_read_ != reads_.size()) {
@@ -375,14 +382,17 @@ Verdict Replay::finish() {
            std::to_string(reads_[next_read_].place.index) + ", which is not committed";
   }
   for (auto& [name, connection] : ledger_.connections()) {
+    const Command* previous = nullptr;
     for (const Record& record : connection) {
       const Operation& operation = record.operation;
+      const Command* const before = std::exchange(previous, &operation.command);
       if (operation.fate != Fate::kDone || record.settled != 0 || operation.reply.text == "QUEUED") continue;
       // What a node sees to be wrong by itself never comes into the log.
       const bool judged = Reference::judges(operation.command) && operation.reply.type != Type::kError;
       if (!judged && !Model::knows(operation.command) && !is(operation.command, "EXEC") &&
           !is(operation.command, "WATCH"))
         continue;
+      if (before != nullptr && is_answered_by_id(*before, operation.reply)) continue;
       return describe(record) + " was answered " + one_line(operation.reply) + " and is nowhere in the log";
     }
   }

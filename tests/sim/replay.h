@@ -65,6 +65,7 @@ class Replay {
                                  const Arguments& arguments);
   [[nodiscard]] Verdict apply(replica::CommandHeader& header, Arguments& arguments, std::uint64_t node);
   [[nodiscard]] Verdict execute_once(Record& record, std::string_view id);
+  [[nodiscard]] bool is_answered_by_id(const Command& previous, const resp::Reply& reply) const;
   [[nodiscard]] Verdict apply_fragment(const replica::CommandHeader& header, const Arguments& arguments,
                                        std::uint64_t node);
   [[nodiscard]] Verdict unblock(const Arguments& arguments);

@@ -74,9 +74,33 @@ TEST(AnswersTest, WhatWasAnsweredIsKnownUntilItIsTooOld) {
 TEST(AnswersTest, TooManyIdsDriveOutTheOldest) {
   Answers answers;
   for (std::uint64_t i = 0; i <= Answers::kIdsMax; ++i) answers.add(id(kNow_ms + i / 1000, i), i, false, ":1\r\n");
+  Answers level_two = answers;
+  level_two.forget(kNow_ms, Answers::Policy::kOneLimit);
+  EXPECT_EQ(use_of(level_two, id(kNow_ms, 0)), Answers::Use::kForgotten);
   answers.forget(kNow_ms);
+  EXPECT_EQ(use_of(answers, id(kNow_ms, 0)), Answers::Use::kAnswered) << "the last seconds are always kept";
+  answers.forget(kNow_ms + Answers::kCurrent_ms + 1001);
   EXPECT_EQ(use_of(answers, id(kNow_ms, 0)), Answers::Use::kForgotten);
   EXPECT_EQ(use_of(answers, id(kNow_ms, 77)), Answers::Use::kForgotten);
+}
+
+TEST(AnswersTest, AFastClockDoesNotAffectOtherClients) {
+  Answers answers;
+  const std::string reply(100, 'r');
+  std::uint64_t number = 0;
+  std::size_t refused = 0;
+  for (std::uint64_t now_ms = kNow_ms; now_ms < kNow_ms + 60'000; now_ms += 50) {
+    answers.forget(now_ms);
+    const Answers::Id current = id(now_ms, ++number);
+    ASSERT_EQ(use_of(answers, current, now_ms), Answers::Use::kNever);
+    answers.add(current, 1, false, reply);
+    for (int i = 0; i < 600; ++i) {
+      const Answers::Id future = id(now_ms + 50'000, ++number);
+      use_of(answers, future, now_ms) == Answers::Use::kNever ? answers.add(future, 1, false, reply) : void(++refused);
+    }
+    ASSERT_EQ(reply_to(answers, current), reply);
+  }
+  EXPECT_GT(refused, 0u) << "future ids are bounded too";
 }
 
 TEST(AnswersTest, LargeRepliesMakeRoomAndTheirIdsStay) {

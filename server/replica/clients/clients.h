@@ -21,6 +21,7 @@
 #include "server/replica/clients/dump_file.h"
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/migrations.h"
+#include "server/replica/clients/proposed_ids.h"
 #include "server/replica/clients/read_waits.h"
 #include "server/replica/clients/redis_replicas.h"
 #include "server/replica/clients/users.h"
@@ -108,7 +109,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   bool take_elsewhere(Session& session, const commands::Command& command, Arguments arguments);
   void redirect(Session& session, const commands::Command& command, Arguments arguments, resp::Writer& reply);
   void redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply);
-  bool refuse_write(Session& session);
+  bool refuse_write(Session& session, const commands::Command& command);
   void take_read(Session& session, const commands::Command& command, Arguments arguments, bool tries = false);
   // An entry of the node itself on behalf of a session, whose newest request it is.
   void propose_for(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments);
@@ -250,7 +251,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   [[nodiscard]] std::string objection(Session& session, const commands::Command* command, Arguments arguments);
   [[nodiscard]] bool out_of_memory(const Session& session, const commands::Command& command);
   bool refuse(Session& session, const commands::Command* command, std::string_view why);
-  bool refuse_exec(Session& session, std::string_view why);
+  bool refuse_exec(Session& session, const commands::Command& command, std::string_view why);
   void drop_http(Session& session);
   bool take_local(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] static bool changes_other_users(const Session& session, const commands::Command& command,
@@ -288,6 +289,12 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   [[nodiscard]] std::string_view objection_to_id(const Session& session, const commands::Command& command) const;
   static void set_id(Session& session, std::string_view id);
   static void spend_id(Session& session);
+  // Answers a request with `error`, unless the session's id shows that an earlier attempt has run or may still run.
+  void answer_error(Session& session, const commands::Command& command, std::string_view error);
+  [[nodiscard]] bool id_has_run(const Session& session) const;
+  // For a read with an id whose barrier has passed. Returns false if no earlier attempt decides the reply.
+  [[nodiscard]] bool answer_as_retry(Session& session, const Pending& head, std::string_view id_text);
+  void note_proposed(std::string_view id_text);
   // The arguments with the session's id behind them, in `with_id`.
   static Arguments add_id(const Session& session, Pending& pending, CommandHeader& header, Arguments arguments,
                           std::vector<std::string_view>& with_id);
@@ -390,6 +397,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   ReadWaits read_waits_{state_.breather()};
   RedisReplicas redis_replicas_;
   DumpFile dump_file_;
+  ProposedIds proposed_ids_;
 
   // Sessions that wait for something other than their own log entries.
   std::multimap<std::uint64_t, SessionId> parked_;  // waiting for a leader, by when they are refused

@@ -18,7 +18,7 @@ bool Migrations::take(Session& session, const Command& command, std::span<const 
     return false;
   }
   if (!group_.leading()) return clients_.take_elsewhere(session, command, arguments);
-  if (!group_.takes_writes()) return clients_.refuse_write(session);
+  if (!group_.takes_writes()) return clients_.refuse_write(session, command);
   clients_.take_read(session, command, arguments);
   session.hold(Hold::kOrder);
   return true;

@@ -54,6 +54,7 @@ std::size_t Clients::prefetch_reads(std::span<const SessionId> sessions) {
     for (Pending& pending : session->pending) {
       if (pending.kind != Pending::Kind::kRead || group.full() || ++looked_at > kReadsPerPump) break;
       pending.prefetched = true;
+      if (pending.refused) continue;
       CommandReader reader(std::string_view(session->arena).substr(pending.offset, pending.size));
       if (reader.next(header, lookahead_arguments_)) group.add(*pending.command, pending.db, lookahead_arguments_);
     }
@@ -130,7 +131,11 @@ bool Clients::run_read(Session& session) {
     const ClientOutput::Reply written(output_, session, head.silent);
     const std::uint64_t outer = std::exchange(running_.session, session.id());
     if (head.cancelled) {
-      redirect(session, head, arguments, session.writer());
+      redirect(session, head, head.refused ? Arguments() : Arguments(arguments), session.writer());
+    } else if (!once.id.empty() && answer_as_retry(session, head, once.id)) {
+      // An earlier attempt has decided the reply.
+    } else if (head.refused) {
+      session.writer().error(arguments.front());
     } else if (head.command->id == commands::CommandId::kWatch) {
       const std::uint64_t clock_ms = group_.clock_ms();
       host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), clock_ms});

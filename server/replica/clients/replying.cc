@@ -80,6 +80,7 @@ resp::Writer& Clients::open(const Applied& command) {
 
 void Clients::close(const Applied& command, const Ran& ran) {
   if (commands::Effects* const effects = redis_replicas_.effects()) effects->settle();
+  if (ran.id) proposed_ids_.applied(*ran.id);
   if (serving_.session == nullptr) {
     blocked_.finish_served();
     // A client that is gone waits for nothing: its waiter is withdrawn by an entry, so that every node does the same.

@@ -51,6 +51,12 @@ bool may_be_answered_much(const Session& session) {
   return session.newest_replies > kSmall && session.newest_replies * asked > kUnsentMax;
 }
 
+// An earlier attempt of a transaction or script may have written, although this one runs as a read.
+bool may_have_written(const commands::Command& command) {
+  return command.id == commands::CommandId::kExec ||
+         (commands::is_script_call(command) && !command.is(commands::kReadonly));
+}
+
 }  // namespace
 
 using commands::Command;
@@ -296,6 +302,7 @@ bool Clients::out_of_memory(const Session& session, const Command& command) {
   if (session.transaction.open) {
     needs_memory = command.id == CommandId::kExec ? session.transaction.needs_memory
                                                   : !command.is(commands::kNoMulti) && !transaction_control(command.id);
+    if (command.id == CommandId::kClientOnce) return false;
   }
   if (!needs_memory) return false;
   group_.make_room();
@@ -305,20 +312,24 @@ bool Clients::out_of_memory(const Session& session, const Command& command) {
 // A refused command spoils the transaction that it was meant for.
 bool Clients::refuse(Session& session, const Command* command, std::string_view why) {
   if (command != nullptr) ++statistics_.per_command[static_cast<std::size_t>(command->id)].rejected;
-  if (command != nullptr && command->id == CommandId::kExec) return refuse_exec(session, why);
+  if (command != nullptr && command->id == CommandId::kExec) return refuse_exec(session, *command, why);
   if (command != nullptr && command->id == CommandId::kClientOnce) set_id(session, kIdRefused);
   if (session.transaction.open) session.transaction.aborted = true;
-  answer(session, [why](resp::Writer& reply) { reply.error(why); });
+  if (command == nullptr) {
+    answer(session, [why](resp::Writer& reply) { reply.error(why); });
+  } else if (session.transaction.open && id_has_run(session)) {
+    answer(session, [](resp::Writer& reply) { reply.simple("QUEUED"); });  // EXEC repeats the first reply
+  } else {
+    answer_error(session, *command, why);
+  }
   return true;
 }
 
 // An EXEC that may not run discards its transaction, and says why.
-bool Clients::refuse_exec(Session& session, std::string_view why) {
+bool Clients::refuse_exec(Session& session, const Command& command, std::string_view why) {
   forget_transaction(session);
   if (why.starts_with("ERR ")) why.remove_prefix(4);
-  answer(session, [why](resp::Writer& reply) {
-    reply.error("EXECABORT Transaction discarded because of: " + std::string(why));
-  });
+  answer_error(session, command, "EXECABORT Transaction discarded because of: " + std::string(why));
   return true;
 }
 
@@ -402,7 +413,9 @@ void Clients::take_read(Session& session, const Command& command, Arguments argu
   pending.caching = take_caching(session);
   CommandHeader header{.id = command.id, .db = session.db};
   std::vector<std::string_view> with_id;
-  if (tries && !session.once.empty()) arguments = add_id(session, pending, header, arguments, with_id);
+  if (!session.once.empty() && (tries || (group_.leading() && may_have_written(command)))) {
+    arguments = add_id(session, pending, header, arguments, with_id);
+  }
   keep_arguments(session, pending, header, arguments);
   place_read(session, pending);
 }
@@ -421,13 +434,11 @@ void Clients::place_read(Session& session, Pending pending) {
 }
 
 // Definite: nothing of it was proposed. Reads go on, and writes too as soon as there is room (storage-faults row 7).
-bool Clients::refuse_write(Session& session) {
-  answer(session, [&](resp::Writer& reply) {
-    reply.error(group_.disk_full()
-                    ? "MISCONF Errors writing to the log: No space left on device"
-                    : "MISCONF No majority of the nodes has written anything to disk for some time: see their "
-                      "logs");
-  });
+bool Clients::refuse_write(Session& session, const Command& command) {
+  answer_error(session, command,
+               group_.disk_full()
+                   ? "MISCONF Errors writing to the log: No space left on device"
+                   : "MISCONF No majority of the nodes has written anything to disk for some time: see their logs");
   return true;
 }
 
@@ -438,13 +449,13 @@ bool Clients::propose(Session& session, CommandId id, const Command& command, Ar
     return false;
   }
   if (state_.disputed()) {
-    answer(session, [](resp::Writer& reply) { reply.error(std::string(kDisputedError)); });
+    answer_error(session, command, kDisputedError);
     return true;
   }
   CommandHeader header{.id = id, .connection = connection_of(session), .number = session.command_number};
   header.db = session.db;
   header.user = session.user_id;
-  if (!group_.takes_writes()) return refuse_write(session);
+  if (!group_.takes_writes()) return refuse_write(session, command);
   if (!group_.room_for(std::min(encoded_size(header, arguments), kPayloadMax))) return wait_for_room(session);
   commands::MemoryDemand demand;
   if (group_.limits_memory()) {
@@ -459,7 +470,10 @@ bool Clients::propose(Session& session, CommandId id, const Command& command, Ar
   pending.db = session.db;
   pending.caching = take_caching(session);
   std::vector<std::string_view> with_id;
-  if (!session.once.empty()) arguments = add_id(session, pending, header, arguments, with_id);
+  if (!session.once.empty()) {
+    arguments = add_id(session, pending, header, arguments, with_id);
+    note_proposed(session.once);
+  }
   pending.may_wait =
       command.is(commands::kBlocking) && (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));
   if (pending.may_wait) {

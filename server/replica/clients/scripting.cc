@@ -87,6 +87,7 @@ bool Clients::move_to_log(Session& session, Pending& head, Arguments arguments, 
     session.writer().error("ERR script too large to be logged by its digest: send EVAL");
     return true;
   }
+  note_proposed(once.id);
   head.kind = Pending::Kind::kWrite;
   head.tries = false;
   --session.tries;

@@ -149,8 +149,7 @@ bool Clients::take_exec(Session& session, const Command& command) {
     output_.count(session, command);
     output_.executed(session, command, std::span(&name, 1), host_.measure_ns(), "-EXECABORT");
     forget_transaction(session);
-    answer(session,
-           [](resp::Writer& reply) { reply.error("EXECABORT Transaction discarded because of previous errors."); });
+    answer_error(session, command, "EXECABORT Transaction discarded because of previous errors.");
     return true;
   }
   if (!group_.leading() && (transaction.data || !session.watched.empty())) {

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/check.h"
+#include "server/commands/feature_level.h"
 #include "server/commands/waiters.h"
 #include "server/replica/state/state_machine.h"
 
@@ -17,23 +18,32 @@ std::uint64_t StateMachine::wall_ms() const {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(store_->to_wall_ms(store_->clock_ms()), 0));
 }
 
+Answers::Policy StateMachine::id_policy() const {
+  return applied_level() >= commands::kThirdLevel ? Answers::Policy::kSeparateLimits : Answers::Policy::kOneLimit;
+}
+
+Answers::Use StateMachine::look_up_id(const Answers::Id& id, Answers::Answer& answer) const {
+  return store_->answers().look_up(id, wall_ms(), answer, id_policy());
+}
+
 void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran& ran) {
   Answers& answers = store_->answers();
   const std::optional<Answers::Id> id = Answers::read(command.once.id);
   ensure(id.has_value(), "the leader has read a command's id before it logged it");
+  ran.id = id;
   Answers::Answer answer;
-  switch (answers.look_up(*id, wall_ms(), answer)) {
+  switch (look_up_id(*id, answer)) {
     case Answers::Use::kAnswered:
-      return answer_again(answer, reply, ran);
+      ran.earlier_index = answer.index;
+      return repeat_reply(answer, reply);
     case Answers::Use::kForgotten:
-      return reply.error(
-          "ONCELATE The id is too old: it is not known any more whether its command has run, and it does not run now");
+      return reply.error(kIdTooOldError);
     case Answers::Use::kTooNew:
       return reply.error("ERR The time in the id is in the future: see TIME. The command has not run");
     case Answers::Use::kNever:
       break;
   }
-  // Its connection was lost, or this would not have been sent again: whoever waits now gets what comes.
+  // The client has given up on the attempt that is still blocked, so this attempt takes its place.
   if (const std::optional<store::WaiterId> waiter = answers.waiter_of(*id)) {
     Random random(command.seed);
     commands::Context context = this->context(reply, random);
@@ -53,9 +63,8 @@ void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran
   reply.raw(text);
 }
 
-void StateMachine::answer_again(const Answers::Answer& answer, resp::Writer& reply, Ran& ran) {
-  ran.earlier_index = answer.index;
-  // The first byte of what RESP2 has, too, and reads the same.
+void repeat_reply(const Answers::Answer& answer, resp::Writer& reply) {
+  // The first bytes of the reply types that are the same in RESP2 and RESP3.
   constexpr std::string_view kSimple = "+-:$";
   const bool kept = answer.reply && !answer.reply->empty();
   if (kept && (!answer.resp3 || reply.resp3() || kSimple.find(answer.reply->front()) != std::string_view::npos)) {

@@ -5,15 +5,17 @@
 #include <string_view>
 #include <vector>
 
+#include "resp/writer.h"
 #include "server/replica/state/entry_payload.h"
+#include "server/store/answers.h"
 
 namespace redraft::replica {
 
-// A command that runs once, however often it is sent (CLIENT ONCE). In the log it has that command's number, so that a
-// release that knows no ids stops instead of running it; its own is the second detail, the first is the RESP version of
-// its client, since all nodes keep the same reply, and the id is its last argument.
+// The idempotency key of a command (CLIENT ONCE). The command is logged under the number of CLIENT ONCE, so that a
+// release without ids stops instead of running it. Its first detail is the client's RESP version, because all nodes
+// keep the same reply. The second detail is its own number, and the id is its last argument.
 struct Once {
-  std::string_view id;  // empty: it has none
+  std::string_view id;  // empty if the command has no id
   bool resp3 = false;
 };
 
@@ -23,7 +25,7 @@ inline void add_id(const Once& once, CommandHeader& header, std::vector<std::str
   arguments.push_back(once.id);
 }
 
-// Leaves the command as it would be without an id.
+// Removes the id from a logged command and returns it.
 [[nodiscard]] inline Once take_id(CommandHeader& header, std::vector<std::string_view>& arguments) {
   if (header.id != commands::CommandId::kClientOnce || arguments.empty()) return {};
   const Once once{arguments.back(), header.details[0] == 3};
@@ -32,5 +34,11 @@ inline void add_id(const Once& once, CommandHeader& header, std::vector<std::str
   header.details = {};
   return once;
 }
+
+inline constexpr std::string_view kIdTooOldError =
+    "ONCELATE The id is too old: it is not known any more whether its command has run, and it does not run now";
+
+// Writes the reply of a command's first run, or -ONCEDONE if that reply is not kept or not valid in this RESP version.
+void repeat_reply(const store::Answers::Answer& answer, resp::Writer& reply);
 
 }  // namespace redraft::replica

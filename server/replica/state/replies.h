@@ -12,6 +12,7 @@
 #include "server/commands/context.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/once.h"
+#include "server/store/answers.h"
 
 namespace redraft::replica {
 
@@ -42,6 +43,7 @@ struct Ran {
   std::optional<std::uint32_t> selected;  // the database of whatever follows a transaction on its connection
   std::string whole;                      // the command whose last piece this was, encoded
   std::uint64_t earlier_index = 0;        // not 0: it had run in that entry, and was only answered again
+  std::optional<store::Answers::Id> id;   // the command's CLIENT ONCE id
 };
 
 // Where the replies of applied commands go, and who is told of what they do. The state machine does not know which

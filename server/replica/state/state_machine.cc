@@ -86,7 +86,7 @@ StateMachine::Effects& StateMachine::apply(const raft::Entry& entry, const Paylo
     store_->begin_entry(entry.index.value, payload->header.clock_ms);
     store_->seed_hashes(payload->header.seed);
     if (applied_level() >= commands::kSecondLevel) {
-      store_->answers().forget(wall_ms());
+      store_->answers().forget(wall_ms(), id_policy());
     }
     if (entry.type == raft::EntryType::kTermStart) {
       // Whoever waited or sent fragments under an earlier leader is released.

@@ -83,6 +83,9 @@ class StateMachine {
   // Whether a key that EXEC's first argument names is another one than when it was watched.
   [[nodiscard]] bool watched_changed(std::string_view seen) const;
 
+  // Looks up a CLIENT ONCE id in the applied state. `answer` is filled in if the id's command has run.
+  [[nodiscard]] store::Answers::Use look_up_id(const store::Answers::Id& id, store::Answers::Answer& answer) const;
+
   // Why that user may not run the command, as a whole error line; empty when he may.
   [[nodiscard]] std::string refusal(std::uint32_t user, const commands::Command& command, Arguments arguments) const;
   // Whether he may run it and read every key there is.
@@ -121,8 +124,8 @@ class StateMachine {
   void serve_expired(const Payload& payload);
   void execute(const Applied& command, resp::Writer& reply, Ran& ran);
   [[nodiscard]] std::uint64_t wall_ms() const;
+  [[nodiscard]] store::Answers::Policy id_policy() const;
   void execute_once(const Applied& command, resp::Writer& reply, Ran& ran);
-  void answer_again(const store::Answers::Answer& answer, resp::Writer& reply, Ran& ran);
   void execute_for_client(commands::Context& context, commands::CommandId id, Ran& ran);
   void run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);
   void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments);
