@@ -2,6 +2,7 @@
 
 import ssl
 import subprocess
+import time
 from pathlib import Path
 
 from cluster import Cluster, free_ports
@@ -20,7 +21,7 @@ class Authority:
 
     def __init__(self, directory, name="ca"):
         self.directory, self.name = Path(directory), name
-        openssl("req", "-x509", *CURVE, "-nodes", "-subj", "/CN=test-ca", "-days", 30, "-keyout", self.key(name),
+        openssl("req", "-x509", *CURVE, "-nodes", "-subj", f"/CN=test-{name}", "-days", 30, "-keyout", self.key(name),
                 "-out", self.certificate(name))
 
     def certificate(self, name=None):
@@ -36,6 +37,20 @@ class Authority:
                 f"subjectAltName={alternatives}", "-keyout", self.key(name), "-out", request)
         openssl("x509", "-req", "-in", request, "-CA", self.certificate(), "-CAkey", self.key(self.name), "-days", days,
                 "-copy_extensions", "copy", "-out", self.certificate(name))
+        return name
+
+    def sign_for_period(self, name, start, end):
+        """A certificate that is valid from `start` to `end`, in Unix seconds. Only `openssl ca` can set a start."""
+        self.sign(name)
+        index, config = self.directory / f"{name}.index", self.directory / f"{name}.cnf"
+        index.write_text("")
+        config.write_text(f"[ca]\ndefault_ca=it\n[it]\ndatabase={index}\nnew_certs_dir={self.directory}\npolicy=any\n"
+                          "rand_serial=yes\nserial=unused\ndefault_md=sha256\ncopy_extensions=copy\n"
+                          "[any]\ncommonName=supplied\n")
+        start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(seconds)) for seconds in (start, end))
+        openssl("ca", "-batch", "-notext", "-config", config, "-cert", self.certificate(), "-keyfile",
+                self.key(self.name), "-in", self.directory / f"{name}.csr", "-startdate", start, "-enddate", end,
+                "-out", self.certificate(name))
         return name
 
     def server_options(self, name="server"):

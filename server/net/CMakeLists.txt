@@ -17,7 +17,7 @@ add_library(conversation proxy/connection_state.cc proxy/conversation.cc proxy/f
   proxy/reply_scanner.cc proxy/shared_reads.cc)
 target_link_libraries(conversation PUBLIC warnings basics commands resp)
 add_library(proxy proxy/own_node.cc proxy/proxy_client.cc proxy/proxy_port.cc proxy/read_pool.cc proxy/stream.cc
-  proxy/upstream.cc)
+  proxy/leader_probe.cc proxy/upstream.cc)
 target_link_libraries(proxy PUBLIC conversation net_transport)
 
 # The tool that loads an RDB file through the log of a running cluster.

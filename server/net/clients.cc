@@ -95,7 +95,7 @@ void Clients::accept(UniqueStream socket, std::unique_ptr<tls::Codec> tls, std::
 Client* Clients::admit(UniqueStream socket, replica::ClientAddress address, std::unique_ptr<tls::Codec> tls) {
   if (address.fd < 0) return nullptr;
   bool admin = false;
-  if (by_number_.size() >= settings_.maxclients || descriptors_are_scarce(address.fd)) {
+  if (count() >= settings_.maxclients || descriptors_are_scarce(address.fd)) {
     admin = sink_.admit_admin(address);
     if (!admin) {
       refuse(socket, tls.get(), kTooManyClients);
@@ -122,6 +122,7 @@ void Clients::accept_own(UniqueStream socket) {
   replica::ClientAddress address = address_of(socket, "redraft-server");
   if (address.fd < 0) return;
   address.own_process = true;
+  ++own_count_;
   add(std::move(socket), sink_.client_connected(std::move(address)), nullptr);
 }
 
@@ -308,6 +309,7 @@ void Clients::drop(Client& client) {
   ensure(found != by_number_.end(), "a client is dropped once");
   gone_.push_back(std::move(found->second));
   by_number_.erase(found);
+  if (client.session().address().own_process) --own_count_;
 }
 
 void Clients::give_up(Client& client, std::string_view why) {
@@ -482,6 +484,7 @@ void Clients::close_all() {
   relieved_.clear();
   gone_.clear();
   by_number_.clear();
+  own_count_ = 0;
   by_fd_.clear();
 }
 

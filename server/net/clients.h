@@ -79,7 +79,8 @@ class Clients {
   // What one of them got to read leaves at once.
   void flush_now(Client& client);
 
-  [[nodiscard]] std::size_t count() const { return by_number_.size(); }
+  // The connections that count toward maxclients: all but those of this process's own threads.
+  [[nodiscard]] std::size_t count() const { return by_number_.size() - own_count_; }
   // Replies of all clients that the kernel has not taken.
   [[nodiscard]] std::size_t unsent_bytes() const { return unsent_bytes_; }
 
@@ -132,6 +133,7 @@ class Clients {
   const replica::Values& settings_;
   std::vector<Client*> by_fd_;  // nullptr where no client has that descriptor
   std::unordered_map<std::uint64_t, std::unique_ptr<Client>> by_number_;
+  std::size_t own_count_ = 0;
   std::uint64_t next_number_ = 1;
   std::vector<Client*> to_flush_;
   std::size_t unparsed_bytes_ = 0;  // of all clients; what the replica consumed later is noticed later

@@ -9,6 +9,7 @@
 #include "server/net/listen_address.h"
 #include "server/net/say.h"
 #include "server/net/server.h"
+#include "server/net/tls/directives.h"
 
 // Where a node can be reached: by clients, by its own threads and by its peers.
 
@@ -19,6 +20,8 @@ Status Server::listen() {
   if (const Status read = certificates_.read(); !read.ok()) {
     return Error{ErrorCode::kInvalid, "Failed to configure TLS: " + read.error().message};
   }
+  share_settings();
+  warn_of_certificate_users();
   if (const Status listening = open_ports(); !listening.ok()) return listening;
   if (!values.unix_socket.empty()) {
     auto listener = Listener::unix_socket(
@@ -32,6 +35,21 @@ Status Server::listen() {
   if (listeners_.empty()) return Error{ErrorCode::kInvalid, "Configured to not listen anywhere, exiting."};
   if (values.initial_cluster.size() > 1 || !values.join.empty()) return listen_to_peers();
   return expect_newcomers();
+}
+
+void Server::share_settings() {
+  shared_settings_.set({.tls = certificates_.shared(),
+                        .client_proof = tls::proof_of_clients(settings_),
+                        .leaders_by_tls = tls::leaders_by_tls(settings_),
+                        .maxclients = settings_.values().maxclients,
+                        .tcp_keepalive_s = settings_.values().tcp_keepalive_s});
+}
+
+// The leader has no way to verify a proxy's claim about a client's certificate.
+void Server::warn_of_certificate_users() const {
+  const bool proxies_tls = *settings_.find("tls-proxy-port") != "0" || *settings_.find("redirect-mode") == "proxy";
+  if (!proxies_tls || !tls::user_field(settings_)) return;
+  say::warning("tls-auth-clients-user does not apply to proxied clients: they are the default user until they AUTH");
 }
 
 // Opens what `port` and `tls-port` name and is not open. Which of both a port is, each connection asks anew: so they
@@ -108,10 +126,10 @@ Result<std::string> Server::listen_to_own_threads() {
   return name;
 }
 
-Result<std::string> Server::listen_to_proxy(bool leaders_by_tls) {
+Result<std::string> Server::listen_to_proxy() {
   std::string name;
-  auto listener = Listener::own_threads(main_loop_.get(), name, [=, this](UniqueStream socket) {
-    clients_.accept_proxied(std::move(socket), leaders_by_tls);
+  auto listener = Listener::own_threads(main_loop_.get(), name, [this](UniqueStream socket) {
+    clients_.accept_proxied(std::move(socket), tls::leaders_by_tls(settings_));
   });
   if (!listener.ok()) return listener.error();
   listeners_.push_back(std::move(listener).value());

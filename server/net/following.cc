@@ -3,7 +3,6 @@
 
 #include "server/net/say.h"
 #include "server/net/server.h"
-#include "server/net/tls/directives.h"
 
 // The connection to the server whose data the cluster has (REPLICAOF), while this node leads.
 
@@ -28,14 +27,7 @@ void Server::follow_source(const std::string& source, std::uint32_t databases) {
   options.source.password = *settings_.find("masterauth");
   options.source.directory = settings_.values().dir;
   options.source.port = settings_.values().main_port();
-  if (*settings_.find("tls-replication") == "yes") {
-    auto context = tls::Context::read_for_client(tls::options_of(settings_));
-    if (!context) {
-      say::warning("REPLICAOF: no TLS: {}", context.error().message);
-      return;
-    }
-    options.source.tls = std::move(*context);
-  }
+  options.source.by_tls = *settings_.find("tls-replication") == "yes";
   follower_.follow(std::move(options));
 }
 

@@ -31,7 +31,6 @@
 #include "server/net/say.h"
 #include "server/net/server.h"
 #include "server/net/shared_archive_feed.h"
-#include "server/net/tls/directives.h"
 #include "server/replica/clients/command_names.h"
 #include "server/replica/disk/log_bounds.h"
 #include "server/replica/disk/storage.h"
@@ -132,11 +131,10 @@ Result<std::unique_ptr<redraft::http::HttpPort>> open_http_port(const redraft::r
 // Nothing without a port or a socket for it, or `redirect-mode proxy`.
 Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft::replica::Settings& settings,
                                                                    redraft::net::Server& server) {
-  namespace tls = redraft::net::tls;
   const auto port = [&](std::string_view name) { return static_cast<std::uint16_t>(std::stoul(*settings.find(name))); };
   redraft::proxy::ProxyPort::Options options;
   options.backlog = settings.values().tcp_backlog;
-  options.clients_max = settings.values().maxclients;
+  options.probes_leader = port("http-port") != 0;
   options.unix_socket = *settings.find("proxy-unixsocket");
   options.unix_socket_permissions = settings.values().unix_socket_perm;
   for (const auto& [number, addresses] :
@@ -151,20 +149,14 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
   if (!has_main_port && options.addresses.empty() && options.tls_addresses.empty() && options.unix_socket.empty()) {
     return std::unique_ptr<redraft::proxy::ProxyPort>();
   }
-  const bool plain = settings.values().port != 0 && *settings.find("tls-cluster") == "no";
-  options.leaders_by_tls = !plain && settings.values().tls_port != 0;
-  if (options.leaders_by_tls || !options.tls_addresses.empty()) {
-    options.tls = tls::options_of(settings);
-    options.tls->needs_ca = options.tls->needs_ca || options.leaders_by_tls;
-    options.proof = tls::proof_of_clients(settings);
-  }
-  auto node = server.listen_to_proxy(options.leaders_by_tls);
+  auto node = server.listen_to_proxy();
   if (!node.ok()) return node.error();
   options.node = std::move(node).value();
-  auto opened = redraft::proxy::ProxyPort::open(options);
-  if (opened.ok() && has_main_port) {
-    server.pass_clients_to([proxy = opened->get()](auto client) { proxy->take(std::move(client)); });
-  }
+  auto opened = redraft::proxy::ProxyPort::open(options, server.shared_settings());
+  if (!opened.ok()) return opened;
+  redraft::proxy::ProxyPort* const proxy = opened->get();
+  if (options.probes_leader) server.watch_proxy([proxy] { return proxy->error(); });
+  if (has_main_port) server.pass_clients_to([proxy](auto client) { proxy->take(std::move(client)); });
   return opened;
 }
 

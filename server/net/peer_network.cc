@@ -110,7 +110,7 @@ std::string PeerNetwork::answer(bool speaks_tls, std::unique_ptr<tls::Codec>& tl
   if (certificates() == nullptr) return "it speaks TLS, for which this node has no certificates";
   if (handshakes_left_ == 0) return "others shake hands by TLS, and it may come again";
   --handshakes_left_;
-  tls = std::make_unique<tls::Codec>(certificates()->accept(tls::Proof::kRequired));
+  tls = std::make_unique<tls::Codec>(certificates()->accept(tls::Port::kPeer, tls::Proof::kRequired));
   return {};
 }
 

@@ -21,6 +21,7 @@
 #include "server/net/process.h"
 #include "server/net/process_view.h"
 #include "server/net/say.h"
+#include "server/net/tls/directives.h"
 #include "server/store/store.h"
 
 namespace redraft::net {
@@ -80,7 +81,7 @@ Server::Server(replica::Settings& settings, FileSystem& files, replica::Storage&
       certificates_(settings),
       handshakes_(settings, certificates_, clients_),
       calls_(
-          main_loop_.get(), [this] { return peers_by_tls() ? certificates_.get() : nullptr; },
+          main_loop_.get(), [this] { return tls::peers_by_tls(settings_) ? certificates_.get() : nullptr; },
           [this](replica::ServerCallDone done) {
             begin_turn();
             replica_->call_done(std::move(done));
@@ -100,7 +101,8 @@ Server::Server(replica::Settings& settings, FileSystem& files, replica::Storage&
     if (auto* self = static_cast<Server*>(check->data)) self->end_turn();
   });
   again_ = make_handle<uv_idle_t>(this, [this](uv_idle_t* idle) { return uv_idle_init(main_loop_.get(), idle); });
-  peers_.encrypt({.context = [this] { return certificates_.get(); }, .required = [this] { return peers_by_tls(); }});
+  peers_.encrypt({.context = [this] { return certificates_.get(); },
+                  .required = [this] { return tls::peers_by_tls(settings_); }});
   const std::uint64_t io_threads = number(settings, "io-threads");
   clients_.start_threads(main_loop_.get(), io_threads - 1, io_threads * number(settings, "events-per-io-thread"));
   watch_signal(SIGTERM);
@@ -442,6 +444,7 @@ void Server::each_second() {
   clients_.sweep(now_.monotonic_us);
   handshakes_.sweep();
   certificates_.watch_files();
+  share_settings();
   const raft::Raft* raft = replica_->raft();
   if (raft == nullptr) {
     set_log_role(LogRole::kStarting);
@@ -481,6 +484,7 @@ replica::local::ProcessView Server::process() const {
   view.kept_sockets = calls_.kept();
   disk_use_.show(view);
   certificates_.show(view);
+  if (proxy_error_) view.proxy_error = proxy_error_();
   return view;
 }
 
@@ -494,7 +498,9 @@ std::optional<std::string> Server::read_config_file(const std::string& path) {
 
 // The other directives are looked at when they are needed.
 void Server::setting_changed(std::string_view name) {
-  if ((name == "tls-cluster" || name == "tls-replication") && peers_by_tls()) peers_.drop_plain_links();
+  share_settings();
+  if ((name == "tls-cluster" || name == "tls-replication") && tls::peers_by_tls(settings_)) peers_.drop_plain_links();
+  if (name == "tls-auth-clients-user") warn_of_certificate_users();
   if (name == "loglevel") set_log_level(settings_.values().log_level);
   if (name == "log-format" || name == "log-timestamp-format") {
     set_log_form(log_form(*settings_.find("log-format"), *settings_.find("log-timestamp-format")));
@@ -507,6 +513,7 @@ void Server::setting_changed(std::string_view name) {
   if (const Status set = settings_.set("maxclients", std::to_string(kept)); !set.ok()) {
     say::warning("maxclients stays: {}", set.error().message);
   }
+  share_settings();
 }
 
 // ---- ClientSink

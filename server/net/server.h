@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -27,6 +28,7 @@
 #include "server/net/loop_relay.h"
 #include "server/net/peer_network.h"
 #include "server/net/server_calls.h"
+#include "server/net/shared_settings.h"
 #include "server/net/tls/certificates.h"
 #include "server/net/tls/handshakes.h"
 #include "server/net/wake_timer.h"
@@ -65,7 +67,11 @@ class Server final : public replica::Host, private ClientSink {
   // user's where it is applied. Returns its name (listener.h).
   [[nodiscard]] Result<std::string> listen_to_own_threads();
   // The same for the clients of a proxy port: they are judged by all rules.
-  [[nodiscard]] Result<std::string> listen_to_proxy(bool leaders_by_tls);
+  [[nodiscard]] Result<std::string> listen_to_proxy();
+  // For other threads, after `listen`.
+  [[nodiscard]] const SharedSettings& shared_settings() const { return shared_settings_; }
+  // INFO shows the result of `error`: why the proxy cannot serve new clients, or an empty string.
+  void watch_proxy(std::function<std::string()> error) { proxy_error_ = std::move(error); }
   void pass_clients_to(Clients::Pass pass) { clients_.pass_to(std::move(pass)); }
   // Before `run`. The record outlives the server.
   void use_apply_record(replica::ApplyRecord& record) { apply_record_ = &record; }
@@ -161,10 +167,8 @@ class Server final : public replica::Host, private ClientSink {
   [[nodiscard]] Status open_ports();
   void close_ports_but(std::span<const std::uint16_t> wanted);
   [[nodiscard]] Status listen_to_clients(std::uint16_t port, const Listener::Accepted& accepted);
-  // Copies of the data go by the same links as all else, so either directive means them.
-  [[nodiscard]] bool peers_by_tls() const {
-    return *settings_.find("tls-cluster") == "yes" || *settings_.find("tls-replication") == "yes";
-  }
+  void share_settings();
+  void warn_of_certificate_users() const;
   void watch_signal(int signal_number);
   void signalled(int signal_number);
   [[nodiscard]] Status listen_to_peers();
@@ -190,6 +194,8 @@ class Server final : public replica::Host, private ClientSink {
   LoopRelay relay_;
   Clients clients_;
   tls::Certificates certificates_;
+  SharedSettings shared_settings_;
+  std::function<std::string()> proxy_error_;
   tls::Handshakes handshakes_;
   std::vector<std::unique_ptr<Listener>> listeners_;
   struct OpenPort {
@@ -236,7 +242,7 @@ class Server final : public replica::Host, private ClientSink {
   std::unique_ptr<replica::Replica> replica_;
 
   std::string own_door_;  // of the next one's thread
-  Follower follower_;
+  Follower follower_{shared_settings_};
 };
 
 }  // namespace redraft::net

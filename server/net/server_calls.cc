@@ -76,7 +76,10 @@ class ServerCalls::Call {
 };
 
 ServerCalls::Call::Call(ServerCalls& calls, ServerCall call) : calls_(calls), call_(std::move(call)) {
-  name_ = (calls_.certificates_() != nullptr ? "tls " : "tcp ") + call_.host + ' ' + std::to_string(call_.port) + ' ' +
+  // A cached connection is not reused after the certificates or the TLS settings have changed.
+  const tls::Context* context = calls_.certificates_();
+  const std::string transport = context != nullptr ? "tls" + std::to_string(context->id()) : "tcp";
+  name_ = transport + ' ' + call_.host + ' ' + std::to_string(call_.port) + ' ' +
           call_.request.substr(0, call_.login_size);
   request_ = std::make_shared<std::string>(std::move(call_.request));
   timer_ = make_handle<uv_timer_t>(this, [&](uv_timer_t* timer) { return uv_timer_init(calls_.loop_, timer); });

@@ -8,7 +8,8 @@ namespace redraft::replica::local {
 // Of TLS, for INFO.
 struct CertificateView {
   std::string serial = "none";
-  std::uint64_t ends_s = 0;  // Unix time
+  std::uint64_t begins_s = 0;  // Unix time
+  std::uint64_t ends_s = 0;
 };
 
 // What the operating system says about the process. The host reads it, at most once a second; zeros where it did not.
@@ -30,6 +31,9 @@ struct ProcessView {
   CertificateView server_certificate;
   CertificateView client_certificate;
   CertificateView ca_certificate;
+  bool has_tls_client_port = false;
+  std::string tls_reload_error;  // why changed certificate files are not in force
+  std::string proxy_error;       // why the proxy port cannot serve new clients
 };
 
 }  // namespace redraft::replica::local

@@ -39,7 +39,7 @@ class TlsTest : public testing::Test {
 // Both ends; what one has to send reaches the other in pieces of a size that the test says.
 struct Ends {
   Ends(const Context& server_context, const Context& client_context, Proof proof = Proof::kRequired)
-      : server(server_context.accept(proof)), client(client_context.connect("localhost")) {
+      : server(server_context.accept(Port::kClient, proof)), client(client_context.connect("localhost")) {
     client.shake_hands();
   }
 
@@ -123,7 +123,7 @@ TEST_F(TlsTest, BytesThatAreNoTlsEndTheConnection) {
   const auto context = read(server());
   for (const std::string& bytes :
        {std::string("PING\r\nPING\r\n"), std::string(70'000, '\x16'), std::string(9, '\0')}) {
-    Codec codec(context->accept(Proof::kNone));
+    Codec codec(context->accept(Port::kClient, Proof::kNone));
     codec.feed(bytes);
     codec.shake_hands();
     EXPECT_EQ(codec.state(), Codec::State::kFailed);

@@ -21,7 +21,8 @@ constexpr int kPause_ms = 1000;
 
 }  // namespace
 
-Follower::Follower() : interrupt_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+Follower::Follower(const SharedSettings& settings)
+    : settings_(settings), interrupt_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
 Follower::~Follower() {
   {
@@ -49,7 +50,11 @@ void Follower::follow(std::optional<Replication::Options> options) {
 
 void Follower::run() {
   for (;;) {
-    const std::optional<Replication::Options> options = take_order();
+    std::optional<Replication::Options> options = take_order();
+    if (options && options->source.by_tls) {
+      options->source.tls = settings_.get().tls;
+      if (options->source.tls == nullptr) options.reset();  // CONFIG SET has turned TLS off, and new options follow
+    }
     if (options) {
       replicate(*options);
     } else {

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "server/net/import/replication.h"
+#include "server/net/shared_settings.h"
 #include "server/replica/source_view.h"
 
 namespace redraft::net {
@@ -14,7 +15,8 @@ namespace redraft::net {
 // Nothing here waits for that thread but the end of the process.
 class Follower {
  public:
-  Follower();
+  // `settings` outlives this object.
+  explicit Follower(const SharedSettings& settings);
   ~Follower();
   Follower(const Follower&) = delete;
   Follower& operator=(const Follower&) = delete;
@@ -30,6 +32,7 @@ class Follower {
   void replicate(const Replication::Options& options);
   void report(const Replication::Options& options, replica::local::SourceView view);
 
+  const SharedSettings& settings_;
   int interrupt_;  // can be read when there is another order
   std::thread thread_;
   std::string last_trouble_;  // told once

@@ -36,7 +36,8 @@ class Source {
     ServerAddress address;
     std::string user;
     std::string password;
-    std::shared_ptr<const tls::Context> tls;  // null: without TLS
+    bool by_tls = false;
+    std::shared_ptr<const tls::Context> tls;  // with `by_tls`, Follower sets it for each connection
     std::string directory;                    // for what comes faster than it is used
     std::uint16_t port = 0;                   // to be shown in its INFO
   };

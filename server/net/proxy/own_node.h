@@ -27,6 +27,8 @@ class OwnNode final : public Stream::Owner {
 
   // Asks, unless the last question is not answered yet.
   void ask();
+  // Makes the next `ask` use a new connection.
+  void reconnect() { lost_ = true; }
 
  private:
   void came(Stream& stream, std::string_view bytes) override;

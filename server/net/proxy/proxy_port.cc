@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <atomic>
 #include <mutex>
 #include <system_error>
 #include <thread>
@@ -12,6 +13,7 @@
 #include "server/net/doorbell.h"
 #include "server/net/listener.h"
 #include "server/net/process.h"
+#include "server/net/proxy/leader_probe.h"
 #include "server/net/proxy/own_node.h"
 #include "server/net/proxy/proxy_client.h"
 
@@ -20,15 +22,13 @@ namespace {
 
 constexpr std::size_t kScratchBytes = std::size_t{256} << 10;
 constexpr std::uint64_t kTick_ms = 100;
-constexpr std::uint64_t kCertificates_ms = 60'000;
-constexpr std::uint32_t kClientKeepalive_s = 300;
 constexpr std::uint64_t kDescriptorsPerClient = 3;  // its own, and both ends of a connection to this node
 
 }  // namespace
 
 class ProxyPort::Thread {
  public:
-  explicit Thread(const Options& options);
+  Thread(const Options& options, const net::SharedSettings& settings);
   ~Thread();
   Thread(const Thread&) = delete;
   Thread& operator=(const Thread&) = delete;
@@ -36,6 +36,7 @@ class ProxyPort::Thread {
   [[nodiscard]] Status listen(const Options& options);
   [[nodiscard]] bool start();
   void take(std::unique_ptr<net::PassedClient> client);
+  [[nodiscard]] std::string error() const { return is_full_ ? "has reached maxclients" : probe_.error(); }
 
  private:
   [[nodiscard]] Status listen(const std::vector<net::ListenAddress>& addresses, bool by_tls, std::uint32_t backlog);
@@ -43,7 +44,7 @@ class ProxyPort::Thread {
   void accept_here(net::UniqueStream socket);
   void accept_passed();
   [[nodiscard]] bool full(const net::UniqueStream& socket, bool by_tls) const;
-  [[nodiscard]] Status read_certificates();
+  [[nodiscard]] bool at_limit() const;
   ProxyClient& add(net::UniqueStream socket, bool local, std::unique_ptr<net::tls::Codec> codec);
   void tick();
   void settle();
@@ -54,10 +55,11 @@ class ProxyPort::Thread {
   Upstream upstream_;
   ReadPool pool_{upstream_};
   OwnNode node_;
-  std::size_t clients_max_;
-  std::optional<net::tls::Options> tls_;
-  net::tls::Proof proof_;
-  std::uint64_t certificates_read_ms_ = 0;
+  LeaderProbe probe_{upstream_};
+  bool probes_leader_;
+  bool leaders_by_tls_ = false;  // as of the last tick
+  std::size_t clients_max_;      // by the limit on file descriptors
+  std::atomic<bool> is_full_ = false;
   std::mutex passed_mutex_;
   std::vector<std::unique_ptr<net::PassedClient>> passed_;
   net::Doorbell passed_bell_{loop_.get(), [this] { accept_passed(); }};
@@ -69,19 +71,14 @@ class ProxyPort::Thread {
   std::thread thread_;
 };
 
-ProxyPort::Thread::Thread(const Options& options)
+ProxyPort::Thread::Thread(const Options& options, const net::SharedSettings& settings)
     : scratch_bytes_(kScratchBytes),
-      upstream_{.loop = loop_.get(),
-                .scratch = scratch_bytes_,
-                .node = options.node,
-                .leader = {},
-                .tls = {},
-                .leaders_by_tls = options.leaders_by_tls},
+      upstream_{
+          .loop = loop_.get(), .scratch = scratch_bytes_, .node = options.node, .leader = {}, .settings = settings},
       node_(loop_.get(), options.node, scratch_bytes_,
             [this](const std::string& leader) { upstream_.leader = leader; }),
-      clients_max_(std::min<std::uint64_t>(options.clients_max, net::take_all_descriptors() / kDescriptorsPerClient)),
-      tls_(options.tls),
-      proof_(options.proof) {
+      probes_leader_(options.probes_leader),
+      clients_max_(net::take_all_descriptors() / kDescriptorsPerClient) {
   ticks_ =
       net::make_handle<uv_timer_t>(this, [this](uv_timer_t* handle) { return uv_timer_init(loop_.get(), handle); });
   turn_end_ = net::make_handle<uv_prepare_t>(
@@ -95,7 +92,6 @@ ProxyPort::Thread::~Thread() {
 }
 
 Status ProxyPort::Thread::listen(const Options& options) {
-  if (const Status read = read_certificates(); !read.ok()) return read;
   if (const Status plain = listen(options.addresses, false, options.backlog); !plain.ok()) return plain;
   if (const Status encrypted = listen(options.tls_addresses, true, options.backlog); !encrypted.ok()) return encrypted;
   if (options.unix_socket.empty()) return Done{};
@@ -104,22 +100,6 @@ Status ProxyPort::Thread::listen(const Options& options) {
                                  [this](net::UniqueStream socket) { accept_here(std::move(socket)); });
   if (!listener.ok()) return Error{ErrorCode::kInUse, "Failed opening the proxy's " + listener.error().message};
   listeners_.push_back(std::move(listener).value());
-  return Done{};
-}
-
-// What certificates are renewed counts for new connections. Broken ones are the node's to tell of; the last stay.
-Status ProxyPort::Thread::read_certificates() {
-  if (!tls_) return Done{};
-  certificates_read_ms_ = uv_now(loop_.get());
-  auto read = net::tls::Context::read(*tls_);
-  if (!read.ok()) return read.error();
-  const auto serials = [](const net::tls::Context& context) {
-    const net::tls::Certificate none;
-    return context.server_certificate().serial + '/' + context.client_certificate().value_or(none).serial + '/' +
-           context.ca_certificate().value_or(none).serial;
-  };
-  const bool renewed = upstream_.tls == nullptr || serials(*upstream_.tls) != serials(**read);
-  if (renewed) upstream_.tls = std::move(*read);
   return Done{};
 }
 
@@ -149,10 +129,14 @@ bool ProxyPort::Thread::start() {
   return true;
 }
 
+bool ProxyPort::Thread::at_limit() const {
+  return clients_.size() >= std::min<std::size_t>(clients_max_, upstream_.settings.get().maxclients);
+}
+
 bool ProxyPort::Thread::full(const net::UniqueStream& socket, bool by_tls) const {
   uv_os_fd_t fd = -1;
   const bool scarce = uv_fileno(&socket->handle, &fd) != 0 || net::descriptors_are_scarce(fd);
-  if (clients_.size() < clients_max_ && !scarce) return false;
+  if (!at_limit() && !scarce) return false;
   std::string refusal = "-ERR max number of clients reached\r\n";
   const uv_buf_t line = uv_buf_init(refusal.data(), static_cast<unsigned>(refusal.size()));
   if (!by_tls) static_cast<void>(uv_try_write(&socket->stream, &line, 1));
@@ -169,10 +153,11 @@ void ProxyPort::Thread::accept(net::UniqueStream socket, bool by_tls) {
   sockaddr_storage peer{};
   socklen_t size = sizeof(peer);
   if (uv_fileno(&socket->handle, &fd) != 0 || getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &size) != 0) return;
-  net::tune_tcp(fd, kClientKeepalive_s);
+  const net::ConnectionSettings settings = upstream_.settings.get();
+  net::tune_tcp(fd, settings.tcp_keepalive_s);
   std::unique_ptr<net::tls::Codec> codec;
   if (by_tls) {
-    net::tls::UniqueSsl ssl = upstream_.tls->accept(proof_);
+    net::tls::UniqueSsl ssl = settings.tls->accept(net::tls::Port::kProxy, settings.client_proof);
     if (ssl == nullptr) return;
     codec = std::make_unique<net::tls::Codec>(std::move(ssl));
   }
@@ -223,14 +208,18 @@ void ProxyPort::Thread::settle_clients() {
 }
 
 void ProxyPort::Thread::tick() {
+  // The node decides at accept whether it tells a connection the leader's plain port or its TLS port.
+  const bool by_tls = upstream_.settings.get().leaders_by_tls;
+  if (std::exchange(leaders_by_tls_, by_tls) != by_tls) node_.reconnect();
   node_.ask();
   pool_.advance();
-  if (tls_ && uv_now(loop_.get()) > certificates_read_ms_ + kCertificates_ms) static_cast<void>(read_certificates());
+  if (probes_leader_) probe_.advance(uv_now(loop_.get()));
+  is_full_ = at_limit();
   for (const auto& [address, client] : clients_) client->advance(uv_now(loop_.get()));
 }
 
-Result<std::unique_ptr<ProxyPort>> ProxyPort::open(const Options& options) {
-  auto thread = std::make_unique<Thread>(options);
+Result<std::unique_ptr<ProxyPort>> ProxyPort::open(const Options& options, const net::SharedSettings& settings) {
+  auto thread = std::make_unique<Thread>(options, settings);
   if (const Status listening = thread->listen(options); !listening.ok()) return listening.error();
   if (!thread->start()) return Error{ErrorCode::kIo, "The proxy port's thread could not start"};
   return std::unique_ptr<ProxyPort>(new ProxyPort(std::move(thread)));
@@ -242,6 +231,10 @@ ProxyPort::~ProxyPort() = default;
 
 void ProxyPort::take(std::unique_ptr<net::PassedClient> client) {
   thread_->take(std::move(client));
+}
+
+std::string ProxyPort::error() const {
+  return thread_->error();
 }
 
 }  // namespace redraft::proxy

@@ -40,6 +40,8 @@ class Stream {
   [[nodiscard]] bool shaking_hands() const {
     return codec_ != nullptr && codec_->state() == net::tls::Codec::State::kShakingHands;
   }
+  // Why TLS has failed; empty if it has not.
+  [[nodiscard]] std::string tls_error() const { return codec_ != nullptr ? codec_->trouble() : std::string(); }
   // Tells the other end that nothing more will come, behind all that was written. Reading goes on.
   void finish();
 

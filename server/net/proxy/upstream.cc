@@ -34,8 +34,8 @@ void Dial::finish(int status, net::UniqueStream socket) {
   uv_os_fd_t fd = -1;
   if (!leader_.empty() && uv_fileno(&socket->handle, &fd) == 0) net::tune_tcp(fd, kKeepalive_s);
   std::unique_ptr<net::tls::Codec> codec;
-  if (!leader_.empty() && upstream_.leaders_by_tls) {
-    net::tls::UniqueSsl ssl = upstream_.tls->connect(leader_.substr(0, leader_.rfind(':')));
+  if (const net::ConnectionSettings settings = upstream_.settings.get(); !leader_.empty() && settings.leaders_by_tls) {
+    net::tls::UniqueSsl ssl = settings.tls->connect(leader_.substr(0, leader_.rfind(':')));
     if (ssl == nullptr) return;
     codec = std::make_unique<net::tls::Codec>(std::move(ssl));
   }

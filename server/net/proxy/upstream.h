@@ -9,7 +9,7 @@
 
 #include "server/net/connector.h"
 #include "server/net/proxy/stream.h"
-#include "server/net/tls/context.h"
+#include "server/net/shared_settings.h"
 
 namespace redraft::proxy {
 
@@ -22,8 +22,7 @@ struct Upstream {
   std::string node;                   // this node's own socket for proxied clients (net::Listener::own_threads)
   std::size_t held = 0;               // bytes, by all clients
   std::optional<std::string> leader;  // as this node said last: host:port, or empty for itself; none before that
-  std::shared_ptr<const net::tls::Context> tls;  // null: nothing is encrypted
-  bool leaders_by_tls = false;
+  const net::SharedSettings& settings;
   std::vector<ProxyClient*> unsettled = {};  // something happened to them in this turn
 };
 

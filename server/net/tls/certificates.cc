@@ -3,8 +3,9 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <array>
 #include <ctime>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -14,20 +15,25 @@
 namespace redraft::net::tls {
 namespace {
 
-// Differs once a file was written or replaced.
+std::string state_of_file(const std::string& path) {
+  struct stat file {};
+  if (path.empty() || stat(path.c_str(), &file) != 0) return "none ";
+  return std::to_string(file.st_ino) + ':' + std::to_string(file.st_size) + ':' + std::to_string(file.st_mtim.tv_sec) +
+         '.' + std::to_string(file.st_mtim.tv_nsec) + ' ';
+}
+
+// Returns a text that changes whenever one of the files, or a file in tls-ca-cert-dir, is written or replaced.
 std::string state_of_files(const Options& options) {
   std::string state;
-  const std::array<const std::string*, 7> paths{
-      &options.cert_file,    &options.key_file,    &options.client_cert_file, &options.client_key_file,
-      &options.ca_cert_file, &options.ca_cert_dir, &options.dh_params_file};
-  for (const std::string* path : paths) {
-    struct stat file {};
-    if (path->empty() || stat(path->c_str(), &file) != 0) {
-      state += "none ";
-      continue;
-    }
-    state += std::to_string(file.st_ino) + ':' + std::to_string(file.st_size) + ':' +
-             std::to_string(file.st_mtim.tv_sec) + '.' + std::to_string(file.st_mtim.tv_nsec) + ' ';
+  for (const std::string* path :
+       {&options.cert_file, &options.key_file, &options.client_cert_file, &options.client_key_file,
+        &options.ca_cert_file, &options.ca_cert_dir, &options.dh_params_file}) {
+    state += state_of_file(*path);
+  }
+  std::error_code error;  // a directory that cannot be listed adds nothing
+  for (std::filesystem::directory_iterator entry(options.ca_cert_dir, error), end; !error && entry != end;
+       entry.increment(error)) {
+    state += state_of_file(entry->path());
   }
   return state;
 }
@@ -49,6 +55,7 @@ void Certificates::take(Found found) {
   options_ = std::move(found.options);
   files_ = std::move(found.files);
   context_ = std::move(found.context).value();
+  reload_error_.clear();
 }
 
 Status Certificates::read() {
@@ -69,55 +76,71 @@ Status Certificates::read() {
 }
 
 Status Certificates::read_changed(std::span<const std::string_view> changed) {
-  Options options = options_of(settings_);
-  const bool new_files = names_files(changed);
-  if (!wanted(settings_) && options.cert_file.empty()) return Done{};
-  if (context_ != nullptr && !new_files && options == options_) return Done{};
+  const Options options = options_of(settings_);
+  const bool new_names = names_files(changed);
+  if (!wanted(settings_) && options.cert_file.empty()) {
+    context_.reset();
+    files_.clear();
+    reload_error_.clear();
+    return Done{};
+  }
+  if (context_ != nullptr && !new_names && options == options_) return Done{};
   Found found = read_files(options);
   if (!found.context) return found.context.error();
-  const std::string expired = new_files ? (*found.context)->expired(std::time(nullptr)) : std::string();
-  if (!expired.empty()) return Error{ErrorCode::kInvalid, expired};
+  // A certificate that is in force already may have expired. That must not block a change of other directives.
+  if (new_names || found.files != files_) {
+    const std::string expired = (*found.context)->expired(std::time(nullptr));
+    if (!expired.empty()) return Error{ErrorCode::kInvalid, expired};
+  }
   take(std::move(found));
   return Done{};
 }
 
 void Certificates::watch_files() {
-  if (reader_ && reader_->ready()) {
-    for (Found& found : reader_->take()) {
-      if (found.options != options_of(settings_)) continue;  // CONFIG SET was faster
-      std::string trouble =
-          found.context ? (*found.context)->expired(std::time(nullptr)) : found.context.error().message;
-      if (trouble.empty()) {
-        take(std::move(found));
-        say::notice("The certificates were read again");
-      } else {
-        files_ = std::move(found.files);  // told once
-        say::warning("The certificates have changed and are not used: {}", trouble);
-      }
-    }
+  if (reloading_ && reader_->ready()) {
+    reloading_ = false;
+    for (std::optional<Found>& found : reader_->take()) finish_reload(std::move(found));
   }
   const std::uint32_t interval = reload_interval_s(settings_);
-  if (interval == 0 || context_ == nullptr || ++seconds_ < interval) return;
+  if (interval == 0 || ++seconds_ < interval || reloading_) return;
   seconds_ = 0;
+  std::vector<Reload> request(1, Reload{options_of(settings_), files_});
+  if (request.front().options.cert_file.empty()) return;
   if (!reader_) {
-    reader_.emplace("certificates", nullptr, [](std::vector<Look>&& looks, Reader::Results& results) {
-      for (const Look& look : looks) {
-        if (state_of_files(look.options) == look.known) continue;
-        std::vector<Found> found;
-        found.push_back(read_files(look.options));
+    reader_.emplace("certificates", nullptr, [](std::vector<Reload>&& reloads, Reader::Results& results) {
+      for (const Reload& reload : reloads) {
+        std::vector<std::optional<Found>> found(1);
+        if (state_of_files(reload.options) != reload.files) found.front().emplace(read_files(reload.options));
         results.post(std::move(found));
       }
       return Reader::Again{};
     });
   }
-  std::vector<Look> look(1, Look{options_of(settings_), files_});
-  reader_->post(look);
+  reloading_ = true;
+  reader_->post(request);
+}
+
+void Certificates::finish_reload(std::optional<Found> found) {
+  if (!found) return reload_error_.clear();
+  if (found->options != options_of(settings_)) return;  // CONFIG SET has changed them meanwhile
+  const std::string error =
+      found->context ? (*found->context)->expired(std::time(nullptr)) : found->context.error().message;
+  if (error.empty()) {
+    take(std::move(*found));
+    say::notice("The certificates were read again");
+  } else if (std::exchange(reload_error_, error) != error) {
+    say::warning("The certificates have changed and are not used: {}", error);
+  }
 }
 
 void Certificates::show(replica::local::ProcessView& view) const {
+  view.has_tls_client_port = has_client_port(settings_);
+  view.tls_reload_error = reload_error_;
   if (context_ == nullptr) return;
   const auto shown = [](const Certificate& certificate) {
-    return replica::local::CertificateView{certificate.serial, static_cast<std::uint64_t>(certificate.ends_s)};
+    return replica::local::CertificateView{.serial = certificate.serial,
+                                           .begins_s = static_cast<std::uint64_t>(certificate.begins_s),
+                                           .ends_s = static_cast<std::uint64_t>(certificate.ends_s)};
   };
   view.server_certificate = shown(context_->server_certificate());
   if (context_->client_certificate()) view.client_certificate = shown(*context_->client_certificate());

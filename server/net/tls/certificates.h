@@ -15,46 +15,52 @@
 
 namespace redraft::net::tls {
 
-// The certificates, keys and rules that count now, and how they are replaced while the node runs. What is new and does
-// not fit, or has expired, leaves the old ones in force. Lives on a loop's thread.
+// The node's one TLS context, which all ports and outgoing connections use, and its replacement at run time. New files
+// that cannot be loaded, or whose certificate is not valid now, leave the old context in force. Lives on the main
+// loop's thread; other threads get the context through SharedSettings.
 class Certificates {
  public:
-  // `settings` outlives it.
+  // `settings` outlives this object.
   explicit Certificates(const replica::Settings& settings) : settings_(settings) {}
 
-  // At start. A certificate that has expired is only told then: a node that refused to start would leave its cluster
-  // alone. So are broken ones where nothing needs them: peers may begin to.
+  // Loads the files at startup. An expired certificate is only logged, because the cluster may need this node for its
+  // quorum. Files that cannot be loaded are an error only if a port or tls-cluster needs them.
   [[nodiscard]] Status read();
-  // CONFIG SET has changed these directives.
+  // Reloads if needed after CONFIG SET has changed these directives.
   [[nodiscard]] Status read_changed(std::span<const std::string_view> changed);
-  // Once a second, for tls-auto-reload-interval: files are looked at and read on a thread of their own.
+  // Implements tls-auto-reload-interval; call it once a second. The files are read on another thread. Files that were
+  // rejected are tried again at every interval, since a certificate may become valid or a file readable.
   void watch_files();
 
-  // Null while nothing is encrypted.
+  // Null if the node has no certificates.
   [[nodiscard]] const Context* get() const { return context_.get(); }
+  [[nodiscard]] const std::shared_ptr<const Context>& shared() const { return context_; }
   void show(replica::local::ProcessView& view) const;
 
  private:
-  struct Look {
+  struct Reload {
     Options options;
-    std::string known;  // the files as they were read last
+    std::string files;  // the state of the files in force
   };
   struct Found {
     Options options;
     std::string files;
     Result<std::unique_ptr<const Context>> context;
   };
-  using Reader = Worker<Look, Found>;
+  using Reader = Worker<Reload, std::optional<Found>>;  // no result if the files are unchanged
 
   [[nodiscard]] static Found read_files(const Options& options);
   void take(Found found);
+  void finish_reload(std::optional<Found> found);
 
   const replica::Settings& settings_;
-  Options options_;    // that `context_` was read with
-  std::string files_;  // and their state, whether or not they could be used
-  std::unique_ptr<const Context> context_;
+  Options options_;    // `context_` was loaded with these options
+  std::string files_;  // and from files in this state
+  std::shared_ptr<const Context> context_;
+  std::string reload_error_;  // why the changed files are not in force; empty if they are
   std::optional<Reader> reader_;
-  std::uint32_t seconds_ = 0;  // since the files were looked at
+  bool reloading_ = false;     // `reader_` has not answered yet
+  std::uint32_t seconds_ = 0;  // since the last reload began
 };
 
 }  // namespace redraft::net::tls

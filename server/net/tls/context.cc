@@ -6,9 +6,11 @@
 #include <openssl/decoder.h>
 #include <openssl/err.h>
 #include <openssl/x509.h>
+#include <openssl/x509v3.h>
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstring>
 #include <ctime>
 #include <string_view>
@@ -126,6 +128,11 @@ Status fill(SSL_CTX* context, const Options& options, const Pair& pair) {
       pair.key_file.empty() ? 1 : SSL_CTX_use_PrivateKey_file(context, pair.key_file.c_str(), SSL_FILETYPE_PEM);
   SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
   if (key_read != 1) return refuse("Failed to load private key: " + pair.key_file + ": " + last_error());
+  // OpenSSL compares a key only with a certificate of the same algorithm.
+  if (!pair.key_file.empty() && SSL_CTX_check_private_key(context) != 1) {
+    ERR_clear_error();
+    return refuse("Failed to load private key: " + pair.key_file + ": it does not match the certificate");
+  }
   if ((!options.ca_cert_file.empty() || !options.ca_cert_dir.empty()) &&
       SSL_CTX_load_verify_locations(context, or_null(options.ca_cert_file), or_null(options.ca_cert_dir)) != 1) {
     return refuse("Failed to configure CA certificate(s) file/directory: " + options.ca_cert_file +
@@ -141,9 +148,6 @@ Status fill(SSL_CTX* context, const Options& options, const Pair& pair) {
 }
 
 void set_sessions(SSL_CTX* context, const Options& options) {
-  constexpr std::string_view kPurpose = "redraft";
-  // Also without a cache: a client that offers an old session is refused as a whole otherwise.
-  SSL_CTX_set_session_id_context(context, reinterpret_cast<const unsigned char*>(kPurpose.data()), kPurpose.size());
   SSL_CTX_set_session_cache_mode(context, options.session_caching ? SSL_SESS_CACHE_SERVER : SSL_SESS_CACHE_OFF);
   SSL_CTX_sess_set_cache_size(context, options.session_cache_size);
   SSL_CTX_set_timeout(context, options.session_cache_timeout_s);
@@ -168,6 +172,18 @@ bool is_address(const std::string& host) {
   return inet_pton(AF_INET, host.c_str(), &unused) == 1 || inet_pton(AF_INET6, host.c_str(), &unused) == 1;
 }
 
+bool expect_host(SSL* ssl, const std::string& host) {
+  X509_VERIFY_PARAM* rules = SSL_get0_param(ssl);
+  if (is_address(host)) return X509_VERIFY_PARAM_set1_ip_asc(rules, host.c_str()) == 1;
+  X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+  return X509_VERIFY_PARAM_set1_host(rules, host.c_str(), host.size()) == 1;
+}
+
+std::uint64_t next_context_id() {
+  static std::atomic<std::uint64_t> last{0};
+  return ++last;
+}
+
 std::string judge(std::string_view name, const Certificate& certificate, std::int64_t now_s) {
   if (now_s > certificate.ends_s) return "the " + std::string(name) + " has expired";
   if (now_s < certificate.begins_s) return "the " + std::string(name) + " is not valid yet";
@@ -184,6 +200,8 @@ std::string last_error() {
   const char* reason = ERR_reason_error_string(code);
   return reason != nullptr ? reason : "error " + std::to_string(code);
 }
+
+Context::Context() : id_(next_context_id()) {}
 
 Result<std::unique_ptr<const Context>> Context::read(const Options& options) {
   if (options.cert_file.empty()) return refuse("No tls-cert-file configured!");
@@ -218,13 +236,19 @@ Result<std::unique_ptr<const Context>> Context::read_for_client(const Options& o
   if (client == nullptr) return refuse("No TLS context: " + last_error());
   const Status filled = fill(client, options, {options.cert_file, options.key_file, options.key_file_pass});
   if (!filled) return filled.error();
-  if (options.ca_cert_file.empty() && options.ca_cert_dir.empty()) SSL_CTX_set_default_verify_paths(client);
+  if (options.ca_cert_file.empty() && options.ca_cert_dir.empty()) {
+    SSL_CTX_set_default_verify_paths(client);
+    context->checks_host_name_ = true;
+  }
   return std::unique_ptr<const Context>(std::move(context));
 }
 
-UniqueSsl Context::accept(Proof proof) const {
+UniqueSsl Context::accept(Port port, Proof proof) const {
   UniqueSsl ssl(SSL_new(server_.get()));
   if (ssl == nullptr) return ssl;
+  // OpenSSL does a full handshake with a client that offers a session of another id context.
+  const std::array<unsigned char, 2> id_context{static_cast<unsigned char>(port), static_cast<unsigned char>(proof)};
+  if (SSL_set_session_id_context(ssl.get(), id_context.data(), id_context.size()) != 1) return nullptr;
   constexpr int kRequired = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
   const int mode = proof == Proof::kNone ? SSL_VERIFY_NONE : proof == Proof::kOptional ? SSL_VERIFY_PEER : kRequired;
   SSL_set_verify(ssl.get(), mode, nullptr);
@@ -236,6 +260,7 @@ UniqueSsl Context::connect(const std::string& host) const {
   UniqueSsl ssl(SSL_new(client_ != nullptr ? client_.get() : server_.get()));
   if (ssl == nullptr) return ssl;
   SSL_set_verify(ssl.get(), SSL_VERIFY_PEER, nullptr);
+  if (checks_host_name_ && !expect_host(ssl.get(), host)) return nullptr;
   if (!is_address(host)) {  // SSL_set_tlsext_host_name, without its cast
     SSL_ctrl(ssl.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, const_cast<char*>(host.c_str()));
   }

@@ -23,6 +23,9 @@ using UniqueSsl = std::unique_ptr<SSL, FreeBy<SSL_free>>;
 // Whether the other end of an accepted connection must show a certificate of ours (tls-auth-clients).
 enum class Proof : std::uint8_t { kNone, kOptional, kRequired };
 
+// The kind of port that accepted a connection.
+enum class Port : std::uint8_t { kClient, kProxy, kPeer };
+
 // The directives tls-* of redis.conf that make a context; empty is "not given".
 struct Options {
   std::string cert_file = {};
@@ -61,13 +64,19 @@ class Context {
   // Errors are sentences for the operator. A key that does not match its certificate is one; whether a certificate has
   // expired is the caller's to judge.
   [[nodiscard]] static Result<std::unique_ptr<const Context>> read(const Options& options);
-  // For a tool that only opens connections: it may have no certificate, and without a CA it trusts the system's.
+  // For a tool that only opens connections, and may have no certificate. Without a CA it trusts the system's CAs, and
+  // then also checks the server's host name: those CAs sign certificates for anybody.
   [[nodiscard]] static Result<std::unique_ptr<const Context>> read_for_client(const Options& options);
 
-  // One end of a new connection: of one that was accepted, and of one that was opened, whose other end is always
-  // verified. `host` is sent as the name that is asked for (SNI) unless it is an address. Null without memory.
-  [[nodiscard]] UniqueSsl accept(Proof proof) const;
+  // The server side of a new connection; null if memory runs out. A session can be resumed only at the kind of port and
+  // under the `proof` that created it, because resumption skips the certificate check.
+  [[nodiscard]] UniqueSsl accept(Port port, Proof proof) const;
+  // The client side, which always verifies the server; null if memory runs out. A `host` that is not an IP address is
+  // sent as SNI.
   [[nodiscard]] UniqueSsl connect(const std::string& host) const;
+
+  // Differs between any two contexts of this process.
+  [[nodiscard]] std::uint64_t id() const { return id_; }
 
   [[nodiscard]] const Certificate& server_certificate() const { return server_certificate_; }
   // Of tls-client-cert-file, if that is given.
@@ -80,8 +89,10 @@ class Context {
  private:
   using UniqueContext = std::unique_ptr<SSL_CTX, FreeBy<SSL_CTX_free>>;
 
-  Context() = default;
+  Context();
 
+  std::uint64_t id_;
+  bool checks_host_name_ = false;
   UniqueContext server_;
   UniqueContext client_;  // null: `server_` serves both
   Certificate server_certificate_;

@@ -25,6 +25,11 @@ std::uint32_t number(const replica::Settings& settings, std::string_view name) {
   return value;
 }
 
+bool has_proxy(const replica::Settings& settings) {
+  return number(settings, "proxy-port") != 0 || number(settings, "tls-proxy-port") != 0 ||
+         !text(settings, "proxy-unixsocket").empty() || text(settings, "redirect-mode") == "proxy";
+}
+
 }  // namespace
 
 Options options_of(const replica::Settings& settings) {
@@ -44,8 +49,8 @@ Options options_of(const replica::Settings& settings) {
           .session_caching = is_on(settings, "tls-session-caching"),
           .session_cache_size = number(settings, "tls-session-cache-size"),
           .session_cache_timeout_s = number(settings, "tls-session-cache-timeout"),
-          .needs_ca = proof_of_clients(settings) != Proof::kNone || is_on(settings, "tls-cluster") ||
-                      is_on(settings, "tls-replication")};
+          .needs_ca = proof_of_clients(settings) != Proof::kNone || peers_by_tls(settings) ||
+                      (has_proxy(settings) && leaders_by_tls(settings))};
 }
 
 Proof proof_of_clients(const replica::Settings& settings) {
@@ -64,8 +69,20 @@ std::uint32_t reload_interval_s(const replica::Settings& settings) {
   return number(settings, "tls-auto-reload-interval");
 }
 
+bool peers_by_tls(const replica::Settings& settings) {
+  return is_on(settings, "tls-cluster") || is_on(settings, "tls-replication");
+}
+
+bool leaders_by_tls(const replica::Settings& settings) {
+  return settings.values().tls_port != 0 && (settings.values().port == 0 || peers_by_tls(settings));
+}
+
+bool has_client_port(const replica::Settings& settings) {
+  return settings.values().tls_port != 0 || number(settings, "tls-proxy-port") != 0;
+}
+
 bool wanted(const replica::Settings& settings) {
-  return settings.values().tls_port != 0 || is_on(settings, "tls-cluster") || is_on(settings, "tls-replication");
+  return has_client_port(settings) || peers_by_tls(settings);
 }
 
 }  // namespace redraft::net::tls

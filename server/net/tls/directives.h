@@ -16,6 +16,12 @@ namespace redraft::net::tls {
 [[nodiscard]] std::optional<Codec::Field> user_field(const replica::Settings& settings);
 // tls-auto-reload-interval; 0: never.
 [[nodiscard]] std::uint32_t reload_interval_s(const replica::Settings& settings);
+// Whether the nodes use TLS with each other. Replication shares their links, so tls-replication implies tls-cluster.
+[[nodiscard]] bool peers_by_tls(const replica::Settings& settings);
+// Whether the proxy connects to the leader's tls-port instead of its plain port.
+[[nodiscard]] bool leaders_by_tls(const replica::Settings& settings);
+// Whether tls-port or tls-proxy-port is set.
+[[nodiscard]] bool has_client_port(const replica::Settings& settings);
 // Something is to be encrypted, so certificates are needed.
 [[nodiscard]] bool wanted(const replica::Settings& settings);
 

@@ -107,7 +107,9 @@ void Handshakes::advance(Handshake& handshake) {
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return watch(handshake);
   if (size <= 0) return drop(handshake);
   if (handshake.codec == nullptr) {
-    UniqueSsl ssl = has_left(fd) ? nullptr : certificates_.get()->accept(proof_of_clients(settings_));
+    const Context* context = certificates_.get();  // null if CONFIG SET has turned TLS off since the accept
+    if (context == nullptr || has_left(fd)) return drop(handshake);
+    UniqueSsl ssl = context->accept(Port::kClient, proof_of_clients(settings_));
     if (ssl == nullptr) return drop(handshake);
     handshake.codec = std::make_unique<Codec>(std::move(ssl));
   }

@@ -1,5 +1,7 @@
 #include "server/replica/listeners/master_news.h"
 
+#include <utility>
+
 namespace redraft::replica {
 
 void MasterNews::asked_for(std::string_view name) {
@@ -7,13 +9,15 @@ void MasterNews::asked_for(std::string_view name) {
   if (names_.size() < kNamesMax) names_.emplace(name);
 }
 
-void MasterNews::leads(const std::string& address, PubSub& pubsub) {
-  if (address.empty() || address == last_) return;
-  for (const std::string& name : names_) {
-    if (last_.empty()) break;
-    pubsub.publish("+switch-master", name + " " + last_ + " " + address, false);
+void MasterNews::leads(const std::string& host, std::uint16_t port, std::uint16_t tls_port, PubSub& pubsub) {
+  for (const bool tls : {false, true}) {
+    const std::string address = host + " " + std::to_string(tls && tls_port != 0 ? tls_port : port);
+    const std::string before = std::exchange(tls ? last_tls_ : last_plain_, address);
+    if (before.empty() || before == address) continue;
+    for (const std::string& name : names_) {
+      pubsub.publish_by_transport("+switch-master", name + " " + before + " " + address, tls);
+    }
   }
-  last_ = address;
 }
 
 }  // namespace redraft::replica

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <set>
 #include <string>
 #include <string_view>
@@ -13,12 +14,13 @@ namespace redraft::replica {
 class MasterNews {
  public:
   void asked_for(std::string_view name);
-  // "host port" of who leads; empty while nobody does.
-  void leads(const std::string& address, PubSub& pubsub);
+  // Publishes the leader's address if it has changed. TLS subscribers are told `tls_port`, unless that is 0.
+  void leads(const std::string& host, std::uint16_t port, std::uint16_t tls_port, PubSub& pubsub);
 
  private:
   std::set<std::string, std::less<>> names_{"mymaster"};
-  std::string last_;
+  std::string last_plain_;  // "host port"
+  std::string last_tls_;
 };
 
 }  // namespace redraft::replica

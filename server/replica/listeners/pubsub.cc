@@ -67,26 +67,36 @@ const Subscriptions::Names& PubSub::names_of(const Session& session, Kind kind) 
 }
 
 std::uint64_t PubSub::publish(std::string_view channel, std::string_view message, bool sharded) {
+  return deliver(channel, message, sharded, std::nullopt);
+}
+
+void PubSub::publish_by_transport(std::string_view channel, std::string_view message, bool tls) {
+  deliver(channel, message, false, tls);
+}
+
+std::uint64_t PubSub::deliver(std::string_view channel, std::string_view message, bool sharded,
+                              std::optional<bool> tls) {
   std::uint64_t receivers = 0;
   const Listeners& exact = sharded ? shard_channels_ : channels_;
   if (const auto found = exact.find(channel); found != exact.end()) {
-    receivers += send_all(found->second, sharded ? "smessage" : "message", {}, channel, message);
+    receivers += send_all(found->second, sharded ? "smessage" : "message", {}, channel, message, tls);
   }
   if (sharded) return receivers;
   for (const auto& [pattern, sessions] : patterns_) {
     if (!commands::glob_matches(pattern, channel, pushes_.steps())) continue;
-    receivers += send_all(sessions, "pmessage", pattern, channel, message);
+    receivers += send_all(sessions, "pmessage", pattern, channel, message, tls);
   }
   return receivers;
 }
 
 // Encoded once for each protocol, and sent to all of it in a row: then it waits only once.
 std::uint64_t PubSub::send_all(const std::map<std::uint64_t, Session*>& sessions, std::string_view word,
-                               std::string_view pattern, std::string_view channel, std::string_view message) {
+                               std::string_view pattern, std::string_view channel, std::string_view message,
+                               std::optional<bool> tls) {
   for (const auto protocol : {resp::Writer::Protocol::kResp2, resp::Writer::Protocol::kResp3}) {
     std::string bytes;
     for (const auto& [id, session] : sessions) {
-      if (session->writer().protocol() != protocol) continue;
+      if (session->writer().protocol() != protocol || (tls && session->address().tls != *tls)) continue;
       if (bytes.empty()) {
         resp::Writer writer(bytes, protocol);
         const bool by_pattern = word == "pmessage";

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,6 +30,8 @@ class PubSub {
   // To this node's subscribers; returns how many got it. A client that listens to the channel and to a matching pattern
   // gets it twice and counts twice.
   std::uint64_t publish(std::string_view channel, std::string_view message, bool sharded);
+  // Publishes only to the subscribers that are connected by TLS, or only to the others.
+  void publish_by_transport(std::string_view channel, std::string_view message, bool tls);
 
   // Names that somebody listens to, in their order.
   [[nodiscard]] std::vector<std::string_view> names(Kind kind) const;
@@ -45,8 +48,11 @@ class PubSub {
   using Listeners = std::map<std::string, std::map<std::uint64_t, Session*>, std::less<>>;
   [[nodiscard]] Listeners& listeners(Kind kind);
   [[nodiscard]] const Listeners& listeners(Kind kind) const;
+  // `tls`, if given, selects the subscribers by their transport.
+  std::uint64_t deliver(std::string_view channel, std::string_view message, bool sharded, std::optional<bool> tls);
   std::uint64_t send_all(const std::map<std::uint64_t, Session*>& sessions, std::string_view word,
-                         std::string_view pattern, std::string_view channel, std::string_view message);
+                         std::string_view pattern, std::string_view channel, std::string_view message,
+                         std::optional<bool> tls);
 
   Pushes& pushes_;
   Listeners channels_;

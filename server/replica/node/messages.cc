@@ -32,6 +32,7 @@ void Node::peer_refused(std::uint64_t node) {
 void Node::peer_status(std::uint64_t node, const PeerStatus& status) {
   group_.heard(node, status);
   clients_.events().heard(node);
+  if (!group_.applying()) actions_.tell_of_leader();  // the status has the peer's TLS port
 }
 
 void Node::transfer_asked(std::uint64_t to_node) {

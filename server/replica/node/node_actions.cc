@@ -173,7 +173,9 @@ void NodeActions::wait(Session& session, const local::WaitRequest& request) {
 
 void NodeActions::tell_of_leader() {
   const std::optional<MemberAddress> leader = node_.group().leader_address();
-  if (leader) master_news_.leads(leader->host + " " + std::to_string(leader->port), pubsub());
+  if (!leader) return;
+  const std::uint16_t tls_port = node_.peers().tls_port_of(node_.group().raft()->leader().value);
+  master_news_.leads(leader->host, leader->port, tls_port, pubsub());
 }
 
 // Some each turn, so that many who wait cost the others nothing.
@@ -311,6 +313,7 @@ void NodeActions::setting_changed(std::string_view name) {
   if (node_.group().state().store() != nullptr) node_.group().adopt_memory_settings();
   if (name == "notify-keyspace-events") node_.clients().events().observe_keys();
   if (name.starts_with("cluster-announce-") || name == "port" || name == "tls-port") node_.announce();
+  if (name.ends_with("tls-port")) tell_of_leader();
   if (name.starts_with("master") || name.starts_with("tls-")) node_.connect_source_anew();
   node_.host().setting_changed(name);
 }

@@ -1,0 +1,39 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include "server/net/tls/context.h"
+
+namespace redraft::net {
+
+// The settings and certificates that other threads need for a new connection, and that can change at run time.
+struct ConnectionSettings {
+  std::shared_ptr<const tls::Context> tls = {};  // null if the node has no certificates
+  tls::Proof client_proof = tls::Proof::kRequired;
+  bool leaders_by_tls = false;  // the proxy connects to the leader's tls-port
+  std::uint32_t maxclients = 0;
+  std::uint32_t tcp_keepalive_s = 0;
+};
+
+// Passes the node's current settings from the main loop to other threads. Those call `get` for each new connection and
+// keep no copy, so a change is in force everywhere when CONFIG SET replies. Thread-safe.
+class SharedSettings {
+ public:
+  [[nodiscard]] ConnectionSettings get() const {
+    const std::lock_guard lock(mutex_);
+    return current_;
+  }
+  void set(ConnectionSettings settings) {
+    const std::lock_guard lock(mutex_);
+    std::swap(current_, settings);  // the old context is freed after the lock is released
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  ConnectionSettings current_;
+};
+
+}  // namespace redraft::net
