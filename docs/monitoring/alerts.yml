@@ -23,6 +23,33 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has stopped applying the log at a command that crashes it"
           description: Its server log says what it waits for. See docs/poison-commands.md.
+      - alert: RedraftNodeCannotServe
+        expr: redraft_ready_check{check!="writes"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} fails the readiness check {{ $labels.check }}"
+          description: Its status page and /readyz say why.
+      - alert: RedraftWritesRefused
+        expr: redraft_writes_refused == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes: {{ $labels.reason }}"
+          description: Its status page says what to do.
+      - alert: RedraftCertificateExpires
+        expr: redraft_tls_certificate_expires_in_seconds < 7 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within a week
+          description: Install a new one. See docs/tls.md.
+      - alert: RedraftCertificateNotLoaded
+        expr: redraft_tls_reload_failed == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate files of {{ $labels.instance }} have changed and are not in force
+          description: INFO tls says why.
       - alert: RedraftCommandSkipped
         expr: max by (job) (redraft_refused_commands) > 0 or max by (job) (increase(redraft_skipped_commands_total[1h])) > 0
         labels: {severity: warning}

@@ -9,23 +9,13 @@ import shutil
 import socket
 import subprocess
 import unittest
-import urllib.error
-import urllib.request
 
 from cluster import ROOT, Cluster, Process, free_ports, wait_for
+from http_port import get
 
 MONITORING = ROOT / "docs/monitoring"
 # `promtool check metrics` objects to their names, and they say nothing about redraft.
 LEFT_OUT = re.compile(r"redis_(exporter_|target_|last_key_groups_|.*_sec$|.*_ms(_total)?$)|(go|process|promhttp)_")
-
-
-def get(node, path, timeout=20):
-    """Status and text."""
-    try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}{path}", timeout=timeout) as reply:
-            return reply.status, reply.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
 
 
 def series(page):
@@ -49,6 +39,7 @@ class HttpPort(unittest.TestCase):
         for node, port in zip(cls.cluster.nodes, free_ports(3)):
             node.http_port = port
             node.command += ["--http-port", str(port), "--slowlog-log-slower-than", "0"]
+        cls.cluster.nodes[0].command += ["--http-show-arguments", "yes"]
         cls.enterClassContext(cls.cluster)
 
     def setUp(self):
@@ -121,6 +112,7 @@ class HttpPort(unittest.TestCase):
 
     def test_what_clients_name_stays_text(self):
         name = b'<script>alert("1")</script>\\\n\xff\xc3\xa9'
+        self.leader = self.cluster.hand_over(self.cluster.nodes[0])
         with self.leader.connect() as connection:
             connection.call("GET", name)
             connection.call("EVAL", "return redis.error_reply(ARGV[1])", 0, b'<b>"\\\xff{} no word of ours')
@@ -130,6 +122,22 @@ class HttpPort(unittest.TestCase):
         page = get(self.leader, "/metrics")[1]
         self.assertIn(r'redis_errors_total{err="<b>\"\\\\xff{}"} 1', page)
         series(page)
+
+    def test_no_route_shows_keys_or_values_by_default(self):
+        leader = self.cluster.hand_over(self.cluster.nodes[1])
+        with leader.connect() as connection:
+            connection.ask("SET", "private-key", "private-value" * 100)
+            connection.ask("OBJECT", "ENCODING", "private-key")
+            connection.ask("DEL", *["private"] * 40)
+            connection.call("EVAL", "return redis.error_reply(ARGV[1] .. ' text')", 0, "private-error")
+            connection.ask("ECHO", "... (7 more arguments)")
+        shown = {"SET <11 bytes> <1300 bytes>", "OBJECT ENCODING <11 bytes>", "ECHO <22 bytes>",
+                 "DEL" + " <7 bytes>" * 30 + " <10 more arguments>"}
+        self.wait_status(leader, lambda status: any("ECHO" in slow["command"] for slow in status["slow"]), "slow log")
+        for path in ("/", "/status.json", "/metrics", "/readyz?verbose", "/livez?verbose"):
+            self.assertNotIn("private", get(leader, path)[1], path)
+        self.assertLessEqual(shown, {slow["command"] for slow in json.loads(get(leader, "/status.json")[1])["slow"]})
+        self.assertIn('redis_errors_total{err="other"} 1', get(leader, "/metrics")[1])
 
     def test_bad_clients_hold_up_nothing(self):
         address = ("127.0.0.1", self.leader.http_port)
@@ -159,7 +167,9 @@ class HttpPort(unittest.TestCase):
             connection.ask("CONFIG", "RESETSTAT")
             get(self.leader, "/metrics")
             get(self.leader, "/readyz")
-            self.assertLessEqual(int(connection.info("stats")["total_commands_processed"]), 2)
+            stats = connection.info("stats")
+            self.assertLessEqual(int(stats["total_commands_processed"]), 2)
+            self.assertEqual(stats["keyspace_misses"], "0")
 
     @tool("chromium")
     def test_the_page_says_what_is_wrong(self):

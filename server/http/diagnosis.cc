@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <utility>
 
+#include "base/check.h"
+#include "server/http/health.h"
 #include "server/http/members.h"
 
 namespace redraft::http {
@@ -67,6 +70,10 @@ class Diagnosis {
       look_at_audit();
       look_at_memory();
       look_at_disk();
+      look_at_writes();
+      look_at_ports();
+      look_at_certificates();
+      look_at_readiness();
     }
     std::ranges::stable_sort(found_, std::ranges::greater(), &Problem::weight);
     return std::move(found_);
@@ -74,13 +81,14 @@ class Diagnosis {
 
  private:
   void add(Weight weight, std::string what, std::string advice) {
+    ensure(!what.empty() && !advice.empty(), "every problem has a description and advice");
     found_.push_back({weight, std::move(what), std::move(advice)});
   }
 
   void look_at_answers() {
     if (silence_ < kQuiet && history_.refusal().empty()) return;
     if (silence_ < kQuiet) {
-      return add(Weight::kWarning, "This node is busy: " + history_.refusal(),
+      return add(Weight::kSevere, "This node is busy: " + history_.refusal(),
                  "If a script runs for too long, SCRIPT KILL ends it.");
     }
     add(Weight::kSevere, "This node has not answered for " + std::to_string(silence_.count() / 1000) + " seconds.",
@@ -99,6 +107,13 @@ class Diagnosis {
     }
     if (role == "joining") {
       add(Weight::kNote, "This node is joining a cluster.", "Nothing to do, if the address in its join is right.");
+    }
+    if (info_.number("raft_stopping") != 0) {
+      add(Weight::kSevere, "This node is shutting down.", "Send its clients to another node.");
+    }
+    if (info_.number("raft_repairing") != 0) {
+      add(Weight::kWarning, "This node has lost data, and does not vote until its peers have repaired it.",
+          "Keep the other nodes running until then. The server log says what was lost.");
     }
   }
 
@@ -197,6 +212,75 @@ class Diagnosis {
           "This node's disk takes " + std::to_string(static_cast<int>(history_.sync_s() * 1000)) + " ms for a sync.",
           "Every write waits for the disks of a majority. Look for what else uses this one.");
     }
+  }
+
+  void look_at_writes() {
+    const std::string_view refused = info_.text("raft_writes_refused");
+    if (refused == "disk-full") {
+      add(Weight::kSevere, "This node's disk is full: it refuses writes.",
+          "Free some space. The node continues by itself.");
+    } else if (refused == "no-commits") {
+      add(Weight::kSevere, "Writes are refused: no quorum of nodes writes the Raft log to disk.",
+          "Look for full or stalled disks on the other nodes.");
+    } else if (refused == "maxmemory") {
+      add(Weight::kWarning, "maxmemory is reached: writes that need memory are refused.",
+          "Raise maxmemory, delete keys, or choose a maxmemory-policy.");
+    }
+    if (info_.number("raft_disk_stalled") != 0) {
+      add(Weight::kSevere, "This node's disk is stalled: a sync of the Raft log is overdue.",
+          "Look at the kernel log, and at what else uses the disk.");
+    }
+    if (info_.text("rdb_last_bgsave_status") == "err") {
+      add(Weight::kWarning, "The last snapshot failed.",
+          "The server log says why. The Raft log grows until a snapshot succeeds.");
+    }
+    if (const std::string_view paused = info_.text("paused_actions"); paused == "all" || paused == "write") {
+      add(paused == "all" ? Weight::kSevere : Weight::kWarning,
+          paused == "all" ? "All clients are paused by CLIENT PAUSE." : "Writes are paused by CLIENT PAUSE.",
+          "Wait for the timeout, or run CLIENT UNPAUSE.");
+    }
+    if (info_.text("role") == "master" && info_.text("master_link_status") == "down") {
+      add(Weight::kWarning, "The replication link to the source Redis is not up, and clients cannot write.",
+          "INFO replication shows the progress or the error. REPLICAOF NO ONE ends the replication.");
+    }
+  }
+
+  void look_at_ports() {
+    if (reached_maxclients(info_)) {
+      add(Weight::kSevere, "maxclients is reached: new connections are refused.",
+          "Raise maxclients, or look in CLIENT LIST for idle connections.");
+    }
+    if (const std::string_view error = info_.text("proxy_error"); !error.empty()) {
+      add(Weight::kSevere, "The proxy port " + std::string(error) + ".",
+          "It cannot serve new clients. Check maxclients, the network path to the leader's client port, and that the "
+          "nodes accept each other's certificates.");
+    }
+  }
+
+  void look_at_certificates() {
+    for (const auto& [kind, directive] :
+         {std::pair("server", "tls-cert-file"), std::pair("client", "tls-client-cert-file"),
+          std::pair("ca", "tls-ca-cert-file")}) {
+      const std::string_view error = certificate_error(info_, kind);
+      if (error.empty()) continue;
+      const bool clients_see_it = std::string_view(kind) == "server" && info_.number("tls_accepts_clients") != 0;
+      add(clients_see_it ? Weight::kSevere : Weight::kWarning,
+          std::string("A certificate in ") + directive + " " + std::string(error) + ".",
+          "New TLS connections that rely on it fail. Install a valid one, or correct the clock.");
+    }
+    if (const std::string_view error = info_.text("tls_reload_error"); !error.empty()) {
+      add(Weight::kWarning, "The certificate files have changed and are not in force: " + std::string(error) + ".",
+          "The node uses the old ones, and tries again every tls-auto-reload-interval.");
+    }
+  }
+
+  // Reports a failing readiness read that no other finding explains.
+  void look_at_readiness() {
+    const std::string error = history_.read_error().value_or("");
+    const bool starts = info_.text("loading") == "1" || info_.text("raft_role") == "joining";
+    if (error.empty() || starts || std::ranges::count(found_, Weight::kSevere, &Problem::weight) > 0) return;
+    add(Weight::kSevere, "This node cannot serve reads: " + error + ".",
+        "It may be catching up, or its link to the leader may be slow. If this lasts, look at the server log.");
   }
 
   const History& history_;

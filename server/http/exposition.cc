@@ -1,14 +1,17 @@
 #include "server/http/exposition.h"
 
 #include <array>
+#include <cmath>
 #include <cstdio>
 
+#include "base/check.h"
 #include "base/plain_text.h"
 
 namespace redraft::http {
 namespace {
 
 std::string digits(double value) {
+  if (std::isinf(value)) return value > 0 ? "+Inf" : "-Inf";
   std::array<char, 40> text{};
   const bool whole = value >= 0 && value < 1e15 && value == static_cast<double>(static_cast<std::uint64_t>(value));
   const int size = std::snprintf(text.data(), text.size(), whole ? "%.0f" : "%.10g", value);
@@ -18,12 +21,16 @@ std::string digits(double value) {
 }  // namespace
 
 void Exposition::family(std::string_view name, std::string_view type, std::string_view help) {
+  ensure(!name.empty() && !help.empty(), "a metric has a name and a help text");
+  ensure(type == "gauge" || type == "counter" || type == "histogram" || type == "summary" || type == "untyped",
+         "a metric has one of Prometheus' types");
   name_ = name;
   heading_ = "# HELP " + name_ + " " + std::string(help) + "\n# TYPE " + name_ + " " + std::string(type) + "\n";
   series_.clear();
 }
 
 void Exposition::add(std::string_view suffix, const std::vector<Label>& labels, double value) {
+  ensure(!name_.empty(), "a sample follows its metric family");
   std::string series = name_ + std::string(suffix);
   char before = '{';
   for (const auto& [name, text] : labels) {

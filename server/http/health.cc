@@ -1,13 +1,38 @@
 #include "server/http/health.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "base/check.h"
 #include "base/plain_text.h"
 
 namespace redraft::http {
 namespace {
 
 constexpr std::chrono::seconds kStandstill{60};
+
+Check unlisted(std::string name, bool fails, std::string error) {
+  return {.name = std::move(name), .error = fails ? std::move(error) : std::string(), .always_listed = false};
+}
+
+// maxmemory, CLIENT PAUSE WRITE and REPLICAOF refuse writes because the operator asked for it. Clients must still reach
+// such a node, for example to delete keys, so these are warnings.
+Check check_writes(const Info& info) {
+  Check check{.name = "writes", .always_listed = false};
+  const std::string_view refused = info.text("raft_writes_refused");
+  if (refused == "maxmemory") {
+    check.warning = "maxmemory is reached";
+  } else if (!refused.empty() && refused != "no") {
+    check.error = "writes are refused (" + std::string(refused) + ")";
+  } else if (info.text("cluster_enabled") == "0" && info.text("role") == "slave") {
+    check.error = "this node does not lead, and clients are not redirected";
+  } else if (info.text("paused_actions") == "write") {
+    check.warning = "writes are paused";
+  } else if (info.text("role") == "master" && !info.text("master_host").empty()) {
+    check.warning = "the cluster is a read-only replica of a Redis";
+  }
+  return check;
+}
 
 }  // namespace
 
@@ -16,23 +41,53 @@ std::vector<Check> liveness(std::chrono::milliseconds silence) {
   return {{"loop", stands ? "nothing was answered for " + std::to_string(silence.count() / 1000) + " s" : ""}};
 }
 
-std::vector<Check> readiness(const Info& info, const std::vector<Reply>& read) {
-  std::vector<Check> checks{{"loaded", ""}, {"leader", ""}, {"read", ""}};
-  if (info.empty() || info.text("loading") == "1") checks[0].trouble = "the data are being loaded";
-  if (info.number("raft_leader_id") == 0) checks[1].trouble = "no leader is known";
-  if (read.empty()) {
-    checks[2].trouble = "no answer in time";
-  } else if (is_error(read.front().get())) {
-    checks[2].trouble = plain_text(text_of(read.front().get()));
-  }
-  if (info.number("raft_halted") != 0) {
-    checks.push_back({"apply", "halted before log index " + std::string(info.text("raft_halted_index")) +
-                                   ", which crashes this node"});
-  }
-  // Who is sent here wants to write, too, and no redirect tells such clients of the leader.
-  const bool refuses_writes = info.text("cluster_enabled") == "0" && info.text("role") == "slave";
-  if (refuses_writes) checks.push_back({"writes", "this node does not lead, and clients are not redirected"});
-  return checks;
+std::vector<Check> readiness(const Info& info, std::string read_error) {
+  const bool removed = info.text("raft_role") == "removed";
+  const std::string certificate(certificate_error(info, "server"));
+  const std::string proxy_error(info.text("proxy_error"));
+  return {
+      {"loaded", info.empty() || info.text("loading") == "1" ? "the data are being loaded" : ""},
+      {"leader", info.number("raft_leader_id") == 0 ? "no leader is known" : ""},
+      {"read", std::move(read_error)},
+      unlisted("member", removed || info.text("raft_role") == "joining",
+               removed ? "this node was removed from its cluster" : "this node has not joined a cluster yet"),
+      unlisted("running", info.number("raft_stopping") != 0, "this node is shutting down"),
+      unlisted("apply", info.number("raft_halted") != 0,
+               "halted before log index " + std::string(info.text("raft_halted_index")) + ", which crashes this node"),
+      check_writes(info),
+      unlisted("disk", info.number("raft_disk_stalled") != 0, "a sync of the Raft log is overdue"),
+      unlisted("clients", reached_maxclients(info), "maxclients is reached"),
+      unlisted("tls", info.number("tls_accepts_clients") != 0 && !certificate.empty(),
+               "the certificate of tls-cert-file " + certificate),
+      unlisted("proxy", !proxy_error.empty(), "the proxy port " + plain_text(proxy_error)),
+  };
+}
+
+bool all_passed(const std::vector<Check>& checks) {
+  return std::ranges::all_of(checks, [](const Check& check) { return check.error.empty(); });
+}
+
+// READONLY lets a follower serve the read. It is sent each time, because a node that is loading or busy refuses it.
+// DBSIZE touches no key, so it changes no statistics.
+std::vector<Words> readiness_read() {
+  return {{"READONLY"}, {"DBSIZE"}};
+}
+
+std::string read_error_of(const redisReply* reply) {
+  if (reply == nullptr) return "no answer in time";
+  return is_error(reply) ? plain_text(text_of(reply)) : std::string();
+}
+
+bool reached_maxclients(const Info& info) {
+  return info.number("maxclients") > 0 && info.number("connected_clients") >= info.number("maxclients");
+}
+
+std::string_view certificate_error(const Info& info, const std::string& kind) {
+  const std::string prefix = "tls_" + kind + "_cert_";
+  const std::string_view serial = info.text(prefix + "serial");
+  if (serial.empty() || serial == "none") return {};
+  if (info.number(prefix + "valid_in_seconds") > 0) return "is not valid yet";
+  return info.number(prefix + "expires_in_seconds") == 0 ? "has expired" : "";
 }
 
 bool is_check(std::string_view path, std::string_view probe) {
@@ -40,11 +95,14 @@ bool is_check(std::string_view path, std::string_view probe) {
 }
 
 Answer report(const std::string& probe, std::vector<Check> checks, const Request& request) {
+  ensure(is_check(request.path, "/" + probe), "a request is routed to the probe that its path names");
+  ensure(!checks.empty(), "a probe has at least one check");
   const std::size_t slash = request.path.find('/', 1);
   if (slash != std::string::npos) {
     const std::string only = request.path.substr(slash + 1);
     std::erase_if(checks, [&](const Check& check) { return check.name != only; });
     if (checks.empty()) return {.status = 404, .body = "there is no such check\n"};
+    checks.front().always_listed = true;
   }
   bool verbose = false;
   std::string lines;
@@ -55,12 +113,13 @@ Answer report(const std::string& probe, std::vector<Check> checks, const Request
   }
   bool passed = true;
   for (const Check& check : checks) {
+    if (!check.always_listed && check.error.empty() && check.warning.empty()) continue;
     if (std::ranges::find(excluded, check.name) != excluded.end()) {
       lines += "[+]" + check.name + " excluded: ok\n";
-    } else if (check.trouble.empty()) {
-      lines += "[+]" + check.name + " ok\n";
+    } else if (check.error.empty()) {
+      lines += "[+]" + check.name + (check.warning.empty() ? " ok" : " ok, but " + check.warning) + "\n";
     } else {
-      lines += "[-]" + check.name + " failed: " + check.trouble + "\n";
+      lines += "[-]" + check.name + " failed: " + check.error + "\n";
       passed = false;
     }
   }

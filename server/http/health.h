@@ -13,15 +13,26 @@ namespace redraft::http {
 
 struct Check {
   std::string name;
-  std::string trouble;  // empty: passed
+  std::string error = {};     // empty if the check has passed
+  bool always_listed = true;  // otherwise `?verbose` lists it only with an error or a warning
+  std::string warning = {};   // a configured limit that is in effect; it does not fail the check
 };
 
-// Whether the process should be started again. Only if its loop has stood still for a minute: a start does not bring
-// back a majority, and a node that loads or that works on something long would only begin that anew.
+// Whether the process should be restarted: only if its event loop has stalled for a minute. A restart does not restore
+// a lost quorum, and a node that is loading or running a long command would have to start over.
 [[nodiscard]] std::vector<Check> liveness(std::chrono::milliseconds silence);
-// Whether clients should be sent here: its data are loaded, it knows a leader, and a read that must see every
-// acknowledged write succeeds, on a follower as well. `read`: the reply, or nothing.
-[[nodiscard]] std::vector<Check> readiness(const Info& info, const std::vector<Reply>& read);
+
+// Whether clients should be sent to this node. /readyz, the metrics and the page all use this one list. `read_error` is
+// the result of a linearizable read, which a follower can serve too.
+[[nodiscard]] std::vector<Check> readiness(const Info& info, std::string read_error);
+[[nodiscard]] bool all_passed(const std::vector<Check>& checks);
+// The commands for that read; the last one reads.
+[[nodiscard]] std::vector<Words> readiness_read();
+// Returns an empty string if the read has succeeded. `reply` is null if none came in time.
+[[nodiscard]] std::string read_error_of(const redisReply* reply);
+[[nodiscard]] bool reached_maxclients(const Info& info);
+// Returns "has expired", "is not valid yet" or an empty string. `kind` is "server", "client" or "ca".
+[[nodiscard]] std::string_view certificate_error(const Info& info, const std::string& kind);
 
 // `probe` itself, or `probe` and the name of one check, as in "/livez/loop".
 [[nodiscard]] bool is_check(std::string_view path, std::string_view probe);

@@ -1,5 +1,6 @@
 #include "server/http/history.h"
 
+#include "base/check.h"
 #include "server/http/members.h"
 
 namespace redraft::http {
@@ -22,7 +23,8 @@ std::vector<Words> status_questions() {
 }
 
 void History::add(std::vector<Reply> replies, Clock::time_point now) {
-  if (replies.size() == 2) {
+  ensure(replies.empty() || replies.size() == 2, "the node answers all status questions or none");
+  if (!replies.empty()) {
     heard_ = now;
     refusal_ = is_error(replies[0].get()) ? text_of(replies[0].get()) : std::string_view();
     if (refusal_.empty()) {
@@ -57,6 +59,7 @@ void History::add_point() {
   committed_.push_back(info_.number("raft_commit_index"));
   if (committed_.size() > kSettledAfter) committed_.pop_front();
   counted_ = info_;
+  ensure(points_.size() <= kPoints && committed_.size() <= kSettledAfter, "the history has a bounded size");
 }
 
 std::chrono::milliseconds History::silence(Clock::time_point now) const {

@@ -2,7 +2,9 @@
 
 #include <chrono>
 #include <deque>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "server/http/info.h"
@@ -28,7 +30,11 @@ class History {
   // Replies to `status_questions`; none: the node did not answer. More often than once in a step they are news, but no
   // further point.
   void add(std::vector<Reply> replies, Clock::time_point now);
+  // Records the result of a readiness read; an empty string is a success.
+  void add_read(std::string error) { read_error_ = std::move(error); }
 
+  // The result of the last readiness read; none before the first.
+  [[nodiscard]] const std::optional<std::string>& read_error() const { return read_error_; }
   [[nodiscard]] const Info& info() const { return info_; }  // the newest; empty before the first
   [[nodiscard]] bool knows_leader() const { return info_.number("raft_leader_id") != 0; }
   // Why the node refuses to say more: it loads its data, or a script runs. Empty: it does not.
@@ -48,6 +54,7 @@ class History {
   Info info_;
   Info counted_;  // as of the newest point
   std::string refusal_;
+  std::optional<std::string> read_error_;
   Reply slow_log_;
   std::deque<Point> points_;
   std::deque<double> committed_;

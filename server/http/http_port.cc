@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/check.h"
 #include "server/http/health.h"
 #include "server/http/history.h"
 #include "server/http/http_server.h"
@@ -38,12 +39,12 @@ bool is_missing(int error) {
 
 class HttpPort::Thread {
  public:
-  Thread(std::vector<Socket> doors, const std::string& node_socket)
+  Thread(std::vector<Socket> doors, const std::string& node_socket, bool show_arguments)
       : doors_(std::move(doors)),
+        show_arguments_(show_arguments),
         stop_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
-        facts_(node_socket, {}),
-        // Lets a follower answer reads; they take a round through its leader as the leader's own do.
-        reads_(node_socket, {"READONLY"}),
+        facts_(node_socket),
+        reads_(node_socket),
         server_([this](const Request& request) { asked(request); }) {}
   ~Thread() {
     const std::uint64_t one = 1;
@@ -74,6 +75,7 @@ class HttpPort::Thread {
   void answer_readiness(const Request& request);
 
   std::vector<Socket> doors_;
+  bool show_arguments_;
   Socket stop_;
   NodeLink facts_;
   NodeLink reads_;
@@ -81,6 +83,7 @@ class HttpPort::Thread {
   Clock::time_point now_ = Clock::now();
   Clock::time_point next_sample_;
   bool sampling_ = false;
+  bool reading_ = false;  // the read of a sample is in flight
   HttpServer server_;
   std::thread thread_;
 };
@@ -94,7 +97,8 @@ void HttpPort::Thread::run() {
     // Links give up what is late when they are looked at, so once in a while is enough.
     const milliseconds patience = std::min(
         server_.patience(), reads_.waits() || !history_.knows_leader() ? milliseconds(100) : milliseconds(1000));
-    if (poll(polled.data(), polled.size(), static_cast<int>(patience.count())) < 0 && errno != EINTR) return;
+    const int ready = poll(polled.data(), polled.size(), static_cast<int>(patience.count()));
+    if (ready < 0) std::this_thread::sleep_for(kImpatience);  // a signal, or the kernel lacks resources for now
     now_ = Clock::now();
     if (polled[0].revents != 0) return;
     for (std::size_t i = 0; i < doors_.size(); ++i) {
@@ -119,9 +123,17 @@ void HttpPort::Thread::accept_from(int door) {
 // For the page, whether somebody looks at it or not: it shows the last minutes at once, and it can be asked when the
 // node does not answer any more.
 void HttpPort::Thread::sample() {
-  next_sample_ = now_ + (history_.knows_leader() ? milliseconds(History::kStep) : kImpatience);
+  const bool serves = history_.knows_leader() && history_.read_error() == "";
+  next_sample_ = now_ + (serves ? milliseconds(History::kStep) : kImpatience);
+  if (!std::exchange(reading_, true)) {
+    reads_.ask(readiness_read(), now_ + kReadTime, [this](const std::vector<Reply>& replies) {
+      reading_ = false;
+      history_.add_read(read_error_of(replies.empty() ? nullptr : replies.back().get()));
+    });
+  }
   if (std::exchange(sampling_, true)) return;
   facts_.ask(status_questions(), now_ + kFactsTime, [this](std::vector<Reply> replies) {
+    ensure(sampling_, "a sample is answered once");
     sampling_ = false;
     history_.add(std::move(replies), Clock::now());
   });
@@ -131,7 +143,7 @@ void HttpPort::Thread::asked(const Request& request) {
   if (request.path == "/") {
     server_.answer(request.number, {.type = "text/html; charset=utf-8", .body = {}, .lasting_body = kPage});
   } else if (request.path == "/status.json") {
-    server_.answer(request.number, {.type = "application/json", .body = status_json(history_, now_)});
+    server_.answer(request.number, {.type = "application/json", .body = status_json(history_, now_, show_arguments_)});
   } else if (request.path == "/metrics") {
     answer_metrics(request.number);
   } else if (is_check(request.path, "/livez")) {
@@ -145,17 +157,27 @@ void HttpPort::Thread::asked(const Request& request) {
 
 void HttpPort::Thread::answer_metrics(std::uint64_t number) {
   facts_.ask(metrics_questions(), now_ + kFactsTime, [this, number](const std::vector<Reply>& replies) {
-    server_.answer(number, {.type = "text/plain; version=0.0.4; charset=utf-8", .body = metrics(replies)});
+    const std::string read_error = history_.read_error().value_or(read_error_of(nullptr));
+    server_.answer(number, {.type = "text/plain; version=0.0.4; charset=utf-8",
+                            .body = metrics(replies, read_error, show_arguments_)});
   });
 }
 
+// Uses the last sample of INFO only if the node gives no fresh one.
 void HttpPort::Thread::answer_readiness(const Request& request) {
-  reads_.ask({{"EXISTS", ""}}, now_ + kReadTime, [this, request](const std::vector<Reply>& replies) {
-    server_.answer(request.number, report("readyz", readiness(history_.info(), replies), request));
+  std::vector<Words> questions = readiness_read();
+  questions.insert(questions.begin(), Words{"INFO", "DEFAULT", "TLS"});
+  reads_.ask(questions, now_ + kReadTime, [this, request](const std::vector<Reply>& replies) {
+    const bool has_info = !replies.empty() && !is_error(replies.front().get());
+    const Info info = has_info ? Info(text_of(replies.front().get())) : history_.info();
+    const std::string read_error = read_error_of(replies.empty() ? nullptr : replies.back().get());
+    history_.add_read(read_error);
+    server_.answer(request.number, report("readyz", readiness(info, read_error), request));
   });
 }
 
-Result<std::unique_ptr<HttpPort>> HttpPort::open(const std::vector<Door>& doors, std::string node_socket) {
+Result<std::unique_ptr<HttpPort>> HttpPort::open(const std::vector<Door>& doors, std::string node_socket,
+                                                 bool show_arguments) {
   std::vector<Socket> sockets;
   for (const Door& door : doors) {
     Socket socket = listen_at(door.address);
@@ -166,7 +188,7 @@ Result<std::unique_ptr<HttpPort>> HttpPort::open(const std::vector<Door>& doors,
     }
   }
   if (sockets.empty()) return Error{ErrorCode::kInvalid, "The HTTP port has no address: see http-bind"};
-  auto thread = std::make_unique<Thread>(std::move(sockets), node_socket);
+  auto thread = std::make_unique<Thread>(std::move(sockets), node_socket, show_arguments);
   if (!thread->start()) return Error{ErrorCode::kIo, "The HTTP port's thread could not start"};
   return std::unique_ptr<HttpPort>(new HttpPort(std::move(thread)));
 }

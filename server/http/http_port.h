@@ -22,8 +22,9 @@ struct Door {
 // abstract unix socket; no memory is shared, and neither side waits for the other.
 class HttpPort {
  public:
-  // Errors are sentences for the operator.
-  [[nodiscard]] static Result<std::unique_ptr<HttpPort>> open(const std::vector<Door>& doors, std::string node_socket);
+  // Errors are sentences for the operator. `show_arguments` is the directive http-show-arguments.
+  [[nodiscard]] static Result<std::unique_ptr<HttpPort>> open(const std::vector<Door>& doors, std::string node_socket,
+                                                              bool show_arguments);
   ~HttpPort();
   HttpPort(const HttpPort&) = delete;
   HttpPort& operator=(const HttpPort&) = delete;

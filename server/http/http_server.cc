@@ -1,6 +1,9 @@
 #include "server/http/http_server.h"
 
 #include <algorithm>
+#include <utility>
+
+#include "base/check.h"
 
 namespace redraft::http {
 namespace {
@@ -100,7 +103,8 @@ MHD_Result HttpServer::request(MHD_Connection* connection, const char* path, std
     exchange->number = next_number_++;
     exchange->connection = connection;
     *state = exchange;
-    exchanges_.emplace(exchange->number, std::move(made));
+    const bool added = exchanges_.emplace(exchange->number, std::move(made)).second;
+    ensure(added, "request numbers are not reused");
     if (method != "GET" && method != "HEAD") {
       exchange->answer = {.status = MHD_HTTP_METHOD_NOT_ALLOWED, .body = "this port only answers GET and HEAD\n"};
     } else {
@@ -113,6 +117,7 @@ MHD_Result HttpServer::request(MHD_Connection* connection, const char* path, std
       asked_(request);
     }
   }
+  ensure(exchange->connection == connection, "a request stays on its connection");
   if (exchange->answer) return send(connection, *exchange->answer);
   exchange->suspended = true;
   MHD_suspend_connection(connection);
@@ -123,6 +128,7 @@ void HttpServer::answer(std::uint64_t number, Answer answer) {
   const auto found = exchanges_.find(number);
   if (found == exchanges_.end()) return;
   Exchange& exchange = *found->second;
+  ensure(!exchange.answer, "a request is answered once");
   exchange.answer = std::move(answer);
   if (!std::exchange(exchange.suspended, false)) return;
   MHD_resume_connection(exchange.connection);  // `request` is called again
@@ -130,6 +136,7 @@ void HttpServer::answer(std::uint64_t number, Answer answer) {
 
 MHD_Result HttpServer::send(MHD_Connection* connection, const Answer& answer) {
   const bool lasts = !answer.lasting_body.empty();
+  ensure(!lasts || answer.body.empty(), "an answer has one body");
   const std::string_view body = lasts ? answer.lasting_body : std::string_view(answer.body);
   MHD_Response* response = MHD_create_response_from_buffer(body.size(), const_cast<char*>(body.data()),
                                                            lasts ? MHD_RESPMEM_PERSISTENT : MHD_RESPMEM_MUST_COPY);

@@ -1,5 +1,7 @@
 #include "server/http/metrics.h"
 
+#include "base/check.h"
+
 namespace redraft::http {
 namespace {
 
@@ -18,12 +20,16 @@ std::vector<Words> metrics_questions() {
           {"SLOWLOG", "GET", "1"}};
 }
 
-std::string metrics(const std::vector<Reply>& replies) {
+std::string metrics(const std::vector<Reply>& replies, const std::string& read_error, bool show_arguments) {
+  ensure(replies.empty() || replies.size() == kQuestions, "the node answers all questions for the metrics or none");
   Exposition page;
-  const bool up = replies.size() == kQuestions && !is_error(replies[kInfo].get());
+  const bool up = !replies.empty() && !is_error(replies[kInfo].get());
   page.family("redis_up", "gauge", "Whether the node answers.");
   page.sample(up ? 1 : 0);
-  if (!up) return page.result();
+  if (!up) {
+    add_health_metrics(Info(), read_error, page);
+    return page.result();
+  }
   const auto said = [&](Question question) {
     return is_error(replies[question].get()) ? nullptr : replies[question].get();
   };
@@ -34,9 +40,11 @@ std::string metrics(const std::vector<Reply>& replies) {
                     .commands = said(kCommands),
                     .stages = said(kStages),
                     .slow_count = said(kSlowCount),
-                    .slow = said(kSlow)};
+                    .slow = said(kSlow),
+                    .show_arguments = show_arguments};
   add_redis_metrics(facts, page);
   add_raft_metrics(facts, page);
+  add_health_metrics(facts.info, read_error, page);
   return page.result();
 }
 

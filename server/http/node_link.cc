@@ -9,6 +9,8 @@
 #include <cstddef>
 #include <utility>
 
+#include "base/check.h"
+
 namespace redraft::http {
 
 NodeLink::~NodeLink() = default;
@@ -31,12 +33,11 @@ bool NodeLink::connect() {
     return false;
   }
   context_->flags &= ~REDIS_BLOCK;
-  greetings_due_ = greeting_.empty() ? 0 : 1;
-  if (!greeting_.empty()) append(greeting_);
   return true;
 }
 
 void NodeLink::append(const Words& words) {
+  ensure(context_ != nullptr && !words.empty(), "a command has a name and is sent on an open connection");
   std::vector<const char*> texts;
   std::vector<std::size_t> sizes;
   for (const std::string& word : words) {
@@ -48,6 +49,7 @@ void NodeLink::append(const Words& words) {
 }
 
 void NodeLink::ask(const std::vector<Words>& commands, Clock::time_point until, Answered answered) {
+  ensure(!commands.empty(), "a question has a command, or it would never be answered");
   if (context_ == nullptr && !connect()) return answered({});
   for (const Words& words : commands) append(words);
   questions_.push_back({commands.size(), until, std::move(answered), {}});
@@ -59,6 +61,7 @@ short NodeLink::events() const {
 }
 
 void NodeLink::serve(Clock::time_point now) {
+  ensure(context_ != nullptr || questions_.empty(), "questions wait only on an open connection");
   if (context_ == nullptr) return;
   if (!exchange()) return drop();
   // An answer that comes too late would be taken for the next question's.
@@ -80,12 +83,9 @@ bool NodeLink::exchange() {
 }
 
 void NodeLink::take(Reply reply) {
-  if (greetings_due_ > 0) {
-    --greetings_due_;
-    return;
-  }
   if (questions_.empty()) return;
   Question& question = questions_.front();
+  ensure(question.replies.size() < question.count, "a question leaves the queue with its last reply");
   question.replies.push_back(std::move(reply));
   if (question.replies.size() < question.count) return;
   Question answered = std::move(question);

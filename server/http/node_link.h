@@ -22,8 +22,8 @@ class NodeLink {
   // One reply for each command; none at all if the node did not answer in time.
   using Answered = std::function<void(std::vector<Reply> replies)>;
 
-  // `name`: of the abstract unix socket. `greeting` is sent first on each connection.
-  NodeLink(std::string name, Words greeting) : name_(std::move(name)), greeting_(std::move(greeting)) {}
+  // `name` is that of the node's abstract unix socket.
+  explicit NodeLink(std::string name) : name_(std::move(name)) {}
   ~NodeLink();
   NodeLink(const NodeLink&) = delete;
   NodeLink& operator=(const NodeLink&) = delete;
@@ -56,9 +56,7 @@ class NodeLink {
   void drop();
 
   std::string name_;
-  Words greeting_;
   std::unique_ptr<redisContext, FreeContext> context_;
-  std::size_t greetings_due_ = 0;  // replies that nobody asked for
   bool unsent_ = false;
   std::deque<Question> questions_;
 };

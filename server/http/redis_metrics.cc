@@ -87,8 +87,27 @@ void add_commands(const Info& info, Exposition& page) {
   add_labelled(info, "cmdstat_", "cmd", "rejected_calls", 1, page);
   page.family("redis_commands_failed_calls_total", "counter", "Calls of each command that ended with an error.");
   add_labelled(info, "cmdstat_", "cmd", "failed_calls", 1, page);
+}
+
+// A script can return any text as an error, a key or a value too. Words that do not look like an error code are
+// therefore counted together.
+void add_errors(const Facts& facts, Exposition& page) {
+  constexpr std::string_view kErrorPrefix = "errorstat_";
+  constexpr std::size_t kCodeMax = 32;
   page.family("redis_errors_total", "counter", "Errors that clients were answered, by their first word.");
-  add_labelled(info, "errorstat_", "err", "count", 1, page);
+  double others = 0;
+  for (const Info::Field& field : facts.info.fields()) {
+    if (!field.name.starts_with(kErrorPrefix)) continue;
+    const std::string_view word = std::string_view(field.name).substr(kErrorPrefix.size());
+    const bool is_code =
+        word.size() <= kCodeMax && std::ranges::all_of(word, [](char c) { return (c >= 'A' && c <= 'Z') || c == '_'; });
+    if (is_code || facts.show_arguments) {
+      page.sample({{"err", word}}, field.part_number("count"));
+    } else {
+      others += field.part_number("count");
+    }
+  }
+  if (others > 0) page.sample({{"err", "other"}}, others);
 }
 
 void add_keyspace(const Info& info, Exposition& page) {
@@ -214,6 +233,7 @@ void add_redis_metrics(const Facts& facts, Exposition& page) {
   add_replication(facts.info, page);
   add_keyspace(facts.info, page);
   add_commands(facts.info, page);
+  add_errors(facts, page);
   add_latency(facts, page);
   add_slow_log(facts, page);
   add_config(facts.config, page);

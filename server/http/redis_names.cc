@@ -99,7 +99,7 @@ constexpr auto kNames = std::to_array<RedisName>({
     {"aof_pending_bio_fsync", "redis_aof_pending_bio_fsync", "gauge", "Always 0."},
     {"aof_delayed_fsync", "redis_aof_delayed_fsync", "gauge", "Always 0."},
     {"aof_last_bgrewrite_status", "redis_aof_last_bgrewrite_status", "gauge", "Whether the last snapshot succeeded."},
-    {"aof_last_write_status", "redis_aof_last_write_status", "gauge", "Always 1: a node whose log fails ends."},
+    {"aof_last_write_status", "redis_aof_last_write_status", "gauge", "0 while the disk is full."},
     {"module_fork_in_progress", "redis_module_fork_in_progress", "gauge", "Always 0: there are no modules."},
     {"module_fork_last_cow_size", "redis_module_fork_last_cow_size", "gauge", "Always 0: there are no modules."},
     {"pubsub_channels", "redis_pubsub_channels", "gauge", "Channels with subscribers."},

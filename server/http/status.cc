@@ -4,24 +4,13 @@
 #include <string_view>
 
 #include "base/json.h"
-#include "base/plain_text.h"
 #include "server/http/diagnosis.h"
+#include "server/http/health.h"
 #include "server/http/members.h"
+#include "server/http/slow_command.h"
 
 namespace redraft::http {
 namespace {
-
-// A command as one would type it: arguments in quotes where they could be misread.
-std::string command_text(const redisReply* arguments) {
-  std::string text;
-  for (std::size_t i = 0; i < size_of(arguments); ++i) {
-    const std::string_view argument = text_of(element(arguments, i));
-    const bool plain = !argument.empty() && argument.find_first_of(" \"'\\") == std::string_view::npos;
-    if (i > 0) text += ' ';
-    text += plain ? std::string(argument) : '"' + std::string(argument) + '"';
-  }
-  return text;
-}
 
 std::string_view role_of(const Member& member) {
   if (!member.up) return "down";
@@ -64,14 +53,15 @@ void add_problems(const History& history, History::Clock::time_point now, Json& 
   json.end_array();
 }
 
-void add_slow_commands(const History& history, Json& json) {
+void add_slow_commands(const History& history, bool show_arguments, Json& json) {
   json.name("slow").begin_array();
   for (std::size_t i = 0; i < size_of(history.slow_log()); ++i) {
     const redisReply* entry = element(history.slow_log(), i);
     json.begin_object();
     json.name("time_s").number(static_cast<std::uint64_t>(number_of(element(entry, 1))));
     json.name("seconds").number(number_of(element(entry, 2)) / 1e6);
-    json.name("command").text(command_text(element(entry, 3)));
+    const redisReply* words = element(entry, 3);
+    json.name("command").text(show_arguments ? command_text(words) : redacted_command_text(words, history.info()));
     json.name("client").text(text_of(element(entry, 4)));
     json.name("client_name").text(text_of(element(entry, 5)));
     json.end_object();
@@ -81,7 +71,7 @@ void add_slow_commands(const History& history, Json& json) {
 
 }  // namespace
 
-std::string status_json(const History& history, History::Clock::time_point now) {
+std::string status_json(const History& history, History::Clock::time_point now, bool show_arguments) {
   const Info& info = history.info();
   double keys = 0;
   for (const Info::Field& field : info.fields()) {
@@ -97,6 +87,7 @@ std::string status_json(const History& history, History::Clock::time_point now) 
   json.name("clients").number(static_cast<std::uint64_t>(info.number("connected_clients")));
   json.name("uptime_s").number(static_cast<std::uint64_t>(info.number("uptime_in_seconds")));
   json.name("silence_ms").number(history.silence(now).count());
+  json.name("ready").boolean(all_passed(readiness(info, history.read_error().value_or(read_error_of(nullptr)))));
   add_nodes(history, json);
   add_problems(history, now, json);
   json.name("step_s").number(History::kStep.count());
@@ -106,7 +97,7 @@ std::string status_json(const History& history, History::Clock::time_point now) 
   json.name("commit_s").begin_array();
   for (const History::Point& point : history.points()) json.number(point.commit_s);
   json.end_array();
-  add_slow_commands(history, json);
+  add_slow_commands(history, show_arguments, json);
   json.end_object();
   return json.result();
 }

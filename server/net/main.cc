@@ -125,7 +125,7 @@ Result<std::unique_ptr<redraft::http::HttpPort>> open_http_port(const redraft::r
   }
   const Result<std::string> node = server.listen_to_own_threads();
   if (!node.ok()) return node.error();
-  return redraft::http::HttpPort::open(doors, *node);
+  return redraft::http::HttpPort::open(doors, *node, *settings.find("http-show-arguments") == "yes");
 }
 
 // Nothing without a port or a socket for it, or `redirect-mode proxy`.

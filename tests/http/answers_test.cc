@@ -100,7 +100,8 @@ TEST(Exposition, LabelsHoldAnythingAndNoSeriesComesTwice) {
 }
 
 TEST(Metrics, ANodeThatDoesNotAnswerIsDown) {
-  EXPECT_THAT(metrics({}), HasSubstr("redis_up 0\n"));
+  EXPECT_THAT(metrics({}, "", false), HasSubstr("redis_up 0\n"));
+  EXPECT_THAT(metrics({}, "", false), HasSubstr("redraft_ready 0\n"));
 }
 
 TEST(Health, OnlyALoopThatStandsStillIsDead) {
@@ -111,14 +112,51 @@ TEST(Health, OnlyALoopThatStandsStillIsDead) {
 
 TEST(Health, ReadinessNeedsARead) {
   const Info info(three_nodes());
-  std::vector<Reply> read;
-  EXPECT_EQ(report("readyz", readiness(info, read), {.path = "/readyz"}).status, 503U);
-  read.push_back(reply("-CLUSTERDOWN\r\n"));
-  EXPECT_THAT(report("readyz", readiness(info, read), {.path = "/readyz"}).body,
-              HasSubstr("[-]read failed: CLUSTERDOWN"));
-  read[0] = reply(":0\r\n");
-  EXPECT_EQ(report("readyz", readiness(info, read), {.path = "/readyz"}).body, "ok\n");
-  EXPECT_EQ(report("readyz", readiness(Info(), read), {.path = "/readyz"}).status, 503U) << "it has only just started";
+  const auto probe = [](const Info& facts, const redisReply* read) {
+    return report("readyz", readiness(facts, read_error_of(read)), {.path = "/readyz"});
+  };
+  EXPECT_EQ(probe(info, nullptr).status, 503U);
+  EXPECT_THAT(probe(info, reply("-CLUSTERDOWN\r\n").get()).body, HasSubstr("[-]read failed: CLUSTERDOWN"));
+  EXPECT_EQ(probe(info, reply(":0\r\n").get()).body, "ok\n");
+  EXPECT_EQ(probe(Info(), reply(":0\r\n").get()).status, 503U) << "it has only just started";
+}
+
+// redis-compat/http/test_states.py brings real nodes into most of these states.
+TEST(Health, ProbeMetricsAndPageAgreeOnEveryState) {
+  const std::string certificate = "tls_accepts_clients:1\r\ntls_server_cert_serial:01\r\n";
+  struct State {
+    std::string fields;
+    std::string check;
+    const char* problem;
+  };
+  const State states[] = {
+      {"loading:1", "loaded", "is loading"},
+      {"raft_leader_id:0", "leader", "no leader"},
+      {"raft_role:joining", "member", "is joining"},
+      {"raft_role:removed", "member", "was removed"},
+      {"raft_stopping:1", "running", "shutting down"},
+      {"raft_halted:1", "apply", "is halted"},
+      {"raft_writes_refused:disk-full", "writes", "disk is full"},
+      {"raft_writes_refused:no-commits", "writes", "no quorum"},
+      {"raft_writes_refused:diverged\r\nraft_audit_state:disputed", "writes", "copies of the data differ"},
+      {"raft_disk_stalled:1", "disk", "disk is stalled"},
+      {"maxclients:5\r\nconnected_clients:5", "clients", "maxclients is reached"},
+      {certificate + "tls_server_cert_expires_in_seconds:0", "tls", "has expired"},
+      {certificate + "tls_server_cert_valid_in_seconds:9", "tls", "is not valid yet"},
+      {"proxy_error:cannot reach the leader", "proxy", "The proxy port cannot reach"},
+  };
+  for (const State& state : states) {
+    SCOPED_TRACE(state.fields);
+    const std::string text = three_nodes(state.fields + "\r\n");
+    const Request one_check{.path = "/readyz/" + state.check};
+    EXPECT_EQ(report("readyz", readiness(Info(three_nodes()), ""), one_check).status, 200U);
+    EXPECT_EQ(report("readyz", readiness(Info(text), ""), one_check).status, 503U);
+    Exposition page;
+    add_health_metrics(Info(text), "", page);
+    EXPECT_THAT(page.result(), HasSubstr("\nredraft_ready 0\n"));
+    EXPECT_THAT(page.result(), HasSubstr("redraft_ready_check{check=\"" + state.check + "\"} 0\n"));
+    EXPECT_THAT(problems(text), ::testing::Contains(HasSubstr(state.problem)));
+  }
 }
 
 TEST(Diagnosis, NothingIsWrongWithHealthyNodes) {
@@ -155,7 +193,7 @@ TEST(History, RatesAreByTheClockOfEachNode) {
   EXPECT_EQ(history.points().size(), 1U) << "news, but no point yet";
   history.add(answers(later), now + History::kStep);
   EXPECT_EQ(history.points().back().commands_per_s, 40);
-  EXPECT_THAT(status_json(history, now), HasSubstr("\"commands_per_s\":[0,40]"));
+  EXPECT_THAT(status_json(history, now, false), HasSubstr("\"commands_per_s\":[0,40]"));
 }
 
 }  // namespace

@@ -90,6 +90,8 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   [[nodiscard]] bool unblock(Session& session, bool with_error);
   void pause(local::PauseMode mode, std::uint64_t until_monotonic_ms);
   void unpause();
+  [[nodiscard]] local::PauseMode pause_mode() const { return pause_.mode; }
+  [[nodiscard]] std::uint64_t paused_until_ms() const { return pause_.until_ms; }
   void reset(Session& session);
   void save(Session& session) { waiting_for_snapshot_.push_back(session.id()); }
   [[nodiscard]] bool awaits_snapshot() const {

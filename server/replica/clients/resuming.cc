@@ -100,7 +100,10 @@ void Clients::end_pause() {
 
 bool Clients::paused(const Session& session, const commands::Command& command) const {
   if (pause_.mode == local::PauseMode::kNone || command.id == commands::CommandId::kClientUnpause) return false;
-  if (pause_.mode == local::PauseMode::kAll) return true;
+  // The HTTP port must be able to report the pause, and /livez must not fail because of it.
+  const bool monitors =
+      session.address().own_process && command.where == commands::Where::kLocal && !session.transaction.open;
+  if (pause_.mode == local::PauseMode::kAll) return !monitors;
   if (command.id == commands::CommandId::kExec) return session.transaction.writes || session.transaction.scripts;
   if (commands::is_script_call(command) && state_.store() != nullptr) {
     return commands::script_path(command, session.parser.arguments(), *state_.store(), state_.scripts()) !=

@@ -53,6 +53,10 @@ class ReplicatedLog {
   // Writes are refused from the first sign of a full disk until there is room for the reserve again; what was proposed
   // before goes on, on the reserve, and a snapshot shortens the log (storage-faults row 7).
   [[nodiscard]] bool disk_full() const { return disk_full_; }
+  // How long the oldest entry that is not durable yet has waited for this node's disk; 0 if there is none.
+  [[nodiscard]] std::uint64_t sync_wait_us(Time now) const {
+    return syncing_.empty() ? 0 : now.monotonic_us - syncing_.front().since_us;
+  }
   // What is proposed now would be committed soon.
   [[nodiscard]] bool takes_writes() const { return !disk_full_ && !stalled_; }
   // Since when it does not.

@@ -95,6 +95,9 @@ void Info::clients() {
   number("total_watched_keys", counts.watched_keys);
   number("total_blocking_keys", view_.waiting_keys);
   field("total_blocking_keys_on_nokey", "0");
+  field("paused_actions", view_.paused_actions);
+  number("paused_timeout_milliseconds", view_.paused_until_ms - std::min(view_.monotonic_ms, view_.paused_until_ms));
+  if (!view_.process.proxy_error.empty()) field("proxy_error", view_.process.proxy_error);
 }
 
 void Info::memory() {
@@ -184,7 +187,7 @@ void Info::persistence() {
   field("aof_current_rewrite_time_sec", "-1");
   field("aof_last_bgrewrite_status", statistics_.last_save_ok ? "ok" : "err");
   zeros({"aof_rewrites", "aof_rewrites_consecutive_failures"});
-  field("aof_last_write_status", "ok");
+  field("aof_last_write_status", view_.write_refusal == WriteRefusal::kDiskFull ? "err" : "ok");
   zeros({"aof_last_cow_size", "module_fork_in_progress", "module_fork_last_cow_size"});
   number("aof_current_size", view_.log_bytes);
   number("aof_base_size", 0);

@@ -46,6 +46,11 @@ void Info::raft() {
   number("raft_audit_undecided", view_.audit.undecided);
   number("raft_audit_differences", view_.audit.differences);
   number("raft_audit_last_differed_node", view_.audit.last_differed);
+  constexpr std::array<std::string_view, 5> kRefusals{"no", "disk-full", "no-commits", "diverged", "maxmemory"};
+  field("raft_writes_refused", kRefusals[static_cast<std::size_t>(view_.write_refusal)]);
+  number("raft_disk_stalled", view_.disk_stalled ? 1 : 0);
+  number("raft_repairing", view_.repairing ? 1 : 0);
+  number("raft_stopping", view_.stopping ? 1 : 0);
   const PoisonView& poison = view_.poison;
   number("raft_halted", poison.waits_for != HaltWait::kNothing ? 1 : 0);
   if (poison.waits_for != HaltWait::kNothing) {
@@ -115,10 +120,13 @@ void Info::tls() {
     const std::uint64_t now_s = view_.wall_us / 1'000'000;
     field(name + "_serial", certificate.serial);
     number(name + "_expires_in_seconds", certificate.ends_s > now_s ? certificate.ends_s - now_s : 0);
+    number(name + "_valid_in_seconds", certificate.begins_s > now_s ? certificate.begins_s - now_s : 0);
   };
   show("tls_server_cert", view_.process.server_certificate);
   show("tls_client_cert", view_.process.client_certificate);
   show("tls_ca_cert", view_.process.ca_certificate);
+  number("tls_accepts_clients", view_.process.has_tls_client_port ? 1 : 0);
+  if (!view_.process.tls_reload_error.empty()) field("tls_reload_error", view_.process.tls_reload_error);
 }
 
 }  // namespace redraft::replica::local

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/replica/archive_view.h"
@@ -65,6 +66,9 @@ struct AuditView {
   std::uint64_t last_differed = 0;
 };
 
+// Why this node refuses writes, apart from not being the leader.
+enum class WriteRefusal : std::uint8_t { kNone, kDiskFull, kNoCommits, kDiverged, kMaxmemory };
+
 // A Redis server that copies this node, or somebody who takes a dump.
 struct RedisReplicaView {
   std::string host;
@@ -127,6 +131,13 @@ struct NodeView {
   std::uint64_t pending_free_objects = 0;  // detached values whose memory is being freed in slices
   ClientCounts clients;
   ProcessView process;
+
+  // Conditions that keep the node from serving or voting: only after Actions::add_usage.
+  WriteRefusal write_refusal = WriteRefusal::kNone;
+  bool disk_stalled = false;  // a sync of the Raft log is overdue
+  bool repairing = false;     // the node does not vote until its peers have restored its data
+  std::string_view paused_actions = "none";  // CLIENT PAUSE: none, write or all
+  std::uint64_t paused_until_ms = 0;         // monotonic
 
   AuditView audit;
   PoisonView poison;

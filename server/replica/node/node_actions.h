@@ -102,6 +102,7 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] bool answer_copies(const Session& session, const WaitingForCopies& waiting);
   void view_raft(local::NodeView& view) const;
   void view_data(local::NodeView& view) const;
+  void view_conditions(local::NodeView& view) const;
   [[nodiscard]] local::ClientCounts count_clients();
 
   Node& node_;

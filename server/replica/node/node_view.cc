@@ -40,6 +40,27 @@ void NodeActions::add_usage(local::NodeView& view) {
   view.process = node_.host().process();
   view.clients = count_clients();
   if (node_.group().state().store() != nullptr) view_data(view);
+  if (node_.group().raft() != nullptr) view_conditions(view);
+}
+
+void NodeActions::view_conditions(local::NodeView& view) const {
+  constexpr std::uint64_t kSyncOverdue_us = 2'000'000;
+  const Group& group = node_.group();
+  if (group.disk_full()) {
+    view.write_refusal = local::WriteRefusal::kDiskFull;
+  } else if (!group.takes_writes()) {
+    view.write_refusal = local::WriteRefusal::kNoCommits;
+  } else if (view.audit.disputed) {
+    view.write_refusal = local::WriteRefusal::kDiverged;
+  } else if (group.lacks_memory()) {
+    view.write_refusal = local::WriteRefusal::kMaxmemory;
+  }
+  view.disk_stalled = group.replicated_log().sync_wait_us(node_.now()) >= kSyncOverdue_us;
+  view.repairing = !group.raft()->may_vote();
+  if (const local::PauseMode mode = node_.clients().pause_mode(); mode != local::PauseMode::kNone) {
+    view.paused_actions = mode == local::PauseMode::kAll ? "all" : "write";
+    view.paused_until_ms = node_.clients().paused_until_ms();
+  }
 }
 
 // Some libraries ask for INFO whenever they connect, so a crowd is not counted anew for each of them.
