@@ -84,7 +84,9 @@ void Raft::finish_step() {
     out_->disk.commit_index = commit_index_;
     if (hard_state_dirty_) out_->disk.hard_state = hard_state_;
     hard_state_dirty_ = false;
-    pending_disk_.push_back({last_ticket_, log_.last_index(), hard_state_, now_ticks_});
+    std::size_t bytes = 0;
+    for (const Entry& entry : out_->disk.entries) bytes += entry.payload.size();
+    pending_disk_.push_back({last_ticket_, log_.last_index(), hard_state_, now_ticks_, bytes});
   }
   if (!out_->promises.empty()) {
     if (persisted_ticket_ == last_ticket_) {
@@ -145,8 +147,19 @@ void Raft::send_when_term_is_durable(NodeId to, Message message) {
   }
 }
 
+// The disk writes all waiting requests together, and gets time in proportion to their size. Requests that came after
+// that write began do not count, so a steady load does not delay the verdict on a disk that hangs.
 bool Raft::is_disk_stalled(std::uint32_t ticks) const {
-  return !pending_disk_.empty() && now_ticks_ - pending_disk_.front().asked_at_tick > ticks;
+  if (pending_disk_.empty()) return false;
+  const std::uint32_t waited = now_ticks_ - pending_disk_.front().asked_at_tick;
+  if (waited <= ticks) return false;
+  const std::uint32_t writing = std::min(waited, now_ticks_ - persisted_at_tick_);
+  std::size_t bytes = 0;
+  for (const PendingDisk& pending : pending_disk_) {
+    if (now_ticks_ - pending.asked_at_tick + config_.heartbeat_ticks < writing) break;
+    bytes += pending.bytes;
+  }
+  return waited - ticks > std::min(bytes, config_.uncommitted_bytes_max) / config_.disk_bytes_per_tick_min;
 }
 
 void Raft::append_to_log(Entry entry) {
@@ -439,6 +452,7 @@ void Raft::on(Persisted& persisted) {
     pending_disk_.pop_front();
   }
   persisted_ticket_ = persisted.ticket;
+  persisted_at_tick_ = now_ticks_;
   if (role_ == Role::kCandidate && self_vote_ticket_.value != 0 && self_vote_ticket_ <= persisted_ticket_) {
     self_vote_ticket_ = Ticket{};
     votes_.push_back({config_.id, true});

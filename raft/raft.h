@@ -82,6 +82,7 @@ class Raft {
     LogIndex last_index;  // ours by then; lowered when a truncation takes entries back (pitfall B9)
     HardState hard_state;
     std::uint32_t asked_at_tick;
+    std::size_t bytes;  // of its entries' payloads
   };
   // A read that waits for its index: ours (from 0) or a follower's.
   struct WaitingRead {
@@ -228,6 +229,7 @@ class Raft {
   // The disk. Requests are numbered by last_ticket_; pending_disk_ holds those after persisted_ticket_.
   Ticket last_ticket_;
   Ticket persisted_ticket_;
+  std::uint32_t persisted_at_tick_ = 0;
   std::deque<PendingDisk> pending_disk_;
   LogIndex durable_index_;   // our log up to here is on our disk as it is now
   bool disk_dirty_ = false;  // this step changed something that must go to disk

@@ -21,6 +21,8 @@ struct Config {
   std::uint32_t early_election_ticks = 2;  // largest delay of an early election
   // A leader whose own disk has finished nothing for so long, work waiting, gives up (storage-faults row 18).
   std::uint32_t disk_stall_ticks_max = 40;
+  // A large write gets more time than that: as long as it takes at this rate, for up to `uncommitted_bytes_max`.
+  std::size_t disk_bytes_per_tick_min = std::size_t{80} << 10;
   std::size_t uncommitted_bytes_max = std::size_t{64} << 20;
   std::size_t inflight_entries_max = 4096;  // per follower
   std::size_t inflight_bytes_max = std::size_t{8} << 20;

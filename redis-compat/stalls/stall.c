@@ -5,6 +5,9 @@
  *
  * With STALL_LARGE_BLOCKS_MS, each allocation of 32 MB or more keeps its thread busy for that long, as slow first-touch
  * page faults do. The server announces such a block by madvise(MADV_HUGEPAGE).
+ *
+ * With STALL_WRITE_MS_PER_MB, each pwritev takes that long for each megabyte of the letter 'y' in it, as on a slow
+ * disk.
  */
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -13,6 +16,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -52,4 +56,15 @@ int madvise(void* address, size_t size, int advice) {
     for (const long end = monotonic_ms() + atol(duration_ms); monotonic_ms() < end;) poll(NULL, 0, kBusyPeriodMs);
   }
   return (int)syscall(SYS_madvise, address, size, advice);
+}
+
+ssize_t pwritev(int file, const struct iovec* parts, int count, off_t offset) {
+  const char* ms_per_mb = getenv("STALL_WRITE_MS_PER_MB");
+  long bytes = 0;
+  for (int i = 0; ms_per_mb != NULL && i < count; ++i) {
+    const size_t size = parts[i].iov_len;
+    if (size > 0 && ((const char*)parts[i].iov_base)[size / 2] == 'y') bytes += (long)size;
+  }
+  if (bytes > 0) poll(NULL, 0, (int)(bytes * atol(ms_per_mb) >> 20));
+  return syscall(SYS_pwritev, file, parts, count, offset, 0);
 }

@@ -106,6 +106,14 @@ class Stalls(unittest.TestCase):
             self.assertEqual(cluster.term_and_leader(), before)
             self.assertIn("keepalives were sent", leader.log.read_text())
 
+    def test_a_large_value_on_slow_disks(self):
+        with self.cluster(STALL_WRITE_MS_PER_MB="80") as cluster:
+            before = cluster.term_and_leader()
+            with cluster.connect(timeout=120) as connection:
+                self.assertEqual(connection.ask("SET", "large", b"y" * (60 << 20)), b"OK")
+            cluster.wait_equal(120)
+            self.assertEqual(cluster.term_and_leader(), before)
+
     def test_a_blocked_leader_is_replaced(self):
         with self.cluster(*NEVER) as cluster:
             leader, followers = cluster.wait_leader(), cluster.followers()

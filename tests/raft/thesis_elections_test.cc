@@ -185,6 +185,25 @@ const Rule kElections[] = {
        EXPECT_NE(bench.said<TimeoutNow>(), nullptr);
        EXPECT_TRUE(bench.raft->is_leader());
      }},
+    {"DiskStallAllowsForSize", "Storage-faults row 18: a large write gets more time, and later requests add none",
+     [] {
+       Bench bench;
+       bench.config.disk_bytes_per_tick_min = 10;
+       bench.lead();
+       bench.persist();
+       const auto propose = [&bench](std::size_t bytes) {
+         bench.step(Propose{EntryType::kCommand, 0, SharedBytes::copy_of(std::string(bytes, 'x'))});
+         bench.acknowledge(2, bench.raft->last_index().value);
+       };
+       propose(300);
+       for (std::uint32_t i = 0; i < bench.config.disk_stall_ticks_max / 2 + 30; ++i) {
+         bench.tick(1);
+         ASSERT_EQ(bench.said<TimeoutNow>(), nullptr);
+         propose(i < bench.config.heartbeat_ticks ? 0 : 100);
+       }
+       bench.tick(1);
+       EXPECT_NE(bench.said<TimeoutNow>(), nullptr);
+     }},
     {"DiskFullHandsOver", "Storage-faults row 7: a leader without room yields when a majority has everything and room",
      [] {
        Bench bench;

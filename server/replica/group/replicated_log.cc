@@ -205,8 +205,16 @@ void ReplicatedLog::give_up_unsynced(Time now) {
 // The links are up, or this node would not lead, and yet nothing commits: the disks of a majority are full or stuck.
 void ReplicatedLog::watch_progress(bool leads, Time now) {
   const bool waiting = leads && raft_->commit_index() < raft_->last_index();
-  if (!waiting) progress_us_ = now.monotonic_us;
-  stalled_ = waiting && now.monotonic_us >= progress_us_ + kStalledAfter_us;
+  if (!waiting) {
+    progress_us_ = now.monotonic_us;
+    stalled_ = false;
+    return;
+  }
+  // As for the leader's own disk, a large write gets more time, and what is proposed while it hangs does not count.
+  const raft::Config& config = raft_->config();
+  if (now.monotonic_us <= progress_us_ + config.heartbeat_ticks * kTick_us) awaited_bytes_ = raft_->uncommitted_bytes();
+  const std::uint64_t allowance_us = awaited_bytes_ / config.disk_bytes_per_tick_min * kTick_us;
+  stalled_ = now.monotonic_us >= progress_us_ + kStalledAfter_us + allowance_us;
 }
 
 // ---- Time

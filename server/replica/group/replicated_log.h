@@ -118,6 +118,7 @@ class ReplicatedLog {
   std::uint64_t disk_full_since_us_ = 0;
   bool stalled_ = false;  // leading, and a majority's disks take nothing
   std::uint64_t progress_us_ = 0;
+  std::size_t awaited_bytes_ = 0;  // uncommitted just after `progress_us_`
   std::uint64_t last_tick_us_ = 0;
   raft::LogIndex held_back_from_;   // as the core told; 0: nothing is
   std::uint64_t spread_at_us_ = 0;  // 0: nothing to spread
