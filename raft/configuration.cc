@@ -34,14 +34,19 @@ bool Configuration::is_recorded(NodeId id, Incarnation incarnation) const {
   return member != nullptr && member->incarnation == incarnation;
 }
 
+void ConfigurationHistory::add(LogIndex index, Configuration configuration) {
+  const bool inherited = !cluster_id_.empty() && configuration.cluster_id() != cluster_id_;
+  history_.push_back({index, std::move(configuration), inherited});
+}
+
 void ConfigurationHistory::reset(LogIndex index, Configuration configuration) {
   history_.clear();
-  history_.emplace_back(index, std::move(configuration));
+  add(index, std::move(configuration));
 }
 
 void ConfigurationHistory::append(LogIndex index, Configuration configuration) {
   ensure(index > newest_index(), "configurations are appended in log order");
-  history_.emplace_back(index, std::move(configuration));
+  add(index, std::move(configuration));
 }
 
 bool ConfigurationHistory::truncate_from(LogIndex index) {
@@ -55,15 +60,15 @@ bool ConfigurationHistory::truncate_from(LogIndex index) {
 
 void ConfigurationHistory::compact_to(LogIndex index) {
   std::size_t superseded = 0;
-  while (superseded + 1 < history_.size() && history_[superseded + 1].first <= index) ++superseded;
+  while (superseded + 1 < history_.size() && history_[superseded + 1].index <= index) ++superseded;
   history_.erase(history_.begin(), history_.begin() + static_cast<std::ptrdiff_t>(superseded));
 }
 
-const Configuration& ConfigurationHistory::at(LogIndex index) const {
+const ConfigurationHistory::Change& ConfigurationHistory::find(LogIndex index) const {
   for (std::size_t i = history_.size(); i > 1; --i) {
-    if (history_[i - 1].first <= index) return history_[i - 1].second;
+    if (history_[i - 1].index <= index) return history_[i - 1];
   }
-  return history_.front().second;
+  return history_.front();
 }
 
 }  // namespace redraft::raft

@@ -55,9 +55,14 @@ class Configuration {
 // The configurations that the log holds, oldest first: the first is the snapshot's (or empty), each further one came
 // with the entry at its index. The newest counts whether or not it is committed (thesis 4.1), so truncating the log
 // takes it back (pitfall D5) and a restart finds it by reading the log behind the snapshot (pitfall D6).
+//
+// A cluster that was recovered from the last survivor of another one inherits that cluster's snapshot and log. Their
+// configurations carry the old cluster id and are never in force: a new node that replays them has no configuration
+// until it reaches the first one of its own cluster.
 class ConfigurationHistory {
  public:
-  ConfigurationHistory() : history_{{LogIndex{0}, Configuration{}}} {}
+  // With an empty `cluster_id`, configurations of any cluster are in force.
+  explicit ConfigurationHistory(std::string cluster_id = {}) : cluster_id_(std::move(cluster_id)), history_(1) {}
   void reset(LogIndex index, Configuration configuration);
   void append(LogIndex index, Configuration configuration);
   // True if the newest changed.
@@ -65,13 +70,27 @@ class ConfigurationHistory {
   // Forgets all but the newest at or below `index` and those after it.
   void compact_to(LogIndex index);
 
-  [[nodiscard]] const Configuration& newest() const { return history_.back().second; }
-  [[nodiscard]] LogIndex newest_index() const { return history_.back().first; }
-  // The configuration in force as of `index`, for the snapshot there.
-  [[nodiscard]] const Configuration& at(LogIndex index) const;
+  [[nodiscard]] const Configuration& newest() const { return in_force(history_.back()); }
+  [[nodiscard]] LogIndex newest_index() const { return history_.back().index; }
+  [[nodiscard]] const Configuration& in_force_at(LogIndex index) const { return in_force(find(index)); }
+  // The configuration that the log records as of `index`, even an inherited one: for the snapshot there.
+  [[nodiscard]] const Configuration& at(LogIndex index) const { return find(index).configuration; }
 
  private:
-  std::vector<std::pair<LogIndex, Configuration>> history_;
+  struct Change {
+    LogIndex index;
+    Configuration configuration;
+    bool inherited = false;
+  };
+  void add(LogIndex index, Configuration configuration);
+  [[nodiscard]] const Change& find(LogIndex index) const;
+  [[nodiscard]] const Configuration& in_force(const Change& change) const {
+    return change.inherited ? none_ : change.configuration;
+  }
+
+  std::string cluster_id_;
+  std::vector<Change> history_;
+  Configuration none_;
 };
 
 }  // namespace redraft::raft

@@ -15,7 +15,8 @@ namespace redraft::raft {
 Raft::Raft(Config config, Restored restored, std::uint64_t seed)
     : config_(config),
       random_(seed ^ (config.id.value * 0x9e3779b97f4a7c15U) ^ config.incarnation.value),
-      log_(config.log_limits) {
+      log_(config.log_limits),
+      configurations_(config.cluster_id) {
   ensure(config_.id.value != 0, "node 0 is nobody");
   ensure(config_.heartbeat_ticks > 0 && config_.heartbeat_ticks < config_.election_timeout_ticks,
          "heartbeats are more frequent than elections (paper 5.6)");

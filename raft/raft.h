@@ -59,7 +59,9 @@ class Raft {
   // While leading: whether the node was heard of within the last election timeout. Itself always.
   [[nodiscard]] bool hears(NodeId node) const;
   // The newest configuration that is known committed.
-  [[nodiscard]] const Configuration& committed_configuration() const { return configurations_.at(commit_index_); }
+  [[nodiscard]] const Configuration& committed_configuration() const {
+    return configurations_.in_force_at(commit_index_);
+  }
   [[nodiscard]] std::size_t uncommitted_bytes() const { return uncommitted_bytes_; }
   [[nodiscard]] NodeId transfer_target() const { return transfer_target_; }  // 0: no transfer in progress
   [[nodiscard]] bool may_vote() const { return may_vote_; }

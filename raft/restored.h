@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -15,6 +16,7 @@ struct Config {
   NodeId id;
   Incarnation incarnation;
   GroupId group;
+  std::string cluster_id;                     // see ConfigurationHistory
   std::uint64_t boot = 0;                     // grows with each start of this incarnation
   std::uint32_t election_timeout_ticks = 10;  // drawn anew each time from [this, twice this)
   std::uint32_t heartbeat_ticks = 2;

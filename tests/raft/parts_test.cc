@@ -237,6 +237,19 @@ TEST(ConfigurationHistory, RollsBackAndCompacts) {  // pitfalls D5, D6
   EXPECT_EQ(history.newest().members().size(), 5U);
 }
 
+TEST(ConfigurationHistory, InheritedConfigurationsAreNeverInForce) {
+  ConfigurationHistory history("recovered");
+  history.reset(LogIndex{3}, Configuration("old", Cluster::voters(3)));
+  EXPECT_TRUE(history.newest().empty());
+  history.append(LogIndex{5}, Configuration("old", Cluster::voters(4)));
+  EXPECT_TRUE(history.newest().empty());
+  history.append(LogIndex{9}, Configuration("recovered", Cluster::voters(1)));
+  EXPECT_EQ(history.newest().members().size(), 1U);
+  EXPECT_EQ(history.in_force_at(LogIndex{9}).members().size(), 1U);
+  EXPECT_TRUE(history.in_force_at(LogIndex{8}).empty());
+  EXPECT_EQ(history.at(LogIndex{8}).members().size(), 4U);
+}
+
 // --- bytes ---
 
 Configuration joint_configuration() {

@@ -292,6 +292,9 @@ Result<std::string> found_anew(FileSystem& files, const std::string& path, const
   Result<DirectoryReport> report = report_directory(files, path);
   if (!report) return report.error();
   if (!report->identity) return Error{ErrorCode::kCorrupt, path + ": no readable identity"};
+  if (report->identity->node_id == 0) {
+    return Error{ErrorCode::kInvalid, path + " never became a member of a cluster: it has no data to recover"};
+  }
   Result<wal::DataDirectory> data = wal::DataDirectory::open(files, path);
   if (!data) return data.error();
   wal::Identity identity = *data->identity();
@@ -302,7 +305,7 @@ Result<std::string> found_anew(FileSystem& files, const std::string& path, const
   if (const raft::Member* known = report->configuration.find(self.id)) self.address = known->address;
   self.voter = true;
   const std::string cluster = to_hex(identity.cluster_id);
-  const raft::Configuration alone(cluster, {self});
+  const raft::Configuration alone(cluster, {self}, report->configuration.highest_id());
   Status done = append_configuration(files, *data, *report, alone, identity.incarnation);
   if (done) {
     Result<RepairMark> mark = RepairMark::open(files, data->group_path());

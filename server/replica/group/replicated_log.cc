@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "base/check.h"
+#include "server/replica/cluster_id.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
@@ -60,6 +61,7 @@ raft::Config ReplicatedLog::configure(const wal::Identity& identity) const {
   raft::Config config;
   config.id = raft::NodeId{identity.node_id};
   config.incarnation = raft::Incarnation{identity.incarnation};
+  config.cluster_id = to_hex(identity.cluster_id);
   config.boot = identity.boot;
   config.heartbeat_ticks = ticks(values.heartbeat_interval_ms);
   config.election_timeout_ticks = ticks(values.election_timeout_ms);
