@@ -161,6 +161,9 @@ void Node::follow_configuration() {
     }
   }
   peers_.set_members(members);
+  // A node that catches up passes through old configurations, and must keep its link to the leader. The first one of a
+  // restored cluster has no address at all.
+  if (!group_.removed()) peers_.adopt_connected_peers();
 }
 
 // ---- Membership::Node

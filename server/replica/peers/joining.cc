@@ -57,7 +57,9 @@ void Joining::ready(std::uint64_t contact) {
 void Joining::lost(std::uint64_t contact, const std::string& reason) {
   if (contact != contact_) return;
   ready_ = false;
-  if (!reason.empty()) say("The member at " + to_text(contacts_.front()) + " was not reached: " + reason);
+  if (reason.empty()) return;
+  say("The member at " + to_text(contacts_.front()) + " was not reached: " + reason);
+  if (contacts_.size() > 1) next_us_ = std::min(next_us_, now_us_ + kAskAgain_us);
 }
 
 void Joining::invited(const std::string& address) {

@@ -127,6 +127,8 @@ class Peers {
   void announce();
   // Members to keep links to; called with each new configuration. For a directory without cluster, the initial members.
   void set_members(std::span<const PeerAddress> members);
+  // Dials every peer that has connected to this node and that the members do not list at the address it announces.
+  void adopt_connected_peers();
   // Once Raft runs: which incarnations are its members, so that fresh ones among them are told the cluster's id.
   // `committed` is the newest that is known committed: who is missing there has been removed.
   void set_configuration(const raft::Configuration& configuration, const raft::Configuration& committed);

@@ -134,6 +134,12 @@ void Peers::adopt(const Link& link) {
   dial();
 }
 
+void Peers::adopt_connected_peers() {
+  for (const auto& [id, link] : links_) {
+    if (link.dialled_node == 0) adopt(link);
+  }
+}
+
 // Where a member may be, the likeliest first: a configured name wins over an address, which may be another one by now.
 std::vector<PeerAddress> Peers::ways_to(std::uint64_t node) const {
   std::vector<PeerAddress> ways;
