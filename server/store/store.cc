@@ -351,6 +351,14 @@ void Store::swap(std::uint32_t a, std::uint32_t b) {
   std::swap(databases_[a], databases_[b]);
 }
 
+void Store::grow_databases(std::uint32_t count) {
+  // Staged databases come after the regular ones, and staged() completes their number.
+  for (; database_count_ < count; ++database_count_) {
+    databases_.insert(databases_.begin() + database_count_, std::make_unique<Database>());
+  }
+  watch_table_.resize(database_count_);
+}
+
 std::uint32_t Store::staged(std::uint32_t db) {
   while (databases_.size() < std::size_t{2} * database_count_) databases_.push_back(std::make_unique<Database>());
   return database_count_ + db;

@@ -94,6 +94,8 @@ class Store {
 
   // ---- Keys
   [[nodiscard]] std::uint32_t database_count() const { return database_count_; }
+  // Adds empty databases until there are at least `count`.
+  void grow_databases(std::uint32_t count);
   [[nodiscard]] const Key* find(std::uint32_t db, std::string_view name) const;
   // Brings what lookups of these names will read into the processor's caches, for all of them at once; then, where the
   // name is a collection's, what the lookup of its element will. At most kPrefetchMax of them; has no other effect.

@@ -13,6 +13,7 @@ namespace redraft::store {
 class WatchTable {
  public:
   explicit WatchTable(std::uint32_t databases) : places_(kPlaces), databases_(databases) {}
+  void resize(std::uint32_t databases) { databases_.resize(databases); }
 
   // Keys whose hashes have the same one collide.
   [[nodiscard]] static std::size_t place_of(std::uint64_t hash) { return hash % kPlaces; }
