@@ -9,7 +9,7 @@ from cluster import SERVER, Growing, wait_for
 
 
 def tool(*arguments, **options):
-    return subprocess.run([SERVER, *map(str, arguments)], capture_output=True, timeout=120, check=False, **options)
+    return subprocess.run([SERVER, *map(str, arguments)], capture_output=True, timeout=120, **options)
 
 
 class Load(threading.Thread):

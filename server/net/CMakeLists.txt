@@ -9,7 +9,7 @@ target_link_libraries(log PUBLIC warnings basics fmt::fmt PRIVATE spdlog::spdlog
 add_library(net_transport
   handle.cc doorbell.cc clock.cc entropy.cc wake_timer.cc listen_address.cc listener.cc frame_reader.cc link.cc name_lookup.cc connector.cc dialer.cc peer_network.cc
   client.cc client_eviction.cc clients.cc loop_relay.cc kept_sockets.cc server_calls.cc process.cc process_view.cc allocator.cc disk_use.cc config_file.cc
-  client_away.cc clients_away.cc keepalive_thread.cc io/thread.cc io/threads.cc)
+  client_away.cc clients_away.cc keepalive_thread.cc io/thread.cc io/threads.cc utc_time.cc)
 target_link_libraries(net_transport PUBLIC warnings basics resp net_tls PkgConfig::libuv Threads::Threads log)
 
 # What a client says and hears through a proxy port, without sockets; and the port, a client of all nodes.
@@ -31,7 +31,8 @@ add_library(export export/backup_tool.cc export/exporter.cc export/output_file.c
 target_link_libraries(export PUBLIC import snapshot)
 
 # The replica's host, and the executable.
-add_library(net apply_record_file.cc archive_thread.cc crash_report.cc server.cc doors.cc following.cc busy_clients.cc disk_threads.cc offline_tools.cc restore_tool.cc tls/certificates.cc tls/directives.cc tls/handshakes.cc)
+add_library(net apply_record_file.cc archive_thread.cc crash_report.cc server.cc doors.cc following.cc busy_clients.cc disk_threads.cc offline_tools.cc restore_tool.cc
+  archive_dump.cc directory_owner.cc tls/certificates.cc tls/directives.cc tls/handshakes.cc)
 target_link_libraries(net PUBLIC net_transport replica import)
 add_executable(redraft-server main.cc)
 if(NOT REDRAFT_SANITIZE)  # the sanitizers bring their own operator new

@@ -8,9 +8,12 @@
 #include <vector>
 
 #include "base/file_system.h"
+#include "server/net/archive_dump.h"
+#include "server/net/directory_owner.h"
 #include "server/net/disk_threads.h"
 #include "server/net/entropy.h"
 #include "server/net/exit_status.h"
+#include "server/replica/cluster_id.h"
 #include "server/replica/disk/archive.h"
 #include "server/replica/disk/directory_report.h"
 #include "snapshot/snapshot_reader.h"
@@ -61,8 +64,29 @@ int check(FileSystem& files, const std::string& path) {
 }
 
 int dump(FileSystem& files, const std::string& path) {
-  const Status dumped = replica::dump_directory(files, path, print);
+  Status dumped = Done{};
+  if (files.exists(path + "/wal")) {
+    dumped = replica::dump_directory(files, path, print);
+  } else {
+    const Result<std::string> archive = replica::find_archive(files, path);
+    dumped = archive ? dump_archive(files, *archive, print) : archive.error();
+  }
   return dumped.ok() ? static_cast<int>(ExitStatus::kClean) : refuse(dumped.error());
+}
+
+// Terms and indexes can be compared only within one cluster.
+Status check_comparable(const std::vector<std::string>& paths, const std::vector<DirectoryReport>& reports) {
+  const auto cluster = [&](std::size_t i) {
+    return reports[i].identity ? reports[i].identity->cluster_id : replica::ClusterId{};
+  };
+  if (cluster(0) == replica::ClusterId{} && reports[0].damage.empty()) {
+    return Error{ErrorCode::kInvalid, paths[0] + " is not the directory of a cluster's member"};
+  }
+  for (std::size_t i = 1; i < paths.size(); ++i) {
+    if (cluster(i) == cluster(0) || cluster(i) == replica::ClusterId{} || cluster(0) == replica::ClusterId{}) continue;
+    return Error{ErrorCode::kInvalid, paths[0] + " and " + paths[i] + " belong to different clusters"};
+  }
+  return Done{};
 }
 
 std::string summary(const std::string& path, const DirectoryReport& report) {
@@ -84,6 +108,7 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
     decision += "  " + summary(path, *report) + "\n";
     reports.push_back(std::move(*report));
   }
+  if (const Status comparable = check_comparable(paths, reports); !comparable) return refuse(comparable.error());
   std::size_t best = 0;
   for (std::size_t i = 1; i < reports.size(); ++i) {
     // As a vote would judge them (paper 5.4.1).
@@ -103,8 +128,10 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
   decision += "Kept: " + paths[0] + ", entries up to " + std::to_string(reports[0].last_index.value) +
               "; whether those above " + std::to_string(reports[0].commit_index.value) +
               " were acknowledged is not known. ";
+  const DirectoryOwner owner(paths[0]);
   const Result<std::string> cluster = replica::found_anew(files, paths[0], decision, random);
-  if (!cluster) return refuse(cluster.error());
+  const Status owned = owner.adopt_new_files();
+  if (!cluster || !owned) return refuse(cluster ? owned.error() : cluster.error());
   print(paths[0] + " is now the only node of cluster " + *cluster + "; the decision is in " + paths[0] +
         "/recovery.txt");
   return static_cast<int>(ExitStatus::kClean);
@@ -124,9 +151,12 @@ std::optional<int> run_offline_tool(std::span<const std::string> arguments) {
     return static_cast<int>(ExitStatus::kConfiguration);
   }
   const std::unique_ptr<FileSystem> files = posix_file_system();
-  if (tool == "--check") return check(*files, paths[0]);
-  if (tool == "--dump-log") return dump(*files, paths[0]);
-  return recover(*files, paths, confirmed);
+  const int status = tool == "--check"      ? check(*files, paths[0])
+                     : tool == "--dump-log" ? dump(*files, paths[0])
+                                            : recover(*files, paths, confirmed);
+  if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return status;
+  std::perror("cannot write to standard output");
+  return status != 0 ? status : static_cast<int>(ExitStatus::kConfiguration);
 }
 
 }  // namespace redraft::net

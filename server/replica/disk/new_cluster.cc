@@ -27,20 +27,26 @@ void name_anew(wal::Identity& identity, const NewNames& random) {
   std::memcpy(&identity.incarnation, random.data() + identity.cluster_id.size(), sizeof identity.incarnation);
 }
 
-NewCluster::NewCluster(FileSystem& files, wal::DataDirectory data, const NewNames& random)
+NewCluster::NewCluster(FileSystem& files, wal::DataDirectory data, const NewNames& random, raft::NodeId node)
     : files_(files), data_(std::move(data)) {
-  identity_.node_id = 1;
+  identity_.node_id = node.value;
   identity_.boot = 1;  // this making counts as a start: the next one finds data
   name_anew(identity_, random);
+}
+
+// This node alone. New members get ids that the old cluster had not used, since the restored log and the operator's
+// configuration files still mention the old ones.
+raft::Configuration NewCluster::replacement_for(std::string_view old_configuration) const {
   raft::Member self;
   self.id = raft::NodeId{identity_.node_id};
   self.incarnation = raft::Incarnation{identity_.incarnation};
   self.voter = true;
-  configuration_ = raft::encode_configuration(raft::Configuration(to_hex(identity_.cluster_id), {self}));
+  const Result<raft::Configuration> old = raft::decode_configuration(old_configuration);
+  return {to_hex(identity_.cluster_id), {self}, old ? old->highest_id() : raft::NodeId{}};
 }
 
 Result<std::unique_ptr<NewCluster>> NewCluster::begin(FileSystem& files, const std::string& directory,
-                                                      const NewNames& random) {
+                                                      const NewNames& random, raft::NodeId node) {
   Result<wal::DataDirectory> data = wal::DataDirectory::open(files, directory);
   if (!data) return data.error();
   const Result<bool> has_log = data->has_log();
@@ -49,11 +55,13 @@ Result<std::unique_ptr<NewCluster>> NewCluster::begin(FileSystem& files, const s
   if (!snapshots) return snapshots.error();
   const auto others = files.list(*snapshots);
   if (!others) return others.error();
-  if (data->identity() || *has_log || files.exists(directory + "/vote") || !others->empty()) {
-    return Error{ErrorCode::kInvalid, directory + " has a node's data, or what an interrupted restore has left: " +
-                                          "remove them, or name another directory"};
+  const bool has_marks = std::ranges::any_of(std::array{"/vote", "/extent", "/repair", "/unsynced"},
+                                             [&](const char* name) { return files.exists(directory + name); });
+  if (data->identity() || *has_log || has_marks || !others->empty()) {
+    return Error{ErrorCode::kInvalid, directory + " has a node's data, or the files of an interrupted restore: " +
+                                          "empty it, or name another directory"};
   }
-  std::unique_ptr<NewCluster> cluster(new NewCluster(files, std::move(*data), random));
+  std::unique_ptr<NewCluster> cluster(new NewCluster(files, std::move(*data), random, node));
   if (Status opened = cluster->open_log(); !opened) return opened.error();
   return cluster;
 }
@@ -85,14 +93,15 @@ Status NewCluster::open_log() {
                             [](const wal::RecordView&) {});
   if (!log) return log.error();
   log_ = std::move(*log);
-  return Done{};
+  return log_->begin();
 }
 
 Status NewCluster::add(snapshot::SnapshotReader& snapshot) {
   const Result<std::string> directory = data_.snapshot_directory();
   if (!directory) return directory.error();
   snapshot::Metadata metadata = snapshot.metadata();
-  metadata.membership = configuration_;
+  const raft::Configuration alone = replacement_for(metadata.membership);
+  metadata.membership = raft::encode_configuration(alone);
   auto writer = snapshot::SnapshotWriter::create(files_, *directory, metadata, {});
   if (!writer) return writer.error();
   for (;;) {
@@ -104,9 +113,7 @@ Status NewCluster::add(snapshot::SnapshotReader& snapshot) {
   if (const auto finished = (*writer)->finish(); !finished) return finished.error();
   last_index_ = raft::LogIndex{metadata.index};
   last_term_ = raft::Term{metadata.term};
-  const Result<raft::Configuration> alone = raft::decode_configuration(configuration_);
-  ensure(alone.ok(), "what was encoded here is read here");
-  std::string behind = raft::encode_snapshot_metadata({last_index_, last_term_, *alone});
+  std::string behind = raft::encode_snapshot_metadata({last_index_, last_term_, alone});
   behind.push_back(0);  // nothing in front of it stays
   const wal::Record record{kRestartRecord, {}, SharedBytes::copy_of(behind), crc32c(behind)};
   const auto written = log_->append(std::span(&record, 1));
@@ -119,8 +126,9 @@ Status NewCluster::add(const raft::Entry& entry) {
   last_term_ = entry.term;
   entries_.push_back(entry);
   if (entry.type == raft::EntryType::kConfiguration) {
-    entries_.back().payload = SharedBytes::copy_of(configuration_);
-    entries_.back().payload_crc = crc32c(configuration_);
+    const std::string alone = raft::encode_configuration(replacement_for(entry.payload.view()));
+    entries_.back().payload = SharedBytes::copy_of(alone);
+    entries_.back().payload_crc = crc32c(alone);
   }
   bytes_ += entries_.back().payload.size() + raft::kEntryHeaderSize;
   return bytes_ < kWriteSize ? Status(Done{}) : write_entries();

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/file_system.h"
@@ -20,9 +21,9 @@ namespace redraft::replica {
 using NewNames = std::array<std::uint8_t, 28>;
 void name_anew(wal::Identity& identity, const NewNames& random);
 
-// A data directory in the making: that of node 1, the only one of a new cluster, with a state from elsewhere. It has a
-// log from the beginning and its identity last, so a node that starts on half of it refuses. Destroyed before the end
-// it removes what it made.
+// Builds the data directory of a new cluster's only node from a restored state. The log is created first and the
+// identity last, so a node refuses to start on an unfinished directory. The destructor removes the files unless
+// finish() has succeeded.
 class NewCluster {
  public:
   ~NewCluster();
@@ -31,7 +32,7 @@ class NewCluster {
 
   // kInvalid when a node's data are there already, kInUse when a process has the directory.
   [[nodiscard]] static Result<std::unique_ptr<NewCluster>> begin(FileSystem& files, const std::string& directory,
-                                                                 const NewNames& random);
+                                                                 const NewNames& random, raft::NodeId node = {1});
 
   // The state to begin with, verified while it is copied. Without it the first entry's index is 1.
   [[nodiscard]] Status add(snapshot::SnapshotReader& snapshot);
@@ -44,14 +45,14 @@ class NewCluster {
 
  private:
   void remove_all();
-  NewCluster(FileSystem& files, wal::DataDirectory data, const NewNames& random);
+  NewCluster(FileSystem& files, wal::DataDirectory data, const NewNames& random, raft::NodeId node);
+  [[nodiscard]] raft::Configuration replacement_for(std::string_view old_configuration) const;
   [[nodiscard]] Status open_log();
   [[nodiscard]] Status write_entries();
 
   FileSystem& files_;
   wal::DataDirectory data_;
   wal::Identity identity_;
-  std::string configuration_;  // this node alone, encoded: members of old have no say
   std::unique_ptr<wal::Log> log_;
   std::vector<raft::Entry> entries_;  // not written yet
   std::size_t bytes_ = 0;             // of their payloads

@@ -60,9 +60,10 @@ Result<std::unique_ptr<Storage>> Storage::open(FileSystem& files, const std::str
     if (Status set = data.set_identity(fresh); !set) return set.error();
   } else if (options.node != 0 && data.identity()->node_id != options.node &&
              data.identity()->claimed_node != options.node) {
+    const std::string wanted = std::to_string(options.node);
     return Error{ErrorCode::kInvalid, "the directory " + directory + " belongs to node " +
-                                          std::to_string(data.identity()->node_id) + ", not to node " +
-                                          std::to_string(options.node)};
+                                          std::to_string(data.identity()->node_id) + ", not to node " + wanted +
+                                          ". If --restore made it, repeat that with --node-id " + wanted};
   }
   if (Result<std::uint64_t> boot = data.raise_boot(options.lease_us); !boot) return boot.error();
   storage->identity_ = *data.identity();

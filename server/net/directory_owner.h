@@ -1,0 +1,28 @@
+#pragma once
+
+#include <filesystem>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+
+namespace redraft::net {
+
+// Keeps a data directory usable by its service user when root runs a tool on it. Construct it before the tool writes.
+class DirectoryOwner {
+ public:
+  explicit DirectoryOwner(const std::string& directory);
+
+  // Gives each file that was created since to the user and group of the folder it is in. Does nothing unless the
+  // process runs as root.
+  [[nodiscard]] Status adopt_new_files() const;
+
+ private:
+  [[nodiscard]] std::vector<std::filesystem::path> list() const;
+
+  std::filesystem::path directory_;
+  std::set<std::filesystem::path> existing_;
+};
+
+}  // namespace redraft::net
