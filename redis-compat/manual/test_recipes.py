@@ -1,0 +1,403 @@
+"""Every recipe of the manual, as pasted, on a cluster with snapshots, a compacted log, changed members, users and TLS.
+
+A new recipe needs a test that names it in @runs, or an entry in NOT_RUN. Each test leaves three members behind.
+"""
+
+import functools
+import itertools
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import time
+import unittest
+import urllib.request
+
+import npm
+from cluster import ROOT, SERVER, Cluster, Process, free_ports, wait_for
+from manual import pages
+from manual.machines import PASSWORD, PackagedCluster
+
+# page: {a part of the recipe: why it is not run here}. The empty part stands for all recipes of the page.
+NOT_RUN = {
+    "README.md": {
+        "./quickstart": "installs packages, builds, and uses fixed ports",
+        "./runtests": "runs this test",
+        "--initial-cluster": "cluster.py starts the nodes of all other suites with this command line",
+        "redis-cli -c": "names a client",
+    },
+    "configuration.md": {
+        "[--name value ...]": "a synopsis",
+        "the size of a snapshot": "a formula",
+        "redraft-server --import": "names a tool",
+    },
+    "connect.md": dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
+    "kubernetes.md": {"apiVersion": "packages/test_kubernetes.py runs it", "kubectl ": "needs Kubernetes"},
+    "locks.md": {"UPDATE printer": "SQL for the application's own database"},
+    "migrate.md": {"": "the suites import and export run this page, with a redis-server"},
+    "monitoring.md": {"promtool check metrics": "http/test_http.py runs it"},
+    "operations.md": {
+        "ninja -C build/release package": "packages/test_debian.py runs it",
+        "apt install ": "packages/test_debian.py installs the package; released/test_released.py replaces nodes",
+        "redraft-server@7001": "packages/test_debian.py runs it",
+        "raft_role:leader": "sample output",
+    },
+    "performance.md": {"redis-cli --pipe": "names a client"},
+    "poison-commands.md": {"redis-cli --pipe": "names a client"},
+    "retries.md": {"func once(": "a Go function without a program around it"},
+    "tls.md": {"./quickstart --tls": "installs packages, builds, and uses fixed ports"},
+    "upgrade.md": {"released_test": "for developers"},
+    **{page: {"": "for developers"} for page in ("generator.md", "lua-safety.md", "testing.md")},
+    **{page: {"": "file layouts"} for page in ("snapshot-format.md", "wal-format.md")},
+}
+RUN = {("tls.md", "tls-port 6380")}  # every machine's configuration
+
+
+def runs(page, *parts):
+    """Passes the text of each recipe to the test."""
+    RUN.update((page, part) for part in parts)
+
+    def decorate(test):
+        @functools.wraps(test)
+        def with_recipes(self, *earlier):
+            return test(self, *earlier, *(pages.find(page, part) for part in parts))
+        return with_recipes
+    return decorate
+
+
+class Coverage(unittest.TestCase):
+    def test_every_recipe_is_run_or_listed_with_a_reason(self):
+        run = {pages.Recipe(page, pages.find(page, part)) for page, part in RUN}
+        unknown = [recipe for recipe in pages.all_recipes()
+                   if recipe not in run and not any(part in recipe.text for part in NOT_RUN.get(recipe.page, ()))]
+        self.assertFalse(unknown, "run these in test_recipes.py, or add them to its NOT_RUN")
+
+    def test_all_kinds_of_recipes_are_found(self):
+        page = "Run `redis-cli\nPING`, not `bind`.\n\n    a\n      b\n\n1. Then\n\n       c\n\n```sh\nd\n\n    e\n```\n"
+        self.assertCountEqual(pages.recipes_in(page), ["redis-cli PING", "a\n  b", "c", "d\n\n    e"])
+
+
+class Recipes(unittest.TestCase):
+    names = itertools.count()
+
+    @classmethod
+    @runs("operations.md", "systemctl enable --now redraft-server")
+    def setUpClass(cls, first_start):
+        cls.cluster = cluster = PackagedCluster()
+        cls.addClassCleanup(cluster.__exit__, None)
+        cluster.__enter__()
+        machines = [cluster.add_machine(f"node-id {number}", "databases 32") for number in (1, 2, 3)]
+        members = ",".join(f"{number}=127.0.0.1:{machine.port}" for number, machine in enumerate(machines, 1))
+        for machine in machines:
+            machine.configure(f"initial-cluster {members}")
+            cluster.paste(machine, first_start)
+        cluster.wait_complete()
+        with cluster.connect() as node:
+            rules = re.search(r"the user needs\s`(.*?)`", (ROOT / "docs/backup.md").read_text())[1]
+            node.ask("ACL", "SETUSER", "backup", "on", ">secret-of-backup", *rules.split())
+            node.ask("FUNCTION", "LOAD", "#!lua name=shop\nredis.register_function('one', function() return 1 end)")
+            node.ask("SELECT", 20)
+            node.ask("HSET", "far", "field", "value")
+        replaced = cluster.followers()[0]
+        cluster.add_machine(f"join 127.0.0.1:{cluster.wait_leader().port}").start()
+        cluster.wait_complete()
+        cluster.forget(replaced)
+        replaced.stop()
+
+    def setUp(self):
+        """Every node gets a snapshot of the current members, which compacts its log."""
+        self.leader, self.follower = self.cluster.wait_leader(), self.cluster.followers()[0]
+        self.ask("SET", "before-snapshot", next(self.names))
+        self.cluster.wait_equal()
+        for machine in self.cluster.nodes:
+            with machine.connect() as node:
+                node.ask("SAVE")
+        self.ask("INCR", "after-snapshot")
+        self.digest = self.cluster.wait_equal()
+
+    def ask(self, *words):
+        with self.cluster.connect() as node:
+            return node.ask(*words)
+
+    def paste(self, machine, recipe, replacements=None):
+        status, output = self.cluster.paste(machine, recipe, replacements)
+        self.assertEqual(status, 0, f"{recipe}\n{output}")
+        return output
+
+    def new_path(self):
+        return self.cluster.directory / f"path-{next(self.names)}"
+
+    def address(self):
+        return {"HOST:PORT": f"127.0.0.1:{self.follower.tls_port}"}
+
+    def backup(self):
+        file = self.new_path()
+        self.paste(self.follower, "redraft-server --backup HOST:PORT FILE", {**self.address(), "FILE": file})
+        return file
+
+    def archive(self):
+        """The follower's archive, once it has every write."""
+        self.cluster.wait_equal()
+        with self.follower.connect() as node:
+            wait_for(lambda: node.info("persistence")["archive_behind_bytes"] == "0", "complete archive")
+        return max((self.follower.root / "archive").iterdir(), key=lambda folder: folder.stat().st_mtime)
+
+    def assert_restored(self, directory):
+        """A node that starts on the directory has the data and users of the test's beginning."""
+        port = free_ports(1)[0]
+        copy = Process(directory, port, [SERVER, "--port", port, "--bind", "127.0.0.1", "--dir", directory,
+                                         "--enable-debug-command", "yes", *Cluster.sizes])
+        copy.start()
+        self.addCleanup(copy.kill)
+        wait_for(lambda: not copy.loads(), "restored node")
+        with copy.connect() as node:
+            node.ask("AUTH", PASSWORD)
+            node.ask("DBSIZE")  # waits for the replay of the log
+            self.assertEqual(node.ask("DEBUG", "DIGEST"), self.digest)
+            self.assertIn(b"backup", node.ask("ACL", "USERS"))
+
+    def assert_restorable(self, source):
+        directory = self.new_path()
+        self.paste(self.follower, "redraft-server --restore SOURCE --dir D", {"SOURCE": source, "D": directory})
+        self.assert_restored(directory)
+
+    def assert_survives_the_loss_of(self, machine):
+        """The other two hold all data and are a majority."""
+        self.assertEqual(self.cluster.wait_complete(), self.digest)
+        for joined in set(self.cluster.nodes) - {machine}:
+            with joined.connect() as node:
+                self.assertNotEqual(node.info("raft")["raft_snapshot_index"], "0", "the log was not compacted")
+        machine.stop()
+        self.ask("INCR", "after-recovery")
+        machine.start()
+        self.cluster.wait_complete()
+
+    # ---- Backups
+
+    @runs("backup.md", "--backup HOST:PORT FILE", "--check FILE")
+    def test_backup_and_check(self, backup, check):
+        for line in pages.variants(backup):
+            file = self.new_path()
+            self.paste(self.follower, line, {**self.address(), "FILE": file, "MEGABYTES-A-SECOND": 50})
+            self.assertEqual(self.paste(self.follower, check, {"FILE": file, "ARCHIVE": self.archive()}).count("Sound"),
+                             2)
+        self.assert_restorable(file)
+
+    @runs("backup.md", "gcloud storage cp", "--to-time 2026")
+    def test_object_stores_and_restore(self, upload, restore):
+        self.paste(self.follower, upload, self.address())
+        self.assertEqual(len(list(self.cluster.directory.glob("stores/*/BUCKET/redraft-*"))), 3)
+        with self.cluster.connect() as node:
+            index = node.info("raft")["raft_applied_index"]
+        words = {"FILE": self.backup(), "ARCHIVE": self.archive(), "INDEX": index,
+                 "2026-01-31T12:00:00Z": "$(date -u +%FT%T.%3NZ)"}
+        words["2026-01-31T12:00:00Z"] = time.time_ns() // 1_000_000 + 20
+        wait_for(lambda: time.time_ns() // 1_000_000 > words["2026-01-31T12:00:00Z"] + 20, "later time")
+        self.ask("DEL", "no such key")
+        self.archive()
+        for line in itertools.chain(*map(pages.variants, restore.splitlines())):
+            with self.subTest(line):
+                directory = self.new_path()
+                self.paste(self.follower, line, {**words, "D": directory})
+                self.assert_restored(directory)
+
+    @runs("backup.md", "rclone copy DIR", "aws s3 sync DIR")
+    def test_copy_of_an_archive(self, *copies):
+        archive = self.archive()
+        for copy in copies:
+            self.follower.signal(signal.SIGSTOP)  # unlike the real tools, cp fails when a file is renamed meanwhile
+            try:
+                self.paste(self.follower, copy, {"DIR": archive.parent})
+            finally:
+                self.follower.signal(signal.SIGCONT)
+            self.assert_restorable(self.cluster.directory / "stores" / copy.split()[0] / "BUCKET" / archive.name)
+
+    @runs("backup.md", "grep -i flushall")
+    def test_moment_before_a_mistake(self, recipe):
+        self.ask("FLUSHALL")
+        search, sample, restore = recipe.splitlines()
+        found = self.paste(self.follower, search, {"ARCHIVE": self.archive()}).splitlines()[-1]
+        self.assertRegex(found, re.sub(r"\d+", r"\\d+", sample.removeprefix("# ")))
+        directory = self.new_path()
+        self.paste(self.follower, restore,
+                   {"ARCHIVE": self.archive(), "D": directory, "1842": int(found.split()[0]) - 1})
+        self.assert_restored(directory)
+
+    @runs("backup.md", "drill=")
+    def test_drill(self, drill):
+        """paste() returns only when the copy has ended."""
+        listeners = drill.replace("DBSIZE", "DBSIZE; cat /proc/net/tcp*; find /proc/$!/fd -printf '%l\\n'")
+        for source in (self.archive(), self.backup()):
+            self.assertIn(f"\n{self.ask('DBSIZE')}\n", self.paste(self.follower, drill, {"ARCHIVE": source}))
+        output = self.paste(self.follower, listeners, {"ARCHIVE": source})
+        sockets = re.findall(r"socket:\[(\d+)\]", output)
+        self.assertTrue(sockets)
+        self.assertFalse([inode for inode in sockets if re.search(rf"^ *\d+: .* {inode} ", output, re.MULTILINE)])
+        for words, environment in (({"ARCHIVE": self.new_path()}, {}), ({"ARCHIVE": source}, {"REDISCLI_AUTH": "no"})):
+            self.assertNotEqual(self.cluster.paste(self.follower, drill, words, environment)[0], 0)
+        self.assertEqual(list(self.follower.root.glob("tmp/tmp.*")), [])
+
+    # ---- Disasters
+
+    def join_again(self, recipe, first):
+        for machine in self.cluster.nodes:
+            if machine is not first:
+                self.paste(machine, recipe, {"10.0.0.1:6379": f"127.0.0.1:{first.port}"})
+        self.assert_survives_the_loss_of(first)
+
+    @runs("backup.md", "--dir /var/lib/redraft")
+    @runs("operations.md", "$a join")
+    def test_restore_on_packaged_machines(self, restore, join):
+        file, machine = self.backup(), self.follower
+        self.ask("SET", "lost", "since the backup")
+        for node in self.cluster.followers() + [self.leader]:
+            node.kill()
+        lines = re.sub(r"(?m)^(node-id|initial-cluster|join) .*", "", machine.configuration.read_text())
+        machine.configuration.write_text(lines)
+        machine.configure("node-id 3", f"initial-cluster 1=127.0.0.1:{self.leader.port},3=127.0.0.1:{machine.port}")
+        self.paste(machine, restore, {"FILE": file})
+        self.assertTrue(list(machine.root.glob("var/lib/redraft.*/identity")))
+        self.join_again(join, machine)
+
+    @runs("operations.md", "/tmp/node-2", "--recover /var/lib/redraft --yes", "$a join")
+    def test_majority_is_lost(self, compare, recover, join):
+        survivor = self.follower
+        for machine in self.cluster.nodes:
+            machine.kill()
+        shutil.copytree(self.cluster.nodes[self.cluster.nodes.index(survivor) - 1].directory,
+                        survivor.root / "tmp/node-2")
+        self.leader.empty_disk()
+        self.assertIn("Nothing was changed", self.paste(survivor, compare))
+        self.paste(survivor, recover)
+        self.assertTrue((survivor.directory / "recovery.txt").exists())
+        self.join_again(join, survivor)
+
+    @runs("poison-commands.md", "CLUSTER POISON SHOW")
+    def test_skipping_a_command(self, session):
+        counter = self.ask("GET", "after-snapshot")
+        self.ask("DEBUG", "POISON", "KILL", "ON-REPLAY")
+        self.cluster.wait_equal()
+        for machine in self.cluster.nodes:
+            machine.kill()
+            machine.configure("election-timeout 1000")
+
+        def waits_for_operator(machine):
+            if not machine.alive:
+                machine.start()
+            with machine.connect(timeout=2) as node:
+                return node.info("raft").get("raft_halted_waits_for") == "operator"
+        wait_for(lambda: all([waits_for_operator(machine) for machine in self.cluster.nodes]), "halted nodes", 60)
+        show = session.splitlines()[0].removeprefix("$ ")
+        words = {"-p 7001": f"-p {self.follower.tls_port}"}
+        skip = re.search("To skip it: (.*)", self.paste(self.follower, show, words))[1]
+        self.paste(self.follower, show.replace("CLUSTER POISON SHOW", skip), words)
+        self.cluster.wait_complete()
+        self.assertEqual(self.ask("GET", "after-snapshot"), counter)
+        for machine in self.cluster.followers() + [self.cluster.wait_leader()]:
+            machine.stop()
+            machine.configure("election-timeout 5000")
+            machine.start()
+            self.cluster.wait_equal()
+
+    # ---- Members
+
+    @runs("operations.md", "redis-cli INFO raft", "redis-cli CLUSTER FORGET 4", "redis-cli CLUSTER FORGET 2")
+    @runs("membership.md", "--join 10.0.0.1:7001", "CLUSTER MEET", "CLUSTER FORGET <", "CLUSTER DEMOTE <",
+          "CLUSTER PROMOTE <")
+    @runs("configuration.md", "CLUSTER FORGET")
+    def test_changing_members(self, info, remove, replace, join, meet, forget, demote, promote, force):
+        cluster, here = self.cluster, self.leader
+        self.assertEqual(self.paste(here, info).count("role=voter,link=up"), 3)
+        joined, met = cluster.add_machine(), cluster.add_machine("join wait")
+        others = [cluster.add_machine(f"join 127.0.0.1:{here.port}") for _ in range(2)]
+        words = {"7004": joined.port, "node-4": joined.directory, "10.0.0.1:7001": f"127.0.0.1:{self.follower.port}"}
+        joined.command += [str(words.get(word, word)) for word in shlex.split(join)[1:]]
+        for machine in (joined, met, *others):
+            machine.start()
+        self.paste(here, "redis-cli " + pages.variants(meet)[0], {"host": "127.0.0.1", "port": met.port})
+        self.assertEqual(cluster.wait_complete(), self.digest)
+        for recipe, role in ((demote, "learner"), (promote, "voter")):
+            self.paste(here, "redis-cli " + pages.variants(recipe)[0], {"<node>": cluster.id_of(joined)})
+            self.assertEqual(cluster.listed()[joined.port]["role"], role)
+        self.follower.empty_disk()
+        for machine, recipe in ((self.follower, replace), (joined, remove), (others[0], "redis-cli " + force),
+                                (others[1], "redis-cli " + pages.variants(forget)[0])):
+            self.paste(here, recipe, dict.fromkeys(("2", "4", "<node>", "<node-id>"), cluster.id_of(machine)))
+            cluster.retire(machine)
+        self.assertEqual(cluster.wait_complete(), self.digest)
+
+    @unittest.skipUnless(os.environ.get("REDRAFT_LONG"), "only with --long: the leader waits an election timeout")
+    def test_replacing_a_disk_and_moving_a_node(self):
+        """These two recipes of operations.md have no command line."""
+        machine = self.cluster.add_machine(f"join 127.0.0.1:{self.leader.port}")
+        machine.start()
+        self.cluster.wait_complete()
+        old_id = self.cluster.id_of(machine)
+        machine.empty_disk()
+        machine.start()
+        wait_for(lambda: len(self.ask("CLUSTER", "NODES").splitlines()) == 4 and self.cluster.id_of(machine) != old_id,
+                 "replacement of the lost disk", 60)
+        machine.stop()
+        machine.port = free_ports(1)[0]
+        machine.configure(f"port {machine.port}")
+        machine.start()
+        self.assertEqual(self.cluster.wait_complete(), self.digest)
+        self.cluster.forget(machine)
+        machine.stop()
+
+    # ---- TLS, monitoring and applications
+
+    @runs("tls.md", "--cacert ca.crt", "CONFIG SET tls-cert-file", "--rdb dump.rdb")
+    @runs("rdb-payloads.md", "--import FILE")
+    def test_tls(self, client, reload, fetch, synopsis):
+        self.assertEqual(self.paste(self.leader, client + " PING", {"-p 6380": f"-p {self.leader.tls_port}"}), "PONG\n")
+        self.assertEqual(self.paste(self.leader, "redis-cli " + reload), "OK\n")
+        self.paste(self.leader, fetch)
+        keys = sorted(self.ask("KEYS", "*"))
+        self.ask("FLUSHALL")
+        self.ask("FUNCTION", "FLUSH")
+        self.paste(self.leader, re.sub(r"[][]", "", synopsis), {
+            "host:port": f"127.0.0.1:{self.leader.tls_port}", "FILE": "dump.rdb", "name": "default",
+            "password": PASSWORD})
+        self.assertEqual(sorted(self.ask("KEYS", "*")), keys)
+
+    @runs("monitoring.md", "livenessProbe")
+    def test_probes(self, probes):
+        paths = re.findall(r"path: (\S+),", probes)
+        self.assertEqual(len(paths), 2)
+        for path, machine in itertools.product(paths, self.cluster.nodes):
+            wait_for(lambda: urllib.request.urlopen(f"http://127.0.0.1:{machine.http_port}{path}", timeout=5).read(),
+                     path)
+
+    @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed")
+    @runs("monitoring.md", "scrape_configs")
+    def test_prometheus(self, configuration):
+        folder = shutil.copytree(ROOT / "docs/monitoring", self.new_path())
+        (folder / "prometheus.yml").write_text(configuration)
+        subprocess.run(["promtool", "check", "config", folder / "prometheus.yml"], check=True, timeout=60,
+                       stdout=subprocess.DEVNULL)
+
+    @runs("locks.md", "SET lock:printer", "EVAL")
+    @runs("retries.md", "CLIENT ONCE 17", "XADD orders")
+    def test_locks_and_retries(self, take, release, once, streams):
+        once = re.sub(r"\d{13}", str(time.time_ns() // 1_000_000), once)
+        with self.cluster.connect() as node:
+            def replies(recipe):
+                return [node.ask(*shlex.split(line, comments=True)) for line in recipe.splitlines()]
+            taken, token = replies(take)
+            self.assertEqual((taken, token > 0, replies(release)), (b"OK", True, [1]))
+            for recipe in (once, streams):
+                self.assertEqual(replies(recipe), replies(recipe))
+
+    @runs("retries.md", "import time, uuid, redis", "async function once")
+    def test_retry_functions(self, python, javascript):
+        port, before = self.follower.proxy_port, self.ask("INCR", "visits")
+        exec(python.replace("port=9001", f"port={port}, password='{PASSWORD}'"), {})
+        npm.install()
+        program = ("import crypto from 'node:crypto'; import Redis from 'ioredis';\n"
+                   + javascript.replace("port: 9001", f"port: {port}, password: '{PASSWORD}'")
+                   + "\nawait once('incr', 'visits'); redis.disconnect();")
+        subprocess.run(["node", "--input-type=module", "-e", program], cwd=npm.DIRECTORY, check=True, timeout=60)
+        self.assertEqual(int(self.ask("GET", "visits")), before + 2)
