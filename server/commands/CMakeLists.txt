@@ -8,7 +8,7 @@ add_library(commands
   # bits and serialized values
   bit_scan.cc bitfield.cc bitmaps.cc bitop.cc evict.cc hyperloglog.cc hyperloglogs.cc migrate.cc populate.cc
   rdb/crc64.cc rdb/dump_file.cc rdb/listpack.cc rdb/load.cc rdb/load_stream.cc rdb/lzf.cc rdb/old_forms.cc rdb/reader.cc rdb/save.cc
-  rdb/save_stream.cc rdb/skip.cc serialization.cc
+  rdb/save_stream.cc rdb/skip.cc serialization.cc source_lex_range.cc
   # hashes, sorted sets, places
   field_deadlines.cc field_exchange.cc geo.cc geo_search.cc geohash.cc hashes.cc scores.cc sorted_set_algebra.cc
   sorted_set_pops.cc sorted_set_ranges.cc sorted_set_results.cc sorted_sets.cc sphere.cc

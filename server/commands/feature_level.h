@@ -25,6 +25,8 @@ enum FeatureLevel : std::uint8_t {
   // OBJECT FREQ fail.
   // FUNCTION RESTORE keeps a function that moves between two libraries.
   // CLIENT ONCE ids from a fast clock do not push out current ids (store::Answers::Policy).
+  // Commands from the source of REPLICAOF are not judged like a client's (Context::from_source), and those that fail
+  // are counted (replicated.h).
   kThirdLevel = 3,
 };
 inline constexpr std::uint8_t kNewestLevel = kThirdLevel;

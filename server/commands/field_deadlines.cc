@@ -13,7 +13,8 @@
 namespace redraft::commands {
 
 std::optional<std::int64_t> field_deadline_argument(Context& context, std::size_t i, TimeKind kind) {
-  constexpr std::int64_t kLatest = (std::int64_t{1} << 46) - 1;  // Redis keeps two bits free
+  // Redis keeps two of 48 bits free, and Valkey does not. All 48 are accepted from a source, as they are in its dump.
+  const std::int64_t latest = (std::int64_t{1} << (context.from_source ? 48 : 46)) - 1;
   const std::optional<std::int64_t> argument = integer_argument(context, i);
   if (!argument) return std::nullopt;
   if (*argument < 0) {
@@ -22,7 +23,7 @@ std::optional<std::int64_t> field_deadline_argument(Context& context, std::size_
   }
   const std::int64_t unit = kind.unit == TimeUnit::kSeconds ? 1000 : 1;
   const std::int64_t begin = kind.base == TimeBase::kNow ? static_cast<std::int64_t>(context.clock_ms) : 0;
-  if (*argument > (kLatest - begin) / unit) {
+  if (*argument > (latest - begin) / unit) {
     context.reply.error("ERR invalid expire time in '" + std::string(context.command->name) + "' command");
     return std::nullopt;
   }
@@ -75,12 +76,33 @@ namespace {
 
 enum Answer : std::int8_t { kNoField = -2, kNoDeadline = -1, kNotMet = 0, kDone = 1, kDeleted = 2 };
 
-// One of NX, XX, GT and LT at argument 3, where HEXPIRE has it.
-DeadlineConditions condition_argument(const Context& context) {
-  return {.only_without = option_is(context, 3, "nx"),
-          .only_with = option_is(context, 3, "xx"),
-          .only_later = option_is(context, 3, "gt"),
-          .only_earlier = option_is(context, 3, "lt")};
+// Adds the argument at `i` to `conditions` if it is NX, XX, GT or LT.
+bool add_condition(const Context& context, std::size_t i, DeadlineConditions& conditions) {
+  if (option_is(context, i, "nx")) return conditions.only_without = true;
+  if (option_is(context, i, "xx")) return conditions.only_with = true;
+  if (option_is(context, i, "gt")) return conditions.only_later = true;
+  if (option_is(context, i, "lt")) return conditions.only_earlier = true;
+  return false;
+}
+
+// Reads the conditions and returns the fields. A client may give one condition, before FIELDS. Valkey also sends
+// several, and Redis 8 sends one after the fields.
+std::optional<std::span<const std::string_view>> conditions_and_fields(Context& context,
+                                                                       DeadlineConditions& conditions) {
+  constexpr std::string_view kBadNumber = "ERR Parameter `numFields` should be greater than 0";
+  if (!context.from_source) return fields_argument(context, add_condition(context, 3, conditions) ? 4 : 3, kBadNumber);
+  std::optional<std::span<const std::string_view>> fields;
+  const std::size_t end = context.argument_count();
+  for (std::size_t i = 3; i < end; ++i) {
+    if (add_condition(context, i, conditions)) continue;
+    if (fields || !option_is(context, i, "fields") || i + 2 >= end) return answer_syntax_error(context), std::nullopt;
+    const auto count = integer_in_range(context, i + 1, 1, static_cast<std::int64_t>(end - i - 2), kBadNumber);
+    if (!count) return std::nullopt;
+    fields = context.arguments.subspan(i + 2, static_cast<std::size_t>(*count));
+    i += 1 + fields->size();
+  }
+  if (!fields) answer_syntax_error(context);
+  return fields;
 }
 
 Answer expire_field(Context& context, store::Hash& hash, std::string_view field, std::int64_t when,
@@ -101,9 +123,8 @@ void expire_fields(Context& context, TimeKind kind) {
   if (!find_for_write(context, key, hash)) return;
   const std::optional<std::int64_t> when = field_deadline_argument(context, 2, kind);
   if (!when) return;
-  const DeadlineConditions conditions = condition_argument(context);
-  const auto fields =
-      fields_argument(context, conditions.any() ? 4 : 3, "ERR Parameter `numFields` should be greater than 0");
+  DeadlineConditions conditions;
+  const auto fields = conditions_and_fields(context, conditions);
   if (!fields) return;
   context.reply.array(fields->size());
   FieldChanges changes;

@@ -39,8 +39,8 @@ struct SetFieldsOptions {
   std::span<const std::string_view> pairs;
 };
 
-// FIELDS, how many, and that many pairs.
-bool parse_pairs(Context& context, std::size_t i, SetFieldsOptions& options) {
+// Reads FIELDS, the count and that many pairs, and leaves `i` at the last value. Redis 8 sends options after the pairs.
+bool parse_pairs(Context& context, std::size_t& i, SetFieldsOptions& options) {
   if (i + 3 >= context.argument_count()) {
     answer_wrong_arity(context);
     return false;
@@ -48,10 +48,15 @@ bool parse_pairs(Context& context, std::size_t i, SetFieldsOptions& options) {
   const std::optional<std::int64_t> count =
       integer_in_range(context, i + 1, 1, INT32_MAX, "ERR invalid number of fields");
   if (!count) return false;
-  options.pairs = context.arguments.subspan(i + 2);
-  if (options.pairs.size() == 2 * static_cast<std::uint64_t>(*count)) return true;
-  answer_wrong_arity(context);
-  return false;
+  const std::size_t words = 2 * static_cast<std::size_t>(*count);
+  const std::size_t left = context.argument_count() - i - 2;
+  if (words > left || (words < left && !context.from_source)) {
+    answer_wrong_arity(context);
+    return false;
+  }
+  options.pairs = context.arguments.subspan(i + 2, words);
+  i += 1 + words;
+  return true;
 }
 
 // The option at `i`, which moves behind it; false after an error.
@@ -85,10 +90,10 @@ bool parse_option(Context& context, std::size_t& i, SetFieldsOptions& options) {
 std::optional<SetFieldsOptions> parse_set_fields(Context& context) {
   SetFieldsOptions options;
   for (std::size_t i = 2; i < context.argument_count(); ++i) {
-    if (option_is(context, i, "fields"))
-      return parse_pairs(context, i, options) ? std::optional(options) : std::nullopt;
-    if (!parse_option(context, i, options)) return std::nullopt;
+    const bool has_pairs = options.pairs.empty() && option_is(context, i, "fields");
+    if (!(has_pairs ? parse_pairs(context, i, options) : parse_option(context, i, options))) return std::nullopt;
   }
+  if (!options.pairs.empty()) return options;
   answer_wrong_arity(context);
   return std::nullopt;
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -54,9 +55,14 @@ void release(Context& context, Elements& elements) {
   }
 }
 
-// proto-max-bulk-len, which is cluster state: the bound on a string's size.
+// The largest size of a string: proto-max-bulk-len, which is cluster state. A source Redis had its own limit, so its
+// commands get a generous one, which only keeps a corrupt offset from exhausting memory. That setting is no directive;
+// the fuzzers lower it.
+inline constexpr std::string_view kSourceStringMax = "source-max-bulk-len";
 [[nodiscard]] inline std::uint64_t string_size_max(const Context& context) {
-  return context.store.setting_number("proto-max-bulk-len", std::uint64_t{512} << 20);
+  const std::uint64_t limit = context.store.setting_number("proto-max-bulk-len", std::uint64_t{512} << 20);
+  if (!context.from_source) return limit;
+  return std::max(limit, context.store.setting_number(kSourceStringMax, std::uint64_t{4} << 30));
 }
 
 struct Place {

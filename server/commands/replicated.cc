@@ -1,19 +1,35 @@
+#include "server/commands/replicated.h"
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
 #include "server/commands/arguments.h"
 #include "server/commands/effects.h"
 #include "server/commands/serialization.h"
 #include "server/commands/table/cluster.h"
 #include "server/store/store.h"
 
-// What the thread that reads another server's stream (REPLICAOF) says beside that server's own commands:
+// The replication link (REPLICAOF) sends these in addition to the source's own commands:
 //
-//     CLUSTER REPLICATED                              where the cluster is
+//     CLUSTER REPLICATED                              returns the position in the source's stream
 //     CLUSTER REPLICATED from to db                   begins a batch; StateMachine::run_transaction compares `from`
 //     CLUSTER REPLICATED BEGIN                        a dump follows
 //     CLUSTER REPLICATED KEY name deadline payload    one of its keys
-//     CLUSTER REPLICATED END                          it takes the place of what is here
+//     CLUSTER REPLICATED END                          the dump replaces the data
+//     CLUSTER REPLICATED LEFT-OUT reason              stands for a key or command that cannot be sent; always fails
 
 namespace redraft::commands {
 namespace {
+
+// Settings that are no directives. The second is empty unless a dump is being loaded.
+constexpr std::string_view kLeftOutOfData = "replicaof-left-out";
+constexpr std::string_view kLeftOutOfDump = "replicaof-left-out-of-dump";
+
+void set_left_out(store::Store& store, std::string_view name, const std::string& count) {
+  if (store.feature_level() >= kThirdLevel && store.setting(name).value_or("") != count) store.set_setting(name, count);
+}
 
 void stage_key(Context& context) {
   const std::optional<std::int64_t> wall_ms = integer_argument(context, 4);
@@ -28,10 +44,28 @@ void stage_key(Context& context) {
 
 void end_dump(Context& context) {
   context.store.adopt_staged();
+  if (const std::string count = context.store.setting(kLeftOutOfDump).value_or(""); !count.empty()) {
+    set_left_out(context.store, kLeftOutOfData, count);
+    set_left_out(context.store, kLeftOutOfDump, {});
+  }
   if (Effects* const effects = context.surroundings.effects()) effects->end();  // no command says what changed
 }
 
 }  // namespace
+
+std::uint64_t left_out_count(const store::Store& store) {
+  return store.setting_number(kLeftOutOfData, 0) + store.setting_number(kLeftOutOfDump, 0);
+}
+
+void count_left_out(store::Store& store) {
+  const std::string_view name = store.setting(kLeftOutOfDump).value_or("").empty() ? kLeftOutOfData : kLeftOutOfDump;
+  set_left_out(store, name, std::to_string(store.setting_number(name, 0) + 1));
+}
+
+void forget_left_out(store::Store& store) {
+  set_left_out(store, kLeftOutOfData, {});
+  set_left_out(store, kLeftOutOfDump, {});
+}
 
 void cluster_replicated(Context& context) {
   const std::size_t count = context.argument_count();
@@ -42,6 +76,7 @@ void cluster_replicated(Context& context) {
     context.store.set_setting(store::Store::kSourcePosition, context.argument(3));
   } else if (option_is(context, 2, "begin")) {
     context.store.drop_staged();
+    set_left_out(context.store, kLeftOutOfDump, "0");
   } else if (option_is(context, 2, "end")) {
     end_dump(context);
   } else {

@@ -91,6 +91,16 @@ Ranks TextRange::of(const store::SortedSet& set) const {
   return {first, behind > first ? behind - first : 0};
 }
 
+bool TextRange::is_before(std::string_view member) const {
+  if (min_.kind != Bound::Kind::kText) return min_.kind == Bound::Kind::kLast;
+  return min_.exclusive ? member <= min_.text : member < min_.text;
+}
+
+bool TextRange::is_after(std::string_view member) const {
+  if (max_.kind != Bound::Kind::kText) return max_.kind == Bound::Kind::kFirst;
+  return max_.exclusive ? member >= max_.text : member > max_.text;
+}
+
 // ---- Ranks
 
 std::optional<RankRange> RankRange::parse(Context& context, std::size_t start_at, std::size_t stop_at) {

@@ -47,6 +47,8 @@ class TextRange {
  public:
   [[nodiscard]] static std::optional<TextRange> parse(Context& context, std::size_t min_at, std::size_t max_at);
   [[nodiscard]] Ranks of(const store::SortedSet& set) const;
+  [[nodiscard]] bool is_before(std::string_view member) const;  // the member is less than the range
+  [[nodiscard]] bool is_after(std::string_view member) const;
 
  private:
   struct Bound {

@@ -102,6 +102,7 @@ Called ScriptCalls::run(const Command& command, std::span<const std::string_view
   inner.applying = context_.applying;
   inner.may_block = false;
   inner.from_script = true;
+  inner.from_source = context_.from_source;
   inner.budget = context_.budget;
   try {
     execute_charged(inner);

@@ -31,8 +31,12 @@ bool take_key_count(Context& context, std::string_view not_a_number, std::size_t
 
 scripting::Budget script_budget(const Context& context) {
   const scripting::Budget usual;
-  return {context.store.setting_number("script-memory-max", usual.memory_bytes),
-          context.store.setting_number("script-steps-max", usual.steps), context.level >= kThirdLevel};
+  // A source Redis has loaded its libraries already, so lowered limits do not apply to them.
+  const auto limit = [&](std::string_view name, std::uint64_t standard) {
+    return std::max(context.store.setting_number(name, standard), context.from_source ? standard : 0);
+  };
+  return {limit("script-memory-max", usual.memory_bytes), limit("script-steps-max", usual.steps),
+          context.level >= kThirdLevel};
 }
 
 ScriptHost& script_host(Context& context) {

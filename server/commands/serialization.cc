@@ -98,7 +98,7 @@ std::optional<rdb::Loaded> load_payload(Context& context, std::string_view paylo
     type = static_cast<std::uint8_t>(rdb::ValueType::kHashOfValkey);
   }
   Result<rdb::Loaded> loaded = rdb::load_value(context.store, type, reader, context.breather, context.level);
-  if (!loaded || !reader.at_end()) {
+  if (!loaded || (!reader.at_end() && !context.from_source)) {  // Redis ignores bytes after the value
     context.reply.error(reader.out_of_memory() ? kOverBudget : "ERR Bad data format");
     return std::nullopt;
   }

@@ -8,6 +8,7 @@
 #include "server/commands/effects.h"
 #include "server/commands/scores.h"
 #include "server/commands/sorted_set_results.h"
+#include "server/commands/source_lex_range.h"
 #include "server/commands/table/sorted_sets.h"
 
 // ZRANGE, which has become all range commands in one, its elder forms, ZRANGESTORE, counting and removal
@@ -145,7 +146,9 @@ void remove_range(Context& context, std::string_view event, RanksOf ranks_of) {
   store::SortedSet* set = nullptr;
   if (!find_for_write(context, key, set)) return;
   if (set == nullptr) return context.reply.integer(0);
-  const Ranks ranks = ranks_of(*set);
+  const std::optional<Ranks> known = ranks_of(*set);
+  if (!known) return;
+  const Ranks ranks = *known;
   Breaths breaths(context);
   for (std::uint64_t i = 0; i < ranks.count; ++i) {
     set->remove_at(ranks.first);
@@ -193,10 +196,15 @@ void zrangestore(Context& context) {
   if (!find_for_read(context, context.argument(2), set)) return;
   ScoredMembers members;
   if (set != nullptr) {
-    const Ranks ranks = query->of(*set);
-    members.reserve(ranks.count);
+    const std::optional<Ranks> ranks =
+        query->by == By::kText && needs_source_lex_range(context, *set)
+            ? source_lex_range(context, *set,
+                               {std::get<TextRange>(query->range), query->backwards, query->offset, query->limit})
+            : query->of(*set);
+    if (!ranks) return;
+    members.reserve(ranks->count);
     Breaths breaths(context);
-    set->visit(ranks.first, ranks.count, false, [&](std::string_view member, double score) {
+    set->visit(ranks->first, ranks->count, false, [&](std::string_view member, double score) {
       members.push_back({std::string(member), score});
       breaths.step();
       return true;
@@ -230,10 +238,11 @@ void zremrangebylex(Context& context) {
   if (!range) return;
   remove_range(context, "zremrangebylex", [&](const store::SortedSet& set) {
     // If the scores differ, the range is unspecified and Redis picks other members. Its replicas get the ranks.
-    const Ranks ranks = range->of(set);
-    if (Effects* const effects = context.surroundings.effects(); effects != nullptr && ranks.count > 0) {
-      effects->tell(context.db, {"ZREMRANGEBYRANK", context.argument(1), std::to_string(ranks.first),
-                                 std::to_string(ranks.first + ranks.count - 1)});
+    const std::optional<Ranks> ranks =
+        needs_source_lex_range(context, set) ? source_lex_range(context, set, {*range}) : range->of(set);
+    if (Effects* const effects = context.surroundings.effects(); effects != nullptr && ranks && ranks->count > 0) {
+      effects->tell(context.db, {"ZREMRANGEBYRANK", context.argument(1), std::to_string(ranks->first),
+                                 std::to_string(ranks->first + ranks->count - 1)});
     }
     return ranks;
   });

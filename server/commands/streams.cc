@@ -194,7 +194,7 @@ void xsetid(Context& context) {
   Stream* stream = nullptr;
   if (!find_stream_for_change(context, key, stream)) return;
   if (stream == nullptr) return context.reply.error(kNoSuchKey);
-  if (*last < stream->max_deleted_id()) {
+  if (*last < stream->max_deleted_id() && !context.from_source) {  // Redis 7.0 accepts this
     return context.reply.error("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id");
   }
   if (stream->size() > 0) {

@@ -41,8 +41,8 @@ class Deletion {
 
   Outcome remove(StreamId id, References references) {
     if (references == References::kAcknowledged && stream_.contains(id)) {
-      // What nobody reads in a group was acknowledged by none.
-      if (stream_.groups().empty() || is_needed(stream_, id)) return kReferenced;
+      // Without a group, no one has acknowledged the entry. Redis 8.8 deletes it nevertheless.
+      if ((stream_.groups().empty() && !context_.from_source) || is_needed(stream_, id)) return kReferenced;
     }
     if (references == References::kDelete) {
       for (const auto& [name, group] : stream_.groups()) acknowledge(*group, id);

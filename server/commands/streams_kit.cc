@@ -200,6 +200,8 @@ class EntryOptionsReader {
       return fail("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
     }
     if (!adds_ && !options_.trim) return fail("ERR syntax error, XTRIM must be called with a trimming strategy");
+    // Redis turns "~" into "=" for its replicas and its AOF, and leaves LIMIT in the command, where it has no effect.
+    if (context_.from_source) return true;
     if (limit_ && !(options_.trim && options_.trim->whole_nodes)) {
       return fail("ERR syntax error, LIMIT cannot be used without the special ~ option");
     }

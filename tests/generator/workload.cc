@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "server/commands/keyspace.h"
 #include "server/commands/watch.h"
 #include "server/replica/state/once.h"
 #include "tests/generator/checked_node.h"
@@ -152,7 +153,11 @@ void Workload::add_settings() {
   add_setting("proto-max-bulk-len", "1048576");
   if (choices_.one_in(4)) add_setting("maxmemory", kMaxMemory);
   imports_ = unrestricted_ && level_ >= commands::kSecondLevel && choices_.one_in(16);
-  if (imports_) log_internal(CommandId::kSetSetting, 0, {"1", std::string(store::Store::kSource), "source 6379"});
+  if (imports_) {
+    log_internal(
+        CommandId::kSetSetting, 0,
+        {"1", std::string(commands::kSourceStringMax), "1048576", std::string(store::Store::kSource), "source 6379"});
+  }
   if (choices_.one_in(2)) return;
   for (const std::string_view name : kEncodingSettings) {
     if (choices_.one_in(2)) add_setting(std::string(name), choices_.pick({"4", "0", "1", "16", "100", "2000"}));

@@ -100,7 +100,9 @@ void save_set(const store::Set& set, std::string& to, store::Steps& steps) {
 // Deadlines as distances from the earliest, which stands in front; 0 is none.
 void save_hash_with_deadlines(const store::Store& store, const store::Hash& hash, std::string& to,
                               store::Steps& steps) {
-  const std::uint64_t earliest = hash.expiring().next_after(store.clock_ms());
+  // Fields in a source's data stay after their expiry time, until the source deletes them.
+  const std::uint64_t earliest =
+      store.follows() ? hash.expiring().earliest_ms() : hash.expiring().next_after(store.clock_ms());
   put_type(to, ValueType::kHashDeadlines);
   append_little(to, store.to_wall_ms(earliest));
   put_length(to, hash.size());

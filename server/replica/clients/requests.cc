@@ -276,7 +276,9 @@ bool Clients::take(Session& session, Arguments arguments) {
   if (out_of_memory(session, *command)) {
     return refuse(session, command, "OOM command not allowed when used memory > 'maxmemory'.");
   }
-  if (group_.leading() && !commands::libraries_load_in_time(*command, arguments, state_.scripts(), state_.breather())) {
+  // Libraries from the source of REPLICAOF have no time limit, as in Redis.
+  if (group_.leading() && !session.address().own_process &&
+      !commands::libraries_load_in_time(*command, arguments, state_.scripts(), state_.breather())) {
     return refuse(session, command, commands::kLoadTimeout);
   }
   if (command->id == CommandId::kClientOnce) return take_once(session, *command, arguments);

@@ -1,3 +1,6 @@
+#include <algorithm>
+
+#include "server/commands/replicated.h"
 #include "server/replica/node/node.h"
 #include "server/replica/node/node_actions.h"
 
@@ -22,6 +25,10 @@ local::NodeView NodeActions::view() const {
   view.loading_bytes_total = node_.loading().bytes_total;
   view.loading_bytes_read = node_.loading().bytes_read;
   view.source = node_.host().source();
+  if (const store::Store* const store = node_.group().state().store(); store != nullptr && store->follows()) {
+    // Below feature level 3 there is only the link's own count.
+    view.source.left_out = std::max(view.source.left_out, commands::left_out_count(*store));
+  }
   view.archive = node_.host().archive();
   if (node_.group().raft() != nullptr) view_raft(view);
   view.audit = {.running = node_.group().audits().in_pass(),

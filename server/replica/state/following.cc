@@ -1,3 +1,4 @@
+#include "server/commands/replicated.h"
 #include "server/commands/scripts.h"
 #include "server/replica/state/state_machine.h"
 
@@ -15,6 +16,7 @@ bool StateMachine::follow(commands::Context& context, std::string_view source) {
   if (source.empty() && store_->follows()) {
     store_->set_setting(store::Store::kSourcePosition, {});
     store_->drop_staged();
+    commands::forget_left_out(*store_);
   }
   if (source.empty() || store_->follows()) return true;
   if (store_->has_data() || !store_->scripts().libraries().empty()) {

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/planted.h"
 #include "resp/number.h"
+#include "server/commands/replicated.h"
 #include "server/commands/transient_memory.h"
 #include "server/commands/watch.h"
 #include "server/replica/state/queued_changes.h"
@@ -95,6 +96,7 @@ void StateMachine::run_transaction(commands::Context& context) {
     return;
   }
   replicating_ = batch.has_value();
+  context.from_source = replicating_ && context.level >= commands::kThirdLevel;
   run_queued_commands(context, batch ? batch->db : context.db, lacks_memory);
   replicating_ = false;
 }
@@ -152,7 +154,11 @@ void StateMachine::run_queued(commands::Context& context, const Command& command
   context.command = &command;
   context.arguments = arguments;
   context.may_block = false;
+  const std::size_t begin = context.reply.out().size();
   commands::execute(context);
+  if (context.from_source && std::string_view(context.reply.out()).substr(begin).starts_with('-')) {
+    commands::count_left_out(*store_);
+  }
 }
 
 void StateMachine::run_change_for_all(commands::Context& context, const Command& command, Arguments arguments) {
