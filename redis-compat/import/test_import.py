@@ -25,6 +25,11 @@ def database(number):
     return b"\xfe" + bytes([number])
 
 
+def module_id(name):
+    letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+    return sum(letters.index(letter) << (58 - 6 * i) for i, letter in enumerate(name)).to_bytes(8, "big")
+
+
 def dump(*items, version=9):
     return b"REDIS%04d" % version + b"".join(items) + b"\xff" + bytes(8)
 
@@ -100,9 +105,7 @@ class Import(unittest.TestCase):
         self.assertEqual(self.node.ask("MGET", "a", "b"), [b"1", b"2"])
 
     def test_search_indexes_are_reported_as_left_out(self):
-        letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-        module_id = sum(letters.index(letter) << (58 - 6 * i) for i, letter in enumerate("ft_index0"))
-        header = b"\xf7\x81" + module_id.to_bytes(8, "big") + b"\x02\x01"
+        header = b"\xf7\x81" + module_id("ft_index0") + b"\x02\x01"
         self.assertEqual(self.load(dump(header + b"\x02\x00\x00", string(b"a", b"1"))), (0, ""))
         status, error = self.load(dump(header + b"\x02\x01\x05" + text(b"idx") + b"\x00", string(b"b", b"2")))
         self.assertEqual((status, error), (1, "search indexes: left out, the module RediSearch has defined 1\n"))
@@ -216,6 +219,109 @@ class Import(unittest.TestCase):
                 self.assertEqual(self.node.ask("GET", "before"), b"1")
                 self.assertEqual(self.node.ask("XLEN", "after"), 1)
                 self.assertEqual(self.node.ask("FCALL", "f", "0"), 1)
+
+    def load_directory(self, files):
+        """(exit status, standard error) for a directory with {name: content}."""
+        with tempfile.TemporaryDirectory() as directory:
+            for name, content in files.items():
+                Path(directory, name).write_bytes(content)
+            done = subprocess.run([SERVER, "--import", directory, f"127.0.0.1:{self.port}"], capture_output=True,
+                                  text=True, timeout=90, check=False)
+        return done.returncode, done.stderr
+
+    def test_history_files_are_skipped_and_the_base_file_comes_first(self):
+        manifest = (b"# a comment\nfile old.aof seq 1 type h startoffset 0 endoffset 2100\n"
+                    b"file deleted.aof seq 1 type h\n"
+                    b"file new.aof seq 2 type i startoffset 2100\ntype b seq 2 file base.rdb\n")
+        files = {"a.manifest": manifest, "temp-a.manifest": b"file old.aof seq 1 type i\n",
+                 "base.rdb": dump(string(b"n", b"100")), "old.aof": command("INCR", "n") * 100,
+                 "new.aof": command("INCR", "n")}
+        self.assertEqual(self.load_directory(files), (0, ""))
+        self.assertEqual(self.node.ask("GET", "n"), b"101")
+
+    def test_file_names_that_redis_quotes_are_found(self):
+        with RedisServer("--appendonly", "yes", "--appendfilename", "my \"caf\u00e9\"\tfile.aof") as redis:
+            with redis.connect() as there:
+                there.ask("SET", "k", "v")
+            files = {path.name: path.read_bytes() for path in (redis.directory / "appendonlydir").iterdir()}
+        self.assertEqual(self.load_directory(files), (0, ""))
+        self.assertEqual(self.node.ask("GET", "k"), b"v")
+
+    def test_a_directory_that_redis_would_not_load_is_refused(self):
+        first, second = b"file 1.aof seq 1 type i\n", b"file 2.aof seq 2 type i\n"
+        whole = {"a.manifest": first + second, "1.aof": command("INCR", "n"), "2.aof": command("INCR", "n")}
+        for change, sentence in (({"a.manifest": first + first}, "line 2: seq does not increase"),
+                                 ({"a.manifest": first + second[:-10]}, "line 2: expected"),
+                                 ({"a.manifest": first + b"file 2.aof seq 2 type x\n"}, "line 2: expected"),
+                                 ({"a.manifest": (first + second).replace(b"type i", b"type b")}, "a second base"),
+                                 ({"a.manifest": first + b"file 3.aof seq 3 type i\n"}, "3.aof"),
+                                 ({"b.manifest": first}, "several manifests"),
+                                 ({"1.aof": command("MULTI") + command("INCR", "n")}, "a transaction is cut off")):
+            with self.subTest(change):
+                status, error = self.load_directory(whole | change)
+                self.assertEqual(status, 1)
+                self.assertIn(sentence, error)
+        self.assertEqual(self.node.ask("DBSIZE"), 0)
+
+    def test_corruption_does_not_pass_for_the_end_of_the_file(self):
+        first, rest = command("SET", "a", "1"), command("SET", "b", "2") * 3
+        for content, sentence in ((first + rest.replace(b"$1", b"$9991", 1), "corrupt at byte 27"),
+                                  (first + bytes(100), "corrupt at byte 27"),
+                                  (dump(string(b"a", b"1")) + b"+" + rest[1:], "bytes that are not commands"),
+                                  (dump(string(b"a", b"1")) * 2, "bytes that are not commands")):
+            with self.subTest(content):
+                status, error = self.load(content)
+                self.assertEqual(status, 1)
+                self.assertIn(sentence, error)
+        self.assertEqual(self.node.ask("DBSIZE"), 0)
+        self.assertEqual(self.load(dump(string(b"a", b"1")) + b"5f" * 20), (0, ""))  # from `redis-cli --rdb -`
+
+    def test_nothing_is_dropped_silently(self):
+        valkey_search = b"\xf7\x81" + module_id("Vk-Search") + b"\x02\x02\x02\x01\x00"
+        metadata = b"\xf3\x01KEYM\x02\x07\x00"
+        for content, sentence in ((command("XGROUP", "NEWER", "x"), "the command XGROUP is unknown"),
+                                  (command("SETRANGE", "r", 1 << 50, "z"), "r: left out, ERR string exceeds"),
+                                  (command("SELECT", 2000) + command("SET", "k", "v"), "only the first 1024"),
+                                  (dump(valkey_search), "search indexes: left out"),
+                                  (dump(metadata + string(b"k", b"v"), version=13), "key metadata: left out")):
+            with self.subTest(content):
+                status, error = self.load(content)
+                self.assertEqual(status, 1)
+                self.assertIn(sentence, error)
+
+    def test_an_expiry_time_of_zero_is_in_the_past(self):
+        self.assertEqual(self.load(dump(b"\xfc" + bytes(8) + string(b"k", b"v"))), (0, ""))
+        self.assertEqual(self.node.ask("EXISTS", "k"), 0)
+
+    def test_evicted_keys_are_a_failure(self):
+        self.node.ask("CONFIG", "SET", "maxmemory", "1mb", "maxmemory-policy", "allkeys-random")
+        self.addCleanup(self.node.ask, "CONFIG", "SET", "maxmemory", "0", "maxmemory-policy", "noeviction")
+        value = b"\x80" + (50000).to_bytes(4, "big") + bytes(50000)
+        status, error = self.load(dump(*(b"\x00" + text(b"k%d" % i) + value for i in range(40))))
+        self.assertEqual(status, 1)
+        self.assertIn("keys during the import, so some may be missing", error)
+        self.node.ask("FLUSHALL")
+        self.assertEqual(self.load(dump(string(b"k", b"v"))), (0, ""))
+
+    def test_a_hash_in_which_a_field_has_expired_since(self):
+        log = command("HSETEX", "h", "PXAT", 1000, "FIELDS", 1, "old", 1)
+        log += command("HSETEX", "h", "PXAT", LATER, "FIELDS", 1, "new", 2)
+        self.assertEqual(self.load(log), (0, ""))
+        self.assertEqual(self.node.ask("HPEXPIRETIME", "h", "FIELDS", 2, "old", "new"), [-2, LATER])
+
+    def test_forms_that_newer_servers_write(self):
+        """As Redis 8.8 and Valkey 9.1 have written them. A client still gets an error."""
+        forms = [f"HPEXPIREAT h {LATER} FIELDS 2 a b NX", f"HPEXPIREAT h {LATER + 1} XX LT FIELDS 2 a c",
+                 f"HSETEX h FIELDS 1 d 4 PXAT {LATER + 2} FNX", f"HPEXPIREAT h {1 << 47} FIELDS 1 e",
+                 "XADD x ACKED IDMP p m MAXLEN = 2 LIMIT 5 3-1 f v", "XIDMPRECORD x p m 3-1"]
+        log = [f"HSETEX h PXAT {LATER + 5} FIELDS 1 a 1", "HSET h b 2 c 3 e 5", "XADD x 1-1 f v", "XADD x 2-1 f v",
+               *forms, "XDELEX x ACKED IDS 1 2-1"]
+        self.assertEqual(self.load(b"".join(command(*line.split()) for line in log)), (0, ""))
+        self.assertEqual(self.node.ask("HPEXPIRETIME", "h", "FIELDS", 5, *"abcde"),
+                         [LATER + 1, LATER, -1, LATER + 2, 1 << 47])
+        self.assertEqual(self.node.ask("XRANGE", "x", "-", "+"), [[b"3-1", [b"f", b"v"]]])
+        for line in forms:
+            self.assertTrue(self.node.call(*line.split()).is_error, line)
 
     def test_libraries_as_editors_save_them(self):
         for first in (b"#!lua name=f \n", b"#!lua name=f\r\n"):

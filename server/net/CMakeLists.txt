@@ -23,7 +23,7 @@ target_link_libraries(proxy PUBLIC conversation net_transport)
 # The tool that loads an RDB file through the log of a running cluster.
 # and what REPLICAOF has of it.
 add_library(import import/append_only_file.cc import/batch.cc import/blocking_client.cc import/dump_request.cc import/follower.cc import/importer.cc
-  import/items.cc import/mapped_file.cc import/node_door.cc import/rdb_file.cc import/replication.cc import/source.cc import/spool.cc import/tool_options.cc)
+  import/items.cc import/manifest.cc import/mapped_file.cc import/node_door.cc import/rdb_file.cc import/replication.cc import/source.cc import/spool.cc import/tool_options.cc)
 target_link_libraries(import PUBLIC basics resp commands net_tls Threads::Threads PRIVATE log ZLIB::ZLIB)
 
 # The tools that bring a running node's data out.

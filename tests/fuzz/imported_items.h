@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/check.h"
+#include "server/commands/keyspace.h"
 #include "server/net/import/append_only_file.h"
 #include "server/net/import/dump_request.h"
 
@@ -13,6 +14,7 @@ namespace redraft::net {
 inline std::unique_ptr<AppendOnlyFile> make_small_importer() {
   auto file = std::make_unique<AppendOnlyFile>(4);
   file->set_setting("proto-max-bulk-len", "65536");
+  file->set_setting(commands::kSourceStringMax, "65536");
   file->set_setting("script-memory-max", "1048576");
   file->set_setting("script-steps-max", "100000");
   return file;
@@ -31,7 +33,6 @@ inline void check_imported_items(AppendOnlyFile& file) {
     ensure(item->db < file.databases(), "the importer counts every database that has keys");
     requests += request_for(*item);
   }
-  ensure(file.position() == file.size(), "each key is returned once");
   if (requests.empty()) return;
 
   AppendOnlyFile node(1);

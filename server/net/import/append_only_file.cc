@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/check.h"
 #include "base/random.h"
 #include "resp/number.h"
 #include "resp/parser.h"
@@ -23,6 +24,28 @@ constexpr std::size_t kHeldMin = 64;
 std::uint64_t wall_ms() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
+}
+
+// Whether a line of `bytes`, other than the first, looks like the start of a command: "*<count>\r\n$".
+bool has_later_command(std::string_view bytes) {
+  constexpr std::string_view kStart = "\r\n*";
+  for (std::size_t at = bytes.find(kStart); at != std::string_view::npos; at = bytes.find(kStart, at + 1)) {
+    const std::size_t end = bytes.find_first_not_of("0123456789", at + kStart.size());
+    if (end != std::string_view::npos && bytes.substr(end).starts_with("\r\n$")) return true;
+  }
+  return false;
+}
+
+// Checks that `tail`, the bytes from `place` on that are no whole command, is a torn write and not corruption.
+Status check_torn_tail(std::string_view tail, const std::string& place) {
+  // The parser waits for a CR that never comes, so such a file would pass for one command that is cut off.
+  if (const std::size_t end = tail.find('\n'); end != std::string_view::npos && !tail.substr(0, end).ends_with('\r')) {
+    return Error{ErrorCode::kInvalid,
+                 "the line at byte " + place + " ends with LF instead of CRLF: was the file converted as text?"};
+  }
+  if ((tail.starts_with('*') || tail.starts_with('#')) && !has_later_command(tail)) return Done{};
+  return Error{ErrorCode::kInvalid, "the file is corrupt at byte " + place +
+                                        ". `redis-check-aof --fix` cuts it there, and all later commands are lost"};
 }
 
 }  // namespace
@@ -45,9 +68,7 @@ Status AppendOnlyFile::load(RdbFile& dump) {
       continue;
     }
     db_ = static_cast<std::uint32_t>(item->db);
-    const std::string request = request_for(*item);
-    auto parser = resp::RequestParser::without_limits();
-    if (parser.parse(request) == resp::RequestParser::Outcome::kRequest) run(parser.arguments());
+    run_request(request_for(*item));
   }
   db_ = 0;
   return Done{};
@@ -68,17 +89,14 @@ Status AppendOnlyFile::replay(std::string_view commands, bool last) {
     if (outcome == resp::RequestParser::Outcome::kError) {
       return Error{ErrorCode::kInvalid, "the commands make no sense near byte " + place};
     }
+    if (commands.empty() && !in_transaction_) return Done{};
+    if (Status torn = commands.empty() ? Status(Done{}) : check_torn_tail(commands, place); !torn) return torn;
+    const std::string what = commands.empty() ? "transaction" : "command";
+    if (!last) return Error{ErrorCode::kInvalid, "a " + what + " is cut off at byte " + place};
+    std::fprintf(stderr, "the last %s is cut off at byte %s and left out, as Redis does\n", what.c_str(),
+                 place.c_str());
     in_transaction_ = false;
     queued_.clear();
-    if (commands.empty()) return Done{};
-    // The parser waits for a CR that never comes, so such a file would pass for one command that is cut off.
-    if (const std::size_t end = commands.find('\n');
-        end != std::string_view::npos && !commands.substr(0, end).ends_with('\r')) {
-      return Error{ErrorCode::kInvalid,
-                   "the line at byte " + place + " ends with LF instead of CRLF: was the file converted as text?"};
-    }
-    if (!last) return Error{ErrorCode::kInvalid, "a command is cut off at byte " + place};
-    std::fprintf(stderr, "the last command is cut off at byte %s and left out, as Redis does\n", place.c_str());
     return Done{};
   }
 }
@@ -90,10 +108,7 @@ void AppendOnlyFile::take(Words words, std::string_view request) {
     in_transaction_ = true;
   } else if (is("exec")) {
     in_transaction_ = false;
-    for (const std::string_view queued : std::exchange(queued_, {})) {
-      auto parser = resp::RequestParser::without_limits();
-      if (parser.parse(queued) == resp::RequestParser::Outcome::kRequest) run(parser.arguments());
-    }
+    for (const std::string_view queued : std::exchange(queued_, {})) run_request(queued);
   } else if (in_transaction_) {
     queued_.push_back(request);
   } else {
@@ -101,7 +116,14 @@ void AppendOnlyFile::take(Words words, std::string_view request) {
   }
 }
 
+void AppendOnlyFile::run_request(std::string_view request) {
+  auto parser = resp::RequestParser::without_limits();
+  ensure(parser.parse(request) == resp::RequestParser::Outcome::kRequest, "a request that is run later is whole");
+  run(parser.arguments());
+}
+
 void AppendOnlyFile::run(Words words) {
+  if (holds_no_data(words)) return;
   const commands::Command* command = commands::find_command(words);
   if (command != nullptr && command->id == commands::CommandId::kSelect && words.size() == 2) {
     const std::uint64_t db = resp::parse_uint64(words[1]).value_or(store_.database_count());
@@ -109,9 +131,11 @@ void AppendOnlyFile::run(Words words) {
     db_ = static_cast<std::uint32_t>(std::min<std::uint64_t>(db, store_.database_count() - 1));
     return;
   }
-  if (command == nullptr) return leave_out(words, "the command " + std::string(words[0]) + " is unknown here");
+  if (command == nullptr || command->is_container) {
+    return leave_out(words, "the command " + std::string(words[0]) + " is unknown here");
+  }
   if (!commands::arity_fits(*command, words.size())) return leave_out(words, "its arguments are too few or too many");
-  if (command->handler == nullptr) return;  // of no data
+  if (command->handler == nullptr) return;  // PUBLISH and the like
   std::string output;
   resp::Writer reply(output, resp::Writer::Protocol::kResp2);
   store_.begin_entry(++index_, clock_ms_);
@@ -124,7 +148,9 @@ void AppendOnlyFile::run(Words words) {
   context.index = index_;
   context.applying = true;
   context.may_block = false;
+  context.from_source = true;
   commands::execute(context);
+  ensure(!context.blocked, "no command of an append-only file blocks");
   store_.free_some(kHeldMin);
   if (output.starts_with("-")) leave_out(words, output.substr(1, output.find('\r') - 1));
 }
@@ -138,6 +164,7 @@ void AppendOnlyFile::leave_out(Words words, const std::string& why) {
 }
 
 void AppendOnlyFile::replayed() {
+  ensure(queued_.empty() && !in_transaction_, "every transaction has run or was reported as cut off");
   for (std::uint32_t db = 0; db < store_.database_count(); ++db) {
     size_ += store_.counts(db).keys;
     // MOVE, COPY and SWAPDB fill databases that were never selected.
@@ -170,7 +197,10 @@ Result<RdbItem> AppendOnlyFile::next() {
     }
     if (cursor_ == 0) ++walked_db_;
   }
-  if (held_.empty()) return RdbItem{};
+  if (held_.empty()) {
+    ensure(position_ == size_, "each key of the replayed file is returned exactly once");
+    return RdbItem{};
+  }
   given_ = true;
   Held& held = held_.front();
   if (held.item.kind == RdbItem::Kind::kKey) ++position_;

@@ -24,11 +24,11 @@ class AppendOnlyFile final : public Items, private commands::Surroundings, priva
 
   explicit AppendOnlyFile(std::uint32_t databases_max = kDatabasesMax);
 
-  // Changes a limit under which the commands run, such as proto-max-bulk-len.
+  // Changes a limit under which the commands run, such as script-steps-max.
   void set_setting(std::string_view name, std::string_view value) { store_.set_setting(name, value); }
 
   [[nodiscard]] Status load(RdbFile& dump);
-  // In the last file a command may be cut off, by a power failure: it is left out, as Redis does.
+  // The last file may end in a torn command or transaction, which is left out, as Redis does.
   [[nodiscard]] Status replay(std::string_view commands, bool last);
   void replayed();
 
@@ -47,6 +47,7 @@ class AppendOnlyFile final : public Items, private commands::Surroundings, priva
   };
 
   void take(Words words, std::string_view request);
+  void run_request(std::string_view request);
   void run(Words words);
   void leave_out(Words words, const std::string& why);
   void hold(std::uint32_t db, const store::Key& key);

@@ -3,12 +3,15 @@
 #include <string_view>
 #include <vector>
 
+#include "base/check.h"
+#include "server/commands/letter_case.h"
 #include "server/commands/rdb/values.h"
 #include "server/net/import/node_door.h"
 
 namespace redraft::net {
 
 std::string payload_of(const RdbItem& item) {
+  ensure(item.kind == RdbItem::Kind::kKey, "only a key has a payload");
   const bool valkey = item.type == static_cast<std::uint8_t>(rdb::ValueType::kHashOfValkey);
   const bool expires = item.type >= static_cast<std::uint8_t>(rdb::ValueType::kHashDeadlinesEarly);
   std::string payload(1, static_cast<char>(valkey ? rdb::kHashInValkey : item.type));
@@ -18,6 +21,10 @@ std::string payload_of(const RdbItem& item) {
                              : expires ? rdb::kVersionOfDeadlines
                                        : rdb::kVersionOfActivity);
   return payload;
+}
+
+bool holds_no_data(std::span<const std::string_view> words) {
+  return commands::equals_ignoring_case(words.front(), "xidmprecord");
 }
 
 std::string request_for(const RdbItem& item) {

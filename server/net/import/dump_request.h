@@ -1,6 +1,8 @@
 #pragma once
 
+#include <span>
 #include <string>
+#include <string_view>
 
 #include "server/net/import/rdb_file.h"
 
@@ -10,5 +12,8 @@ namespace redraft::net {
 [[nodiscard]] std::string request_for(const RdbItem& item);
 // A key's value as DUMP would give it.
 [[nodiscard]] std::string payload_of(const RdbItem& item);
+// Whether a command of the source can be skipped. XIDMPRECORD restores the ids that XADD IDMP has seen recently, which
+// are not taken from a dump either.
+[[nodiscard]] bool holds_no_data(std::span<const std::string_view> words);
 
 }  // namespace redraft::net

@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/check.h"
 #include "resp/number.h"
 #include "server/net/import/dump_request.h"
 #include "server/net/import/node_door.h"
@@ -26,6 +27,14 @@ bool not_executed(std::string_view error) {
   return std::ranges::any_of(kWords, [&](std::string_view word) { return error.starts_with(word); });
 }
 
+// Returns the value of a field in the text of INFO, or an empty string.
+std::string_view info_field(std::string_view info, std::string_view name) {
+  const std::size_t at = info.find("\n" + std::string(name) + ":");
+  if (at == std::string_view::npos) return {};
+  const std::string_view rest = info.substr(at + name.size() + 2);
+  return rest.substr(0, rest.find('\r'));
+}
+
 }  // namespace
 
 int Importer::run() {
@@ -37,6 +46,7 @@ int Importer::run() {
   last_answer_ = last_shown_ = std::chrono::steady_clock::now();
   Status loaded = check_server(**items);
   if (loaded) loaded = load(**items);
+  if (loaded) loaded = check_evictions();
   show_progress(loaded ? (*items)->size() : (*items)->position(), (*items)->size(), true);
   if (!loaded) std::fprintf(stderr, "%s\n", loaded.error().message.c_str());
   return loaded.ok() && failed_ == 0 && left_out_ == 0 ? 0 : 1;
@@ -46,7 +56,7 @@ Status Importer::load(Items& items) {
   for (;;) {
     const Result<RdbItem> item = items.next();
     if (!item) return item.error();
-    if (item->kind == RdbItem::Kind::kEnd) return settle(0);
+    if (item->kind == RdbItem::Kind::kEnd) break;
     if (item->kind == RdbItem::Kind::kLeftOut) {
       leave_out(RdbItem::text(item->key), item->reason);
       continue;
@@ -55,6 +65,10 @@ Status Importer::load(Items& items) {
     if (Status settled = settle(kUnansweredMax); !settled) return settled;
     show_progress(items.position(), items.size(), false);
   }
+  if (Status settled = settle(0); !settled) return settled;
+  ensure(bytes_ == 0 && sent_ == 0, "no request is in flight at the end");
+  ensure(keys_ + libraries_ + failed_ == added_, "every request was answered exactly once");
+  return Done{};
 }
 
 // Without a reason: an empty key, which Redis would not have either.
@@ -93,10 +107,7 @@ Status Importer::check_room(std::uint64_t bytes) {
   const Result<resp::Reply> reply = ask({"INFO", "memory", "raft"});
   if (!reply || reply->type == resp::Reply::Type::kError) return Done{};
   const auto number = [&](std::string_view name) {
-    const std::size_t at = reply->text.find("\n" + std::string(name) + ":");
-    if (at == std::string::npos) return std::uint64_t{0};
-    const std::string_view rest = std::string_view(reply->text).substr(at + name.size() + 2);
-    return resp::parse_uint64(rest.substr(0, rest.find('\r'))).value_or(0);
+    return resp::parse_uint64(info_field(reply->text, name)).value_or(0);
   };
   const auto refuse = [&](std::uint64_t room, const std::string& of) {
     return Error{ErrorCode::kInvalid, "nothing was imported: there are " + std::to_string(bytes >> 20) +
@@ -112,6 +123,25 @@ Status Importer::check_room(std::uint64_t bytes) {
   return Done{};
 }
 
+// Returns the number of keys that the node has evicted since the first call that reached it. A user who may not run
+// INFO gets 0.
+Result<std::uint64_t> Importer::count_evictions() {
+  const Result<resp::Reply> reply = ask({"INFO", "server", "stats"});
+  if (!reply) return reply.error();
+  const std::uint64_t evicted = resp::parse_uint64(info_field(reply->text, "evicted_keys")).value_or(0);
+  const std::uint64_t before = evicted_before_.emplace(info_field(reply->text, "run_id"), evicted).first->second;
+  return evicted - std::min(before, evicted);
+}
+
+// Under an eviction policy every RESTORE succeeds, at the cost of keys that were imported earlier.
+Status Importer::check_evictions() {
+  const Result<std::uint64_t> evicted = count_evictions();
+  if (!evicted) return Error{ErrorCode::kIo, "cannot check whether keys were evicted: " + evicted.error().message};
+  if (*evicted == 0) return Done{};
+  return Error{ErrorCode::kInvalid, "the server evicted " + std::to_string(*evicted) +
+                                        " keys during the import, so some may be missing: raise maxmemory"};
+}
+
 void Importer::add(const RdbItem& item) {
   Request request;
   request.db = item.db;
@@ -125,6 +155,7 @@ void Importer::add(const RdbItem& item) {
     return leave_out(request.name, "it takes " + std::to_string((request.bytes.size() >> 20) + 1) +
                                        "mb for proto-max-bulk-len and client-query-buffer-limit");
   }
+  ++added_;
   bytes_ += request.bytes.size();
   requests_.push_back(std::move(request));
 }
@@ -163,6 +194,12 @@ Status Importer::connect() {
   sent_ = 0;
   db_.reset();
   if (Status connected = client_.connect(address_); !connected) return connected;
+  if (Status authenticated = authenticate(); !authenticated) return authenticated;
+  const Result<std::uint64_t> evicted = count_evictions();
+  return evicted ? Status(Done{}) : Status(evicted.error());
+}
+
+Status Importer::authenticate() {
   if (options_.password.empty()) return Done{};
   std::vector<std::string_view> words{"AUTH", options_.password};
   if (!options_.user.empty()) words.insert(words.begin() + 1, options_.user);
@@ -198,6 +235,8 @@ Status Importer::send_new() {
 }
 
 void Importer::take_reply(const resp::Reply& reply) {
+  ensure(sent_ > 0 && sent_ <= requests_.size(), "a reply belongs to a request that was sent on this connection");
+  ensure(db_ == requests_.front().db, "a request runs in its own database");
   const bool refused = reply.type == resp::Reply::Type::kError;
   if (refused && reply.text.starts_with("MOVED ")) {
     const Result<ServerAddress> leader = ServerAddress::parse(reply.text.substr(reply.text.rfind(' ') + 1));

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -46,12 +47,15 @@ class Importer {
   [[nodiscard]] Status check_server(const Items& items);
   [[nodiscard]] Status check_room(std::uint64_t bytes);
   [[nodiscard]] std::optional<std::uint64_t> setting(std::string_view name);
+  [[nodiscard]] Result<std::uint64_t> count_evictions();
+  [[nodiscard]] Status check_evictions();
   void leave_out(const std::string& name, const std::string& reason);
   void add(const RdbItem& item);
   // Until no more than so many bytes are unanswered.
   [[nodiscard]] Status settle(std::size_t bytes_max);
-  // These three: kInvalid is the server's refusal, which ends the import; all else is tried again.
+  // For these four, kInvalid is a refusal by the server and ends the import. Other errors are retried.
   [[nodiscard]] Status connect();
+  [[nodiscard]] Status authenticate();
   [[nodiscard]] Status select(std::uint64_t db);
   [[nodiscard]] Status send_new();
   [[nodiscard]] Result<resp::Reply> ask(const std::vector<std::string_view>& words);
@@ -76,6 +80,8 @@ class Importer {
   std::string trouble_;  // why the last try failed; told once
   std::uint64_t sent_bytes_ = 0;
   std::uint64_t shown_bytes_ = 0;  // of those, when progress was shown last
+  std::map<std::string, std::uint64_t> evicted_before_;  // by the run_id of each node that was reached
+  std::uint64_t added_ = 0;                              // requests in all
   std::uint64_t keys_ = 0;
   std::uint64_t libraries_ = 0;
   std::uint64_t failed_ = 0;

@@ -1,15 +1,12 @@
 #include "server/net/import/items.h"
 
-#include <sys/stat.h>
-
-#include <algorithm>
 #include <filesystem>
-#include <fstream>
-#include <sstream>
+#include <system_error>
 #include <utility>
 #include <vector>
 
 #include "server/net/import/append_only_file.h"
+#include "server/net/import/manifest.h"
 #include "server/net/import/mapped_file.h"
 
 namespace redraft::net {
@@ -33,35 +30,18 @@ bool is_log(std::string_view bytes) {
   return bytes.starts_with("*") || bytes.starts_with("#");
 }
 
-// Lines "file <name> seq <number> type <b, i or h>" (redis/redis:src/aof.c); h is history.
-Result<std::vector<std::string>> read_manifest(const std::filesystem::path& path) {
-  std::ifstream file(path);
-  std::vector<std::string> names;
-  for (std::string line; std::getline(file, line);) {
-    std::istringstream words(line);
-    std::string name;
-    std::string type;
-    for (std::string key; words >> key;) {
-      if (key.starts_with("#")) break;
-      words >> (key == "file" ? name : type);
-    }
-    if (name.size() > 1 && name.front() == '"' && name.back() == '"') name = name.substr(1, name.size() - 2);
-    if (!name.empty() && type != "h") names.push_back((path.parent_path() / name).string());
-  }
-  if (!names.empty()) return names;
-  return Error{ErrorCode::kInvalid, path.string() + " names no file"};
+// A dump may be followed by padding, or by the 40 hex digits that end a diskless transfer (`redis-cli --rdb -`).
+// Anything else may be data: a second dump, or commands whose first byte is corrupt.
+bool is_padding(std::string_view bytes) {
+  constexpr std::size_t kMarkSize = 40;
+  constexpr std::string_view kBlanks(" \t\r\n\0", 5);
+  if (bytes.find_first_not_of(kBlanks) == std::string_view::npos) return true;
+  return bytes.size() <= kMarkSize && bytes.find_first_of("$\xff") == std::string_view::npos;
 }
 
-Result<std::vector<std::string>> files_of(const std::string& path) {
+bool is_empty_file(const std::string& path) {
   std::error_code ignored;
-  if (std::filesystem::is_directory(path, ignored)) {
-    for (const auto& entry : std::filesystem::directory_iterator(path, ignored)) {
-      if (entry.path().extension() == ".manifest") return read_manifest(entry.path());
-    }
-    return Error{ErrorCode::kInvalid, path + " is a directory without the manifest of an append-only file"};
-  }
-  if (path.ends_with(".manifest")) return read_manifest(path);
-  return std::vector<std::string>{path};
+  return std::filesystem::file_size(path, ignored) == 0;
 }
 
 Error about(const std::string& path, const Error& error) {
@@ -71,19 +51,24 @@ Error about(const std::string& path, const Error& error) {
 }  // namespace
 
 Result<std::unique_ptr<Items>> open_items(const std::string& path) {
-  const Result<std::vector<std::string>> names = files_of(path);
+  const bool has_manifest = names_manifest(path);
+  const Result<std::vector<std::string>> names = has_manifest ? files_in_manifest(path) : std::vector{path};
   if (!names) return names.error();
   auto log = std::make_unique<AppendOnlyFile>();
   for (const std::string& name : *names) {
     const bool last = &name == &names->back();
+    if (has_manifest && is_empty_file(name)) continue;
     Result<MappedFile> file = MappedFile::open(name);
-    if (!file && names->size() > 1 && std::filesystem::exists(name) && std::filesystem::file_size(name) == 0) continue;
     if (!file) return file.error();
     std::string_view commands = file->bytes();
     if (!is_log(commands)) {
       Result<RdbFile> dump = RdbFile::check(commands);
       if (!dump) return about(name, dump.error());
       commands = dump->behind();
+      if (!is_log(commands) && !is_padding(commands)) {
+        return about(name, {ErrorCode::kInvalid, "the dump is followed by " + std::to_string(commands.size()) +
+                                                     " bytes that are not commands"});
+      }
       if (names->size() == 1 && !is_log(commands)) {
         return std::unique_ptr<Items>(std::make_unique<Dump>(std::move(*file), *dump));
       }
@@ -93,6 +78,11 @@ Result<std::unique_ptr<Items>> open_items(const std::string& path) {
     if (Status replayed = log->replay(commands, last); !replayed) return about(name, replayed.error());
   }
   log->replayed();
+  if (log->databases() > AppendOnlyFile::kDatabasesMax) {
+    return about(path, {ErrorCode::kInvalid, "an append-only file may use only the first " +
+                                                 std::to_string(AppendOnlyFile::kDatabasesMax) +
+                                                 " databases: import a dump instead"});
+  }
   return std::unique_ptr<Items>(std::move(log));
 }
 

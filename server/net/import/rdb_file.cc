@@ -53,13 +53,21 @@ std::string module_name(std::uint64_t id) {
   return name;
 }
 
-// RediSearch saves its index definitions beside the keys: its module id, when they were saved, then their number. Each
-// of the two numbers is preceded by its type.
-std::uint64_t count_search_indexes(rdb::Reader module_data) {
-  if (module_name(module_data.length()) != "ft_index0") return 0;
+// Search modules save their index definitions beside the keys. Returns a sentence about those in `module_data`, or an
+// empty string if there are none.
+std::string describe_search_indexes(rdb::Reader module_data) {
+  const std::string module = module_name(module_data.length());
+  if (module == "Vk-Search") return "the module valkey-search has defined some";  // it saves nothing otherwise
+  if (module != "ft_index0") return {};
+  // RediSearch saves when it was called, then the number of indexes. Each of the two is preceded by its type.
   for (int skipped = 0; skipped < 3; ++skipped) std::ignore = module_data.length();
   const std::uint64_t count = module_data.length();
-  return module_data.ok() ? count : 0;
+  return module_data.ok() && count != 0 ? "the module RediSearch has defined " + std::to_string(count) : std::string();
+}
+
+// An item's 0 means no expiry. In a file it is a time in the past, like a negative one.
+std::uint64_t expiry_time(std::int64_t unix_ms) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(unix_ms, 1));
 }
 
 // An old fault of Redis left such keys, and Redis skips them.
@@ -114,6 +122,7 @@ Result<RdbFile> RdbFile::check(std::string_view bytes) {
   fresh.databases_ = file.databases_;
   fresh.stream_db_ = file.stream_db_;
   fresh.behind_ = file.behind_;
+  fresh.unreported_metadata_ = file.keys_with_metadata_;
   return fresh;
 }
 
@@ -164,7 +173,7 @@ bool RdbFile::attribute(std::uint8_t opcode, RdbItem& item) {
       for (int i = 0; i < 3; ++i) std::ignore = reader_.length();
       return true;
     case kModuleAux:
-      return count_search_indexes(reader_) == 0 && rdb::skip_module(reader_);
+      return describe_search_indexes(reader_).empty() && rdb::skip_module(reader_);
     case kKeyMetadata:
       return skip_key_metadata();
     case kSelectDb:
@@ -172,10 +181,10 @@ bool RdbFile::attribute(std::uint8_t opcode, RdbItem& item) {
       if (db_ > kDatabaseNumberMax) reader_.fail();
       return true;
     case kDeadlineMs:
-      item.deadline_ms = reader_.little<std::uint64_t>();
+      item.deadline_ms = expiry_time(static_cast<std::int64_t>(reader_.little<std::uint64_t>()));
       return true;
     case kDeadline:
-      item.deadline_ms = std::uint64_t{reader_.little<std::uint32_t>()} * 1000;
+      item.deadline_ms = expiry_time(std::int64_t{reader_.little<std::uint32_t>()} * 1000);
       return true;
     case kIdle:
       item.idle_seconds = static_cast<std::int64_t>(reader_.length());
@@ -195,6 +204,7 @@ bool RdbFile::skip_key_metadata() {
     reader_.fail();
     return false;
   }
+  ++keys_with_metadata_;
   for (std::uint64_t left = reader_.count(); left > 0 && reader_.ok(); --left) {
     std::ignore = reader_.bytes(4);
     rdb::skip_module_pieces(reader_);
@@ -232,6 +242,12 @@ void RdbFile::cut_value(rdb::ValueType type, RdbItem& item) {
 
 Result<RdbItem> RdbFile::next() {
   RdbItem item;
+  if (const std::uint64_t keys = std::exchange(unreported_metadata_, 0); keys != 0) {
+    item.kind = RdbItem::Kind::kLeftOut;
+    item.key = "\x0ckey metadata";  // with its length, as in a file
+    item.reason = "modules have attached some to " + std::to_string(keys) + " keys";
+    return item;
+  }
   std::uint8_t opcode = reader_.byte();
   while (reader_.ok() && attribute(opcode, item)) opcode = reader_.byte();
   if (newer_) {
@@ -244,7 +260,7 @@ Result<RdbItem> RdbFile::next() {
   if (opcode == kModuleAux) {
     item.kind = RdbItem::Kind::kLeftOut;
     item.key = "\x0esearch indexes";  // with its length, as in a file
-    item.reason = "the module RediSearch has defined " + std::to_string(count_search_indexes(reader_));
+    item.reason = describe_search_indexes(reader_);
     rdb::skip_module(reader_);
   } else if (opcode == kFunction2) {
     item.kind = RdbItem::Kind::kFunctions;

@@ -61,6 +61,8 @@ class RdbFile {
   std::uint64_t databases_ = 0;
   std::uint64_t stream_db_ = 0;
   std::string_view behind_;
+  std::uint64_t keys_with_metadata_ = 0;   // of modules, read so far
+  std::uint64_t unreported_metadata_ = 0;  // such keys in the whole file, until `next` has reported them
   bool valkey_ = false;  // its own format, which began as Redis's 11
   bool newer_ = false;   // something came that nobody knew when this was written
 };
