@@ -1,5 +1,6 @@
 """REPLICAOF: a cluster takes the data of a redis-server that is written to all the time, and takes over from it."""
 
+import contextlib
 import random
 import socket
 import tempfile
@@ -149,7 +150,8 @@ class OneNode(unittest.TestCase):
 
     def empty(self):
         with self.cluster.connect() as node:
-            for words in ("REPLICAOF", "NO", "ONE"), ("CONFIG", "SET", "masterauth", ""), ("EMPTY",):
+            for words in (("REPLICAOF", "NO", "ONE"), ("CONFIG", "SET", "masterauth", ""), ("EMPTY",),
+                          ("FUNCTION", "FLUSH")):
                 node.ask(*words)
 
     def follow(self, source=None):
@@ -238,6 +240,107 @@ class OneNode(unittest.TestCase):
         wait_up(self.cluster)
         self.assertEqual(self.node.ask("LLEN", "large"), 30)
 
+    def assert_nothing_differs(self):
+        wait_caught_up(self.cluster, self.source)
+        self.assertEqual(source_of(self.cluster)["master_left_out"], "0", self.cluster.log_tails())
+        self.assertTrue(contents(self.node) == contents(self.there))  # a diff of megabytes would take minutes
+
+    def test_commands_of_the_source_are_not_judged_like_a_clients(self):
+        limits = {"proto-max-bulk-len": "1mb", "client-query-buffer-limit": "1mb", "maxmemory": "1mb",
+                  "script-steps-max": "100000"}
+        for name, limit in limits.items():
+            self.addCleanup(self.node.ask, "CONFIG", "SET", *self.node.ask("CONFIG", "GET", name))
+            self.node.ask("CONFIG", "SET", name, limit)
+        self.follow()
+        wait_up(self.cluster)
+        for line in ("SETRANGE r 2000000 z", "APPEND r more", "SETBIT b 16000000 1", "BITFIELD f SET u8 #2000000 7",
+                     "XADD x MAXLEN ~ 1 LIMIT 10 1-1 f v", "XADD x MINID ~ 1 LIMIT 10 2-1 f v",
+                     "XTRIM x MAXLEN ~ 0 LIMIT 10", "XADD x 9-1 f v", "XDEL x 9-1"):
+            self.there.ask(*line.split())
+        self.there.call("XSETID", "x", "5-0")  # Redis 7.0 accepts it, and later versions do not
+        self.there.ask("XADD", "x", "10-1", "f", "v")
+        self.there.ask("SET", "large", bytes(2000000))
+        self.there.ask("RESTORE", "padded", 0, bytes.fromhex("0000 62 0a00 1047c11dc58bf30f"))  # a byte after the value
+        self.there.ask("FUNCTION", "LOAD", LIBRARY + " for i = 1, 200000 do end")
+        self.assert_nothing_differs()
+
+    def test_lexicographical_ranges_with_unequal_scores(self):
+        """Redis's choice can be repeated for a small set. For a large one the command is reported."""
+        self.follow()
+        wait_up(self.cluster)
+        rng = random.Random(1)
+        for number in range(150):
+            members = rng.sample("abcdefgh", rng.randint(1, 8))
+            self.there.ask("ZADD", number, *(word for member in members for word in (rng.randrange(3), member)))
+            bounds = [rng.choice(["-", "+", *(kind + member for kind in "([" for member in "bdeg")]) for _ in range(2)]
+            limit = rng.choice([[], ["LIMIT", rng.randint(-1, 3), rng.randint(-1, 3)]])
+            self.there.ask("ZRANGESTORE", f"to{number}", number, *bounds, "BYLEX", *rng.choice([[], ["REV"]]), *limit)
+            self.there.ask("ZREMRANGEBYLEX", number, *bounds)
+        self.assert_nothing_differs()
+        self.there.ask("ZADD", "large", *(word for number in range(200) for word in (number, number)))
+        self.there.ask("ZREMRANGEBYLEX", "large", "-", "[5")
+        wait_caught_up(self.cluster, self.source)
+        self.assertEqual(source_of(self.cluster)["master_left_out"], "1")
+
+    @contextlib.contextmanager
+    def fake_source(self):
+        """Yields (link, all requests so far) when the node has sent PSYNC to a source that said +OK to the rest."""
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(30)
+            self.node.ask("REPLICAOF", *listener.getsockname())
+            with listener.accept()[0] as link:
+                link.settimeout(30)
+                said = link.recv(1000)
+                while b"PSYNC" not in said:
+                    link.sendall(b"+OK\r\n")
+                    said += link.recv(1000)
+                yield link, said
+
+    def test_a_dump_is_acknowledged_only_when_it_is_committed(self):
+        module_value = b"\x07\x03doc" + bytes.fromhex("8145e25238df912c0305") + b"\x02{}\x00"
+        dump = b"REDIS0009\x00\x01k\x01v" + module_value + b"\xff" + bytes(8)
+        with self.fake_source() as (link, _):
+            self.node.ask("CLIENT", "PAUSE", 600000, "WRITE")
+            self.addCleanup(self.node.ask, "CLIENT", "UNPAUSE")
+            link.sendall(b"+FULLRESYNC %b 5000\r\n$%d\r\n%b" % (b"a" * 40, len(dump), dump))
+            said = link.recv(1000)
+            self.assertTrue(said.startswith(command("REPLCONF", "ACK", 0)), said)
+            self.assertEqual(source_of(self.cluster)["slave_repl_offset"], "-1")
+            self.node.ask("CLIENT", "UNPAUSE")
+            wait_for(lambda: command("REPLCONF", "ACK", 5000) in link.recv(1000), "acknowledgement")
+            self.assertEqual(self.node.ask("GET", "k"), b"v")
+        wait_for(self.trouble, "end of the link")
+        self.assertEqual(source_of(self.cluster)["master_left_out"], "1")
+        self.follow()
+        wait_up(self.cluster)
+        self.assertEqual(source_of(self.cluster)["master_left_out"], "0")
+
+    def test_a_sentinel_of_the_source_leaves_the_node_alone(self):
+        self.follow()
+        wait_up(self.cluster)
+        sentinel = RedisServer()
+        settings = sentinel.directory / "sentinel.conf"
+        settings.write_text(f"port {sentinel.port}\nbind 127.0.0.1\ndir {sentinel.directory}\n"
+                            f"sentinel monitor shop 127.0.0.1 {self.source.port} 1\n")
+        sentinel.command = ["redis-server", str(settings), "--sentinel"]
+        with sentinel, sentinel.connect(protocol=3) as watching:
+            replicas = wait_for(lambda: watching.ask("SENTINEL", "REPLICAS", "shop"), "replica")
+            self.assertEqual([replica[b"port"] for replica in replicas], [b"0"])
+            self.assertIn(b"NOGOODSLAVE", watching.call("SENTINEL", "FAILOVER", "shop").value)
+            self.assertNotIn(b"name=sentinel", self.node.ask("CLIENT", "LIST"))
+
+    def test_the_cluster_does_not_follow_itself(self):
+        self.node.ask("ACL", "SETUSER", "copier", "on", ">secret", "+psync", "+replconf", "+ping")
+        self.addCleanup(self.node.ask, "CONFIG", "SET", "masteruser", "")
+        self.node.ask("CONFIG", "SET", "masteruser", "copier", "masterauth", "secret")
+        self.follow(self.cluster.nodes[0])
+        wait_for(lambda: "a node of this cluster" in self.trouble(), "refusal")
+        self.empty()
+        self.there.ask("REPLICAOF", "127.0.0.1", self.node.port)
+        wait_for(lambda: self.there.info("replication")["master_link_status"] == "up", "replica")
+        self.follow()
+        wait_for(lambda: "a node of this cluster" in self.trouble(), "refusal")
+
     def test_a_source_that_is_a_replica_itself(self):
         with start_source("--replicaof", f"127.0.0.1 {self.source.port}") as middle, middle.connect() as between:
             wait_for(lambda: between.info("replication")["master_link_status"] == "up", "replica")
@@ -251,15 +354,8 @@ class OneNode(unittest.TestCase):
             self.assertEqual(contents(self.node), contents(self.there))
 
     def test_a_valkey_is_told_which_dumps_are_read_here(self):
-        with socket.create_server(("127.0.0.1", 0)) as listener:
-            listener.settimeout(30)
-            self.node.ask("REPLICAOF", *listener.getsockname())
-            with listener.accept()[0] as link:
-                said = b""
-                while b"PSYNC" not in said:
-                    said += link.recv(1000)
-                    link.sendall(b"+OK\r\n")
-        self.assertIn(command("REPLCONF", "version", "9.0.0"), said)
+        with self.fake_source() as (_, said):
+            self.assertIn(command("REPLCONF", "version", "9.0.0"), said)
 
     def test_what_cannot_work_is_told(self):
         self.there.ask("CONFIG", "SET", "requirepass", "secret")

@@ -26,7 +26,6 @@ void Server::follow_source(const std::string& source, std::uint32_t databases) {
   options.source.user = *settings_.find("masteruser");
   options.source.password = *settings_.find("masterauth");
   options.source.directory = settings_.values().dir;
-  options.source.port = settings_.values().main_port();
   options.source.by_tls = *settings_.find("tls-replication") == "yes";
   follower_.follow(std::move(options));
 }

@@ -1,24 +1,30 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace redraft::replica::local {
 
-// The leader's connection to the server whose data the cluster has (REPLICAOF), for INFO. Offsets are the server's.
+// The id of each replication stream that a node sends begins with this many digits of its cluster's master_replid. So
+// the replication link recognizes its own cluster's data without INFO, also behind a Redis that passes them on.
+inline constexpr std::size_t kClusterDigitsInStreamId = 16;
+
+// The leader's replication link to the source (REPLICAOF), for INFO. Offsets are those of the source's stream.
 struct SourceView {
   std::string host;  // empty: the data are the cluster's own, or another node leads
   std::uint16_t port = 0;
-  bool up = false;                      // its stream is being read
-  std::uint64_t read_offset = 0;        // of what has come
-  std::uint64_t offset = 0;             // of what is in the log
-  std::uint64_t heard_monotonic_s = 0;  // when anything came last
-  std::uint64_t down_monotonic_s = 0;   // since when it is not up
-  bool syncing = false;                 // a dump is received, or goes into the log
-  std::uint64_t sync_bytes = 0;         // of the dump; 0: not known yet
+  bool up = false;                      // the stream is being read
+  std::uint64_t read_offset = 0;        // received
+  std::optional<std::uint64_t> offset;  // committed; none until a whole dump is
+  std::uint64_t heard_monotonic_s = 0;  // when the last bytes arrived
+  std::uint64_t down_monotonic_s = 0;   // when the link went down
+  bool syncing = false;                 // a dump is being received or loaded
+  std::uint64_t sync_bytes = 0;         // size of the dump; 0: not known yet
   std::uint64_t sync_bytes_read = 0;
-  std::uint64_t left_out = 0;  // commands and keys that this server does not know
-  std::string trouble;         // why it is not up
+  std::uint64_t left_out = 0;  // keys and commands that did not arrive
+  std::string trouble;         // why the link is down
 };
 
 }  // namespace redraft::replica::local

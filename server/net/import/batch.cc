@@ -1,67 +1,80 @@
 #include "server/net/import/batch.h"
 
+#include <utility>
+
+#include "base/check.h"
 #include "resp/parser.h"
 #include "server/net/import/node_door.h"
 
 namespace redraft::net {
+namespace {
 
-void Batch::add(std::string_view request) {
-  bytes_ += request;
-  ends_.push_back(bytes_.size());
+constexpr std::string_view kLeftOutWord = "LEFT-OUT";
+constexpr std::size_t kKeyShownMax = 100;
+
+// Returns a sentence with the command's name, its first argument and the error.
+std::string describe_failure(std::string_view request, std::string_view verb, const std::string& error) {
+  auto parser = resp::RequestParser::without_limits();
+  ensure(parser.parse(request) == resp::RequestParser::Outcome::kRequest, "a batch holds whole requests");
+  auto words = parser.arguments();
+  if (words.size() > 3 && words[0] == "CLUSTER" && words[1] == "REPLICATED") {
+    if (words[2] == kLeftOutWord) return std::string(words[3]);
+    words = words.subspan(2);  // a key of a dump
+  }
+  const std::string key = words.size() > 1 ? " " + std::string(words[1].substr(0, kKeyShownMax)) : std::string();
+  return std::string(words[0]) + key + " " + std::string(verb) + ": " + error;
+}
+
+}  // namespace
+
+std::string Batch::left_out(std::string_view reason) {
+  return encode_request({"CLUSTER", "REPLICATED", kLeftOutWord, reason});
+}
+
+void Batch::begin(std::uint32_t db) {
+  ensure(empty(), "the database of a batch is chosen before its first command");
+  db_ = db;
+}
+
+void Batch::add(std::string request) {
+  bytes_ += request.size();
+  requests_.push_back(std::move(request));
 }
 
 void Batch::clear() {
-  bytes_.clear();
-  ends_.clear();
+  requests_.clear();
+  bytes_ = 0;
 }
 
 std::string Batch::encode(std::string_view from, std::string_view to) const {
   std::string all = encode_request({"MULTI"});
   all += encode_request({"CLUSTER", "REPLICATED", from, to, std::to_string(db_)});
-  all += bytes_;
+  for (const std::string& request : requests_) all += request;
   all += encode_request({"EXEC"});
   return all;
 }
 
-// Its name and first argument.
-std::string Batch::describe(std::size_t i) const {
-  const std::size_t begin = i == 0 ? 0 : ends_[i - 1];
-  auto parser = resp::RequestParser::without_limits();
-  if (parser.parse(std::string_view(bytes_).substr(begin, ends_[i] - begin)) != resp::RequestParser::Outcome::kRequest)
-    return "?";
-  auto words = parser.arguments();
-  if (words.size() > 2 && words[0] == "CLUSTER") words = words.subspan(2);  // a key of a dump
-  return std::string(words[0]) + (words.size() > 1 ? " " + std::string(words[1].substr(0, 100)) : std::string());
-}
-
-void Batch::leave_out(std::size_t i) {
-  const std::size_t begin = i == 0 ? 0 : ends_[i - 1];
-  const std::size_t size = ends_[i] - begin;
-  bytes_.erase(begin, size);
-  ends_.erase(ends_.begin() + static_cast<std::ptrdiff_t>(i));
-  for (std::size_t later = i; later < ends_.size(); ++later) ends_[later] -= size;
-}
-
-// The replies to MULTI, to what it queued, and to EXEC.
-Batch::Outcome Batch::judge(const std::vector<resp::Reply>& replies, std::vector<std::string>& told) {
+Batch::Outcome Batch::judge(const std::vector<resp::Reply>& replies, std::vector<std::string>& failures) {
   using Type = resp::Reply::Type;
-  const resp::Reply& all = replies.back();
-  if (all.type == Type::kArray && all.elements.size() == ends_.size() + 1) {
-    for (std::size_t i = 0; i < ends_.size(); ++i) {
-      const resp::Reply& reply = all.elements[i + 1];
-      if (reply.type == Type::kError) told.push_back(describe(i) + " fails here: " + reply.text);
+  ensure(replies.size() == this->replies(), "MULTI, the position, each command and EXEC have one reply each");
+  const resp::Reply& exec = replies.back();
+  if (exec.type == Type::kArray && exec.elements.size() == requests_.size() + 1) {
+    for (std::size_t i = 0; i < requests_.size(); ++i) {
+      const resp::Reply& reply = exec.elements[i + 1];
+      if (reply.type == Type::kError) failures.push_back(describe_failure(requests_[i], "fails here", reply.text));
     }
-    return Outcome::kDone;
+    return Outcome::kCommitted;
   }
-  bool less = false;
-  for (std::size_t i = ends_.size(); i-- > 0;) {
+  // A refused position means that the node refuses everything, and not this or that command.
+  if (replies[1].type == Type::kError) return Outcome::kUnknown;
+  Outcome outcome = Outcome::kUnknown;
+  for (std::size_t i = 0; i < requests_.size(); ++i) {
     const resp::Reply& queued = replies[i + 2];
     if (queued.type != Type::kError || !queued.text.starts_with("ERR ")) continue;
-    told.push_back(describe(i) + " is left out: " + queued.text);
-    leave_out(i);
-    less = true;
+    requests_[i] = left_out(describe_failure(requests_[i], "is left out", queued.text));
+    outcome = Outcome::kRewritten;
   }
-  return less ? Outcome::kNotAsSuch : Outcome::kUnclear;
+  return outcome;
 }
 
 }  // namespace redraft::net

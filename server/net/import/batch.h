@@ -10,37 +10,38 @@
 
 namespace redraft::net {
 
-// Commands of another server that take effect here together, in one transaction of the log, with the place in its
-// stream behind them (StateMachine::run_transaction).
+// Commands of the source that take effect in one transaction, together with the position in the source's stream after
+// them (StateMachine::run_transaction).
 class Batch {
  public:
+  // Returns a request that stands for a key or command that cannot be sent. It fails on every node, so that it counts
+  // toward master_left_out like any other command that fails.
+  [[nodiscard]] static std::string left_out(std::string_view reason);
+
   // The first command runs in that database.
-  void begin(std::uint32_t db) { db_ = db; }
-  void add(std::string_view request);
+  void begin(std::uint32_t db);
+  void add(std::string request);
   void clear();
-  [[nodiscard]] bool empty() const { return ends_.empty(); }
-  [[nodiscard]] bool full() const { return bytes_.size() >= kBytesMax || ends_.size() >= kCommandsMax; }
+  [[nodiscard]] bool empty() const { return requests_.empty(); }
+  [[nodiscard]] bool full() const { return bytes_ >= kBytesMax || requests_.size() >= kCommandsMax; }
 
   [[nodiscard]] std::string encode(std::string_view from, std::string_view to) const;
-  [[nodiscard]] std::size_t replies() const { return ends_.size() + 3; }
+  [[nodiscard]] std::size_t replies() const { return requests_.size() + 3; }
 
   enum class Outcome : std::uint8_t {
-    kDone,
-    kNotAsSuch,  // some commands are unknown here; they are left out now, and nothing ran
-    kUnclear,    // not now, or nobody knows
+    kCommitted,
+    kRewritten,  // nothing ran, because the node refused some commands; they are now `left_out` requests
+    kUnknown,    // the batch may or may not have run
   };
-  // `told` gets a sentence for each command that is left out or failed.
-  [[nodiscard]] Outcome judge(const std::vector<resp::Reply>& replies, std::vector<std::string>& told);
+  // Reads the replies to `encode`. If the batch is committed, `failures` gets a sentence for each command that failed.
+  [[nodiscard]] Outcome judge(const std::vector<resp::Reply>& replies, std::vector<std::string>& failures);
 
  private:
   static constexpr std::size_t kBytesMax = std::size_t{256} << 10;
   static constexpr std::size_t kCommandsMax = 1000;
 
-  [[nodiscard]] std::string describe(std::size_t i) const;
-  void leave_out(std::size_t i);
-
-  std::string bytes_;
-  std::vector<std::size_t> ends_;  // of each command in `bytes_`
+  std::vector<std::string> requests_;
+  std::size_t bytes_ = 0;  // added since `clear`
   std::uint32_t db_ = 0;
 };
 

@@ -38,6 +38,7 @@ void Follower::follow(std::optional<Replication::Options> options) {
   if (!options && !thread_.joinable()) return;
   {
     const std::lock_guard lock(mutex_);
+    if (view_.syncing) say::warning("REPLICAOF: stopped during a full resync: none of the dump's keys are kept");
     options_ = std::move(options);
     view_ = {};
     if (options_) view_.host = options_->source.address.host;

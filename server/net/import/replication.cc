@@ -7,6 +7,7 @@
 #include <array>
 #include <utility>
 
+#include "base/check.h"
 #include "resp/number.h"
 #include "server/commands/letter_case.h"
 #include "server/net/import/dump_request.h"
@@ -18,7 +19,14 @@ namespace {
 constexpr std::size_t kTakenAtOnce = std::size_t{1} << 20;
 constexpr std::chrono::milliseconds kMoment{100};
 constexpr std::chrono::seconds kLogInterval{60};  // of a position that only pings have moved
-constexpr std::uint64_t kToldMax = 100;           // of what is left out, one by one
+constexpr std::uint64_t kToldMax = 100;           // the log names this many left-out keys and commands per connection
+
+// A cluster that follows itself stays read-only, and replaces its data by an older copy again and again.
+Status check_other_cluster(std::string_view own_id, std::string_view source_id) {
+  const std::string_view own_digits = own_id.substr(0, replica::local::kClusterDigitsInStreamId);
+  if (own_digits.empty() || !source_id.starts_with(own_digits)) return Done{};
+  return Error{ErrorCode::kInvalid, "the source is a node of this cluster, or a replica of one"};
+}
 
 }  // namespace
 
@@ -41,29 +49,29 @@ Error Replication::run() {
   if (!there) return there.error();
   logged_ = *there;
   position_ = StreamPosition::parse(logged_);
+  if (position_) view_.offset = position_->offset;
+  const auto info = node_.ask(encode_request({"INFO", "replication"}), 1, {});
+  if (!info) return info.error();
+  const std::string own_id = identity_in(info->front().text);
   if (Status connected = source_.connect(); !connected) return connected.error();
-  if (Status other = check_other(); !other) return other.error();
+  // INFO recognizes a node of this cluster before it takes a snapshot for us. PSYNC's reply does so where masteruser
+  // may not run INFO.
+  const Result<std::string> source_id = source_.identity();
+  if (!source_id) return source_id.error();
+  if (Status other = check_other_cluster(own_id, *source_id); !other) return other.error();
   const bool known = position_.has_value();
   const Result<bool> dump = source_.begin(position_);
   if (!dump) return dump.error();
+  ensure(position_.has_value(), "a source that accepts PSYNC has named a position");
+  if (Status other = check_other_cluster(own_id, position_->stream); !other) return other.error();
   const std::string name = options_.source.address.host + ":" + options_.source.address.port;
   if (*dump) {
-    say::notice("REPLICAOF: {} sends all its data{}", name, known ? ", since it has forgotten where we were" : "");
+    say::notice("REPLICAOF: {}starting a full resync from {}", known ? "a partial resync was refused; " : "", name);
     if (Status loaded = load(); !loaded) return loaded.error();
   }
   say::notice("REPLICAOF: following {} from offset {}", name, position_->offset);
   const Status ended = stream();
   return ended.ok() ? Error{ErrorCode::kIo, "the connection ended"} : ended.error();
-}
-
-// A cluster that took its own data for another's would throw them away.
-Status Replication::check_other() {
-  const Result<std::string> theirs = source_.identity();
-  if (!theirs) return theirs.error();
-  const auto ours = node_.ask(encode_request({"INFO", "replication"}), 1, {});
-  if (!ours) return ours.error();
-  if (theirs->empty() || identity_in(ours->front().text) != *theirs) return Done{};
-  return Error{ErrorCode::kInvalid, "that is a node of this cluster"};
 }
 
 // By the log, so that whatever was under way before is in it or never will be.
@@ -84,6 +92,7 @@ bool Replication::pause(int fd, std::chrono::milliseconds time) const {
 
 Status Replication::load() {
   view_.syncing = true;
+  view_.offset.reset();
   Result<MappedFile> dump = source_.receive_dump([this](std::uint64_t received, std::uint64_t size) {
     view_.sync_bytes = std::max(received, size);
     view_.sync_bytes_read = received;
@@ -122,10 +131,8 @@ Status Replication::load_items(RdbFile& file) {
       libraries.push_back(*item);
       continue;
     }
-    if (item->kind == RdbItem::Kind::kLeftOut) {
-      if (!item->reason.empty()) note_left_out(RdbItem::text(item->key) + " is left out: " + item->reason);
-      continue;
-    }
+    const bool left_out = item->kind == RdbItem::Kind::kLeftOut;
+    if (left_out && item->reason.empty()) continue;  // an empty container, which Redis skips as well
     const auto wanted = static_cast<std::uint32_t>(item->db);
     if (batch_.empty()) {
       batch_.begin(wanted);
@@ -133,8 +140,10 @@ Status Replication::load_items(RdbFile& file) {
       batch_.add(encode_request({"SELECT", std::to_string(wanted)}));
     }
     db = wanted;
-    batch_.add(encode_request({"CLUSTER", "REPLICATED", "KEY", RdbItem::text(item->key),
-                               std::to_string(item->deadline_ms), payload_of(*item)}));
+    const std::string key = RdbItem::text(item->key);
+    batch_.add(left_out ? Batch::left_out(key + " is left out: " + item->reason)
+                        : encode_request({"CLUSTER", "REPLICATED", "KEY", key, std::to_string(item->deadline_ms),
+                                          payload_of(*item)}));
     if (!batch_.full()) continue;
     if (Status logged = log_batch(mine + std::to_string(number)); !logged) return logged;
     view_.sync_bytes_read = file.position();
@@ -153,7 +162,9 @@ Status Replication::end_dump(std::span<const RdbItem> libraries) {
 // ---- The stream
 
 Status Replication::stream() {
+  ensure(batch_.empty() && !view_.syncing, "the stream is read only after the whole dump is committed");
   view_.up = true;
+  view_.offset = position_->offset;
   last_logged_ = Clock::now();
   for (;;) {
     look();
@@ -186,14 +197,15 @@ Status Replication::take_commands() {
     if (Status logged = log_batch(position_->text()); !logged) return logged;
   }
   if (in_transaction_) return Done{};
-  view_.offset = position_->offset;  // what is not in the log of that were pings
+  ensure(batch_.empty(), "an offset is acknowledged only when all commands before it are committed");
+  view_.offset = position_->offset;  // may be ahead of the logged position, by pings
   source_.acknowledge(position_->offset, std::exchange(asked_, false));
   return Done{};
 }
 
 Status Replication::take_command(std::span<const std::string_view> words, std::string_view request) {
   const auto is = [&](std::string_view name) { return commands::equals_ignoring_case(words[0], name); };
-  if (is("ping")) return Done{};
+  if (is("ping") || holds_no_data(words)) return Done{};
   if (is("replconf")) {
     asked_ = true;
     return Done{};
@@ -213,21 +225,21 @@ Status Replication::take_command(std::span<const std::string_view> words, std::s
   } else if (batch_.empty()) {
     batch_.begin(position_->db);
   }
-  batch_.add(request);
+  batch_.add(std::string(request));
   return Done{};
 }
 
 // ---- The log
 
 Status Replication::log_batch(const std::string& to) {
-  std::vector<std::string> told;
+  ensure(!in_transaction_, "a transaction of the source stays in one batch");
+  std::vector<std::string> failures;
   bool warned = false;
   for (;;) {
     const auto replies = node_.ask(batch_.encode(logged_, to), batch_.replies(), beside_);
-    const Batch::Outcome outcome = replies ? batch_.judge(*replies, told) : Batch::Outcome::kUnclear;
-    for (const std::string& sentence : std::exchange(told, {})) note_left_out(sentence);
-    if (outcome == Batch::Outcome::kDone) break;
-    if (outcome == Batch::Outcome::kNotAsSuch) continue;
+    const Batch::Outcome outcome = replies ? batch_.judge(*replies, failures) : Batch::Outcome::kUnknown;
+    if (outcome == Batch::Outcome::kCommitted) break;
+    if (outcome == Batch::Outcome::kRewritten) continue;
     if (replies && !std::exchange(warned, true)) {
       say::warning("REPLICAOF: nothing can be written now, trying again: {}", replies->back().text);
     }
@@ -237,14 +249,13 @@ Status Replication::log_batch(const std::string& to) {
     if (*there == to) break;
     if (*there != logged_) return Error{ErrorCode::kIo, "the log has gone on without this connection"};
   }
+  for (const std::string& failure : failures) {
+    if (++view_.left_out <= kToldMax) say::warning("REPLICAOF: {}", failure);
+  }
   batch_.clear();
   logged_ = to;
   last_logged_ = Clock::now();
   return Done{};
-}
-
-void Replication::note_left_out(const std::string& what) {
-  if (++view_.left_out <= kToldMax) say::warning("REPLICAOF: {}", what);
 }
 
 void Replication::look() {

@@ -44,7 +44,6 @@ class Replication {
   using Clock = std::chrono::steady_clock;
 
   [[nodiscard]] Result<std::string> ask_position();
-  [[nodiscard]] Status check_other();
   [[nodiscard]] Status load();
   [[nodiscard]] Status load_items(RdbFile& file);
   [[nodiscard]] Status end_dump(std::span<const RdbItem> libraries);
@@ -52,7 +51,6 @@ class Replication {
   [[nodiscard]] Status take_commands();
   [[nodiscard]] Status take_command(std::span<const std::string_view> words, std::string_view request);
   [[nodiscard]] Status log_batch(const std::string& to);
-  void note_left_out(const std::string& what);
   void look();
   void report();
   // False when it was interrupted.

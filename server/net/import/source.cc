@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "resp/number.h"
 #include "server/net/import/node_door.h"
 
@@ -90,10 +91,10 @@ Status Source::connect() {
   const Result<std::string> alive = ask({"PING"});
   if (!alive) return alive.error();
   if (alive->starts_with("-")) return Error{ErrorCode::kIo, alive->substr(1)};
-  // Old servers know less, and say so. Valkey sends fields that expire only to whom it takes for version 9.
-  const std::string port = std::to_string(options_.port);
-  for (const auto& words : {std::vector<std::string_view>{"REPLCONF", "listening-port", port},
-                            std::vector<std::string_view>{"REPLCONF", "capa", "eof", "capa", "psync2"},
+  // Old servers refuse options that they do not know. Valkey sends expiring fields only to replicas of version 9.
+  // No listening-port is announced: a Sentinel would connect to it, take this node for a misconfigured replica, kill
+  // its clients and perhaps promote it.
+  for (const auto& words : {std::vector<std::string_view>{"REPLCONF", "capa", "eof", "capa", "psync2"},
                             std::vector<std::string_view>{"REPLCONF", "version", "9.0.0"}}) {
     const Result<std::string> reply = ask(words);
     if (!reply) return reply.error();
@@ -112,7 +113,7 @@ Result<std::string> Source::identity() {
   if (!first) return first.error();
   const std::uint64_t size =
       first->starts_with("$") ? resp::parse_uint64(std::string_view(*first).substr(1)).value_or(0) : 0;
-  if (size == 0) return std::string();  // nobody may ask; then it is no node of ours, which would have told
+  if (size == 0) return std::string();  // masteruser may not run INFO
   while (input_.size() < size + 2) {
     if (Status read = read_more(); !read) return read.error();
   }
@@ -126,15 +127,19 @@ Result<bool> Source::begin(std::optional<StreamPosition>& position) {
   const Result<std::string> reply = ask({"PSYNC", position ? position->stream : "?", next});
   if (!reply) return reply.error();
   const std::vector<std::string_view> words = split(*reply);
-  if (words[0] == "+CONTINUE" && position) {
-    if (words.size() > 1) position->stream = words[1];  // that of a replica that was promoted
-  } else if (words[0] == "+FULLRESYNC" && words.size() == 3) {
-    position = StreamPosition{std::string(words[1]), resp::parse_uint64(words[2]).value_or(0), 0};
+  const std::int64_t offset = words.size() == 3 ? resp::parse_int64(words[2]).value_or(-1) : -1;
+  const bool full = offset >= 0 && words[0] == "+FULLRESYNC";
+  if (full) {
+    position = StreamPosition{std::string(words[1]), static_cast<std::uint64_t>(offset), 0};
+  } else if (position && !words.empty() && words[0] == "+CONTINUE") {
+    if (words.size() > 1) position->stream = words[1];  // a replica that was promoted has a new id
   } else {
     return Error{ErrorCode::kIo, "no replication from there: " + reply->substr(1)};
   }
-  received_ = acknowledged_ = position->offset;
-  return words[0] == "+FULLRESYNC";
+  received_ = position->offset;
+  // The source needs acknowledgements during the load too, but WAIT must not count a dump before it is committed.
+  acknowledged_ = full ? 0 : position->offset;
+  return full;
 }
 
 // "$<size>", or "$EOF:<mark>" and the mark again behind the last byte. In that case nothing follows before the server
@@ -212,6 +217,8 @@ Status Source::take(std::string& to, std::size_t size_max) {
 }
 
 void Source::acknowledge(std::uint64_t offset, bool now) {
+  ensure(offset >= acknowledged_, "an acknowledgement is never taken back");
+  ensure(offset <= received_, "only received bytes are acknowledged");
   acknowledged_ = offset;
   if (!client_.connected() || (!now && Clock::now() - last_told_ < kTellInterval)) return;
   last_told_ = Clock::now();

@@ -39,14 +39,13 @@ class Source {
     bool by_tls = false;
     std::shared_ptr<const tls::Context> tls;  // with `by_tls`, Follower sets it for each connection
     std::string directory;                    // for what comes faster than it is used
-    std::uint16_t port = 0;                   // to be shown in its INFO
   };
 
   // Once `interrupt` can be read, nothing waits any more.
   Source(const Options& options, int interrupt) : options_(options), client_(options.tls.get(), interrupt) {}
 
   [[nodiscard]] Status connect();
-  // What all nodes of a cluster have in common, and no two servers else.
+  // Returns the source's master_replid, or an empty string if INFO is refused.
   [[nodiscard]] Result<std::string> identity();
   // Goes on there if the server still can. True: a dump comes first, and `position` is now the one behind it.
   [[nodiscard]] Result<bool> begin(std::optional<StreamPosition>& position);
@@ -61,7 +60,7 @@ class Source {
   [[nodiscard]] Status take(std::string& to, std::size_t size_max);
   // Why nothing more will come; empty while it may.
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
-  // Everything up to there is durable. It is told once a second, or at once.
+  // Everything up to `offset` is committed. The source is told once a second, or at once with `now`.
   void acknowledge(std::uint64_t offset, bool now);
   [[nodiscard]] std::uint64_t received() const { return received_; }  // of the stream
 

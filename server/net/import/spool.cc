@@ -9,6 +9,8 @@
 #include <tuple>
 #include <utility>
 
+#include "base/check.h"
+
 namespace redraft::net {
 namespace {
 
@@ -52,6 +54,7 @@ Status Spool::append(std::span<const char> bytes) {
 }
 
 Status Spool::take(std::string& to, std::size_t size_max) {
+  ensure(begin_ <= end_, "a spool returns no more bytes than it was given");
   const std::size_t before = to.size();
   const std::size_t size = std::min<std::uint64_t>(size_max, this->size());
   to.resize(before + size);

@@ -63,6 +63,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   void start(std::span<const UserChange> user_changes, bool has_cluster);
   // This node belongs to a cluster that others founded.
   void join_cluster() { users_.join_cluster(); }
+  [[nodiscard]] const local::Actions& actions() const { return actions_; }
   // What was committed is applied: reads whose barrier that was.
   void run_reads();
   // Clients that waited for a leader go on, or are told that there is none.

@@ -9,6 +9,7 @@
 #include "resp/number.h"
 #include "server/commands/letter_case.h"
 #include "server/replica/clients/clients.h"
+#include "server/replica/local/node_names.h"
 
 namespace redraft::replica {
 namespace {
@@ -134,7 +135,9 @@ void RedisReplicas::begin_snapshot() {
       std::ranges::any_of(replicas_, [](const auto& one) { return one.second.stage == Stage::kWaiting; });
   if (!wanted || group_.snapshots().taking() || !group_.snapshots().begin(now_)) return;
   if (!effects_.watching()) {
-    stream_ = random_name();
+    stream_ =
+        random_name().replace(0, local::kClusterDigitsInStreamId, local::replication_name(clients_.actions().view()), 0,
+                              local::kClusterDigitsInStreamId);
     backlog_ = {};
   }
   effects_.begin(*group_.state().store());

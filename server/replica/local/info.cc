@@ -292,7 +292,7 @@ void Info::source() {
   field("master_last_io_seconds_ago", source.up ? std::to_string(since(source.heard_monotonic_s)) : "-1");
   number("master_sync_in_progress", source.syncing ? 1 : 0);
   number("slave_read_repl_offset", source.read_offset);
-  number("slave_repl_offset", source.offset);
+  field("slave_repl_offset", source.offset ? std::to_string(*source.offset) : "-1");
   if (source.syncing) {
     number("master_sync_total_bytes", source.sync_bytes);
     number("master_sync_read_bytes", source.sync_bytes_read);
