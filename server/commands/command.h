@@ -121,6 +121,11 @@ struct Unknown {
                             : count >= static_cast<std::size_t>(-command.arity);
 }
 
+// Whether the command can block its client until a timeout. As in Redis, WAIT and WAITAOF lack the flag for that.
+[[nodiscard]] inline bool may_block(const Command& command) {
+  return command.is(kBlocking) || command.id == CommandId::kWait || command.id == CommandId::kWaitaof;
+}
+
 // Appends the positions of all keys among the arguments.
 void find_key_positions(const Command& command, std::span<const std::string_view> arguments,
                         std::vector<std::uint32_t>& positions);

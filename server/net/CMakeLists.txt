@@ -14,7 +14,7 @@ target_link_libraries(net_transport PUBLIC warnings basics resp net_tls PkgConfi
 
 # What a client says and hears through a proxy port, without sockets; and the port, a client of all nodes.
 add_library(conversation proxy/connection_state.cc proxy/conversation.cc proxy/failover.cc proxy/lending.cc
-  proxy/reply_scanner.cc proxy/shared_reads.cc)
+  proxy/reply_matcher.cc proxy/reply_scanner.cc proxy/shared_reads.cc)
 target_link_libraries(conversation PUBLIC warnings basics commands resp)
 add_library(proxy proxy/own_node.cc proxy/proxy_client.cc proxy/proxy_port.cc proxy/read_pool.cc proxy/stream.cc
   proxy/leader_probe.cc proxy/upstream.cc)

@@ -18,6 +18,7 @@
 #include "server/replica/arrival_times.h"
 #include "server/replica/host.h"
 #include "server/replica/input.h"
+#include "server/replica/proxy_link.h"
 #include "server/replica/session_id.h"
 
 namespace redraft::replica {
@@ -34,12 +35,6 @@ struct ClientAddress {
   std::vector<std::string> certified_users = {};  // whom its certificate names; the first that exists is logged in
 };
 
-// What a proxied client is told before this node closes its connection on purpose.
-inline constexpr std::string_view kDismissed = "CLOSED by the server";
-// An empty attribute before the redirect of a proxied client's script, by which its proxy tells that from an error that
-// the script has returned.
-inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
-
 // Why a session's next request stays unparsed in its buffer. Several may hold at once.
 enum class Hold : std::uint16_t {
   kNone = 0,
@@ -48,7 +43,7 @@ enum class Hold : std::uint16_t {
   kNoLeader = 4,      // parked, up to leaderless-wait
   kBackPressure = 8,  // a write waits for room in the log pipeline
   kFragments = 16,    // a command larger than an entry is being proposed piece by piece
-  kPaused = 32,       // CLIENT PAUSE
+  kPaused = 32,       // CLIENT PAUSE, or a new leader waits for proxied clients to return
   kUnread = 64,       // the client does not read what it has asked for
   kPassing = 128,     // see Session::may_pass
   kNoUsers = 256,     // this node does not know its users yet, up to leaderless-wait
@@ -87,13 +82,14 @@ struct Pending {
 struct Transaction {
   bool open = false;
   bool aborted = false;       // an error while queueing: EXEC answers EXECABORT
-  bool selects = false;       // it changes the connection's database
   bool writes = false;        // one of the commands writes: the transaction is an entry
   bool data = false;          // one of them touches data: only the leader runs it
   bool needs_memory = false;  // one of them is refused when there is none, and EXEC with it
   bool scripts = false;       // one of them is a script that may write, and is refused alone
   bool local = false;         // one of them is the node's own, and must run once
   std::uint32_t count = 0;    // of the commands queued, for CLIENT LIST
+  // It may change the connection's database, user, protocol or subscriptions.
+  bool changes_session = false;
   std::string commands;
   redraft::commands::MemoryDemand demand;  // of all queued commands
 };
@@ -137,8 +133,10 @@ class Session {
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 
-  // CLIENT ID: grows with every connection of this start of the node.
+  // Grows with every connection of this start of the node.
   [[nodiscard]] SessionId id() const { return id_; }
+  // The id that clients see. It differs from `id` for proxied clients, which keep theirs when the leader changes.
+  [[nodiscard]] std::uint64_t client_id() const { return link != nullptr ? link->client_id : id_; }
   [[nodiscard]] const ClientAddress& address() const { return address_; }
   // It came through a proxy port, and not from this machine.
   void comes_from_afar() { address_.loopback = address_.unix_socket = false; }
@@ -181,6 +179,10 @@ class Session {
   std::uint32_t tries = 0;             // scripts in `pending` that may become writes
   std::uint64_t last_write_index = 0;  // of its newest applied write, for WAIT and CLIENT LASTINDEX
   std::uint64_t last_write_batch = 0;  // the batch of the newest kWrite in `pending`
+  // No acknowledged write of this client is past that log index, on this node or at an earlier leader.
+  [[nodiscard]] std::uint64_t writes_up_to() const {
+    return std::max(last_write_index, link != nullptr ? link->inherited_index : 0);
+  }
 
   // Connection state, redis.io/commands/client-list.
   std::uint32_t db = 0;
@@ -204,6 +206,9 @@ class Session {
   // Once it was sent elsewhere with one request, it is with all behind that, so that their order stays.
   bool proxied = false;
   bool redirected = false;
+  std::unique_ptr<ProxyLink> link;  // set by Sessions::link
+  // A proxied client cannot send READONLY, so only SYNC and PSYNC set that flag.
+  [[nodiscard]] bool is_proxied_replica() const { return proxied && readonly; }
   // `redirect-mode proxy`: its first request tells whether it is another node's proxy, which stays. Anybody else is
   // held for the host to pass on to this node's.
   bool may_pass = false;
@@ -255,6 +260,11 @@ class Session {
   // Blocking commands: when the node's own timer fires (0: never), and what is asked for.
   std::uint64_t blocked_until_us = 0;
   const commands::Command* blocked_command = nullptr;
+  // When the timeout of its newest request starts: now, unless the request was already blocked at an earlier leader.
+  [[nodiscard]] std::uint64_t wait_began_us(std::uint64_t now_us) const {
+    const bool continues = link != nullptr && link->wait_began_us != 0 && link->wait_request == command_number;
+    return continues ? link->wait_began_us : now_us;
+  }
 
  private:
   std::uint64_t id_;

@@ -296,6 +296,76 @@ TEST_F(ConversationTest, WhatAClientHasCachedIsForgottenWithTheLeader) {
   EXPECT_EQ(conversation_.to_client(), ">2\r\n$10\r\ninvalidate\r\n_\r\n");
 }
 
+TEST_F(ConversationTest, ALeaderOfAnEarlierReleaseGetsTheBasicGreeting) {
+  ask({"PING"});
+  conversation_.connected();
+  conversation_.to_leader().clear();
+  conversation_.from_leader("-ERR wrong number of arguments for 'client|proxied' command\r\n");
+  conversation_.from_leader(":7\r\n");
+  EXPECT_EQ(conversation_.to_leader(),
+            resp::encode_request({"CLIENT", "PROXIED", "LOCAL"}) + resp::encode_request({"PING"}));
+  EXPECT_EQ(conversation_.term(), 7U);
+}
+
+TEST_F(ConversationTest, AClientIsClosedIfItsIdCannotBeKept) {
+  ask({"CLIENT", "ID"});
+  settle();
+  kill_leader();
+  settle();
+  EXPECT_TRUE(conversation_.over());
+}
+
+TEST_F(ConversationTest, TheLeaderAnswersUnderClientReplyOffHoweverTheRequestIsCut) {
+  settle();
+  for (const char byte : resp::encode_request({"CLIENT", "REPLY", "OFF"})) conversation_.from_client({&byte, 1});
+  EXPECT_EQ(conversation_.to_leader(), resp::encode_request({"CLIENT", "REPLY", "ON"}));
+  ask({"INCR", "x"});
+  data_.leader = "b:1";
+  settle();
+  EXPECT_EQ(data_.counters["x"], 1);
+  EXPECT_EQ(conversation_.to_client(), "");
+}
+
+TEST_F(ConversationTest, ALongReplyIsSuppressedToo) {
+  ask({"CLIENT", "REPLY", "SKIP"});
+  settle();
+  ask({"GET", "x"});
+  ask({"PING"});
+  conversation_.from_leader("$200000\r\n" + std::string(100'000, 'x'));
+  conversation_.from_leader(std::string(100'000, 'x') + "\r\n+PONG\r\n");
+  EXPECT_EQ(conversation_.to_client(), "+PONG\r\n");
+}
+
+TEST_F(ConversationTest, AReplyWithoutEffectDoesNotKeepARefusedWriteFromTheNextLeader) {
+  settle();
+  ask({"INCR", "x"});
+  ask({"MULTI"});
+  conversation_.to_leader().clear();
+  data_.leader = "b:1";
+  conversation_.from_leader("-MOVED 0 b:1\r\n+OK\r\n");
+  settle();
+  EXPECT_EQ(conversation_.to_client(), ":1\r\n+OK\r\n");
+}
+
+TEST_F(ConversationTest, AClientThatUsedARenamedCommandIsClosed) {
+  ask({"RENAMED-SELECT", "1"});
+  settle();
+  kill_leader();
+  settle();
+  EXPECT_TRUE(conversation_.over());
+}
+
+TEST_F(ConversationTest, ARedirectOfSyncIsNoPartOfTheStream) {
+  settle();
+  ask({"PSYNC", "?", "-1"});
+  conversation_.from_leader("-MOVED 0 b:1\r\n");
+  conversation_.connected();
+  conversation_.from_leader(":2\r\n");
+  conversation_.from_leader("\n+FULLRESYNC");
+  EXPECT_TRUE(conversation_.streams());
+  EXPECT_EQ(conversation_.to_client(), "\n+FULLRESYNC");
+}
+
 TEST_F(ConversationTest, ReadsAreNotSharedWhereTheConnectionMatters) {
   const auto shares_after = [&](const std::vector<std::string_view>& words) {
     begin_anew();

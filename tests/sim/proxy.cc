@@ -26,6 +26,7 @@ void Proxy::client_connects(std::uint64_t token) {
 
 void Proxy::client_sends(std::uint64_t token, std::string_view bytes) {
   if (token != client_token_) return;
+  conversation_->set_time(schedule_.now_us() / 1000);
   conversation_->from_client(bytes);
   settle();
 }
@@ -44,6 +45,7 @@ void Proxy::connect_later() {
       return connect_later();
     }
     heard_ = true;
+    conversation_->set_time(schedule_.now_us() / 1000);
     conversation_->connected();
     settle();
   });
@@ -74,6 +76,7 @@ void Proxy::on_bytes(std::uint64_t token, std::string_view bytes) {
   if (token != token_) return;
   heard_ = true;
   note_replies(bytes);
+  conversation_->set_time(schedule_.now_us() / 1000);
   conversation_->from_leader(bytes);
   settle();
 }
@@ -122,6 +125,7 @@ void Proxy::note_replies(std::string_view bytes) {
     ensure(read.outcome != resp::ReplyRead::Outcome::kError, "a node answers in RESP");
     if (read.outcome == resp::ReplyRead::Outcome::kIncomplete || read.reply.text == replica::kDismissed) return;
     replies_.erase(0, read.consumed);
+    if (read.reply.type == resp::Reply::Type::kPush && read.reply.elements.at(0).text == replica::kProxyNote) continue;
     ledger_.answered(target_ + 1, number_, ++answered_, schedule_.now_us(), read.reply);
   }
 }

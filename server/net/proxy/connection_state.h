@@ -3,101 +3,162 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "server/commands/command.h"
 
 namespace redraft::proxy {
 
-// What a client's connection has become by its commands, so that another connection can be brought to the same point:
-// its user, database, name, subscriptions and open transaction.
+// Stands for any request that is not in the command table: a renamed command, one of a newer release, or a mistake.
+inline constexpr commands::Command kUnknownCommand{.name = "unknown", .flags = commands::kWrite};
+
+// The state that a client's commands have given its connection: user, database, name, reply mode, subscriptions,
+// tracking, watched keys and open transaction. From it a connection to another leader is brought to the same state.
 class ConnectionState {
  public:
   using Arguments = std::span<const std::string_view>;
+  // Requests that restore a part of the state.
   struct Step {
+    enum class Kind : std::uint8_t {
+      kRequired,    // an error means that the client's connection cannot continue
+      kMayFail,     // the client learns of an error from its next command or from EXEC
+      kWatchCheck,  // answers 1 if a watched key has changed
+    };
     std::string request;
     std::size_t replies = 1;
-    bool may_fail = false;
+    Kind kind = Kind::kRequired;
+  };
+  // A queued command that changes this state when EXEC runs it.
+  struct Change {
+    std::size_t position;  // in the transaction, from 0
+    std::vector<std::string> words;
+  };
+  // The circumstances of a move to another leader.
+  struct Move {
+    bool keeps_watches = false;
+    std::optional<std::uint64_t> gap_ms;  // for how long no message could arrive; unset if the leader cannot check
   };
 
-  // Whether this command is any of this object's business: else `apply` may be left out.
+  // Returns what to send in place of a request that Redis does not answer, or an empty string. The substitute needs the
+  // same permissions and is answered, so the proxy always learns the fate of a request.
+  [[nodiscard]] static std::string substitute(const commands::Command& command, Arguments arguments);
+
+  // ---- Requests. Each one is passed to `apply` or `fail`, unless `concerns` is false.
   [[nodiscard]] bool concerns(const commands::Command& command) const;
-  // The command is carried out.
   void apply(const commands::Command& command, Arguments arguments);
-  // How many replies it gets here, before it is applied.
-  [[nodiscard]] std::size_t replies_to(const commands::Command& command, Arguments arguments) const;
+  // `reply` is an error, or the null of an EXEC that ran nothing.
+  void fail(const commands::Command& command, Arguments arguments, std::string_view reply);
 
-  [[nodiscard]] bool resp3() const { return protocol_ == "3"; }
+  // The steps of `apply` for an EXEC, for a caller that knows which of the queued commands succeeded.
+  [[nodiscard]] std::vector<Change> begin_exec();
+  void run(const commands::Command& command, Arguments arguments);
+  void end_request(const commands::Command& command);
+
+  // ---- Notes from the leader
+  void watched_at(std::uint64_t index, std::uint64_t expiry_ms);
+  void break_watch();
+  void receive_invalidations() { receives_invalidations_ = true; }
+
+  // ---- Queries
+  [[nodiscard]] bool resp3() const { return resp3_; }
+  [[nodiscard]] bool logged_in() const { return !login_.empty(); }
+  [[nodiscard]] bool knows_its_id() const { return knows_its_id_; }
+  // CLIENT REPLY suppresses the reply to the current request.
+  [[nodiscard]] bool muted() const { return replies_off_ || skips_this_; }
   [[nodiscard]] bool subscribed() const;
+  // The number of push messages with which a command of the SUBSCRIBE family would be answered now; 0 for any other.
+  [[nodiscard]] std::size_t confirmations(const commands::Command& command, Arguments arguments) const;
   [[nodiscard]] bool monitors() const { return monitors_; }
-  // It is told when what it has read changes (CLIENT TRACKING).
-  [[nodiscard]] bool tracks() const { return !tracking_.empty(); }
-  [[nodiscard]] bool in_transaction() const { return in_transaction_; }
-  // The command would wait for EXEC.
+  // The message that makes the client flush its cache; empty if the client gets no invalidations.
+  [[nodiscard]] std::string_view cache_flush() const;
+
+  [[nodiscard]] bool in_transaction() const { return transaction_.open; }
   [[nodiscard]] bool queues(const commands::Command& command) const;
-  [[nodiscard]] bool transaction_changes() const { return transaction_changes_; }
-  // What it watched was lost with the connection: its next EXEC runs nothing.
-  [[nodiscard]] bool watch_broken() const { return watch_broken_; }
-  // The next command or transaction runs once, however often it is sent (CLIENT ONCE). What was watched makes another
-  // one of it, and so does a transaction that is too long to be remembered.
-  [[nodiscard]] bool has_id() const { return has_id_ && !watches_ && !transaction_spoiled_; }
-  // Instead of `apply`: it was answered with an error, or is an EXEC that ran nothing.
-  void failed(const commands::Command& command);
+  [[nodiscard]] bool transaction_writes() const { return transaction_.writes; }
+  [[nodiscard]] bool transaction_aborted() const { return transaction_.aborted; }
+  [[nodiscard]] bool transaction_changes_state() const { return !transaction_.changes.empty(); }
+  // A watched key has changed, or may have, without the present leader knowing it: the next EXEC must run nothing.
+  [[nodiscard]] bool watch_broken() const { return watch_.broken; }
+  // The next command or transaction has an idempotency key (CLIENT ONCE) and is the same when it is sent again.
+  [[nodiscard]] bool has_id() const { return has_id_ && !watch_.active && !transaction_.aborted; }
 
-  // What its reads do depends on `login` alone.
-  [[nodiscard]] bool reads_plainly() const { return !peculiar_ && !monitors_ && !tracks() && !subscribed(); }
-  // Its user, protocol and database, as one step.
+  // Its reads depend on nothing but `login`, so a shared connection can answer them.
+  [[nodiscard]] bool reads_plainly() const;
+  // User, protocol and database as one step.
   [[nodiscard]] Step login() const;
+  // Bytes of the requests that are kept for `rebuild`, as far as they can be many.
+  [[nodiscard]] std::size_t memory() const { return transaction_.requests.size() + watch_.requests.size(); }
 
-  // Not if it names another connection of the last leader (CLIENT TRACKING with REDIRECT).
-  [[nodiscard]] bool can_rebuild() const { return !tracks_for_another_; }
-  // The connection is lost, and these make another one like it.
-  [[nodiscard]] std::vector<Step> rebuild();
+  // ---- A change of leader
+  [[nodiscard]] bool can_rebuild() const;
+  // The requests that give a new connection this state. Breaks the watch if it cannot be restored.
+  [[nodiscard]] std::vector<Step> rebuild(const Move& move);
 
  private:
   enum Kind : std::uint8_t { kChannels, kPatterns, kShardChannels, kKinds };
   using Names = std::set<std::string, std::less<>>;
+  struct Transaction {
+    bool open = false;
+    bool writes = false;
+    bool aborted = false;   // a command was refused, so EXEC will run nothing and no request is kept
+    bool too_long = false;  // `requests` was dropped
+    std::size_t count = 0;
+    std::string requests;
+    std::vector<Change> changes;
+  };
+  struct Watch {
+    bool active = false;
+    bool broken = false;
+    bool portable = true;  // `requests` is complete, and all of it is for the selected database
+    std::size_t count = 0;
+    std::string requests;
+    std::optional<std::uint64_t> index;  // the log index at which the first key was watched
+    std::uint64_t expiry_ms = 0;         // the earliest expiry time of a watched key; 0: none
+  };
 
-  void apply_hello(Arguments arguments);
-  void apply_client(std::string_view subcommand, Arguments arguments);
+  void hello(Arguments arguments);
+  void client(std::string_view subcommand, Arguments arguments);
+  void track(Arguments arguments);
+  void watch(Arguments arguments);
+  void reset();
   void subscribe(Kind kind, Arguments names);
   void unsubscribe(Kind kind, Arguments names);
   void queue(const commands::Command& command, Arguments arguments);
-  void run_transaction();
   void end_transaction();
-  void forget_id() {
-    has_id_ = false;
-    once_.clear();
-  }
+  void forget_id();
+  void remember(std::vector<std::string>& requests, std::string request);
 
-  std::string login_;  // AUTH as a request; empty: the default user
-  std::string protocol_ = "2";
+  std::string login_;  // an AUTH request; empty for the default user
+  bool resp3_ = false;
   std::string database_;
-  std::set<std::pair<std::string, std::string>> details_;  // CLIENT subcommands by their names, as requests
-  std::string tracking_;
-  bool tracks_for_another_ = false;
+  std::map<std::string, std::string> settings_;  // requests such as CLIENT SETNAME, by what they set
+  std::vector<std::string> replication_;         // REPLCONF requests
   std::array<Names, kKinds> names_;
-  bool silent_ = false;     // CLIENT REPLY OFF
-  bool skips_one_ = false;  // CLIENT REPLY SKIP was the last command
   bool monitors_ = false;
-  bool peculiar_ = false;  // CLIENT NO-TOUCH, or a change of which no reply has told whether it worked
+  bool no_touch_ = false;
+  bool knows_its_id_ = false;
+  bool incomplete_ = false;  // the connection may have state that this object does not know
+
+  bool replies_off_ = false;
+  bool skips_this_ = false;
+  bool skips_next_ = false;
+
+  std::vector<std::string> tracking_;  // CLIENT TRACKING ON requests; their prefixes add up
+  std::string caching_;                // a CLIENT CACHING request that applies to the next command
+  bool redirects_tracking_ = false;
+  bool receives_invalidations_ = false;  // of another connection
 
   bool has_id_ = false;
-  std::string once_;  // the request that brought the id, if it came before MULTI
+  std::string once_;  // the last request, if it was CLIENT ONCE outside a transaction; also if it was refused
 
-  bool in_transaction_ = false;
-  bool transaction_changes_ = false;
-  bool transaction_spoiled_ = false;
-  std::vector<std::string> transaction_;
-  std::vector<std::vector<std::string>> queued_changes_;  // those of its commands that are about the connection
-  std::size_t transaction_bytes_ = 0;
-  bool watches_ = false;
-  bool watch_broken_ = false;
+  Transaction transaction_;
+  Watch watch_;
 };
 
 }  // namespace redraft::proxy

@@ -3,21 +3,24 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
 #include "resp/parser.h"
 #include "server/net/proxy/connection_state.h"
+#include "server/net/proxy/reply_matcher.h"
 #include "server/net/proxy/reply_scanner.h"
 
 namespace redraft::proxy {
 
 class SharedReads;
 
-// One client of a proxy port and its connection to the leader, as bytes in and bytes out: no sockets, no clock. The
-// leader may change at any time. What it certainly did not run goes to the next one; what may have run there is
-// answered INDOUBT, and the next connection is brought to where the last one was. Replies keep the order of the
-// requests.
+// One proxied connection: a client and its connection to the leader, as bytes in and bytes out, without sockets or a
+// clock of its own. The leader may change at any time. Requests that it certainly did not run go to the next leader,
+// after the connection's state has been restored there. Requests that may have run are answered with INDOUBT. If the
+// client cannot be served as by one Redis, its connection is closed (docs/decisions/0018-proxy-connections.md).
 class Conversation {
  public:
   // `local`: the client is on this machine, for protected-mode.
@@ -26,150 +29,188 @@ class Conversation {
   Conversation(const Conversation&) = delete;
   Conversation& operator=(const Conversation&) = delete;
 
+  // Sets the monotonic time of the calls that follow.
+  void set_time(std::uint64_t now_ms) { now_ms_ = now_ms; }
+
   // ---- The client's side
   void from_client(std::string_view bytes);
-  // It will send no more. What has to wait for another leader is not sent any more then: who gave up on a write may
-  // have made a newer one elsewhere.
+  // The client has half-closed its connection. Its requests no longer go to another leader: a client that has given up
+  // on a write may have made a newer one elsewhere.
   void hang_up();
   [[nodiscard]] bool hung_up() const { return hung_up_; }
-  // All that it sent is with the leader, which is to know that nothing follows: it ends waits of such clients.
-  [[nodiscard]] bool sent_all() const { return hung_up_ && may_send() && to_leader_.empty(); }
+  // The client has hung up and the leader has all its requests, so the leader's connection can be half-closed too.
+  [[nodiscard]] bool sent_all() const;
   [[nodiscard]] std::string& to_client() { return to_client_; }
-  // The client's next bytes have to wait: more than so many are not answered yet.
+  // More than `bytes_max` of requests are unanswered, so reading from the client has to pause.
   [[nodiscard]] bool full(std::size_t bytes_max) const;
   // Bytes that this object holds.
-  [[nodiscard]] std::size_t held() const { return requests_.size() + to_leader_.size() + to_client_.size(); }
-  // Nothing more will come: the client's connection ends when it has `to_client`.
+  [[nodiscard]] std::size_t held() const {
+    return requests_.size() + to_leader_.size() + to_client_.size() + sent_.memory() + answered_.memory();
+  }
+  // The client's connection is to be closed once `to_client` is written.
   [[nodiscard]] bool over() const { return over_; }
 
   // ---- The leader's side
-  // Its next bytes have to wait: the client does not read what it asks for. Who has sent as much as it is answered is
-  // no such client, since libraries write a pipeline of any length before they read.
+  // The client does not read its replies, so reading from the leader has to pause. This is false for a client that has
+  // sent as much as it is answered, since libraries write a whole pipeline before they read.
   [[nodiscard]] bool unread() const;
-  // A new connection to whom this node takes for the leader.
+  // A connection to the presumed leader was made.
   void connected();
   void from_leader(std::string_view bytes);
-  // The connection was given up, since it was silent for too long.
+  // The connection was given up because the node was silent for too long.
   void lost();
-  // The other end has closed it. If that node turns out to lead still, it meant the client: for idling, or for its
-  // buffers.
+  // The node has closed the connection. If it turns out to lead still, it meant to close the client.
   void closed();
   [[nodiscard]] std::string& to_leader() { return to_leader_; }
-  // It said that another node leads: close it and connect there. Empty: where the last one was, or to whoever knows.
+  // The connection has to be replaced by one to `leader`, or to the proxy's own node if that is empty.
   [[nodiscard]] bool wants_another() const { return wants_another_; }
   [[nodiscard]] const std::string& leader() const { return leader_; }
-  // It has said that it leads.
+  // The node has accepted the greeting, as the leader of `term`. The term is 0 if it is not known.
   [[nodiscard]] bool open() const { return open_; }
-  // Refused something, and the rest of what was sent there is not answered yet. That takes no time.
-  [[nodiscard]] bool settling() const { return settled_ > 0; }
-  // Nobody has led for long: whatever waits is answered so.
+  [[nodiscard]] std::uint64_t term() const { return open_ ? term_ : 0; }
+  // The node has said that it no longer leads, and has yet to answer some requests.
+  [[nodiscard]] bool settling() const { return settled_ > 0 || successor_.has_value(); }
+  // The node has announced a leadership transfer, so it is expected to answer all requests.
+  [[nodiscard]] bool transferring() const { return transferring_; }
+  // Giving up the connection now would cost the client neither an error nor its own connection.
+  [[nodiscard]] bool can_move() const;
+  // The client is a Redis replica or a backup tool, and is reading a stream from the node.
+  [[nodiscard]] bool streams() const { return streams_; }
+  // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found.
   void give_up(std::string_view why);
 
-  // ---- Reads by a shared connection, in lending.cc
+  // ---- Reads over a shared connection, in lending.cc
   static constexpr std::size_t kShortReplyMax = std::size_t{4} << 10;
-  // All that is unanswered is a few quick reads, and they are still in `to_leader`.
+  // The only unanswered requests are a few quick reads, and they are still in `to_leader`.
   [[nodiscard]] bool may_lend() const;
-  // Then: the requests after which a new connection answers reads as this one does.
+  // After `may_lend`: the requests after which a new connection answers reads as this one does.
   [[nodiscard]] const ConnectionState::Step& opening() const { return opening_; }
-  // Returns how many they are. Each gets `answer_lent`, or the rest `take_back`; then `send_requests` is due.
+  // Returns the number of reads. Each gets `answer_lent`, or the rest `take_back`; then `send_requests` is due.
   [[nodiscard]] std::size_t lend(SharedReads& borrower);
   void answer_lent(std::string_view reply);
   void take_back();
-  // What has come from the client goes to `to_leader`, if it may.
+  // Moves the client's requests to `to_leader`, if they can be sent now.
   void send_requests();
-  // The next reads go by its own connection, so that the leader does not take the client for idle.
+  // The next reads use the client's own connection, so that the leader does not close it as idle.
   void show_life() { proven_ = false; }
 
  private:
-  enum class Part : std::uint8_t {
-    kClients,   // the client's own
-    kGreeting,  // says who the client is, and that the other end leads
-    kRebuild,   // brings the connection to where the last one was
-    kReplay,    // the same for its open transaction, where an error is for EXEC to tell
-    kBroken,    // DISCARD in place of an EXEC whose WATCH was lost
+  using Arguments = std::span<const std::string_view>;
+  using Step = ConnectionState::Step;
+
+  enum class Fate : std::uint8_t {
+    kOpen,
+    kRefused,   // it has not run, or may be sent again
+    kHarmless,  // it was answered, and has changed no data
+    kAnswered,  // it has changed data, or may have
   };
-  enum class Fate : std::uint8_t { kOpen, kRefused, kAnswered };
+  // One request of the client that was sent to the leader.
   struct Request {
-    const commands::Command* command = nullptr;  // nullptr: not the client's
-    std::size_t size = 0;                        // in requests_
-    std::size_t replies = 1;                     // that are still to come
-    Part part = Part::kClients;
+    const commands::Command* command = nullptr;
+    std::size_t size = 0;  // in requests_
     Fate fate = Fate::kOpen;
-    bool stateful = false;    // what it does to the connection is remembered
     bool quick_read = false;  // any connection of its user and database could answer it
-    bool queued = false;      // in a transaction
-    bool has_id = false;      // and so may be sent again
-    bool in_doubt = true;     // if the leader goes before it has answered: it may have changed something
-    std::string reply = {};   // while an earlier one was refused
+    bool queued = false;      // it is expected to be queued in a transaction
+    bool discards = false;    // an EXEC whose watch is broken; DISCARD was sent in its place
+    bool has_parts = false;   // its reply may have several parts (ReplyMatcher)
+    bool has_id = false;      // CLIENT ONCE allows it to be sent again
+    bool in_doubt = true;     // without a reply, nobody knows whether it has changed something
+    std::string reply = {};   // kept while an earlier request's fate is kRefused
+  };
+  // The oldest unanswered request, as far as the next leader needs to know it.
+  struct Oldest {
+    std::uint64_t since_ms = 0;  // when all earlier requests had been answered
+    bool interrupted = false;    // it is a blocking command, and the leader has changed
+    std::uint64_t rank = 0;      // among the previous leader's blocked clients; 0: unknown
+    std::string retry_as;        // the request to send again in its place
   };
 
-  static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // of longer replies the beginning tells enough
+  static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
 
   [[nodiscard]] bool may_send() const;
-  [[nodiscard]] std::string greeting() const;
   void send_unfinished();
-  [[nodiscard]] bool send(std::span<const std::string_view> arguments, std::string_view raw);
-  [[nodiscard]] Request describe(std::span<const std::string_view> arguments, std::size_t size);
-  void send_own(Part part, const std::string& request, std::size_t replies);
-  void pass_on();
-  void end_passing();
+  void send(Arguments arguments, std::string_view raw);
+  [[nodiscard]] Request describe(Arguments arguments, std::size_t size);
+  [[nodiscard]] bool begin_reply(char type);
+  void begin_passing();
   void take(std::string_view reply);
+  [[nodiscard]] bool is_push(std::string_view reply) const;
   [[nodiscard]] bool refuses(const Request& request, std::string_view reply) const;
-  [[nodiscard]] bool is_unasked(std::string_view reply) const;
-  void take_greeting(std::string_view reply);
-  void note_leader(std::string_view moved);
-  [[nodiscard]] std::string_view for_client(const Request& request, std::string_view reply) const;
-  void answer(Request& request, std::string_view reply);
-  void finish_front(std::string_view reply);
-  void finish(const Request& request, std::string_view reply);
-  void remember(const Request& request, std::string_view reply);
-  void drop_silent();
+  [[nodiscard]] bool answer_front(std::string_view reply);
   void drop_answered();
+  void check_invariants() const;
 
   // lending.cc
   void note_own_answer(const Request& request, std::string_view reply);
   void leave_borrower();
 
   // failover.cc
+  [[nodiscard]] std::string basic_greeting() const;
+  void take_greeting(std::string_view reply);
+  [[nodiscard]] bool accept_greeting(std::string_view reply);
   void rebuild();
+  void take_step(std::string_view reply);
+  void finish_rebuild();
+  void take_note(std::string_view note);
+  void settle(Request& request, std::string_view reply);
+  void note_leader(std::string_view redirect);
   [[nodiscard]] bool ends_with_leader() const;
   void doubt_what_would_be_overtaken();
   void start_over();
-  void answer_unsent(const Request& request, std::string_view refusal);
+  void answer_unsent(std::string_view refusal);
 
   bool local_;
+  std::uint64_t now_ms_ = 0;
   bool hung_up_ = false;
   bool over_ = false;
-  bool open_ = false;     // the leader has said that it leads
-  bool old_ = false;      // it is of a release that knows no ids
-  bool raw_ = false;      // what the client sends is passed on as it is: it broke the protocol, or follows as a replica
-  bool streams_ = false;  // so is what it gets: a replica's stream has no replies
+  bool raw_ = false;      // the client's bytes are passed on unparsed: after a protocol error, and for a replica
+  bool streams_ = false;  // so are the node's
+
+  // The connection to a node.
+  bool greeting_ = false;  // the greeting is unanswered
+  bool open_ = false;
+  std::deque<Step> steps_;  // of the rebuild, sent and unanswered
+  bool sends_notes_ = false;
+  bool knows_no_ids_ = false;  // the node is of the first release
+  bool transferring_ = false;
+  std::optional<std::string> successor_;  // the next leader, once the node has named it in a note
+  std::uint64_t term_ = 0;
+  std::uint64_t heard_ms_ = 0;
+
+  // The search for the next leader.
   bool wants_another_ = false;
-  bool searching_ = false;  // the last leader refused or went, and no other has said yet that it leads
+  bool searching_ = false;  // the last leader has refused or failed, and no other has accepted the greeting yet
   std::string leader_;
-  std::string term_;     // in which the last leader greeted
-  bool closed_ = false;  // by that one
+  bool closed_ = false;                        // the last leader has closed the connection
+  bool lost_ = false;                          // the last leader has left requests or notes unsaid, or may have
+  std::optional<std::uint64_t> gap_began_ms_;  // since then no published message could reach the client
+  std::uint64_t client_id_ = 0;
+  std::uint32_t id_conflicts_ = 0;
+  bool needs_no_password_ = false;
+  bool greeted_with_wait_ = false;
 
-  std::string requests_;    // those sent and not answered, then what is not parsed yet
-  std::size_t done_ = 0;    // bytes in front that are answered
-  std::size_t parsed_ = 0;  // up to there they are sent
-  std::size_t ahead_ = 0;   // and so much of the next one, which has not come whole
+  std::string requests_;    // those that are sent and unanswered, then those that are not parsed yet
+  std::size_t done_ = 0;    // bytes at the front that are answered
+  std::size_t parsed_ = 0;  // bytes at the front that are sent as whole requests
+  std::size_t ahead_ = 0;   // bytes of the next, incomplete request that are sent too
   std::deque<Request> queue_;
-  std::size_t settled_ = 0;  // so many in front have a fate, and the first was refused
+  std::size_t settled_ = 0;  // the number of requests at the front that have a fate; the first one was refused
+  Oldest oldest_;
   resp::RequestParser parser_ = resp::RequestParser::without_limits();
-  ConnectionState sent_;      // with all that was sent
-  ConnectionState answered_;  // with all that was answered
-  bool mistaken_ = false;     // sent_ has something that failed: nothing is sent until all is answered
+  ConnectionState sent_;        // as it will be if all requests that were sent succeed
+  ConnectionState answered_;    // after the requests that were answered
+  bool sent_is_stale_ = false;  // a request has failed, so nothing is sent until all are answered
+  bool awaits_stream_ = false;  // the newest request is SYNC or PSYNC
 
-  SharedReads* borrower_ = nullptr;  // has all that is in queue_
+  SharedReads* borrower_ = nullptr;  // has all requests of queue_
   bool proven_ = false;              // see note_own_answer
-  bool sent_unknown_ = false;        // which may have been AUTH or SELECT by another name
-  ConnectionState::Step opening_;
+  Step opening_;
 
   ReplyScanner scanner_;
-  std::string partial_;   // of a reply that has not come whole
-  bool passing_ = false;  // that reply is long, and its beginning is on its way
-  bool passing_unasked_ = false;
+  ReplyMatcher matcher_;
+  std::string partial_;   // the beginning of an incomplete reply
+  bool passing_ = false;  // a long reply has been dealt with, and its rest is still arriving
+  bool passing_shown_ = false;
 
   std::uint64_t bytes_in_ = 0;
   std::uint64_t bytes_in_when_read_ = 0;

@@ -17,7 +17,7 @@ LeaderProbe::LeaderProbe(const Upstream& upstream)
       dial_(upstream, *this, [this](std::unique_ptr<Stream> stream) { connected(std::move(stream)); }) {}
 
 void LeaderProbe::advance(std::uint64_t now_ms) {
-  const std::string leader = upstream_.leader.value_or("");
+  const std::string leader = upstream_.leader && !upstream_.leader->is_own_node ? upstream_.leader->address : "";
   const bool leader_changed = std::exchange(leader_, leader) != leader;
   const bool due = now_ms >= started_ms_ + kProbeInterval_ms;
   if (leader_changed) {

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "server/net/proxy/conversation.h"
 #include "server/net/proxy/shared_reads.h"
 
@@ -17,32 +18,30 @@ constexpr std::size_t kLentBytesMax = std::size_t{8} << 10;
 
 // A short answer on its own connection shows that the leader knows this client and lets it read.
 void Conversation::note_own_answer(const Request& request, std::string_view reply) {
-  if (request.stateful) {
-    proven_ = false;
-    opening_.request.clear();
-  }
   if (!request.quick_read) return;
-  proven_ = !reply.empty() && reply.front() != '-' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
+  proven_ = reply.front() != '-' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
   if (!proven_ || !opening_.request.empty()) return;
   opening_ = answered_.login();
-  opening_.request.insert(0, greeting());
+  opening_.request.insert(0, basic_greeting());
   ++opening_.replies;
 }
 
 bool Conversation::may_lend() const {
   if (!proven_ || queue_.empty() || queue_.size() > kLentReadsMax || !may_send()) return false;
-  if (raw_ || old_ || sent_unknown_ || hung_up_ || ahead_ > 0 || to_client_.size() > kWholeMax) return false;
+  if (raw_ || knows_no_ids_ || hung_up_ || ahead_ > 0 || passing_ || to_client_.size() > kWholeMax) return false;
   const bool none_has_left = to_leader_.size() == parsed_ - done_;
   return none_has_left && to_leader_.size() <= kLentBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
 }
 
 std::size_t Conversation::lend(SharedReads& borrower) {
+  ensure(borrower_ == nullptr && !queue_.empty(), "reads are given to one shared connection at a time");
   borrower_ = &borrower;
   to_leader_.clear();
   return queue_.size();
 }
 
 void Conversation::answer_lent(std::string_view reply) {
+  ensure(borrower_ != nullptr && queue_.front().quick_read, "a shared connection answers only the reads it was given");
   to_client_.append(reply);
   done_ += queue_.front().size;
   queue_.pop_front();

@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+#include "resp/number.h"
 #include "server/net/listener.h"
 
 namespace redraft::proxy {
@@ -38,7 +40,7 @@ void OwnNode::ask() {
     stream_->read(true);
   }
   asked_ = true;
-  std::string question = "CLIENT PROXIED LOCAL\r\n";
+  std::string question = "CLIENT PROXIED LEADER\r\n";
   stream_->write(question);
 }
 
@@ -47,12 +49,12 @@ void OwnNode::came(Stream&, std::string_view bytes) {
   if (!reply_.ends_with('\n')) return;
   const std::string reply = std::exchange(reply_, {});
   asked_ = false;
-  if (reply.starts_with("-MOVED ")) {
-    const std::size_t blank = reply.rfind(' ');
-    found_(reply.substr(blank + 1, reply.size() - blank - 3));
-  } else if (reply.front() == ':') {
-    found_("");
-  }
+  // "+term own address", where `own` is 1 or 0. Anything else means that no leader is known.
+  const std::size_t blank = reply.find(' ');
+  if (reply.front() != '+' || blank == std::string::npos) return found_(std::nullopt);
+  const std::optional<std::uint64_t> term = resp::parse_uint64(std::string_view(reply).substr(1, blank - 1));
+  ensure(term && reply.size() >= blank + 5, "this process's node names a leader by term and address");
+  found_(KnownLeader{*term, reply[blank + 1] == '1', reply.substr(blank + 3, reply.size() - blank - 5)});
 }
 
 }  // namespace redraft::proxy

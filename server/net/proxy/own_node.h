@@ -8,8 +8,8 @@
 #include <string>
 
 #include "server/net/handle.h"
-#include "server/net/proxy/reply_scanner.h"
 #include "server/net/proxy/stream.h"
+#include "server/net/proxy/upstream.h"
 
 namespace redraft::proxy {
 
@@ -19,8 +19,8 @@ namespace redraft::proxy {
 // Asks this node again and again who leads.
 class OwnNode final : public Stream::Owner {
  public:
-  // `found` gets host:port, or nothing if it is this node.
-  using Found = std::function<void(const std::string& leader)>;
+  // Called with each answer; without a value if the node knows no leader.
+  using Found = std::function<void(std::optional<KnownLeader> leader)>;
 
   OwnNode(uv_loop_t* loop, std::string name, std::span<char> scratch, Found found)
       : loop_(loop), name_(std::move(name)), scratch_(scratch), found_(std::move(found)) {}

@@ -4,6 +4,7 @@
 #include <exception>
 #include <utility>
 
+#include "base/check.h"
 #include "server/net/say.h"
 
 namespace redraft::proxy {
@@ -17,9 +18,11 @@ constexpr std::size_t kUnansweredMin = std::size_t{1} << 20;
 constexpr std::uint64_t kHandshakeMax_ms = 30'000;
 constexpr std::uint64_t kAttemptMax_ms = 1000;
 constexpr std::uint64_t kAttemptEvery_ms = 100;
-constexpr std::uint64_t kSettlingMax_ms = 3000;
 constexpr std::uint64_t kLeaderlessMax_ms = 5000;
-constexpr std::uint64_t kDoubtMax_ms = 500;
+// How long a deposed leader may stay silent while a write depends on its answer: one that may be hung, and one that has
+// announced a transfer or has begun to refuse requests.
+constexpr std::uint64_t kSilenceOfHung_ms = 500;
+constexpr std::uint64_t kSilenceOfLive_ms = 5000;
 constexpr std::uint32_t kHopsMax = 3;  // nodes may take each other for the leader for a while
 
 }  // namespace
@@ -30,8 +33,8 @@ ProxyClient::ProxyClient(net::UniqueStream socket, bool local, Upstream& upstrea
       pool_(pool),
       conversation_(local),
       client_(std::move(socket), *this, upstream.scratch, std::move(codec)) {
-  now_ms_ = began_ms_ = leaderless_ms_ = agreed_ms_ = settling_ms_ = uv_now(upstream_.loop);
-  connect(upstream_.leader.value_or(""));
+  now_ms_ = began_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
+  connect(upstream_.leader ? upstream_.leader->address : "");
   unsettle();
 }
 
@@ -45,12 +48,13 @@ void ProxyClient::begin_with(std::string_view input, bool hung_up) {
 void ProxyClient::came(Stream& stream, std::string_view bytes) {
   unsettle();
   if (done_) return;
+  conversation_.set_time(uv_now(upstream_.loop));
   try {
     &stream == &client_ ? conversation_.from_client(bytes) : conversation_.from_leader(bytes);
   } catch (const std::exception& error) {
     return give_up(error.what());
   }
-  if (&stream != &client_) heard_ms_ = uv_now(upstream_.loop);
+  if (&stream != &client_) trusted_ms_ = uv_now(upstream_.loop);
   if (&stream == &client_ ? !takes_requests() : conversation_.unread()) stream.read(false);
 }
 
@@ -88,6 +92,7 @@ void ProxyClient::give_up(std::string_view why) {
 void ProxyClient::settle() noexcept {
   unsettled_ = false;
   if (done_) return;
+  conversation_.set_time(uv_now(upstream_.loop));
   try {
     if (std::exchange(reads_returned_, false)) conversation_.send_requests();
     if (client_ended_ && !conversation_.hung_up()) conversation_.hang_up();
@@ -116,6 +121,7 @@ void ProxyClient::exchange() {
   exchange_with_client();
   if (leader_ != nullptr && !leader_gone_) leader_->read(!conversation_.unread());
   if (leader_ != nullptr && !leader_gone_ && conversation_.sent_all()) leader_->finish();
+  ensure(upstream_.held >= held_, "the sum of held bytes includes this client's share");
   upstream_.held += conversation_.held() - held_;
   held_ = conversation_.held();
 }
@@ -138,23 +144,24 @@ void ProxyClient::connect(const std::string& leader) {
 }
 
 void ProxyClient::connected(std::unique_ptr<Stream> stream) {
+  ensure(leader_ == nullptr, "a client has one connection to a node at a time");
   leader_ = std::move(stream);
+  trusted_ms_ = uv_now(upstream_.loop);
+  conversation_.set_time(trusted_ms_);
   conversation_.connected();
   unsettle();
 }
 
 void ProxyClient::advance(std::uint64_t now_ms) {
-  now_ms_ = now_ms;
+  const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
   unsettle();
   if (client_.shaking_hands() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
   if (done_ || conversation_.over()) return;
+  conversation_.set_time(now_ms);
   conversation_.show_life();
-  if (!conversation_.settling()) settling_ms_ = now_ms;
-  // A leader that stands still keeps its connections; this node knows when another one leads.
-  const bool leads = !upstream_.leader || *upstream_.leader == dial_.leader();
-  if (leads) agreed_ms_ = now_ms;
-  const bool deposed = now_ms > std::max(agreed_ms_, heard_ms_) + kDoubtMax_ms;
-  if (leader_ != nullptr && (deposed || now_ms > settling_ms_ + kSettlingMax_ms)) conversation_.lost();
+  // A leader that is busy with a long command answers the greeting late. That does not count as time without a leader.
+  if (leader_ != nullptr && upstream_.leader && upstream_.leader->is_at(dial_.leader())) leaderless_ms_ += elapsed_ms;
+  if (leader_ != nullptr && !conversation_.wants_another()) watch_leader();
   const bool late = dial_.under_way() && now_ms > attempt_ms_ + kAttemptMax_ms;
   if (leader_ == nullptr && (late || (!dial_.under_way() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
     hops_ = 0;
@@ -162,6 +169,21 @@ void ProxyClient::advance(std::uint64_t now_ms) {
   }
   if (conversation_.open()) leaderless_ms_ = now_ms;
   if (now_ms > leaderless_ms_ + kLeaderlessMax_ms) conversation_.give_up("Nobody leads the cluster");
+}
+
+// A leader that hangs keeps its connections open, so the proxy's own node has to tell when it has been replaced. That
+// node may lag, and so only a later term counts.
+void ProxyClient::watch_leader() {
+  const std::optional<KnownLeader>& known = upstream_.leader;
+  const bool replaced = known && known->term > conversation_.term() && !known->is_at(dial_.leader());
+  // A replication stream continues from a follower, and its reader has a timeout of its own.
+  if ((!replaced && !conversation_.settling()) || conversation_.streams() || conversation_.unread()) {
+    trusted_ms_ = now_ms_;
+    return;
+  }
+  const bool alive = conversation_.transferring() || conversation_.settling();
+  const std::uint64_t patience_ms = alive ? kSilenceOfLive_ms : conversation_.can_move() ? 0 : kSilenceOfHung_ms;
+  if (now_ms_ > trusted_ms_ + patience_ms) conversation_.lost();
 }
 
 }  // namespace redraft::proxy

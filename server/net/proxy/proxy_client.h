@@ -37,6 +37,7 @@ class ProxyClient final : public Stream::Owner {
 
   void unsettle();
   void give_up(std::string_view why);
+  void watch_leader();
   void follow_leader();
   void connect(const std::string& leader);
   void connected(std::unique_ptr<Stream> stream);
@@ -56,9 +57,7 @@ class ProxyClient final : public Stream::Owner {
   std::uint64_t began_ms_ = 0;
   std::uint64_t attempt_ms_ = 0;     // when the last one began
   std::uint64_t leaderless_ms_ = 0;  // since then nobody answers as the leader
-  std::uint64_t settling_ms_ = 0;    // since then some fate is missing of what a leader refused
-  std::uint64_t agreed_ms_ = 0;      // when this node last took the other end for the leader
-  std::uint64_t heard_ms_ = 0;       // when that last said anything
+  std::uint64_t trusted_ms_ = 0;     // when the connected node last sent something, or was last taken for the leader
   std::uint32_t hops_ = 0;           // redirects in a row
   bool unsettled_ = false;
   bool reads_returned_ = false;  // from the pool

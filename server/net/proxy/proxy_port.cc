@@ -76,7 +76,7 @@ ProxyPort::Thread::Thread(const Options& options, const net::SharedSettings& set
       upstream_{
           .loop = loop_.get(), .scratch = scratch_bytes_, .node = options.node, .leader = {}, .settings = settings},
       node_(loop_.get(), options.node, scratch_bytes_,
-            [this](const std::string& leader) { upstream_.leader = leader; }),
+            [this](std::optional<KnownLeader> leader) { upstream_.leader = std::move(leader); }),
       probes_leader_(options.probes_leader),
       clients_max_(net::take_all_descriptors() / kDescriptorsPerClient) {
   ticks_ =

@@ -1,6 +1,7 @@
 #include "server/net/proxy/reply_scanner.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace redraft::proxy {
 
@@ -37,7 +38,8 @@ std::size_t ReplyScanner::scan(std::string_view bytes) {
 // What follows the line, by the type in front of it. A negative length is a null, and nothing follows.
 void ReplyScanner::end_line() {
   at_ = At::kType;
-  const std::uint64_t count = negative_ ? 0 : number_;
+  const bool header_only = std::exchange(splits_, false) && type_ == '*';
+  const std::uint64_t count = negative_ || header_only ? 0 : number_;
   switch (type_) {
     case '$':
     case '=':

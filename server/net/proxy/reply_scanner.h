@@ -12,6 +12,8 @@ class ReplyScanner {
   // How many bytes at the front belong to the reply that is scanned: all of them, unless it has `ended`. The next call
   // is about the next reply then.
   [[nodiscard]] std::size_t scan(std::string_view bytes);
+  // Call between two replies. If the next reply is an array, its header and each element count as separate replies.
+  void split_next_array() { splits_ = true; }
   [[nodiscard]] bool ended() const { return values_left_ == 0; }
 
  private:
@@ -21,6 +23,7 @@ class ReplyScanner {
 
   At at_ = At::kType;
   char type_ = 0;
+  bool splits_ = false;
   bool negative_ = false;
   std::uint64_t number_ = 0;       // of the line that is being read
   std::uint64_t body_left_ = 0;    // of a bulk, with its line end

@@ -2,12 +2,15 @@
 
 #include <utility>
 
+#include "base/check.h"
+
 namespace redraft::proxy {
 
 SharedReads::SharedReads(const Conversation& first)
     : opening_(first.opening().replies), to_leader_(first.opening().request) {}
 
 void SharedReads::borrow(Conversation& conversation, std::function<void()> done) {
+  ensure(has_room(), "a shared connection takes reads only after its login has succeeded");
   to_leader_.reserve(to_leader_.size() + conversation.to_leader().size());
   Loan& loan = loans_.emplace_back(Loan{&conversation, 0, std::move(done)});
   // Nothing fails from here on, so requests and loans stay in step.

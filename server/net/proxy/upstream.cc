@@ -15,9 +15,10 @@ constexpr std::uint32_t kKeepalive_s = 30;
 }  // namespace
 
 void Dial::start(const std::string& leader) {
-  leader_ = leader;
+  const bool is_own_node = upstream_.leader && upstream_.leader->is_own_node && upstream_.leader->is_at(leader);
+  leader_ = is_own_node ? std::string() : leader;
   attempt_.reset();
-  if (leader.empty()) {
+  if (leader_.empty()) {
     net::UniqueStream socket = connect_to_node(upstream_.loop, upstream_.node);
     if (socket != nullptr) finish(0, std::move(socket));
     return;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -15,13 +16,25 @@ namespace redraft::proxy {
 
 class ProxyClient;
 
+// The leader according to this process's node.
+struct KnownLeader {
+  std::uint64_t term = 0;
+  bool is_own_node = false;
+  std::string address;  // host:port, as redirects name it
+
+  // Whether a connection that Dial made to `dialled` leads to this node.
+  [[nodiscard]] bool is_at(const std::string& dialled) const {
+    return dialled.empty() ? is_own_node : dialled == address;
+  }
+};
+
 // Where connections to leaders begin. Shared by all clients of a port, and outlives them.
 struct Upstream {
   uv_loop_t* loop;
   std::span<char> scratch;
   std::string node;                   // this node's own socket for proxied clients (net::Listener::own_threads)
   std::size_t held = 0;               // bytes, by all clients
-  std::optional<std::string> leader;  // as this node said last: host:port, or empty for itself; none before that
+  std::optional<KnownLeader> leader;  // unset while this node knows no leader
   const net::SharedSettings& settings;
   std::vector<ProxyClient*> unsettled = {};  // something happened to them in this turn
 };

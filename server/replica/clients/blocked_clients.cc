@@ -22,8 +22,9 @@ void BlockedClients::begin(Session& session, std::uint64_t timeout_ms) {
   head.batch = 0;
   session.blocked_command = head.command;
   if (session.blocked_until_us == 0 && timeout_ms != 0) {
-    session.blocked_until_us = now_.monotonic_us + timeout_ms * 1000;
+    session.blocked_until_us = session.wait_began_us(now_.monotonic_us) + timeout_ms * 1000;
   }
+  clients_.proxied().pop_blocked(session);
   waiting_.insert(session.id());
   if (session.blocked_until_us != 0) by_end_.emplace(session.blocked_until_us, session.id());
   if (session.hung_up) host_.close_client(session);
@@ -152,6 +153,7 @@ void BlockedClients::restart() {
       clients_.log_again(*session, header, arguments);
       continue;
     }
+    clients_.proxied().pop_interrupted(*session);
     {
       const ClientOutput::Reply written(clients_.output(), *session, head.silent);
       clients_.redirect(*session, head, arguments, session->writer());

@@ -53,6 +53,7 @@ void Clients::end_waits() {
   time_out_reads();
   blocked_.time_out();
   end_pause();
+  proxied_.turn();
   release_early();
   process_resumed();
 }
@@ -74,7 +75,8 @@ void Clients::push_events() {
 std::uint64_t Clients::next_step_us() const {
   const std::uint64_t parked_us = parked_.empty() ? ~std::uint64_t{0} : parked_.begin()->first;
   const bool polls = redis_replicas_.busy() || !awaiting_memory_.empty();
-  return polls ? std::min(parked_us, now_.monotonic_us + 1000) : parked_us;
+  const std::uint64_t next_us = std::min(parked_us, proxied_.next_step_us());
+  return polls ? std::min(next_us, now_.monotonic_us + 1000) : next_us;
 }
 
 void Clients::follow(bool led) {
@@ -94,6 +96,7 @@ void Clients::follow(bool led) {
 }
 
 void Clients::lead() {
+  proxied_.term_began();
   cancel_reads();      // follower rounds of before
   cancel_fragments();  // of an earlier term, when one turn saw the loss of leadership and its return
 }

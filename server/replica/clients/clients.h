@@ -22,6 +22,7 @@
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/migrations.h"
 #include "server/replica/clients/proposed_ids.h"
+#include "server/replica/clients/proxied_clients.h"
 #include "server/replica/clients/read_waits.h"
 #include "server/replica/clients/redis_replicas.h"
 #include "server/replica/clients/users.h"
@@ -122,6 +123,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   void answered_write(Session& session, std::uint64_t index);
   // Writes the replies that are due at the front of the session, in the order of its requests.
   void drain(Session& session);
+  void resume(Session& session, Hold hold);
   void restart_read_waits();
   void close_after_replies(Session& session);
   void close_now(Session& session);
@@ -137,6 +139,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   [[nodiscard]] Monitors& monitors() { return monitors_; }
   [[nodiscard]] Events& events() { return events_; }
   [[nodiscard]] ClientOutput& output() { return output_; }
+  [[nodiscard]] ProxiedClients& proxied() { return proxied_; }
   [[nodiscard]] RedisReplicas& redis_replicas() { return redis_replicas_; }
   [[nodiscard]] std::size_t waited_for_keys() const { return read_waits_.key_count(); }
   [[nodiscard]] std::uint64_t executing() const { return running_.session; }
@@ -330,6 +333,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   void pass_read_rounds();
   std::size_t prefetch_reads(std::span<const SessionId> sessions);
   void cancel_reads();
+  [[nodiscard]] static bool read_awaits_write(const Session& session);
   bool run_read(Session& session);
   bool refuse_read(Session& session, const Pending& head, Arguments arguments);
   bool execute_read(Session& session, Pending& head, Arguments arguments, const Once& once);
@@ -347,7 +351,6 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   // resuming.cc
   bool wait_for_room(Session& session);
   [[nodiscard]] bool wait_for_leader(Session& session);
-  void resume(Session& session, Hold hold);
   void process_resumed();
   void release_back_pressured();
   // CLIENT PAUSE holds clients of this node, never peers (redis-semantics, "Node-local things").
@@ -396,6 +399,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   ClientOutput output_;
   Events events_;
   BlockedClients blocked_;
+  ProxiedClients proxied_{*this, group_, peers_, now_};
   Migrations migrations_;
   ReadWaits read_waits_{state_.breather()};
   RedisReplicas redis_replicas_;

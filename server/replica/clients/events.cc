@@ -31,6 +31,7 @@ Events::Events(Clients& clients, Group& group, Peers& peers, const Settings& set
 // ---- Publishing
 
 std::uint64_t Events::publish(std::string_view channel, std::string_view message, bool sharded) {
+  recent_channels_.published(channel, now_.monotonic_us);
   relay_.send({sharded, channel, message}, [this](const std::string& header, const SharedBytes& bytes) {
     if (group_.raft() == nullptr) return;
     for (const raft::Member& member : group_.raft()->configuration().members()) {
@@ -42,7 +43,9 @@ std::uint64_t Events::publish(std::string_view channel, std::string_view message
 }
 
 std::uint64_t Events::publish_applied(std::string_view channel, std::string_view message, bool sharded) {
-  return group_.state().replaying() ? 0 : clients_.pubsub().publish(channel, message, sharded);
+  if (group_.state().replaying()) return 0;
+  recent_channels_.published(channel, now_.monotonic_us);
+  return clients_.pubsub().publish(channel, message, sharded);
 }
 
 void Events::relay_ready(std::uint64_t node) {
@@ -57,6 +60,7 @@ void Events::relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes fra
 }
 
 void Events::keep_relayed(const Relay::Message& message) {
+  recent_channels_.published(message.channel, now_.monotonic_us);
   if (!clients_.pubsub().any()) return;
   if (relayed_memory_ > kRelayedMax) {
     host_.log(LogLevel::kNotice,
@@ -79,6 +83,7 @@ void Events::publish_relayed() {
 }
 
 void Events::miss_messages() {
+  recent_channels_.dropped(now_.monotonic_us);
   relayed_.clear();
   relayed_memory_ = 0;
   if (!clients_.pubsub().any()) return;
@@ -147,7 +152,9 @@ void Events::observe_keys() {
 }
 
 void Events::notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db) {
-  if ((event_bits_ & event_bit(event)) == 0 || !clients_.pubsub().any() || group_.state().replaying()) return;
+  if ((event_bits_ & event_bit(event)) == 0 || group_.state().replaying()) return;
+  recent_channels_.keyspace_event(now_.monotonic_us);
+  if (!clients_.pubsub().any()) return;
   const std::string number = std::to_string(db);
   if ((event_bits_ & event_bit('K')) != 0) {
     clients_.pubsub().publish("__keyspace@" + number + "__:" + std::string(key), name, false);

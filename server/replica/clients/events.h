@@ -9,6 +9,7 @@
 
 #include "server/commands/context.h"
 #include "server/replica/clients/relay.h"
+#include "server/replica/listeners/recent_channels.h"
 #include "server/replica/session.h"
 #include "server/replica/settings.h"
 #include "server/replica/statistics.h"
@@ -40,6 +41,8 @@ class Events final : public store::Observer {
   void relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame);
   void publish_relayed();
   [[nodiscard]] bool work_is_left() const { return !relayed_.empty(); }
+
+  [[nodiscard]] const RecentChannels& recent_channels() const { return recent_channels_; }
 
   // A keyspace event, if notify-keyspace-events wants it.
   void notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db);
@@ -87,6 +90,7 @@ class Events final : public store::Observer {
   const Self& self_;
   const Time& now_;
   Relay relay_;
+  RecentChannels recent_channels_;
   std::deque<Relayed> relayed_;
   std::size_t relayed_memory_ = 0;
   std::uint32_t event_bits_ = 0;                           // notify-keyspace-events

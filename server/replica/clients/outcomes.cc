@@ -95,6 +95,7 @@ void Clients::lose_write(Session& session, const CommandHeader& header, Argument
   // Reads that came before it were not answered either, unless their round was passed already.
   while (!session.pending.empty() && session.pending.front().kind != Pending::Kind::kWrite) {
     session.pending.front().cancelled = true;
+    if (read_awaits_write(session)) break;
     drain(session);
   }
   const std::size_t place = place_of(session, header.number);
@@ -128,6 +129,7 @@ void Clients::lose_write(Session& session, const CommandHeader& header, Argument
   lost->size = session.arena.size() - lost->offset;
   lost->kind = Pending::Kind::kReply;
   settled_write(session, lost->may_wait);
+  if (session.proxied) drain(session);
 }
 
 // The reads whose barrier was the batch of this write. They come right behind it, or behind a later one of the batch.

@@ -93,6 +93,7 @@ void Clients::drain(Session& session) {
     if (head.kind == Pending::Kind::kRead) {
       const bool passed =
           head.batch != 0 ? head.batch <= group_.resolved_batch() : head.round <= group_.reads().passed();
+      if (head.cancelled && read_awaits_write(session)) return;
       if (head.blocked || (!head.cancelled && (!passed || waits_for_reader(session)))) return;
       if (!head.prefetched && !head.cancelled && session.pending.size() > 1) prefetch_reads(std::array{session.id()});
       if (!run_read(session)) return;
@@ -108,6 +109,12 @@ void Clients::drain(Session& session) {
   session.pending.trim(kPendingKept);
   if (session.held(Hold::kOrder)) resume(session, Hold::kOrder);
   if (session.closing) close_now(session);
+}
+
+// True if the session's first request is a cancelled read whose redirect has to wait for a later write of the same
+// pipeline. If that write commits, the read runs just before it; a proxy could no longer send it to the next leader.
+bool Clients::read_awaits_write(const Session& session) {
+  return session.proxied && session.writes_pending > 0 && session.pending.front().kind == Pending::Kind::kRead;
 }
 
 // Runs the read at the session's front. False when it waits: for a stream to change (waiting_reads.cc), or because it

@@ -116,6 +116,7 @@ void Clients::answer_overtaken(Session& session) {
       head.batch = 0;
       head.round = 0;
       head.settled = true;
+      head.cancelled = head.cancelled && !session.proxied;
       if (!run_read(session)) fail("a read that its own connection's write overtakes needs no later clock");
     } else {
       const ClientOutput::Reply written(output_, session, head.silent);

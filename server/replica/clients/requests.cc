@@ -39,6 +39,12 @@ bool speaks_http(std::string_view first_word) {
   return commands::equals_ignoring_case(first_word, "post") || commands::equals_ignoring_case(first_word, "host:");
 }
 
+bool is_proxy_greeting(const commands::Command& command, Clients::Arguments arguments) {
+  return command.id == commands::CommandId::kClientProxied && arguments.size() > 2 &&
+         (commands::equals_ignoring_case(arguments[2], "local") ||
+          commands::equals_ignoring_case(arguments[2], "remote"));
+}
+
 // An applied write is answered, and so are the reads before it, whether or not anybody reads that. So it stays behind
 // while the many requests before it may bring much: of a connection's first ones nobody knows it, and later its newest
 // replies tell.
@@ -253,16 +259,17 @@ bool Clients::take(Session& session, Arguments arguments) {
     drop_http(session);
     return true;
   }
-  if (command != nullptr && command->id == CommandId::kClientProxied) {
+  if (command != nullptr && is_proxy_greeting(*command, arguments)) {
     session.proxied = true;
-    session.redirected = session.may_pass = false;
+    session.may_pass = false;
   }
   if (session.may_pass) {
     session.hold(Hold::kPassing);
     session.host_looks = true;
     return false;
   }
-  if (command != nullptr && session.proxied && (session.redirected || !group_.leading())) {
+  if (command != nullptr && session.proxied && (session.redirected || !group_.leading()) &&
+      !session.is_proxied_replica()) {
     return take_elsewhere(session, *command, arguments);
   }
   if (const std::string why = objection(session, command, arguments); !why.empty()) {
@@ -273,6 +280,7 @@ bool Clients::take(Session& session, Arguments arguments) {
     pause_.sessions.insert(session.id());
     return false;
   }
+  if (session.proxied && proxied_.hold(session, *command, arguments)) return false;
   if (out_of_memory(session, *command)) {
     return refuse(session, command, "OOM command not allowed when used memory > 'maxmemory'.");
   }
@@ -528,7 +536,7 @@ void Clients::close_deleted(Session& session) {
 
 // A proxy port takes a client to the next leader when this node ends, but not when this node ends the client.
 void Clients::close_now(Session& session) {
-  if (session.proxied && !leaving_) session.writer().error(kDismissed);
+  if (session.proxied && !leaving_ && !session.is_proxied_replica()) session.writer().error(kDismissed);
   host_.close_client(session);
 }
 

@@ -100,6 +100,7 @@ void Clients::end_pause() {
 
 bool Clients::paused(const Session& session, const commands::Command& command) const {
   if (pause_.mode == local::PauseMode::kNone || command.id == commands::CommandId::kClientUnpause) return false;
+  if (command.id == commands::CommandId::kClientProxied) return false;
   // The HTTP port must be able to report the pause, and /livez must not fail because of it.
   const bool monitors =
       session.address().own_process && command.where == commands::Where::kLocal && !session.transaction.open;

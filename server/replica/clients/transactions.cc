@@ -80,7 +80,9 @@ void Clients::run_watch(Session& session, Arguments arguments) {
     steps.step();
     const commands::WatchedKey seen =
         commands::watch_key(*state_.store(), session.db, key, clock_ms, state_.applied().value);
-    if (watches_.add(session.id(), session.db, key, !seen.absent)) session.watched.push_back({std::string(key), seen});
+    if (!watches_.add(session.id(), session.db, key, !seen.absent)) continue;
+    session.watched.push_back({std::string(key), seen});
+    proxied_.key_watched(session);
   }
   watches_.use(*state_.store());
   session.writer().ok();
@@ -134,7 +136,9 @@ bool Clients::queue(Session& session, const Command& command, Arguments argument
     transaction.writes = transaction.writes || path == commands::ScriptPath::kLog;
   }
   transaction.needs_memory = transaction.needs_memory || command.is(commands::kDenyOom);
-  transaction.selects = transaction.selects || command.id == CommandId::kSelect;
+  const bool about_connection = command.where == commands::Where::kLocal && command.id != CommandId::kPing &&
+                                (command.categories & (commands::kConnection | commands::kPubsubCategory)) != 0;
+  transaction.changes_session = transaction.changes_session || about_connection;
   transaction.data = transaction.data || command.where != commands::Where::kLocal;
   transaction.local =
       transaction.local || (command.where == commands::Where::kLocal && command.id != CommandId::kSelect);
@@ -184,8 +188,8 @@ bool Clients::take_exec(Session& session, const Command& command) {
   } else {
     take_read(session, command, std::span(arguments).first(3), tries);
   }
-  // What comes after it on the connection runs in the database that it selects.
-  if (transaction.selects) session.hold(Hold::kOrder);
+  // Later requests must see the database, user, protocol and subscriptions that the transaction sets.
+  if (transaction.changes_session) session.hold(Hold::kOrder);
   forget_transaction(session);
   return true;
 }

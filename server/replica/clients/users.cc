@@ -34,6 +34,7 @@ bool permitted_while_subscribed(CommandId id) {
     case CommandId::kPing:
     case CommandId::kQuit:
     case CommandId::kReset:
+    case CommandId::kClientProxied:
       return true;
     default:
       return false;

@@ -14,9 +14,11 @@ void Clients::begin_read_wait(Session& session, Pending& head, commands::ReadWai
   if (session.blocked_command == nullptr) {
     session.blocked_command = head.command;
     session.hold(Hold::kBlocked);
-    if (wait.timeout_ms != 0) session.blocked_until_us = now_.monotonic_us + wait.timeout_ms * 1000;
+    const std::uint64_t began_us = session.wait_began_us(now_.monotonic_us);
+    if (wait.timeout_ms != 0) session.blocked_until_us = began_us + wait.timeout_ms * 1000;
     const std::vector<std::string_view> arguments(wait.arguments.begin(), wait.arguments.end());
     keep_arguments(session, head, {.id = head.command->id, .db = head.db}, arguments);
+    proxied_.read_blocked(session, arguments);
   }
   head.blocked = true;
   read_waits_.add(session.id(), head.db, std::move(wait.keys), session.blocked_until_us);

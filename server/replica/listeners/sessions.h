@@ -23,6 +23,12 @@ class Sessions {
     const Recent& recent = recent_[id % recent_.size()];
     return recent.id == id ? recent.session : search(id);
   }
+  // By the id that clients see (Session::client_id).
+  [[nodiscard]] Session* find_client(std::uint64_t client_id);
+  // Needs a session without a link, and a client id that is not in use.
+  void link(Session& session, const ProxyLink& link);
+  // The sessions that have a link, by client id.
+  [[nodiscard]] const std::map<std::uint64_t, Session*>& linked() const { return linked_; }
   // By the low half of its id, which is its name in the log (connection_id.h) and no other living one's.
   [[nodiscard]] Session* find_numbered(std::uint32_t number);
   // As if so many had been connected before.
@@ -48,6 +54,7 @@ class Sessions {
   [[nodiscard]] Session* search(SessionId id);
 
   std::map<SessionId, std::unique_ptr<Session>> by_id_;
+  std::map<std::uint64_t, Session*> linked_;
   std::array<Recent, 1024> recent_;  // every reply looks its session up
   SessionId next_id_ = 1;
   std::size_t of_own_process_ = 0;

@@ -114,7 +114,7 @@ void Tracking::invalidate(Session& session, std::span<const std::string_view> ke
   std::string bytes;
   resp::Writer writer(bytes, session.writer().protocol());
   if (state.redirect != 0) {
-    receiver = sessions_.find(state.redirect);
+    receiver = sessions_.find_client(state.redirect);
     if (receiver == nullptr) {
       state.broken_redirect = true;
       if (!session.writer().resp3()) return;

@@ -84,6 +84,7 @@ class Actions {
 
   // Sessions, ascending by id. Those already closed by the host are left out.
   virtual void each_session(const std::function<void(Session&)>& visit) = 0;
+  // By Session::client_id.
   [[nodiscard]] virtual Session* find_session(std::uint64_t id) = 0;
   // Closes the connection. For the caller's own session the reply still goes out first. A waiter of the session is
   // withdrawn through the log (redis-semantics, "Blocking").
@@ -96,6 +97,13 @@ class Actions {
   virtual void unpause() = 0;
   // RESET: drops the transaction, watched keys, subscriptions, tracking and MONITOR of the session, and its login.
   virtual void forget_connection_state(Session& session) = 0;
+
+  // Proxied connections (clients/proxied_clients.h): answers CLIENT PROXIED, and notes that an existing client has
+  // become the target of CLIENT TRACKING REDIRECT.
+  virtual void serve_proxy(Session& /*session*/, std::span<const std::string_view> /*arguments*/, resp::Writer& reply) {
+    reply.error("ERR syntax error");
+  }
+  virtual void redirect_tracking_to(std::uint64_t /*client_id*/) {}
 
   // What clients of this node are told unasked.
   [[nodiscard]] virtual PubSub& pubsub() = 0;

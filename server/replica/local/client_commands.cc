@@ -65,7 +65,7 @@ std::string line_of(const Session& session, std::uint64_t now_ms) {
     line += value;
   };
   const auto number = [&field](std::string_view name, std::uint64_t value) { field(name, std::to_string(value)); };
-  number("id", session.id());
+  number("id", session.client_id());
   field("addr", session.address().peer);
   field("laddr", session.address().local);
   field("fd", std::to_string(session.address().fd));
@@ -172,7 +172,7 @@ std::string describe_client(const Session& session, std::uint64_t now_ms) {
 }
 
 void client_id(LocalContext& context) {
-  context.reply.integer(static_cast<std::int64_t>(context.session.id()));
+  context.reply.integer(static_cast<std::int64_t>(context.session.client_id()));
 }
 
 // The token of a lock that its last write took (docs/locks.md).
@@ -258,10 +258,10 @@ void client_kill(LocalContext& context) {
     if (filter.address && session.address().peer != *filter.address) return;
     if (filter.local_address && session.address().local != *filter.local_address) return;
     if (filter.type && type_of(session) != *filter.type) return;
-    if (filter.id && session.id() != *filter.id) return;
+    if (filter.id && session.client_id() != *filter.id) return;
     if (filter.user && (!session.authenticated || session.user != *filter.user)) return;
     if (&session == &context.session && filter.skip_me) return;
-    chosen.push_back(session.id());
+    chosen.push_back(session.client_id());
   });
   // The reply first: killing the caller itself must not lose it.
   if (!old_form) {
@@ -355,7 +355,8 @@ void client_maint_notifications(LocalContext& context) {
   if (*on && !context.reply.resp3()) {
     return context.reply.error("ERR Maintenance notifications are pushes of RESP3: say HELLO 3 first");
   }
-  context.session.notices = *on ? notices : Notices::kNone;
+  // A proxied client stays where it is when the leader changes, so there is nothing to announce.
+  context.session.notices = *on && !context.session.proxied ? notices : Notices::kNone;
   context.reply.ok();
 }
 

@@ -112,7 +112,7 @@ void hello(LocalContext& context) {
   context.reply.bulk("proto");
   context.reply.integer(context.reply.resp3() ? 3 : 2);
   context.reply.bulk("id");
-  context.reply.integer(static_cast<std::int64_t>(context.session.id()));
+  context.reply.integer(static_cast<std::int64_t>(context.session.client_id()));
   context.reply.bulk("mode");
   context.reply.bulk(view.cluster_enabled ? "cluster" : "standalone");
   context.reply.bulk("role");

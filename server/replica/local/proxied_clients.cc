@@ -2,12 +2,15 @@
 
 namespace redraft::replica::local {
 
-// The first command of every connection that a proxy port makes for one of its clients (server/net/proxy). Answers the
-// term in which this node leads.
+// CLIENT PROXIED is how a proxy port talks to a node (docs/decisions/0018-proxy-connections.md). The forms LOCAL and
+// REMOTE are the greeting, the first command of each of its connections. Without further arguments the greeting
+// answers the term in which this node leads.
 void client_proxied(LocalContext& context) {
   Session& session = context.session;
-  if (!session.address().certified_users.empty()) context.actions.forget_connection_state(session);
-  if (argument_is(context, 2, "remote")) {
+  const bool remote = argument_is(context, 2, "remote");
+  const bool greets = session.link == nullptr && (remote || argument_is(context, 2, "local"));
+  if (greets && !session.address().certified_users.empty()) context.actions.forget_connection_state(session);
+  if (greets && remote) {
     session.comes_from_afar();
     if (context.actions.settings().values().protected_mode && session.authenticated && session.user == "default") {
       context.reply.error(
@@ -15,10 +18,11 @@ void client_proxied(LocalContext& context) {
           "default user. In this mode connections are only accepted from the loopback interface.");
       return context.actions.kill(session);
     }
-  } else if (!argument_is(context, 2, "local")) {
-    return context.reply.error(kSyntaxError);
   }
-  context.reply.integer(static_cast<std::int64_t>(context.actions.term()));
+  if (greets && context.arguments.size() == 3) {
+    return context.reply.integer(static_cast<std::int64_t>(context.actions.term()));
+  }
+  context.actions.serve_proxy(session, context.arguments, context.reply);
 }
 
 }  // namespace redraft::replica::local

@@ -113,6 +113,7 @@ void client_tracking(LocalContext& context) {
   const std::string why = objection(request, session.tracking.get(), context.actions.breather());
   if (!why.empty()) return context.reply.error(why);
   for (const std::string_view prefix : request.prefixes) request.state.prefixes.emplace(prefix);
+  if (request.state.redirect != 0) context.actions.redirect_tracking_to(request.state.redirect);
   context.actions.tracking().enable(session, std::move(request.state));
   context.reply.ok();
 }

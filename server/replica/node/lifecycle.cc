@@ -270,7 +270,7 @@ void Node::go_on_stopping() {
       now_.monotonic_us >= stopping_since_us_ + (awaits ? patience_us : std::min(patience_us, kStopBound_us));
   const bool alone = group_.raft()->configuration().members().size() <= 1;
   if (!over && !(group_.settled() && (alone || (!group_.raft_leads() && group_.raft()->leader().value != 0)))) return;
-  if (!maintenance_.awaits_moves()) leave(exit_status_);
+  if (!maintenance_.awaits_moves() && !clients_.proxied().awaits_moves()) leave(exit_status_);
 }
 
 // A turn of such a node: it leaves its clients, hands leadership over and ends, when the mark is on its disk.

@@ -65,7 +65,15 @@ void NodeActions::each_session(const std::function<void(Session&)>& visit) {
 }
 
 Session* NodeActions::find_session(std::uint64_t id) {
-  return node_.clients().sessions().find(id);
+  return node_.clients().sessions().find_client(id);
+}
+
+void NodeActions::serve_proxy(Session& session, std::span<const std::string_view> arguments, resp::Writer& reply) {
+  node_.clients().proxied().serve(session, arguments, reply);
+}
+
+void NodeActions::redirect_tracking_to(std::uint64_t client_id) {
+  node_.clients().proxied().tracking_redirected(*find_session(client_id));
 }
 
 // ---- What clients are told unasked
@@ -155,18 +163,19 @@ std::uint64_t NodeActions::durable_replicas(const Session& session) const {
   if (!node_.group().raft_leads()) return 0;
   std::uint64_t count = 0;
   for (const raft::Progress& peer : node_.group().raft()->progress()) {
-    if (peer.match_index.value >= session.last_write_index) ++count;
+    if (peer.match_index.value >= session.writes_up_to()) ++count;
   }
   return count;
 }
 
 bool NodeActions::durable_here(const Session& session) const {
-  return node_.group().raft() != nullptr && node_.group().raft()->durable_index().value >= session.last_write_index;
+  return node_.group().raft() != nullptr && node_.group().raft()->durable_index().value >= session.writes_up_to();
 }
 
 void NodeActions::wait(Session& session, const local::WaitRequest& request) {
   WaitingForCopies waiting{request, session.id()};
-  if (request.timeout_ms != 0) waiting.until_us = node_.now().monotonic_us + request.timeout_ms * 1000;
+  const std::uint64_t began_us = session.wait_began_us(node_.now().monotonic_us);
+  if (request.timeout_ms != 0) waiting.until_us = began_us + request.timeout_ms * 1000;
   session.hold(Hold::kBlocked);
   if (!answer_copies(session, waiting)) waiting_for_copies_.push_back(waiting);
 }
@@ -190,7 +199,7 @@ void NodeActions::check_copies() {
 }
 
 // False when it waits on.
-bool NodeActions::answer_copies(const Session& session, const WaitingForCopies& waiting) {
+bool NodeActions::answer_copies(Session& session, const WaitingForCopies& waiting) {
   const std::uint64_t replicas = durable_replicas(session);
   const bool local = durable_here(session);
   const bool enough = replicas >= waiting.request.replicas && (waiting.request.local == 0 || local);
@@ -199,6 +208,9 @@ bool NodeActions::answer_copies(const Session& session, const WaitingForCopies& 
   const bool leads = node_.group().raft_leads();
   if (leads && !enough && !over) return false;
   node_.clients().answer_later(session.id(), [&](resp::Writer& reply) {
+    if (!leads && session.proxied) {
+      return node_.clients().redirect(session, *commands::find_command(CommandId::kWait), {}, reply);
+    }
     if (!leads) {
       return reply.error(
           "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)");

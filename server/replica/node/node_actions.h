@@ -43,6 +43,8 @@ class NodeActions final : public local::Actions {
   void pause(local::PauseMode mode, std::uint64_t until_monotonic_ms) override;
   void unpause() override;
   void forget_connection_state(Session& session) override;
+  void serve_proxy(Session& session, std::span<const std::string_view> arguments, resp::Writer& reply) override;
+  void redirect_tracking_to(std::uint64_t client_id) override;
   [[nodiscard]] PubSub& pubsub() override;
   [[nodiscard]] MasterNews& master_news() override { return master_news_; }
   [[nodiscard]] Tracking& tracking() override;
@@ -99,7 +101,7 @@ class NodeActions final : public local::Actions {
     std::uint64_t until_us = 0;
   };
 
-  [[nodiscard]] bool answer_copies(const Session& session, const WaitingForCopies& waiting);
+  [[nodiscard]] bool answer_copies(Session& session, const WaitingForCopies& waiting);
   void view_raft(local::NodeView& view) const;
   void view_data(local::NodeView& view) const;
   void view_conditions(local::NodeView& view) const;

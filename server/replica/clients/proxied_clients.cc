@@ -1,0 +1,224 @@
+#include "server/replica/clients/proxied_clients.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "resp/number.h"
+#include "resp/request.h"
+#include "server/commands/letter_case.h"
+#include "server/replica/clients/clients.h"
+
+namespace redraft::replica {
+namespace {
+
+// A proxied client's id is this base, plus the term of its first leader times 2^32, plus a counter. So it is unique in
+// the cluster, above the ids of other connections, and exact as a JavaScript number.
+constexpr std::uint64_t kProxiedIdBase = std::uint64_t{1} << 48;
+
+// A new leader takes all connections to be back when none has returned for `kReturnPause_us`. After a crash the
+// proxies find the new leader at different times, hence `kReturnMin_us`.
+constexpr std::uint64_t kReturnPause_us = 50'000;
+constexpr std::uint64_t kReturnMin_us = 300'000;
+constexpr std::uint64_t kReturnMax_us = 1'000'000;
+constexpr std::uint64_t kMovesMax_us = 2'000'000;
+constexpr std::uint64_t kUnranked = ~std::uint64_t{0};
+
+bool concerns_other_connections(const commands::Command& command, ProxiedClients::Arguments arguments) {
+  if (command.name == "client|tracking") {
+    return std::ranges::any_of(arguments, [](auto word) { return commands::equals_ignoring_case(word, "redirect"); });
+  }
+  return command.where == commands::Where::kForward || command.name.starts_with("pubsub|") ||
+         command.name == "client|kill" || command.name == "client|unblock" || command.name == "client|list";
+}
+
+// Notes would corrupt the stream of a Redis replica, which stays on this node whoever leads.
+bool takes_notes(const Session& session) {
+  return session.link != nullptr && !session.is_proxied_replica();
+}
+
+// Returns `from_us` less `milliseconds`, but at least 1.
+std::uint64_t earlier_by(std::uint64_t from_us, std::uint64_t milliseconds) {
+  return milliseconds < from_us / 1000 ? from_us - milliseconds * 1000 : 1;
+}
+
+}  // namespace
+
+// ---- CLIENT PROXIED
+
+void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& reply) {
+  std::vector<std::uint64_t> numbers;
+  for (const std::string_view text : arguments.subspan(3)) {
+    const std::optional<std::uint64_t> number = resp::parse_uint64(text);
+    if (!number) return reply.error("ERR value is not an integer or out of range");
+    numbers.push_back(*number);
+  }
+  const auto is = [&](std::string_view form, std::size_t count) {
+    return commands::equals_ignoring_case(arguments[2], form) && numbers.size() == count;
+  };
+  if (is("leader", 0)) return name_leader(session, reply);
+  if (session.link == nullptr) {
+    if ((is("local", 3) || is("remote", 3)) && group_.leading()) return greet(session, numbers, reply);
+  } else if (is("missed", 1)) {
+    return missed_messages(session, numbers[0]) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
+  } else if (is("watched", 2)) {
+    return reply.integer(watched_keys_changed(session, numbers[0], numbers[1]) ? 1 : 0);
+  }
+  reply.error("ERR syntax error");
+}
+
+// `numbers`: the client's id, for how many milliseconds it has been blocked, and its rank. Each is 0 if there is none.
+void ProxiedClients::greet(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
+  Sessions& sessions = clients_.sessions();
+  const std::uint64_t term = group_.raft()->term().value;
+  ProxyLink link{.client_id = numbers[0], .greeted_us = now_.monotonic_us};
+  if (link.client_id == 0) {
+    next_client_id_ = std::max(next_client_id_, kProxiedIdBase + (term << 32));
+    while (sessions.find_client(next_client_id_) != nullptr) ++next_client_id_;
+    link.client_id = next_client_id_++;
+  } else if (link.client_id < kProxiedIdBase || sessions.find_client(link.client_id) != nullptr) {
+    return reply.error("ERR The client id is not available");
+  } else {
+    link.inherited_index = group_.raft()->last_index().value;
+    if (numbers[1] != 0) link.wait_began_us = earlier_by(session.connected_ms * 1000 + 1000, numbers[1]);
+    link.wait_rank = numbers[2];
+    last_return_us_ = now_.monotonic_us;
+  }
+  sessions.link(session, link);
+  reply.simple(std::to_string(term) + ' ' + std::to_string(link.client_id) + (session.authenticated ? " 1" : " 0"));
+}
+
+// Every node answers at once: the term, 1 if the leader is this node, and the leader's address; or null.
+void ProxiedClients::name_leader(const Session& session, resp::Writer& reply) const {
+  if (!group_.leading() && !group_.leader_known()) return reply.null();
+  reply.simple(std::to_string(group_.raft()->term().value) + (group_.leading() ? " 1 " : " 0 ") +
+               leader_address(session));
+}
+
+std::string ProxiedClients::leader_address(const Session& session) const {
+  const std::optional<MemberAddress> leader = group_.leader_address();
+  if (!leader) return {};
+  const std::uint16_t tls_port = peers_.tls_port_of(group_.raft()->leader().value);
+  return leader->host + ':' + std::to_string(session.address().tls && tls_port != 0 ? tls_port : leader->port);
+}
+
+// The subscriber had no connection for `gap_ms` before its greeting. Messages of this term may have reached the
+// previous leader only after the subscriber had left, so they count in any case.
+bool ProxiedClients::missed_messages(const Session& session, std::uint64_t gap_ms) const {
+  if (!session.subscribed()) return false;
+  const std::uint64_t since_us = std::min(earlier_by(session.link->greeted_us, gap_ms), term_began_us_);
+  return clients_.events().recent_channels().any_since(std::max<std::uint64_t>(since_us, 1), *session.subscriptions,
+                                                       store::Steps(group_.state().breather()));
+}
+
+// The session has just watched its keys again. This covers the time from its first WATCH until then.
+bool ProxiedClients::watched_keys_changed(const Session& session, std::uint64_t index, std::uint64_t expiry_ms) const {
+  store::Steps steps(group_.state().breather());
+  return std::ranges::any_of(session.watched, [&](const Watched& watched) {
+    steps.step();
+    if (expiry_ms != 0 && expiry_ms <= group_.clock_ms()) return true;
+    return commands::watched_key_changed(*group_.state().store(), {.db = watched.seen.db, .index = index}, watched.key);
+  });
+}
+
+// ---- Notes
+
+void ProxiedClients::note(Session& session, std::initializer_list<std::string_view> words) {
+  if (!takes_notes(session)) return;
+  std::string bytes;
+  resp::Writer push(bytes, resp::Writer::Protocol::kResp3);
+  push.push(1 + words.size());
+  push.bulk(kProxyNote);
+  for (const std::string_view word : words) push.bulk(word);
+  clients_.pushes().send(session, bytes);
+}
+
+void ProxiedClients::pop_blocked(Session& session) {
+  if (session.link != nullptr) session.link->blocked_rank = ++last_rank_;
+}
+
+void ProxiedClients::pop_interrupted(Session& session) {
+  if (session.link != nullptr) note(session, {"rank", std::to_string(session.link->blocked_rank)});
+}
+
+// In `resolved` each "$" of an XREAD is replaced by the id that it stood for.
+void ProxiedClients::read_blocked(Session& session, Arguments resolved) {
+  if (session.link != nullptr) note(session, {"retry-as", resp::encode_request(resolved)});
+}
+
+void ProxiedClients::key_watched(Session& session) {
+  if (session.link == nullptr) return;
+  const commands::WatchedKey& seen = session.watched.back().seen;
+  if (seen.deadline_ms == 0 && session.watched.size() > 1) return;  // nothing that the first note has not said
+  note(session, {"watched", std::to_string(seen.index), std::to_string(seen.deadline_ms)});
+}
+
+void ProxiedClients::tracking_redirected(Session& receiver) {
+  if (receiver.link == nullptr || std::exchange(receiver.link->receives_invalidations, true)) return;
+  note(receiver, {"invalidations"});
+}
+
+// ---- The old leader
+
+void ProxiedClients::turn() {
+  if (!held_.empty() && (now_.monotonic_us >= release_us_ || !group_.leading())) release();
+  const bool transferring = group_.raft_leads() && group_.raft()->transfer_target().value != 0;
+  if (!std::exchange(transferring_, transferring) && transferring) {
+    for (const auto& [id, session] : clients_.sessions().linked()) note(*session, {"transfer"});
+  }
+  if (!must_name_successor_ || !group_.leader_known()) return;
+  must_name_successor_ = false;
+  moves_until_us_ = now_.monotonic_us + kMovesMax_us;
+  for (const auto& [id, session] : clients_.sessions().linked()) note(*session, {"moved", leader_address(*session)});
+}
+
+bool ProxiedClients::awaits_moves() const {
+  const bool successor_known = must_name_successor_ ? group_.leader_known() : now_.monotonic_us < moves_until_us_;
+  return successor_known && std::ranges::any_of(clients_.sessions().linked(), [](const auto& one) {
+           return takes_notes(*one.second) && !one.second->closing && one.second->last_command != "shutdown";
+         });
+}
+
+// ---- The new leader
+
+void ProxiedClients::term_began() {
+  term_began_us_ = now_.monotonic_us;
+  must_name_successor_ = true;
+}
+
+// Clients that were blocked at the previous leader block again in their old order, and before any other proxied client
+// gets at the data.
+bool ProxiedClients::hold(Session& session, const commands::Command& command, Arguments arguments) {
+  std::uint64_t rank = kUnranked;
+  if (ProxyLink* const link = session.link.get(); link != nullptr && commands::may_block(command)) {
+    if (link->wait_request == 0) link->wait_request = session.command_number;
+    if (link->wait_request == session.command_number && link->wait_rank != 0) rank = link->wait_rank;
+  }
+  const std::uint64_t latest_us = term_began_us_ + kReturnMax_us;
+  if (now_.monotonic_us >= latest_us) return false;
+  std::uint64_t until_us = last_return_us_ + kReturnPause_us;
+  if (concerns_other_connections(command, arguments)) {
+    until_us = std::max(until_us, term_began_us_ + kReturnMin_us);
+  } else if (rank == kUnranked) {
+    const bool touches_data = command.where == commands::Where::kLeader || command.id == commands::CommandId::kExec;
+    if (!touches_data || held_.empty() || held_.begin()->first == kUnranked) return false;
+  }
+  if (now_.monotonic_us >= until_us) return false;
+  release_us_ = std::min(until_us, held_.empty() ? latest_us : release_us_);
+  session.hold(Hold::kPaused);
+  held_.emplace(rank, session.id());
+  return true;
+}
+
+// A session that has to wait longer is held again when its command is parsed again.
+void ProxiedClients::release() {
+  for (const auto& [rank, id] : std::exchange(held_, {})) {
+    Session* const session = clients_.sessions().find(id);
+    if (session == nullptr) continue;
+    // As in Redis, a blocked client that has disconnected pops nothing.
+    rank != kUnranked && session->hung_up ? clients_.kill(*session) : clients_.resume(*session, Hold::kPaused);
+  }
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,76 @@
+#pragma once
+
+#include <cstdint>
+#include <initializer_list>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "resp/writer.h"
+#include "server/replica/session.h"
+
+namespace redraft::replica {
+
+class Clients;
+class Group;
+class Peers;
+
+// The node's side of moving proxied connections from one leader to the next
+// (docs/decisions/0018-proxy-connections.md). An old leader tells the proxies what only it knows about their
+// connections. A new leader takes that over, and briefly holds back commands that would notice a connection's absence.
+class ProxiedClients {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  // All arguments outlive this object.
+  ProxiedClients(Clients& clients, Group& group, Peers& peers, const Time& now)
+      : clients_(clients), group_(group), peers_(peers), now_(now) {}
+
+  // Runs the forms of CLIENT PROXIED that have to do with a change of leader.
+  void serve(Session& session, Arguments arguments, resp::Writer& reply);
+  // True if the session's next command has to wait for returning connections. The session is then held.
+  [[nodiscard]] bool hold(Session& session, const commands::Command& command, Arguments arguments);
+
+  // These events become notes to the session's proxy, if it understands notes.
+  void pop_interrupted(Session& session);
+  void read_blocked(Session& session, Arguments resolved);
+  void key_watched(Session& session);
+  void tracking_redirected(Session& receiver);
+  void pop_blocked(Session& session);
+
+  void term_began();
+  void turn();
+  [[nodiscard]] std::uint64_t next_step_us() const { return held_.empty() ? ~std::uint64_t{0} : release_us_; }
+  // True for a short time after a transfer, while proxies still have connections to this node.
+  [[nodiscard]] bool awaits_moves() const;
+
+ private:
+  void greet(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply);
+  void name_leader(const Session& session, resp::Writer& reply) const;
+  [[nodiscard]] bool missed_messages(const Session& session, std::uint64_t gap_ms) const;
+  [[nodiscard]] bool watched_keys_changed(const Session& session, std::uint64_t index, std::uint64_t expiry_ms) const;
+  [[nodiscard]] std::string leader_address(const Session& session) const;
+  void note(Session& session, std::initializer_list<std::string_view> words);
+  void release();
+
+  Clients& clients_;
+  Group& group_;
+  Peers& peers_;
+  const Time& now_;
+  std::uint64_t next_client_id_ = 0;
+  std::uint64_t last_rank_ = 0;
+
+  // As the new leader.
+  std::uint64_t term_began_us_ = 0;
+  std::uint64_t last_return_us_ = 0;              // when the newest connection from an earlier leader arrived
+  std::multimap<std::uint64_t, SessionId> held_;  // by rank; blocked clients come before all others
+  std::uint64_t release_us_ = 0;
+
+  // As the old leader.
+  bool transferring_ = false;
+  bool must_name_successor_ = false;
+  std::uint64_t moves_until_us_ = 0;
+};
+
+}  // namespace redraft::replica
