@@ -1,5 +1,6 @@
 #include "wal/piece.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -17,6 +18,15 @@ constexpr std::string_view kPieceNameEnd = ".wal";
 
 Error corrupt_piece(const Piece& piece, std::uint64_t offset, const std::string& what) {
   return {ErrorCode::kCorrupt, piece.path + " at offset " + std::to_string(offset) + ": " + what};
+}
+
+RecordView view_of(const RecordHeader& header, std::string_view record, Position position) {
+  return {.sequence = header.sequence,
+          .kind = header.kind,
+          .header = record.substr(kRecordHeaderSize, header.header_size),
+          .payload = SharedBytes::copy_of(record.substr(header.payload_offset(), header.payload_size)),
+          .payload_crc = header.payload_crc,
+          .position = position};
 }
 
 }  // namespace
@@ -75,12 +85,7 @@ Status PieceReader::read(const Piece& piece, const Visitor& visitor) {
     }
     const std::string_view header_bytes = whole->substr(kRecordHeaderSize, header->header_size);
     if (Status follows = follow(piece, *header, header_bytes); !follows) return follows;
-    if (header->type == RecordType::kCaller && !visitor({.sequence = header->sequence,
-                                                         .kind = header->kind,
-                                                         .header = header_bytes,
-                                                         .payload = SharedBytes::copy_of(payload),
-                                                         .payload_crc = header->payload_crc,
-                                                         .position = {piece.segment, offset}})) {
+    if (header->type == RecordType::kCaller && !visitor(view_of(*header, *whole, {piece.segment, offset}))) {
       return Done{};
     }
     offset += header->size();
@@ -107,6 +112,36 @@ Status PieceReader::follow(const Piece& piece, const RecordHeader& header, std::
   }
   next_ = {header.sequence.value + (header.type == RecordType::kCaller ? 1 : 0)};
   chain_crc_ = header.header_crc;
+  return Done{};
+}
+
+Status read_intact_records(FileSystem& files, const Piece& piece, std::uint64_t offset,
+                           const PieceReader::Visitor& visitor) {
+  const auto file = files.open(piece.path, OpenMode::kRead);
+  if (!file) return file.error().code == ErrorCode::kNotFound ? Status(Done{}) : file.error();
+  const auto segment = read_segment_header(**file);
+  if (!segment) return segment.error();
+  if (!*segment || (*segment)->number != piece.segment) return Done{};
+  FileWindow window(**file, piece.end - std::min(offset, piece.end), FileWindow::Unreadable::kIsDamage);
+  for (offset = std::max(offset, kRecordsBegin); offset < piece.end;) {
+    const auto beginning = window.at(offset, kRecordHeaderSize + kHeaderSizeMax);
+    if (!beginning) return beginning.error();
+    if (beginning->size() < kRecordHeaderSize) break;
+    const bool salted = load_little<std::uint64_t>(beginning->data() + kSaltOffset) == (*segment)->salt;
+    const auto header = salted ? decode_record_header(*beginning, offset) : std::nullopt;
+    if (!header) {
+      offset += kRecordAlignment;
+      continue;
+    }
+    const auto whole = window.at(offset, header->payload_offset() + header->payload_size);
+    if (!whole) return whole.error();
+    const std::string_view payload = whole->substr(std::min<std::size_t>(header->payload_offset(), whole->size()));
+    const bool intact = payload.size() == header->payload_size && crc32c(payload) == header->payload_crc;
+    if (intact && header->type == RecordType::kCaller && !visitor(view_of(*header, *whole, {piece.segment, offset}))) {
+      break;
+    }
+    offset += header->size();
+  }
   return Done{};
 }
 

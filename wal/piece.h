@@ -48,4 +48,9 @@ class PieceReader {
   std::uint32_t chain_crc_ = 0;
 };
 
+// Passes the caller's records between `offset` and the end of a live log's `piece` to `visitor`, until it returns
+// false. Skips what is corrupt, unreadable or already deleted: the visitor sees that by a jump in the sequence numbers.
+[[nodiscard]] Status read_intact_records(FileSystem& files, const Piece& piece, std::uint64_t offset,
+                                         const PieceReader::Visitor& visitor);
+
 }  // namespace redraft::wal

@@ -104,6 +104,30 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} has too little room left for a snapshot, or will be full in a day
           description: On a full disk writes are refused until there is room again.
+      - alert: RedraftArchiveFailing
+        expr: redraft_archive_failing == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The archive of {{ $labels.instance }} cannot restore the newest state
+          description: archive_trouble in INFO persistence says why. See docs/backup.md.
+      - alert: RedraftArchiveBehind
+        expr: redraft_archive_lag_seconds > 300 + 2 * redraft_archive_interval_seconds
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The archive of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind
+          description: Its volume is slower than the writes, or the node does not reach a leader.
+      - alert: RedraftArchiveGap
+        expr: >-
+          redraft_archive_gaps > min_over_time(redraft_archive_gaps[1h])
+          or redraft_archive_timeline > (min_over_time(redraft_archive_timeline[1h]) > 0)
+          or increase(redraft_archive_lost_files_total[1h]) > 0
+          or increase(redraft_archive_lost_segments_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The archive of {{ $labels.instance }} has a new gap or has lost files
+          description: redraft-server --check lists the time ranges that can be restored. See docs/backup.md.
       - alert: RedraftMemoryFull
         expr: redis_memory_used_dataset_bytes > 0.9 * (redis_memory_max_bytes > 0)
         for: 5m

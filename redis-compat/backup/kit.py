@@ -12,6 +12,12 @@ def tool(*arguments, **options):
     return subprocess.run([SERVER, *map(str, arguments)], capture_output=True, timeout=120, **options)
 
 
+def archive_info(node):
+    with node.connect() as connection:
+        info = connection.info("persistence")
+    return {name: value for name, value in info.items() if name.startswith("archive")}
+
+
 class Load(threading.Thread):
     """Writes all the time, but for moments at which it tells index and digest."""
 

@@ -13,17 +13,11 @@ from cluster import Cluster, wait_for
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
-from kit import Load, Restored, tool  # noqa: E402
+from kit import Load, Restored, archive_info, tool  # noqa: E402
 
 LONG = bool(os.environ.get("REDRAFT_LONG"))
 SMALL_LOG = ("--snapshot-log-bytes", "1mb", "--snapshot-tail-bytes", "1mb", "--log-segment-size", "2mb",
              "--snapshot-log-entries", "3000", "--archive-interval", "1")
-
-
-def archive_info(node):
-    with node.connect() as connection:
-        info = connection.info("persistence")
-    return {name: value for name, value in info.items() if name.startswith("archive")}
 
 
 class Archive(unittest.TestCase):
@@ -98,7 +92,7 @@ class Archive(unittest.TestCase):
                 victim = choose.choice(self.files(pattern)[1:])
                 whole = bytearray(victim.read_bytes())
                 if change == "flip":
-                    whole[choose.randrange(600, len(whole) - 100)] ^= 16
+                    whole[choose.randrange(len(whole))] ^= 16
                     victim.write_bytes(whole)
                 elif change == "cut":
                     victim.write_bytes(whole[:-choose.randrange(8, len(whole))])
@@ -115,7 +109,7 @@ class Archive(unittest.TestCase):
 
     @staticmethod
     def word_for(victim):
-        """The name; of the log's pieces the segment's number does."""
+        """The name; for a log file, its first index."""
         return (victim.name if victim.suffix == ".rsnap" else victim.name[:16]).encode()
 
     def judge_restores(self, victim):
@@ -129,6 +123,16 @@ class Archive(unittest.TestCase):
             shutil.rmtree(self.directory)
             with Restored(self.archive, "--to-index", str(index)) as restored:
                 self.assertEqual(restored.digest(), digest, (victim, index))
+
+
+class Formats(unittest.TestCase):
+    def test_recorded_archives_restore(self):
+        """Each has SET before 1, a snapshot, and SET after 2. Format 1 was written by release e6c4ab9."""
+        for archive in (Path(__file__).resolve().parent / name for name in ("format1", "format2")):
+            with self.subTest(archive.name):
+                self.assertRegex(tool("--check", archive).stdout, rb"Restorable from .* \(index 1\) to .*\nSound")
+                with Restored(archive) as restored, restored.connect() as node:
+                    self.assertEqual(node.ask("MGET", "before", "after"), [b"1", b"2"])
 
 
 class Trouble(unittest.TestCase):

@@ -28,6 +28,7 @@ NOT_RUN = {
         "--initial-cluster": "cluster.py starts the nodes of all other suites with this command line",
         "redis-cli -c": "names a client",
     },
+    "backup.md": dict.fromkeys(("systemctl edit", "[Service]"), "a drop-in needs a running systemd"),
     "configuration.md": {
         "[--name value ...]": "a synopsis",
         "the size of a snapshot": "a formula",

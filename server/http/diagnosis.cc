@@ -18,6 +18,7 @@ constexpr std::chrono::seconds kQuiet{6};
 constexpr double kFullMemory = 0.9;
 constexpr double kLittleRoom_bytes = 256.0 * 1024 * 1024;
 constexpr double kSlowSync_s = 0.1;
+constexpr double kArchiveLate_s = 300;
 
 std::string size_text(double bytes) {
   constexpr std::array<const char*, 5> kUnits{"B", "KB", "MB", "GB", "TB"};
@@ -70,6 +71,7 @@ class Diagnosis {
       look_at_audit();
       look_at_memory();
       look_at_disk();
+      look_at_archive();
       look_at_writes();
       look_at_ports();
       look_at_certificates();
@@ -281,6 +283,25 @@ class Diagnosis {
     if (error.empty() || starts || std::ranges::count(found_, Weight::kSevere, &Problem::weight) > 0) return;
     add(Weight::kSevere, "This node cannot serve reads: " + error + ".",
         "It may be catching up, or its link to the leader may be slow. If this lasts, look at the server log.");
+  }
+
+  void look_at_archive() {
+    const double lag_s = info_.number("archive_lag_seconds");
+    if (info_.text("archive_status") == "err") {
+      add(Weight::kWarning, "The archive is failing: " + std::string(info_.text("archive_trouble")),
+          "Check that archive-dir is mounted, writable and has free space. The node then repairs the archive itself.");
+    } else if (lag_s > kArchiveLate_s + 2 * info_.number("archive_interval_seconds")) {
+      add(Weight::kWarning, "The archive is " + count_text(lag_s / 60, "minute", "minutes") + " behind.",
+          "Its volume is slower than the writes, or this node does not reach a leader.");
+    }
+    if (const double lost = info_.number("archive_lost_files"); lost > 0) {
+      add(Weight::kWarning, count_text(lost, "file", "files") + " of the archive became missing or corrupt.",
+          "Check the archive's volume. redraft-server --check lists the ranges that can still be restored.");
+    }
+    if (const double gaps = info_.number("archive_gaps"); gaps > 0) {
+      add(Weight::kNote, "The archive has " + count_text(gaps, "gap", "gaps") + " in its history.",
+          "Another node's archive may cover those times.");
+    }
   }
 
   const History& history_;

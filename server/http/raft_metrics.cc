@@ -10,7 +10,7 @@ namespace redraft::http {
 namespace {
 
 struct Name {
-  std::string_view field;  // of INFO's section Raft
+  std::string_view field;  // of INFO
   std::string_view metric;
   std::string_view type;
   std::string_view help;
@@ -42,6 +42,36 @@ constexpr auto kRaftNames = std::to_array<Name>({
     {"raft_refused_commands", "redraft_refused_commands", "gauge",
      "Commands that were skipped within the last hour and are still refused."},
 });
+
+constexpr auto kArchiveNames = std::to_array<Name>({
+    {"archive_behind_bytes", "redraft_archive_behind_bytes", "gauge", "Log that the archive cannot restore yet."},
+    {"archive_lag_seconds", "redraft_archive_lag_seconds", "gauge", "Age of the newest restorable point."},
+    {"archive_interval_seconds", "redraft_archive_interval_seconds", "gauge", "The directive archive-interval."},
+    {"archive_restorable_from", "redraft_archive_restorable_from_timestamp_seconds", "gauge",
+     "Start of the newest restorable range."},
+    {"archive_restorable_to", "redraft_archive_restorable_to_timestamp_seconds", "gauge",
+     "End of the newest restorable range."},
+    {"archive_gaps", "redraft_archive_gaps", "gauge", "Periods between restorable ranges."},
+    {"archive_timeline", "redraft_archive_timeline", "gauge", "Number of the timeline that is being archived."},
+    {"archive_files", "redraft_archive_files_total", "counter", "Files written to the archive."},
+    {"archive_lost_files", "redraft_archive_lost_files_total", "counter", "Archived files found missing or corrupt."},
+    {"archive_lost_segments", "redraft_archive_lost_segments_total", "counter",
+     "Log segments deleted before they were archived."},
+});
+
+// Without an archive all are 0. With one, those about ranges are absent while nothing can be restored.
+void add_archive(const Info& info, Exposition& page) {
+  const std::string_view status = info.text("archive_status");
+  page.family("redraft_archive_enabled", "gauge", "Whether this node has an archive-dir.");
+  page.sample(status.empty() ? 0 : 1);
+  page.family("redraft_archive_failing", "gauge", "Whether the newest state cannot be archived or restored.");
+  page.sample(status == "err" ? 1 : 0);
+  for (const Name& name : kArchiveNames) {
+    if (!status.empty() && info.find(name.field) == nullptr) continue;
+    page.family(name.metric, name.type, name.help);
+    page.sample(info.number(name.field));
+  }
+}
 
 // The same bounds always: the node names only those between which there are samples.
 Exposition::Buckets in_seconds(const Exposition::Buckets& counted) {
@@ -116,6 +146,7 @@ void add_raft_metrics(const Facts& facts, Exposition& page) {
             "How long entries of this node took from proposal to commit.", page);
   add_stage(facts, "log-apply", "redraft_apply_duration_seconds", "How long the writes of an entry ran.", page);
   add_peers(info, page);
+  add_archive(info, page);
 }
 
 }  // namespace redraft::http

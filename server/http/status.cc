@@ -53,6 +53,23 @@ void add_problems(const History& history, History::Clock::time_point now, Json& 
   json.end_array();
 }
 
+// Left out without an archive. The newest range comes first.
+void add_archive_ranges(const Info& info, Json& json) {
+  if (info.find("archive_status") == nullptr) return;
+  json.name("archive").begin_object();
+  json.name("status").text(info.text("archive_status"));
+  json.name("ranges").begin_array();
+  for (const Info::Field& field : info.fields()) {
+    if (!field.name.starts_with("archive_range")) continue;
+    json.begin_object();
+    json.name("from").text(field.part("from"));
+    json.name("to").text(field.part("to"));
+    json.end_object();
+  }
+  json.end_array();
+  json.end_object();
+}
+
 void add_slow_commands(const History& history, bool show_arguments, Json& json) {
   json.name("slow").begin_array();
   for (std::size_t i = 0; i < size_of(history.slow_log()); ++i) {
@@ -90,6 +107,7 @@ std::string status_json(const History& history, History::Clock::time_point now, 
   json.name("ready").boolean(all_passed(readiness(info, history.read_error().value_or(read_error_of(nullptr)))));
   add_nodes(history, json);
   add_problems(history, now, json);
+  add_archive_ranges(info, json);
   json.name("step_s").number(History::kStep.count());
   json.name("commands_per_s").begin_array();
   for (const History::Point& point : history.points()) json.number(point.commands_per_s);

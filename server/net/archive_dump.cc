@@ -3,21 +3,18 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
 
+#include "base/format_utc.h"
 #include "resp/number.h"
 #include "server/commands/command.h"
 #include "server/commands/letter_case.h"
-#include "server/net/utc_time.h"
-#include "server/replica/disk/entry_sieve.h"
-#include "server/replica/disk/log_contents.h"
+#include "server/replica/disk/archive.h"
 #include "server/replica/settings_file.h"
 #include "server/replica/state/logged_command.h"
 #include "server/replica/state/once.h"
-#include "wal/piece.h"
 
 namespace redraft::net {
 namespace {
@@ -126,40 +123,26 @@ class EntryPrinter {
 }  // namespace
 
 Status dump_archive(FileSystem& files, const std::string& folder, const std::function<void(std::string_view)>& print) {
-  const auto pieces = wal::list_pieces(files, folder);
-  if (!pieces) return pieces.error();
+  const auto manifest = replica::ArchiveManifest::read(files, folder);
+  const auto contents = replica::ArchiveContents::list(files, folder);
+  if (!contents) return contents.error();
   EntryPrinter printer(print);
-  std::optional<replica::EntrySieve> sieve;
-  std::string problems;
-  const auto flush = [&] {
-    while (const std::optional<raft::Entry> entry = sieve ? sieve->next_uncertain() : std::nullopt)
-      printer.print(*entry);
-    sieve.reset();
-  };
-  wal::PieceReader reader(files);
-  for (const wal::Piece& piece : *pieces) {
-    const auto visit = [&](const wal::RecordView& record) {
-      if (sieve) sieve->add(record);
-      if (sieve && !sieve->trouble().empty()) {
-        problems += "\n  " + piece.path + ": " + sieve->trouble();
-        flush();
-      }
-      raft::LogIndex commit_index;
-      if (const auto first = sieve ? std::nullopt : replica::decode_entry(record, commit_index)) {
-        sieve.emplace(first->index - 1).add(record);
-      }
-      while (const std::optional<raft::Entry> entry = sieve ? sieve->next() : std::nullopt) printer.print(*entry);
-      return true;
-    };
-    if (const Status read = reader.read(piece, visit); !read) {
-      problems += "\n  " + read.error().message;
-      flush();
-      reader.begin_anew();
+  raft::LogIndex last;
+  std::vector<std::string> problems = replica::scan_archive(files, *contents, [&](const raft::Entry& entry) {
+    if (last.value != 0 && entry.index != last + 1) {
+      print("(gap: entries " + std::to_string(last.value + 1) + " to " + std::to_string(entry.index.value - 1) + ")");
     }
+    last = entry.index;
+    printer.print(entry);
+    return true;
+  });
+  for (std::string& line : manifest ? contents->missing(*manifest) : std::vector{manifest.error().message}) {
+    problems.push_back(std::move(line));
   }
-  flush();
   if (problems.empty()) return Done{};
-  return Error{ErrorCode::kCorrupt, "The listing is incomplete:" + problems};
+  std::string message = "The listing may be incomplete:";
+  for (const std::string& line : problems) message += "\n  " + line;
+  return Error{ErrorCode::kCorrupt, message};
 }
 
 }  // namespace redraft::net

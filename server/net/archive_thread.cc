@@ -10,12 +10,12 @@
 namespace redraft::net {
 namespace {
 
-constexpr std::chrono::milliseconds kPause{500};
+constexpr std::chrono::milliseconds kPause{250};
 
 }  // namespace
 
 ArchiveThread::ArchiveThread(FileSystem& files, replica::ArchiveFeed& feed, const replica::Archiver::Options& options)
-    : archiver_(files, feed, options, [](const std::string& line) { say::warning("{}", line); }),
+    : archiver_(files, files, feed, options, [](const std::string& line) { say::warning("{}", line); }),
       thread_([this] { run(); }) {
   pthread_setname_np(thread_.native_handle(), "archive");
 }
@@ -34,9 +34,9 @@ void ArchiveThread::run() {
   std::unique_lock lock(mutex_);
   while (!stopping_) {
     lock.unlock();
-    const bool more = archiver_.step(read_clocks().monotonic_us);
+    archiver_.step(read_clocks().monotonic_us);
     lock.lock();
-    if (!more) wake_.wait_for(lock, kPause, [this] { return stopping_; });
+    wake_.wait_for(lock, kPause, [this] { return stopping_; });
   }
 }
 

@@ -34,6 +34,7 @@
 #include "server/replica/clients/command_names.h"
 #include "server/replica/disk/log_bounds.h"
 #include "server/replica/disk/storage.h"
+#include "server/replica/disk/write_access.h"
 #include "server/replica/group/audit.h"
 #include "server/replica/settings.h"
 #include "server/replica/state/own_users.h"
@@ -108,7 +109,9 @@ Status begin_log(redraft::FileSystem& files, const redraft::replica::Settings& s
   redraft::net::set_log_form(
       redraft::net::log_form(*settings.find("log-format"), *settings.find("log-timestamp-format")));
   const Status log = redraft::net::start_log(values.log_file, values.log_level);
-  return !made.ok() && !log.ok() ? made : log;
+  if (log.ok()) return log;
+  if (!made.ok()) return redraft::replica::explain_write_access(made.error(), values.dir);
+  return redraft::replica::explain_write_access(log.error(), values.log_file.substr(0, values.log_file.rfind('/')));
 }
 
 // Nothing without an http-port.
@@ -222,7 +225,10 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
       .archive = archive.get(),
       .lease_us = settings.values().lease_us()};
   auto storage = redraft::replica::Storage::open(*files, settings.values().dir, options);
-  if (!storage.ok()) return refuse(storage.error(), redraft::net::status_of_start(storage.error()));
+  if (!storage.ok()) {
+    return refuse(redraft::replica::explain_write_access(storage.error(), settings.values().dir),
+                  redraft::net::status_of_start(storage.error()));
+  }
   redraft::net::ApplyRecordFile apply_record(settings.values().dir);
   const redraft::net::CrashReporter crash_reporter(settings.values().log_file, apply_record);
   apply_record.begin_process((*storage)->identity().incarnation, (*storage)->identity().boot);

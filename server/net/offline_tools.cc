@@ -53,12 +53,21 @@ int tell(const Result<Report>& report) {
   return static_cast<int>(report->damage.empty() ? ExitStatus::kClean : ExitStatus::kDirectoryCorrupt);
 }
 
+// An empty folder may be the mount point of an archive that is gone.
+int check_directory(FileSystem& files, const std::string& path) {
+  Result<DirectoryReport> report = replica::report_directory(files, path);
+  if (report && !report->identity && report->damage.empty()) {
+    report->damage.push_back(path + " has neither a node's data nor an archive");
+  }
+  return tell(report);
+}
+
 int check(FileSystem& files, const std::string& path) {
   if (files.exists(path) && !files.list(path)) return check_backup(files, path);
   const bool of_a_node = files.exists(path + "/identity") || files.exists(path + "/wal");
   const Result<std::string> archive = replica::find_archive(files, path);
   if (of_a_node || (!archive && archive.error().code != ErrorCode::kInvalid)) {
-    return tell(replica::report_directory(files, path));
+    return check_directory(files, path);
   }
   return archive ? tell(replica::report_archive(files, *archive)) : refuse(archive.error());
 }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/file_system.h"
+#include "base/format_utc.h"
 #include "resp/number.h"
 #include "server/net/directory_owner.h"
 #include "server/net/disk_threads.h"
@@ -119,7 +120,7 @@ Result<std::string> restore(FileSystem& files, const RestoreOptions& options) {
     return Error{ErrorCode::kNotFound, source + ": no such file or directory"};
   std::optional<std::string> archive;
   if (std::error_code unknown; source != "-" && std::filesystem::is_directory(source, unknown)) {
-    Result<std::string> found = replica::find_archive(files, source);
+    Result<std::string> found = replica::find_archive(files, source, options.target);
     if (!found) return found.error();
     archive = std::move(*found);
   } else if (options.target.index || options.target.time_ms) {
@@ -135,6 +136,7 @@ Result<std::string> restore(FileSystem& files, const RestoreOptions& options) {
   if (!moment) return moment.error();
   const Result<std::string> id = (*cluster)->finish();
   if (!id) return id.error();
+  for (const std::string& warning : moment->warnings) std::fprintf(stderr, "Restored without %s\n", warning.c_str());
   return options.directory + " is the only node of the new cluster " + *id + ", with the state at index " +
          std::to_string(moment->index.value) + ", " + format_utc(moment->clock_ms) +
          (moment->certain ? "" : "\nThe archive does not say whether its last entries were acknowledged");

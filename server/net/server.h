@@ -102,7 +102,7 @@ class Server final : public replica::Host, private ClientSink {
   bool call(replica::ServerCall call) override;
   void follow_source(const std::string& source, std::uint32_t databases) override;
   replica::local::SourceView source() const override { return follower_.view(); }
-  replica::local::ArchiveView archive() const override { return storage_.archive(); }
+  replica::ArchiveFeed* archive() const override { return storage_.archive(); }
   void submit(replica::DiskRequest request) override { disk_requests_.push_back(std::move(request)); }
   void submit(replica::BulkRequest request) override { bulk_requests_.push_back(std::move(request)); }
   replica::ApplyRecord* apply_record() override { return apply_record_; }

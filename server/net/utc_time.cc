@@ -1,8 +1,6 @@
 #include "server/net/utc_time.h"
 
-#include <array>
 #include <chrono>
-#include <ctime>
 
 namespace redraft::net {
 namespace {
@@ -61,15 +59,6 @@ class TimeScanner {
 };
 
 }  // namespace
-
-std::string format_utc(std::uint64_t time_ms) {
-  const auto seconds = static_cast<std::time_t>(time_ms / 1000);
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  std::array<char, 64> text{};
-  const std::size_t size = std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%S.", &parts);
-  return std::string(text.data(), size) + std::to_string(1000 + time_ms % 1000).substr(1) + "Z";
-}
 
 std::optional<std::uint64_t> parse_time_with_zone(std::string_view text) {
   namespace chrono = std::chrono;

@@ -2,13 +2,9 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <string_view>
 
 namespace redraft::net {
-
-// Formats milliseconds since 1970 as 2026-01-31T12:00:00.000Z.
-[[nodiscard]] std::string format_utc(std::uint64_t time_ms);
 
 // Parses an RFC 3339 time into milliseconds since 1970, rounding down. Also accepts the variants that date(1) and
 // databases print: a space for the T or before the zone, no seconds, a decimal comma, and the zones UTC, +01 and +0100.

@@ -17,7 +17,9 @@ target_link_libraries(state PUBLIC settings commands store raft resp basics PRIV
 
 # The data directory.
 add_library(disk
-  disk/archive.cc disk/archive_feed.cc disk/archiver.cc disk/ballast.cc disk/directory_report.cc disk/entry_sieve.cc
+  disk/archive.cc disk/archive_contents.cc disk/archive_feed.cc disk/archive_folder.cc disk/archive_log.cc
+  disk/archive_manifest.cc disk/archive_restore.cc disk/archiver.cc disk/commit_filter.cc disk/legacy_archive.cc
+  disk/write_access.cc disk/ballast.cc disk/directory_report.cc disk/entry_sieve.cc
   disk/log_bounds.cc disk/log_contents.cc disk/log_retention.cc
   disk/new_cluster.cc disk/repair_mark.cc disk/skipped_command_file.cc disk/snapshot_dump.cc disk/snapshot_files.cc disk/storage.cc disk/unsynced_mark.cc)
 target_link_libraries(disk PUBLIC state wal snapshot raft basics)
@@ -30,7 +32,8 @@ target_link_libraries(peers PUBLIC settings commands raft wal basics PRIVATE Ope
 
 # One Raft group: the log, the state, and what joins them.
 add_library(group
-  group/applying.cc group/audit.cc group/comparing.cc group/changed_defaults.cc group/command_costs.cc
+  group/applying.cc group/archive_link.cc
+  group/audit.cc group/comparing.cc group/changed_defaults.cc group/command_costs.cc
   group/eviction.cc group/reservations.cc
   group/group.cc group/leading.cc group/logical_clock.cc group/memory_limit.cc group/pieces.cc group/pipeline.cc group/proposing.cc
   group/poison_recovery.cc group/skip_decisions.cc

@@ -2,16 +2,32 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 namespace redraft::replica::local {
+
+// Every index and every time from the first to the last can be restored. Times are by the log's clock.
+struct RestorableRange {
+  std::uint64_t first_index = 0;
+  std::uint64_t first_ms = 0;
+  std::uint64_t last_index = 0;
+  std::uint64_t last_ms = 0;
+};
 
 // The archive of this node's log and snapshots (archive-dir), for INFO.
 struct ArchiveView {
   bool enabled = false;
-  std::uint64_t behind_bytes = 0;   // of the log that are durable here and not in the archive
-  std::uint64_t files = 0;          // handed over since the start
-  std::uint64_t lost_segments = 0;  // given up before they were archived: what they held can be restored no more
-  std::string trouble;              // why the archive takes nothing; empty: it does
+  bool starting = true;  // the archive has not been compared with the log yet
+  std::string trouble;   // why the node's newest state cannot be archived or restored; empty if it can
+  std::string folder;
+  std::uint64_t timeline = 0;
+  std::vector<RestorableRange> ranges;  // oldest first
+  std::uint64_t interval_s = 0;
+  std::uint64_t lag_ms = 0;         // since the end of the newest range
+  std::uint64_t behind_bytes = 0;   // of the log that are durable here and cannot be restored yet
+  std::uint64_t files = 0;          // written since the start
+  std::uint64_t lost_files = 0;     // found missing or corrupt since the start
+  std::uint64_t lost_segments = 0;  // deleted from the log before they were archived
 };
 
 }  // namespace redraft::replica::local

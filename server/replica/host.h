@@ -10,7 +10,6 @@
 
 #include "base/result.h"
 #include "base/shared_bytes.h"
-#include "server/replica/archive_view.h"
 #include "server/replica/process_view.h"
 #include "server/replica/server_call.h"
 #include "server/replica/source_view.h"
@@ -18,6 +17,7 @@
 namespace redraft::replica {
 
 class ApplyRecord;
+class ArchiveFeed;
 class Session;
 struct DiskRequest;
 struct BulkRequest;
@@ -115,7 +115,8 @@ class Host {
   // a connection of this host's own (CLUSTER REPLICATED). Empty: no more.
   virtual void follow_source(const std::string& /*source*/, std::uint32_t /*databases*/) {}
   [[nodiscard]] virtual local::SourceView source() const { return {}; }
-  [[nodiscard]] virtual local::ArchiveView archive() const { return {}; }
+  // Null without `archive-dir`.
+  [[nodiscard]] virtual ArchiveFeed* archive() const { return nullptr; }
 
   // Disk. Executed in order by one `Storage` off the loop; `Replica::disk_done` follows for each.
   virtual void submit(DiskRequest request) = 0;

@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <random>
 
+#include "base/format_utc.h"
+
 namespace redraft::net {
 namespace {
 

@@ -8,15 +8,13 @@
 #include "base/file_system.h"
 #include "base/result.h"
 #include "raft/types.h"
+#include "server/replica/disk/archive_contents.h"
 #include "server/replica/disk/new_cluster.h"
 
+// Finds, restores and checks an archive (docs/backup.md).
 namespace redraft::replica {
 
-// A file of an archive that names the newest snapshot and the newest piece of the log, a line each: without it the loss
-// of the last ones would leave no trace.
-inline constexpr const char* kNewestName = "newest";
-
-// The moment that is wanted: behind that entry, or behind the last one whose clock is not later. Neither: the newest.
+// Restore up to and including that entry, or the last entry whose clock is not later. Neither: everything.
 struct RestoreTarget {
   std::optional<raft::LogIndex> index;
   std::optional<std::uint64_t> time_ms;  // by the log's clock
@@ -25,24 +23,37 @@ struct RestoreTarget {
 struct RestoredMoment {
   raft::LogIndex index;
   std::uint64_t clock_ms = 0;
-  bool certain = true;  // all of it is known to be committed
+  bool certain = true;                     // all restored entries are known to be committed
+  std::vector<std::string> warnings = {};  // about corrupt files that the restore did without
 };
 
-// The folder of one node's archive in `path`: itself, or the only one below. kInvalid names them when there are
-// several.
-[[nodiscard]] Result<std::string> find_archive(FileSystem& files, const std::string& path);
+// A node starts a new timeline, in a new folder, when its log stops continuing the archived one. The first is 1.
+[[nodiscard]] std::string timeline_name(const std::string& node_name, std::uint64_t timeline);
+struct Timeline {
+  std::string node_name;
+  std::uint64_t number = 1;
+};
+[[nodiscard]] Timeline parse_timeline_name(const std::string& name);
 
-// Fills a new cluster from the newest snapshot before the target and the log behind it. kInvalid: the archive does not
-// reach that moment. kCorrupt names the file that is damaged or missing. `cluster` is to be thrown away then.
+// The folder of one node's archive: `path` itself, or a folder in it. Of that node's timelines it is the newest one
+// that begins at or before `target`. kInvalid lists the folders if they belong to several nodes.
+[[nodiscard]] Result<std::string> find_archive(FileSystem& files, const std::string& path,
+                                               const RestoreTarget& target = {});
+
+// Fills a new cluster from the newest intact snapshot before the target and the log after it. kInvalid: the target is
+// outside the restorable ranges, which the message lists. kCorrupt names the file that is corrupt or missing. After an
+// error `cluster` must be discarded.
 [[nodiscard]] Result<RestoredMoment> restore_archive(FileSystem& files, const std::string& folder,
                                                      const RestoreTarget& target, NewCluster& cluster);
 
-// Removes what no moment of the last `keep_ms` before the newest snapshot needs. That is told by the log's clock.
-[[nodiscard]] Status prune_archive(FileSystem& files, const std::string& folder, std::uint64_t keep_ms);
+// Visits every readable entry once, in order and across gaps. Returns one sentence for each corrupt log file.
+[[nodiscard]] std::vector<std::string> scan_archive(FileSystem& files, const ArchiveContents& contents,
+                                                    const EntryVisitor& visitor);
 
 struct ArchiveReport {
   std::vector<std::string> lines;
-  std::vector<std::string> damage;  // with the files' names; empty: nothing
+  std::vector<std::string> damage;      // empty if all files are intact and the newest entry can be restored
+  std::vector<RestorableRange> ranges;  // oldest first
 };
 // Reads every byte.
 [[nodiscard]] Result<ArchiveReport> report_archive(FileSystem& files, const std::string& folder);

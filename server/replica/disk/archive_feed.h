@@ -1,9 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "raft/types.h"
 #include "server/replica/archive_view.h"
 #include "wal/data_directory.h"
 #include "wal/log.h"
@@ -11,45 +13,82 @@
 
 namespace redraft::replica {
 
-// What the log's disk thread and the archive's thread tell each other. The host of both puts a lock around it.
+// The state that the log thread, the main loop and the archive thread share. A host with real threads overrides `lock`
+// and `unlock`.
 class ArchiveFeed {
  public:
+  // `backlog_max`: by how many bytes the log may exceed its bounds while it waits for the archive.
+  explicit ArchiveFeed(std::uint64_t backlog_max) : backlog_max_(backlog_max) { view_.enabled = true; }
   virtual ~ArchiveFeed() = default;
   ArchiveFeed(const ArchiveFeed&) = delete;
   ArchiveFeed& operator=(const ArchiveFeed&) = delete;
 
-  // `backlog_max`: bytes by which the log may exceed its bounds for want of an archive that takes it.
-  explicit ArchiveFeed(std::uint64_t backlog_max) : backlog_max_(backlog_max) {}
+  struct EntryId {
+    raft::LogIndex index;
+    raft::Term term;
+  };
+  // Every write that was acknowledged before the log's clock showed `clock_ms` is at or before `applied`.
+  struct Confirmation {
+    EntryId applied;
+    std::uint64_t clock_ms = 0;
+    std::uint64_t asked_us = 0;  // the same moment by the monotonic clock; 0 if nothing is confirmed yet
+  };
+  // The archive needs a new snapshot at `index` or later.
+  struct SnapshotRequest {
+    raft::LogIndex index;
+    std::uint64_t made_us = 0;
+  };
 
-  // ---- The log's thread: after each sync, and when segments were given up.
-  virtual void durable(const wal::Identity& identity, const wal::Log& log);
-  // The first segment that is not in the archive as a whole: it and later ones stay while the backlog allows it.
-  [[nodiscard]] virtual std::uint64_t first_needed() const;
+  // ---- The log thread
+
+  // Call it after each sync, and after segments were deleted.
+  void durable(const wal::Identity& identity, const wal::Log& log);
+  // This segment and later ones are kept while the backlog allows it.
+  [[nodiscard]] std::uint64_t first_needed() const;
   [[nodiscard]] std::uint64_t backlog_max() const { return backlog_max_; }
 
-  // ---- The archive's thread
-  struct Offer {
-    std::string name;                // of this life of the node, for a folder; empty: it has no cluster yet
-    std::vector<wal::Piece> pieces;  // of the log, from first_needed() on; all but the last are finished
-  };
-  [[nodiscard]] virtual Offer offer() const;
-  // What the archive has of the newest segment it has anything of; those before it are there as a whole.
-  virtual void archived(const wal::Piece& piece, bool finished);
-  virtual void archived_file();
-  virtual void trouble(std::string why);
+  // ---- The main loop
 
-  [[nodiscard]] virtual local::ArchiveView view() const;
+  [[nodiscard]] std::optional<SnapshotRequest> node_progress(std::uint64_t now_us, std::uint64_t clock_ms,
+                                                             EntryId committed, const Confirmation& confirmed);
+  [[nodiscard]] local::ArchiveView view() const;
+
+  // ---- The archive thread
+
+  struct Offer {
+    std::string name;                // of the node and its incarnation; empty until it has a cluster
+    std::vector<wal::Piece> pieces;  // the durable part of the log; all but the last are full
+    wal::Sequence next_sequence;     // of the record after them
+    EntryId committed;
+    Confirmation confirmed;
+  };
+  [[nodiscard]] Offer offer() const;
+  // Shows that the archive thread is not stuck in a system call.
+  void alive();
+  void keep_from(std::uint64_t segment);
+  // Of `view`, the feed itself maintains lag_ms, behind_bytes and lost_segments. The log before `restorable` can be
+  // restored.
+  void publish(local::ArchiveView view, wal::Position restorable, std::optional<SnapshotRequest> request);
 
  private:
-  void note_lost(const std::vector<wal::Piece>& now);
+  class Guard;
+  virtual void lock() const {}
+  virtual void unlock() const {}
 
   const std::uint64_t backlog_max_;
-  std::string name_;
-  std::vector<wal::Piece> pieces_;   // of the log
-  std::uint64_t first_segment_ = 0;  // with which the log began then
+  Offer offer_;
+  std::uint64_t first_segment_ = 0;  // of the log when `offer_.pieces` was listed
   std::uint64_t first_needed_ = 0;
-  std::uint64_t archived_end_ = 0;  // of that segment
-  local::ArchiveView view_{.enabled = true, .trouble = {}};
+  std::uint64_t lost_segments_ = 0;
+
+  local::ArchiveView view_;
+  wal::Position restorable_;
+  std::optional<SnapshotRequest> request_;
+
+  std::uint64_t clock_ms_ = 0;
+  bool alive_ = true;  // since the last node_progress
+  std::uint64_t alive_us_ = 0;
+  std::uint64_t silence_us_ = 0;
 };
 
 }  // namespace redraft::replica

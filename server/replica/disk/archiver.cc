@@ -1,187 +1,327 @@
 #include "server/replica/disk/archiver.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
-#include <vector>
 
+#include "base/format_utc.h"
 #include "server/replica/disk/archive.h"
-#include "snapshot/codec.h"
-#include "snapshot/snapshot_directory.h"
-#include "snapshot/snapshot_reader.h"
+#include "server/replica/disk/write_access.h"
 
 namespace redraft::replica {
 namespace {
 
-constexpr std::size_t kCopySize = std::size_t{1} << 20;
-constexpr std::uint64_t kSyncSize = std::uint64_t{8} << 20;  // no sync holds the disk for long
-constexpr const char* kTemporaryEnd = ".tmp";
+constexpr std::uint64_t kArchiveRetry_us = 1'000'000;
+constexpr std::uint64_t kCorruptSnapshotRetry_us = 2'000'000;
+constexpr std::uint64_t kScrubBytesPerInterval = std::uint64_t{4} << 20;
+constexpr std::uint64_t kRecordsPerProgress = 64;
 
 }  // namespace
 
-bool Archiver::step(std::uint64_t now_us) {
-  tell_lost();
-  const Result<bool> more = hand_over(now_us);
-  if (stopping_) return false;
-  tell(more ? Status(Done{}) : more.error());
-  if (!more) folder_.clear();
-  return more && *more;
+Archiver::Archiver(FileSystem& node_files, FileSystem& archive_files, ArchiveFeed& feed, Options options, Say say)
+    : node_files_(node_files),
+      archive_files_(archive_files),
+      feed_(feed),
+      options_(std::move(options)),
+      say_(std::move(say)),
+      folder_(archive_files, [this] { return progress(); }) {
+  view_.enabled = true;
+  view_.interval_s = options_.interval_us / 1'000'000;
+  feed_.publish(view_, {}, std::nullopt);
 }
 
-Result<bool> Archiver::hand_over(std::uint64_t now_us) {
-  const ArchiveFeed::Offer offer = feed_.offer();
-  if (offer.name.empty()) return false;
-  if (folder_.empty()) {
-    if (Status opened = open_folder(offer); !opened) return opened.error();
+void Archiver::step(std::uint64_t now_us) {
+  feed_.alive();
+  now_us_ = now_us;
+  offer_ = feed_.offer();
+  if (offer_.name.empty() || now_us < retry_us_) return;
+  // Listed after the offer was taken, so that the snapshot of any restart record in the offer is among them.
+  const Result<Snapshots> snapshots = snapshot::list_snapshots(node_files_, options_.snapshots);
+  if (snapshots && !pass_is_due(*snapshots)) return;
+  const Result<std::optional<Problem>> problem = snapshots ? pass(*snapshots) : snapshots.error();
+  if (!problem) folder_.discard_unfinished();
+  if (!problem || problem->has_value()) retry_us_ = now_us + kArchiveRetry_us;
+  if (stopping_) return;
+  if (problem) return report(*problem);
+  report(Problem{.reason = explain_write_access(problem.error(), options_.archive).message, .failed = true});
+}
+
+bool Archiver::pass_is_due(const Snapshots& snapshots) const {
+  if (!session_ || view_.starting || !view_.trouble.empty() || now_us_ >= next_interval_us_) return true;
+  const bool segment_is_full =
+      !offer_.pieces.empty() && session_->cursor.position.segment < offer_.pieces.back().segment;
+  const bool new_snapshot = !snapshots.empty() && !session_->copied.contains(snapshots.front().path) &&
+                            !corrupt_.contains(snapshots.front().path);
+  return segment_is_full || new_snapshot || !folder_.manifest_exists();
+}
+
+Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapshots) {
+  if (Status opened = session_ ? notice_changes() : open_folder(); !opened) return opened.error();
+  if (Status copied = copy_all(snapshots); !copied) return copied.error();
+  if (session_->diverged) {
+    folder_.discard_unfinished();
+    say_("This node's log does not continue the archive in " + view_.folder + ", as happens when the data directory " +
+         "is put back from a copy. That folder is kept, and archiving continues in a new timeline");
+    ++view_.timeline;
+    if (Status opened = open_folder(); !opened) return opened.error();
   }
-  const Result<bool> snapshot = archive_snapshot();
-  return !snapshot || *snapshot ? snapshot : archive_piece(offer, now_us);
+  const bool interval_is_over = now_us_ >= next_interval_us_;
+  if (Status intact = folder_.scrub(interval_is_over ? kScrubBytesPerInterval : 0); !intact) return intact.error();
+  if (interval_is_over) next_interval_us_ = now_us_ + options_.interval_us;
+
+  // The manifest is left as it is while there is a problem, so that --check and --restore see what is missing.
+  const std::optional<Problem> problem = find_problem(snapshots);
+  if (problem || folder_.ranges().empty()) return problem;
+  const bool confirmed = confirmed_since_open() && offer_.confirmed.applied.index.value <= session_->cursor.committed;
+  const std::uint64_t idle_until_ms = confirmed ? offer_.confirmed.clock_ms : 0;
+  if (Status done = folder_.commit(idle_until_ms, folder_.retention_horizon(options_.keep_ms)); !done) {
+    return done.error();
+  }
+  restorable_ = first_unarchived();
+  return problem;
 }
 
-// What an earlier life of this process has done, and what it left half done.
-Status Archiver::open_folder(const ArchiveFeed::Offer& offer) {
-  const std::string folder = options_.archive + "/" + offer.name;
-  if (Status made = files_.make_directories(folder); !made) return made;
-  const auto names = files_.list(folder);
+// ---- The folder
+
+// Continues the newest timeline, and reads the node's log again from its beginning.
+Status Archiver::open_folder() {
+  const bool is_first = view_.folder.empty();
+  session_.reset();
+  restorable_ = {};
+  feed_.keep_from(0);
+  if (Status made = archive_files_.make_directories(options_.archive); !made) return made;
+  const auto names = archive_files_.list(options_.archive);
   if (!names) return names.error();
-  snapshots_.clear();
+  view_.timeline = std::max<std::uint64_t>(view_.timeline, 1);
   for (const std::string& name : *names) {
-    if (name.ends_with(kTemporaryEnd)) {
-      if (Status removed = files_.remove(folder + "/" + name); !removed) return removed;
-    } else if (snapshot::parse_name(name)) {
-      snapshots_.insert(name);
-    }
+    const Timeline timeline = parse_timeline_name(name);
+    if (timeline.node_name == offer_.name) view_.timeline = std::max(view_.timeline, timeline.number);
   }
-  const auto pieces = wal::list_pieces(files_, folder);
-  if (!pieces) return pieces.error();
-  folder_ = folder;
-  newest_ = {};
-  // The last one that is whole, and without a gap before it as far as the log still goes back.
-  for (const wal::Piece& ours : offer.pieces) {
-    const auto there = std::ranges::find(*pieces, ours.segment, &wal::Piece::segment);
-    if (there == pieces->end()) break;
-    newest_ = *there;
-    const bool finished = there->end >= ours.end && &ours != &offer.pieces.back();
-    feed_.archived(newest_, finished);
-    if (!finished) break;
+  const std::string path = options_.archive + "/" + timeline_name(offer_.name, view_.timeline);
+  if (Status opened = folder_.open(path); !opened) return opened;
+  view_.folder = path;
+  session_ = Session{};
+  session_->opened_us = now_us_;
+  session_->inherited_index = folder_.contents().last_index();
+  if (!is_first) return Done{};
+  for (const std::string& line : folder_.missing_at_open()) say_("The archive has lost a file: " + line);
+  view_.lost_files += folder_.missing_at_open().size();
+  return Done{};
+}
+
+Status Archiver::notice_changes() {
+  const Result<ArchiveFolder::Changes> changes = folder_.changes();
+  if (!changes) session_.reset();
+  if (!changes) return changes.error();
+  if (!changes->lost.empty()) {
+    view_.lost_files += changes->lost.size();
+    say_("The archive in " + view_.folder + " has lost " + std::to_string(changes->lost.size()) + " files, such as " +
+         changes->lost.front() + ". Copying again what this node still has");
+    report(Problem{.reason = "files have disappeared from " + view_.folder});
+  }
+  return changes->any ? open_folder() : Status(Done{});
+}
+
+// ---- Copying
+
+// The log goes first: a snapshot of another history must not be copied before that is noticed.
+Status Archiver::copy_all(const Snapshots& snapshots) {
+  const ArchiveContents& contents = folder_.contents();
+  const ArchiveFeed::EntryId applied = offer_.confirmed.applied;
+  const bool archive_is_ahead = applied.index.value < session_->inherited_index ||
+                                std::ranges::any_of(contents.snapshots, [&](const ArchivedSnapshot& file) {
+                                  return file.index <= applied.index.value && file.term > applied.term.value;
+                                });
+  if (confirmed_since_open() && archive_is_ahead) session_->diverged = true;
+  if (awaits_first_snapshot()) {
+    if (Status begun = begin_timeline(snapshots); !begun || awaits_first_snapshot()) return begun;
+  }
+  session_->floor_index =
+      std::max(view_.timeline > 1 ? contents.snapshots.front().index : 0, folder_.retention_horizon(options_.keep_ms));
+  for (const wal::Piece& piece : offer_.pieces) {
+    if (piece.segment < session_->cursor.position.segment || session_->diverged) continue;
+    if (Status copied = copy_segment(piece, snapshots); !copied) return copied;
+  }
+  return session_->diverged ? Status(Done{}) : copy_snapshots(snapshots);
+}
+
+// The node's log may still hold entries of the abandoned history, so a later timeline begins with a fresh snapshot.
+Status Archiver::begin_timeline(const Snapshots& snapshots) {
+  if (session_->start_index == 0 && confirmed_since_open())
+    session_->start_index = offer_.confirmed.applied.index.value;
+  if (session_->start_index == 0 || snapshots.empty() || snapshots.front().index < session_->start_index) return Done{};
+  return copy_snapshot(snapshots.front());
+}
+
+// The cursor advances only if everything that was read is durable in the archive.
+Status Archiver::copy_segment(const wal::Piece& piece, const Snapshots& snapshots) {
+  Cursor cursor = session_->cursor;
+  const std::uint64_t offset = piece.segment == cursor.position.segment ? cursor.position.offset : 0;
+  Status status = Done{};
+  const auto visit = [&](const wal::RecordView& record) {
+    cursor.filter.add(record);
+    status = copy_committed(cursor);
+    if (status && record.sequence.value % kRecordsPerProgress == 0) status = progress();
+    return status && !session_->diverged;
+  };
+  if (offset < piece.end) {
+    if (Status read = wal::read_intact_records(node_files_, piece, offset, visit); !read) return read;
+  }
+  if (status && &piece == &offer_.pieces.back()) {
+    cursor.filter.expect(offer_.next_sequence);
+    // The node may have taken a snapshot since it last reported its commit index.
+    if (!snapshots.empty()) cursor.filter.commit({snapshots.front().index}, {snapshots.front().term});
+    status = copy_committed(cursor);
+    cursor.filter.commit(offer_.committed.index, offer_.committed.term);
+    if (status) status = copy_committed(cursor);
+  }
+  if (!status || session_->diverged) return status;
+  if (Status finished = folder_.finish_log(); !finished) return finished;
+  cursor.position = {piece.segment, piece.end};
+  session_->cursor = std::move(cursor);
+  feed_.keep_from(first_unarchived().segment);
+  return Done{};
+}
+
+Status Archiver::copy_committed(Cursor& cursor) {
+  const std::vector<ArchivedSnapshot>& snapshots = folder_.contents().snapshots;
+  while (const std::optional<raft::Entry> entry = session_->diverged ? std::nullopt : cursor.filter.next()) {
+    const auto fingerprint = ArchiveFolder::Fingerprint::of(*entry);
+    // Terms never decrease, so an entry with a lower term than a snapshot before it is from an abandoned history.
+    const auto later = std::ranges::upper_bound(snapshots, fingerprint.index, {}, &ArchivedSnapshot::index);
+    if (later != snapshots.begin() && fingerprint.term < std::prev(later)->term) continue;
+    if (fingerprint.index <= session_->floor_index) continue;
+    if (!folder_.continues_log(*entry)) {
+      if (Status finished = folder_.finish_log(); !finished) return finished;
+    }
+    const Result<bool> conflicts = folder_.conflicts_with(fingerprint);
+    if (!conflicts) return conflicts.error();
+    session_->diverged = *conflicts;
+    if (Status added = *conflicts ? Status(Done{}) : folder_.append(*entry); !added) return added;
+    // A new cluster has nothing to restore before its first entry with a clock.
+    if (cursor.committed != 0 || fingerprint.clock_ms != 0) {
+      cursor.committed = std::max(cursor.committed, fingerprint.index);
+    }
   }
   return Done{};
 }
 
-// Those that were replaced by newer ones before their turn are not missed: the log leads on from an older one.
-Result<bool> Archiver::archive_snapshot() {
-  const auto there = snapshot::list_snapshots(files_, options_.snapshots);
-  if (!there) return there.error();
-  for (const snapshot::SnapshotFile& file : *there) {
-    const std::string name = snapshot::finished_name(file.index, file.term);
-    if (snapshots_.contains(name) || damaged_.contains(name)) continue;
-    const Status archived = archive_snapshot(file.path, name);
-    if (!archived && archived.error().code == ErrorCode::kNotFound) continue;
-    if (!archived && archived.error().code == ErrorCode::kCorrupt) {
-      damaged_.insert(name);
-      say_("Not archived: " + archived.error().message);
-      continue;
-    }
-    return archived ? Result<bool>(true) : archived.error();
+Status Archiver::copy_snapshots(const Snapshots& snapshots) {
+  Cursor& cursor = session_->cursor;
+  bool is_newest = true;
+  for (const snapshot::SnapshotFile& file : snapshots) {
+    // A node can apply entries before they are durable in its own log. The snapshot waits, or it would show a gap.
+    const std::uint64_t logged = cursor.filter.last_index().value;
+    if (logged != 0 && logged < file.index && !cursor.filter.lost_tail()) continue;
+    cursor.committed = std::max(cursor.committed, file.index);
+    const bool useful = std::exchange(is_newest, false) || folder_.log_with(file.index + 1) != nullptr;
+    if (!useful || file.index < session_->floor_index || session_->copied.contains(file.path)) continue;
+    if (Status copied = copy_snapshot(file); !copied || session_->diverged) return copied;
   }
-  return false;
-}
-
-Status Archiver::archive_snapshot(const std::string& path, const std::string& name) {
-  auto reader = snapshot::SnapshotReader::open(files_, path);
-  if (!reader) return reader.error();
-  const std::string temporary = folder_ + "/" + name + kTemporaryEnd;
-  if (Status copied = copy(path, (*reader)->key().size, temporary); !copied) return copied;
-  reader = snapshot::SnapshotReader::open(files_, temporary);
-  if (Status sound = reader ? (*reader)->verify() : Status(reader.error()); !sound) return sound;
-  if (Status named = give_name(temporary, name); !named) return named;
-  snapshots_.insert(name);
-  if (Status noted = note_newest(); !noted || options_.keep_ms == 0) return noted;
-  return prune_archive(files_, folder_, options_.keep_ms);
-}
-
-Result<bool> Archiver::archive_piece(const ArchiveFeed::Offer& offer, std::uint64_t now_us) {
-  if (offer.pieces.empty()) return false;
-  const wal::Piece& piece = offer.pieces.front();
-  const bool finished = offer.pieces.size() > 1;
-  const bool there = newest_.segment == piece.segment && newest_.end == piece.end;
-  if (!there) {
-    if (!finished && piece_us_ != 0 && now_us < piece_us_ + options_.interval_us) return false;
-    const std::string name = wal::piece_name(piece.segment, piece.end);
-    const std::string temporary = folder_ + "/" + name + kTemporaryEnd;
-    if (Status copied = copy(piece.path, piece.end, temporary); !copied) return copied.error();
-    const wal::Piece copied{piece.segment, piece.end, temporary};
-    if (Status sound = wal::PieceReader(files_).read(copied, [](const wal::RecordView&) { return true; }); !sound)
-      return sound.error();
-    if (Status named = give_name(temporary, name); !named) return named.error();
-    const wal::Piece shorter = std::exchange(newest_, {piece.segment, piece.end, folder_ + "/" + name});
-    piece_us_ = now_us;
-    if (Status noted = note_newest(); !noted) return noted.error();
-    if (shorter.segment == piece.segment) {
-      if (Status removed = files_.remove(shorter.path); !removed) return removed.error();
-    }
-  }
-  feed_.archived(newest_, finished);
-  return finished;
-}
-
-Status Archiver::copy(const std::string& from, std::uint64_t size, const std::string& temporary) {
-  const auto source = files_.open(from, OpenMode::kRead);
-  if (!source) return source.error();
-  const auto target = files_.open(temporary, OpenMode::kCreateOrTruncate);
-  if (!target) return target.error();
-  std::vector<char> buffer(kCopySize);
-  std::uint64_t synced = 0;
-  for (std::uint64_t offset = 0; offset < size;) {
-    if (stopping_) return Error{ErrorCode::kIo, "this node stops"};
-    const auto wanted = static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), size - offset));
-    const auto count = (*source)->read_at(offset, {buffer.data(), wanted});
-    if (!count) return count.error();
-    if (*count == 0) return Error{ErrorCode::kIo, from + " ends too early"};
-    if (Status written = (*target)->write_at(offset, std::array{std::string_view(buffer.data(), *count)}); !written) {
-      return written;
-    }
-    offset += *count;
-    if (offset < size && offset < synced + kSyncSize) continue;
-    if (Status durable = (*target)->sync_data(); !durable) return durable;
-    synced = offset;
-  }
+  std::erase_if(session_->copied, [&](const std::string& path) {
+    return std::ranges::count(snapshots, path, &snapshot::SnapshotFile::path) == 0;
+  });
   return Done{};
 }
 
-Status Archiver::give_name(const std::string& temporary, const std::string& name) {
-  if (Status named = files_.rename(temporary, folder_ + "/" + name); !named) return named;
-  if (Status synced = files_.sync_directory(folder_); !synced) return synced;
-  feed_.archived_file();
+// A corrupt snapshot is skipped. If the archive cannot do without it, find_problem asks for a new one, which may have
+// the same name.
+Status Archiver::copy_snapshot(const snapshot::SnapshotFile& file) {
+  if (corrupt_.contains(file.path) && (view_.trouble.empty() || now_us_ < next_recheck_us_)) return Done{};
+  const auto source = snapshot::SnapshotReader::open(node_files_, file.path);
+  if (!source && source.error().code == ErrorCode::kNotFound) return Done{};  // a newer one has replaced it
+  if (source) {
+    const snapshot::Metadata& metadata = (*source)->metadata();
+    const Result<bool> conflicts = folder_.conflicts_with({metadata.index, metadata.term, metadata.clock_ms});
+    if (!conflicts) return conflicts.error();
+    session_->diverged = *conflicts;
+    if (*conflicts) return Done{};
+  }
+  const Status added = source ? folder_.add(**source) : Error{ErrorCode::kCorrupt, source.error().message};
+  if (!added && added.error().code != ErrorCode::kCorrupt) return added;
+  if (added) {
+    corrupt_.erase(file.path);
+    session_->copied.insert(file.path);
+    return Done{};
+  }
+  folder_.discard_unfinished();
+  next_recheck_us_ = now_us_ + kCorruptSnapshotRetry_us;
+  if (corrupt_.insert(file.path).second) say_("Cannot archive " + file.path + ": " + added.error().message);
   return Done{};
 }
 
-Status Archiver::note_newest() {
-  std::string text;
-  if (!snapshots_.empty()) text += *snapshots_.rbegin() + "\n";
-  if (newest_.segment != 0) text += wal::piece_name(newest_.segment, newest_.end) + "\n";
-  const std::string temporary = folder_ + "/" + kNewestName + kTemporaryEnd;
-  const auto file = files_.open(temporary, OpenMode::kCreateOrTruncate);
-  if (!file) return file.error();
-  if (Status written = (*file)->write_at(0, std::array{std::string_view(text)}); !written) return written;
-  if (Status synced = (*file)->sync_data(); !synced) return synced;
-  if (Status named = files_.rename(temporary, folder_ + "/" + kNewestName); !named) return named;
-  return files_.sync_directory(folder_);
+// ---- The status
+
+std::optional<Archiver::Problem> Archiver::find_problem(const Snapshots& snapshots) const {
+  if (awaits_first_snapshot()) {
+    return Problem{"timeline " + std::to_string(view_.timeline) + " waits for its first snapshot",
+                   session_->start_index};
+  }
+  const ArchiveContents& contents = folder_.contents();
+  const Cursor& cursor = session_->cursor;
+  const std::vector<RestorableRange> ranges = folder_.ranges();
+  const std::uint64_t restorable = ranges.empty() ? 0 : ranges.back().last_index;
+  const std::uint64_t committed =
+      std::max(cursor.committed, cursor.filter.lost_tail() ? offer_.committed.index.value : 0);
+  if (committed == 0 && ranges.empty()) return std::nullopt;
+  if (const std::uint64_t needed = std::max(committed, contents.last_index()); restorable < needed) {
+    return Problem{"the entries after " + std::to_string(restorable) + " cannot be restored until the next snapshot",
+                   needed};
+  }
+  // A node discards its snapshots when a consistency check finds that its state has diverged.
+  const std::uint64_t newest = contents.snapshots.empty() ? 0 : contents.snapshots.back().index;
+  if (newest > (snapshots.empty() ? 0 : snapshots.front().index)) {
+    return Problem{"the node no longer has the archived snapshot at index " + std::to_string(newest) +
+                       ", which the next snapshot will replace",
+                   newest};
+  }
+  return std::nullopt;
 }
 
-void Archiver::tell(const Status& status) {
-  if (!status) feed_.trouble(status.error().message);
-  if (failing_ == !status) return;
-  failing_ = !status;
-  say_(failing_ ? "The archive takes nothing, and the log grows until it does: " + status.error().message
-                : "The archive takes files again");
+bool Archiver::awaits_first_snapshot() const {
+  return view_.timeline > 1 && folder_.contents().snapshots.empty();
 }
 
-void Archiver::tell_lost() {
+wal::Position Archiver::first_unarchived() const {
+  return session_->cursor.filter.first_waiting().value_or(session_->cursor.position);
+}
+
+Status Archiver::progress() {
+  feed_.alive();
+  return stopping_ ? Status(Error{ErrorCode::kInvalid, "the node is shutting down"}) : Done{};
+}
+
+void Archiver::report(const std::optional<Problem>& problem) {
+  if (problem && (view_.trouble.empty() || failed_ != problem->failed)) {
+    failed_ = problem->failed;
+    say_((problem->failed ? "The archive takes nothing, and the log grows until it does: "
+                          : "The archive cannot restore the newest state: ") +
+         problem->reason);
+  }
+  view_.ranges = session_ ? folder_.ranges() : std::vector<RestorableRange>();
+  const bool healthy = !problem && !view_.ranges.empty();
+  if (healthy && !view_.trouble.empty()) say_("The archive can be restored again, " + describe(view_.ranges.back()));
+  view_.trouble = problem ? problem->reason : "";
+  view_.starting = !problem && !healthy;
+  view_.files = folder_.files_written();
+  std::optional<ArchiveFeed::SnapshotRequest> request;
+  if (problem && problem->snapshot_index != 0) request = {raft::LogIndex{problem->snapshot_index}, now_us_};
+  report_losses();
+  feed_.publish(view_, restorable_, request);
+}
+
+void Archiver::report_losses() {
   const std::uint64_t lost = feed_.view().lost_segments;
-  if (lost == std::exchange(told_lost_, lost)) return;
-  say_("The archive was too far behind: the log has given up " + std::to_string(lost) +
-       " segments that are not in it. What they held can be restored from the next snapshot on");
+  if (std::exchange(reported_lost_segments_, lost) != lost) {
+    say_("The archive was too far behind: " + std::to_string(lost) +
+         " log segments were deleted before they were archived");
+  }
+  if (view_.ranges.size() < 2) return;
+  const RestorableRange& before = view_.ranges[view_.ranges.size() - 2];
+  const RestorableRange& after = view_.ranges.back();
+  if (std::exchange(reported_gap_, after.first_index) == after.first_index) return;
+  say_("The archive has a gap: no point between " + format_utc(before.last_ms) + " (index " +
+       std::to_string(before.last_index) + ") and " + format_utc(after.first_ms) + " (index " +
+       std::to_string(after.first_index) + ") can be restored from it");
 }
 
 }  // namespace redraft::replica

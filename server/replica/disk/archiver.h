@@ -6,59 +6,103 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/file_system.h"
 #include "base/result.h"
 #include "server/replica/disk/archive_feed.h"
+#include "server/replica/disk/archive_folder.h"
+#include "server/replica/disk/commit_filter.h"
+#include "snapshot/snapshot_directory.h"
 
 namespace redraft::replica {
 
-// Copies a node's snapshots and its log, piece by piece, into a folder of its own below `archive-dir`
-// (docs/backup.md). A copy has its name when it is whole, was read back and is durable. Belongs to the archive's
-// thread; the directory may hang without harm to anybody else.
+// Keeps a node's archive restorable (docs/backup.md, docs/decisions/0022-archive.md). Each pass compares the folder
+// with the node's committed entries and snapshots, copies what the folder lacks, and derives the status from the files
+// that are then there. It runs on the archive thread, so a hanging volume blocks nothing else.
 class Archiver {
  public:
   struct Options {
-    std::string snapshots;          // where the node has them
+    std::string snapshots;          // the node's snapshot directory
     std::string archive;            // archive-dir
-    std::uint64_t interval_us = 0;  // after which the newest segment is copied though it is not full
-    std::uint64_t keep_ms = 0;      // moments that are longer ago need not be restorable; 0: all
+    std::uint64_t interval_us = 0;  // the longest time between two passes
+    std::uint64_t keep_ms = 0;      // retention; 0 keeps everything
   };
   using Say = std::function<void(const std::string&)>;
-  // All outlive this. `say` gets a line for the operator.
-  Archiver(FileSystem& files, ArchiveFeed& feed, Options options, Say say)
-      : files_(files), feed_(feed), options_(std::move(options)), say_(std::move(say)) {}
+  // The references outlive this. `say` gets warnings for the server log.
+  Archiver(FileSystem& node_files, FileSystem& archive_files, ArchiveFeed& feed, Options options, Say say);
 
-  // Hands over one file. True if it is worth while to come again at once.
-  [[nodiscard]] bool step(std::uint64_t now_us);
-  // From another thread: what is being copied is given up soon.
+  // Makes a pass if one is due. Call it a few times a second, with the clock that the main loop uses.
+  void step(std::uint64_t now_us);
+  // Aborts the current pass soon. May be called from any thread.
   void stop() { stopping_ = true; }
 
  private:
-  [[nodiscard]] Result<bool> hand_over(std::uint64_t now_us);
-  [[nodiscard]] Status open_folder(const ArchiveFeed::Offer& offer);
-  [[nodiscard]] Result<bool> archive_snapshot();
-  [[nodiscard]] Status archive_snapshot(const std::string& path, const std::string& name);
-  [[nodiscard]] Result<bool> archive_piece(const ArchiveFeed::Offer& offer, std::uint64_t now_us);
-  [[nodiscard]] Status copy(const std::string& from, std::uint64_t size, const std::string& temporary);
-  [[nodiscard]] Status give_name(const std::string& temporary, const std::string& name);
-  [[nodiscard]] Status note_newest();
-  void tell(const Status& status);
-  void tell_lost();
+  using Snapshots = std::vector<snapshot::SnapshotFile>;  // the node's, newest first
 
-  FileSystem& files_;
+  // How far the node's log has been read.
+  struct Cursor {
+    wal::Position position;
+    CommitFilter filter;
+    std::uint64_t committed = 0;  // the highest index that the archive must be able to restore
+  };
+  // The state of one timeline's folder since it was last listed.
+  struct Session {
+    std::uint64_t opened_us = 0;
+    std::uint64_t inherited_index = 0;  // the archive's last index at that time
+    std::uint64_t start_index = 0;      // an empty later timeline waits for a snapshot at or after this index
+    std::uint64_t floor_index = 0;      // earlier entries have expired or precede the timeline
+    Cursor cursor;
+    std::set<std::string> copied;  // paths of the node's snapshots that need no further look
+    bool diverged = false;         // the node's history does not continue this timeline
+  };
+  // Why the node's newest state cannot be restored.
+  struct Problem {
+    std::string reason;
+    std::uint64_t snapshot_index = 0;  // a snapshot at or after this index would help; 0 if none would
+    bool failed = false;               // a file operation failed
+  };
+
+  [[nodiscard]] bool pass_is_due(const Snapshots& snapshots) const;
+  [[nodiscard]] Result<std::optional<Problem>> pass(const Snapshots& snapshots);
+  [[nodiscard]] Status open_folder();
+  [[nodiscard]] Status notice_changes();
+  [[nodiscard]] Status copy_all(const Snapshots& snapshots);
+  [[nodiscard]] Status begin_timeline(const Snapshots& snapshots);
+  [[nodiscard]] Status copy_segment(const wal::Piece& piece, const Snapshots& snapshots);
+  [[nodiscard]] Status copy_committed(Cursor& cursor);
+  [[nodiscard]] Status copy_snapshots(const Snapshots& snapshots);
+  [[nodiscard]] Status copy_snapshot(const snapshot::SnapshotFile& file);
+  [[nodiscard]] std::optional<Problem> find_problem(const Snapshots& snapshots) const;
+
+  [[nodiscard]] bool confirmed_since_open() const { return offer_.confirmed.asked_us > session_->opened_us; }
+  [[nodiscard]] bool awaits_first_snapshot() const;
+  [[nodiscard]] wal::Position first_unarchived() const;
+  [[nodiscard]] Status progress();
+  void report(const std::optional<Problem>& problem);
+  void report_losses();
+
+  FileSystem& node_files_;
+  FileSystem& archive_files_;
   ArchiveFeed& feed_;
   const Options options_;
   const Say say_;
   std::atomic<bool> stopping_ = false;
 
-  std::string folder_;               // empty: not looked at since the start or the last trouble
-  std::set<std::string> snapshots_;  // that are there
-  std::set<std::string> damaged_;    // not worth copying
-  wal::Piece newest_;                // the last piece there
-  std::uint64_t piece_us_ = 0;       // when that was made
-  bool failing_ = false;
-  std::uint64_t told_lost_ = 0;
+  std::uint64_t now_us_ = 0;  // the start of this step
+  ArchiveFeed::Offer offer_;  // likewise
+  ArchiveFolder folder_;
+  std::optional<Session> session_;  // empty: the folder has to be opened
+  std::uint64_t retry_us_ = 0;      // no pass before this time
+  std::uint64_t next_interval_us_ = 0;
+  std::uint64_t next_recheck_us_ = 0;
+  std::set<std::string> corrupt_;  // paths of the node's snapshots that could not be copied
+
+  local::ArchiveView view_;
+  wal::Position restorable_;        // the node's log before this position can be restored
+  bool failed_ = false;             // of the problem that was logged last
+  std::uint64_t reported_gap_ = 0;  // the first index after the newest gap that was logged
+  std::uint64_t reported_lost_segments_ = 0;
 };
 
 }  // namespace redraft::replica

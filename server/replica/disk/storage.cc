@@ -283,7 +283,9 @@ Status Storage::begin_repair(Recovered& recovered, const LogContents& contents, 
   const std::string header = encode_repair(last, last_term);
   const wal::Record record{kRepairRecord, header, {}, 0};
   if (Result<wal::Sequence> written = log_->append(std::span(&record, 1)); !written) return written.error();
-  return log_->sync();
+  Status synced = log_->sync();
+  if (synced) tell_archive();
+  return synced;
 }
 
 // All of the state is to come from a peer: no snapshot of it must be found again.

@@ -128,9 +128,7 @@ class Storage {
   // Once after the reserve was spent or is whole again: for `Replica::disk_done`, though nothing was asked.
   [[nodiscard]] std::optional<DiskDone> space_news();
   // May be asked by any thread.
-  [[nodiscard]] local::ArchiveView archive() const {
-    return options_.archive == nullptr ? local::ArchiveView() : options_.archive->view();
-  }
+  [[nodiscard]] ArchiveFeed* archive() const { return options_.archive; }
   [[nodiscard]] FileSystem& files() { return files_; }
   [[nodiscard]] const std::string& snapshot_directory() const { return snapshot_directory_; }
 

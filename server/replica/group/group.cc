@@ -228,6 +228,17 @@ void Group::take_snapshots(bool hurry) {
   snapshots_.turn(now_, {.served = statistics_.commands.total, .hurry = hurry || log_.disk_full()});
 }
 
+void Group::serve_archive() {
+  ArchiveFeed* const feed = host_.archive();
+  if (feed == nullptr || raft() == nullptr || !archive_link_.due(now_)) return;
+  const raft::LogIndex commit_index = raft()->commit_index();
+  archive_link_.exchange(*feed, now_,
+                         {.committed = {commit_index, raft()->term_of(commit_index).value_or(raft::Term{})},
+                          .applied = {state_.applied(), state_.applied_term()},
+                          .clock_ms = holds_term() ? clock_.read_ms(now_) : clock_.known_ms(now_),
+                          .has_leader = !removed_ && (leading() || leader_known())});
+}
+
 std::uint64_t Group::next_step_us() const {
   std::uint64_t at_us = ~std::uint64_t{0};
   if (raft() != nullptr) at_us = log_.next_step_us();

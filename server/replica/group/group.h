@@ -10,6 +10,7 @@
 
 #include "raft/raft.h"
 #include "server/replica/disk/storage.h"
+#include "server/replica/group/archive_link.h"
 #include "server/replica/group/audit.h"
 #include "server/replica/group/eviction.h"
 #include "server/replica/group/logical_clock.h"
@@ -91,6 +92,7 @@ class Group final : public Snapshots::Node {
   // Memory of expired keys and detached values, in slices.
   void expire();
   void take_snapshots(bool hurry);
+  void serve_archive();
   // What every member understands, for the next entry.
   [[nodiscard]] std::uint8_t feature_level() const;
   // What this node tells the others of itself; of its memory and disk, as they were when they were looked at last.
@@ -282,6 +284,7 @@ class Group final : public Snapshots::Node {
   ReadRounds reads_;
   LogicalClock clock_;
   Snapshots snapshots_;
+  ArchiveLink archive_link_{reads_, snapshots_};
   Eviction eviction_;
   Reservations reservations_;
   std::optional<std::int64_t> granted_ceiling_;  // of the memory budget, as this leader logged it last

@@ -58,6 +58,11 @@ class Snapshots {
   }
   // One is taken at the next chance: the log should become shorter.
   void want_soon() { wanted_ = true; }
+  // Like want_soon, but also if nothing was applied since the last snapshot.
+  void want_again() {
+    wanted_ = true;
+    entries_since_ += entries_since_ == 0 ? 1 : 0;
+  }
   // SAVE, BGSAVE: kInvalid when one is being taken.
   [[nodiscard]] Status begin(Time now);
   // Asks any member for a snapshot that includes the entry `index`, which this node cannot apply itself. The transfer

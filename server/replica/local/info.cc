@@ -2,6 +2,8 @@
 #include <array>
 #include <cstdio>
 
+#include "base/format_utc.h"
+#include "base/plain_text.h"
 #include "server/commands/table/monitoring.h"
 #include "server/replica/listeners/pubsub.h"
 #include "server/replica/listeners/tracking.h"
@@ -160,12 +162,29 @@ void Info::memory() {
 }
 
 void Info::archive() {
+  constexpr std::size_t kRangesShown = 16;
   const ArchiveView& archive = view_.archive;
-  field("archive_status", archive.trouble.empty() ? "ok" : "err");
-  if (!archive.trouble.empty()) field("archive_trouble", archive.trouble);
+  field("archive_status", !archive.trouble.empty() ? "err" : archive.starting ? "starting" : "ok");
+  if (!archive.trouble.empty()) field("archive_trouble", plain_text(archive.trouble));
   number("archive_behind_bytes", archive.behind_bytes);
   number("archive_files", archive.files);
   number("archive_lost_segments", archive.lost_segments);
+  number("archive_lost_files", archive.lost_files);
+  number("archive_interval_seconds", archive.interval_s);
+  if (archive.ranges.empty()) return;
+  field("archive_folder", plain_text(archive.folder));
+  number("archive_timeline", archive.timeline);
+  number("archive_gaps", archive.ranges.size() - 1);
+  number("archive_lag_seconds", archive.lag_ms / 1000);
+  number("archive_restorable_from", archive.ranges.back().first_ms / 1000);
+  number("archive_restorable_to", archive.ranges.back().last_ms / 1000);
+  for (std::size_t i = 0; i < std::min(archive.ranges.size(), kRangesShown); ++i) {
+    const RestorableRange& range = archive.ranges[archive.ranges.size() - 1 - i];
+    field("archive_range" + std::to_string(i), "from=" + format_utc(range.first_ms) +
+                                                   ",to=" + format_utc(range.last_ms) +
+                                                   ",from_index=" + std::to_string(range.first_index) +
+                                                   ",to_index=" + std::to_string(range.last_index));
+  }
 }
 
 void Info::persistence() {

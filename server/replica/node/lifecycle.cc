@@ -137,6 +137,7 @@ void Node::end_turn() {
   group_.audit();
   group_.follow_wall_clocks();
   group_.renew_defaults();
+  group_.serve_archive();
   group_.close_due_batches();
   settle_role();
   if (!slice_is_spent) apply_committed();

@@ -29,7 +29,7 @@ local::NodeView NodeActions::view() const {
     // Below feature level 3 there is only the link's own count.
     view.source.left_out = std::max(view.source.left_out, commands::left_out_count(*store));
   }
-  view.archive = node_.host().archive();
+  if (const ArchiveFeed* archive = node_.host().archive()) view.archive = archive->view();
   if (node_.group().raft() != nullptr) view_raft(view);
   view.audit = {.running = node_.group().audits().in_pass(),
                 .disputed = node_.group().state().disputed().has_value(),

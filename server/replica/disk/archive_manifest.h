@@ -1,0 +1,31 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/file_system.h"
+#include "base/result.h"
+
+namespace redraft::replica {
+
+inline constexpr const char* kManifestName = "newest";
+
+// The file `newest` of an archive. It lists what the archive must contain, so that a lost file can be told from a gap
+// that the node knew of (docs/wal-format.md, "Archives").
+struct ArchiveManifest {
+  // Maps the last index of a restorable range to a time up to which no later entry was acknowledged.
+  using IdleTimes = std::map<std::uint64_t, std::uint64_t>;
+
+  bool legacy = false;                          // of format 1, which has only `files`
+  std::vector<std::string> files;               // names
+  std::map<std::uint64_t, std::uint64_t> runs;  // first and last index of consecutive archived entries
+  IdleTimes idle_until_ms;
+
+  [[nodiscard]] std::string encode() const;
+  // kCorrupt if the file is corrupt or missing.
+  [[nodiscard]] static Result<ArchiveManifest> read(FileSystem& file_system, const std::string& folder);
+};
+
+}  // namespace redraft::replica

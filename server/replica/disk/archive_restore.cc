@@ -1,0 +1,231 @@
+// restore_archive() of archive.h.
+
+#include <algorithm>
+#include <utility>
+
+#include "base/crc32c.h"
+#include "base/format_utc.h"
+#include "server/replica/disk/archive.h"
+#include "server/replica/disk/legacy_archive.h"
+#include "server/replica/state/entry_payload.h"
+#include "server/replica/state/skipped_commands.h"
+#include "snapshot/codec.h"
+
+namespace redraft::replica {
+namespace {
+
+// Reads consecutive entries from an archive. After an upgrade or a rollback the log is spread over both formats.
+class ConsecutiveReader {
+ public:
+  ConsecutiveReader(FileSystem& files, const ArchiveContents& contents, raft::LogIndex after, LegacyVisitor visitor)
+      : files_(files), contents_(contents), last_(after), visitor_(std::move(visitor)) {}
+
+  // Ends when the visitor stops or no file has the next entry. Returns the first error on the way.
+  Status run() {
+    for (const ArchivedLog& log : contents_.logs) {
+      if (log.first > last_.value + 1) read_legacy(log.first);
+      if (!wanted_ || log.first > last_.value + 1) return status_;
+      if (log.last <= last_.value) continue;
+      note(read_archived_log(files_, log, [this](const raft::Entry& entry) { return visit(entry, true); }));
+    }
+    read_legacy(0);
+    return status_;
+  }
+
+ private:
+  bool visit(const raft::Entry& entry, bool certain) {
+    if (entry.index <= last_) return true;
+    last_ = entry.index;
+    last_crc_ = entry.payload_crc;
+    wanted_ = visitor_(entry, certain);
+    return wanted_;
+  }
+
+  // Stops before entry `end`, unless that is 0. The last visited entry must be the same in both formats.
+  void read_legacy(std::uint64_t end) {
+    if (!wanted_ || contents_.legacy.empty()) return;
+    const raft::LogIndex after = last_crc_ ? last_ - 1 : last_;
+    note(read_legacy_log(files_, contents_.legacy, after, [&](const raft::Entry& entry, bool certain) {
+      if (entry.index == last_) return entry.payload_crc == last_crc_;
+      return (end == 0 || (certain && entry.index.value < end)) && visit(entry, certain);
+    }));
+  }
+
+  void note(Status status) {
+    if (status_) status_ = std::move(status);
+  }
+
+  FileSystem& files_;
+  const ArchiveContents& contents_;
+  raft::LogIndex last_;
+  std::optional<std::uint32_t> last_crc_;
+  const LegacyVisitor visitor_;
+  bool wanted_ = true;
+  Status status_ = Done{};
+};
+
+class ArchiveRestorer {
+ public:
+  ArchiveRestorer(FileSystem& files, const ArchiveContents& contents, const Result<ArchiveManifest>& manifest,
+                  const RestoreTarget& target, NewCluster& cluster)
+      : files_(files), contents_(contents), manifest_(manifest), target_(target), cluster_(cluster) {}
+
+  Result<RestoredMoment> run() {
+    if (Status begun = begin_with_snapshot(); !begun) return begun.error();
+    const auto take = [this](const raft::Entry& entry, bool certain) { return add(entry, certain); };
+    const Status read = reached_ ? Status(Done{}) : ConsecutiveReader(files_, contents_, moment_.index, take).run();
+    if (!added_) return added_.error();
+    const bool has_state = moment_.index.value != 0 && (!target_.time_ms || moment_.clock_ms != 0);
+    if (!has_state || !(reached_ || ends_at_target(read))) return explain_failure(read);
+    if (Status added = add_later_decisions(); !added) return added.error();
+    return moment_;
+  }
+
+ private:
+  [[nodiscard]] bool beyond(raft::LogIndex index, std::uint64_t clock_ms) const {
+    return (target_.index && index > *target_.index) || (target_.time_ms && clock_ms > *target_.time_ms);
+  }
+
+  // Without a snapshot, the log has to reach back to its first entry.
+  Status begin_with_snapshot() {
+    for (auto file = contents_.snapshots.rbegin(); file != contents_.snapshots.rend(); ++file) {
+      if (beyond(raft::LogIndex{file->index}, file->clock_ms)) continue;
+      const auto reader = snapshot::SnapshotReader::open(files_, file->path);
+      const Status added = reader ? cluster_.add(**reader) : Status(reader.error());
+      if (!added && added.error().code != ErrorCode::kCorrupt) return added;
+      if (!added) {
+        moment_.warnings.push_back(added.error().message);
+        continue;
+      }
+      moment_.index = snapshot_index_ = raft::LogIndex{file->index};
+      moment_.clock_ms = file->clock_ms;
+      reached_ = moment_.index == target_.index;
+      break;
+    }
+    for (const ArchiveContents::Unreadable& file : contents_.unreadable) {
+      if (file.index <= snapshot_index_.value || beyond(raft::LogIndex{file.index}, 0)) continue;
+      if (file.error.code == ErrorCode::kUnsupported) return file.error;
+      moment_.warnings.push_back(file.error.message);
+    }
+    return Done{};
+  }
+
+  bool add(const raft::Entry& entry, bool certain) {
+    const std::uint64_t clock_ms = clock_of(entry, moment_.clock_ms);
+    reached_ = beyond(entry.index, clock_ms);
+    if (reached_) return false;
+    added_ = cluster_.add(entry);
+    moment_.index = entry.index;
+    moment_.clock_ms = clock_ms;
+    moment_.certain = certain;
+    reached_ = entry.index == target_.index;
+    return added_ && !reached_;
+  }
+
+  // The readable log has ended before any entry beyond the target.
+  [[nodiscard]] bool ends_at_target(const Status& read) const {
+    if (target_.index) return false;
+    if (target_.time_ms) return *target_.time_ms <= std::max(moment_.clock_ms, idle_until_ms());
+    if (!manifest_ || moment_.index.value < newest_index()) return false;
+    return !manifest_->legacy || (read && contents_.missing(*manifest_).empty());
+  }
+
+  [[nodiscard]] std::uint64_t idle_until_ms() const {
+    if (!manifest_) return 0;
+    const auto idle = manifest_->idle_until_ms.find(moment_.index.value);
+    return idle == manifest_->idle_until_ms.end() ? 0 : idle->second;
+  }
+
+  // The highest index of which the archive has any trace.
+  [[nodiscard]] std::uint64_t newest_index() const {
+    std::uint64_t newest = contents_.last_index();
+    for (const auto& [first, last] : manifest_->runs) newest = std::max(newest, last);
+    for (const ArchiveContents::Unreadable& file : contents_.unreadable) newest = std::max(newest, file.index);
+    for (const std::string& name : manifest_->files) {
+      if (const auto parsed = snapshot::parse_name(name)) newest = std::max(newest, parsed->index);
+    }
+    return newest;
+  }
+
+  [[nodiscard]] Error explain_failure(const Status& read) const {
+    std::vector<std::string> damage = moment_.warnings;
+    if (!read) damage.push_back(read.error().message);
+    if (!reached_ && !manifest_) damage.push_back(manifest_.error().message);
+    if (!reached_ && manifest_) {
+      for (std::string& line : contents_.missing(*manifest_)) damage.push_back(std::move(line));
+    }
+    const bool has_target = target_.index || target_.time_ms;
+    std::string message;
+    for (const std::string& line : damage) message += line + "\n";
+    message += contents_.folder + " cannot be restored to " + (has_target ? "that point" : "its newest entry");
+    if (moment_.clock_ms != 0) {
+      message += ": the log before it ends at index " + std::to_string(moment_.index.value) + ", " +
+                 format_utc(std::max(moment_.clock_ms, idle_until_ms()));
+    }
+    if (!damage.empty() || !contents_.legacy.empty()) {
+      message += "\n--check lists the ranges that can be restored";
+    } else {
+      for (const RestorableRange& range : contents_.ranges(manifest_ ? manifest_->idle_until_ms : IdleTimes())) {
+        message += "\nRestorable " + describe(range);
+      }
+    }
+    return {damage.empty() && has_target ? ErrorCode::kInvalid : ErrorCode::kCorrupt, message};
+  }
+
+  // The cluster may have decided after the target to skip a command that lies before it. Such decisions are appended to
+  // the restored log. The search ends at damage, which is no reason to refuse an earlier moment.
+  Status add_later_decisions() {
+    if (!reached_ || moment_.index == snapshot_index_) return Done{};
+    const raft::LogIndex horizon = search_horizon();
+    std::vector<raft::Entry> found;
+    const auto look = [&](const raft::Entry& entry, bool /*certain*/) {
+      const std::optional<SkipDecision> decision = SkipDecision::in_entry(entry);
+      const raft::LogIndex index{decision ? decision->place.index : 0};
+      if (index > snapshot_index_ && index <= moment_.index) found.push_back(entry);
+      return entry.index < horizon;
+    };
+    static_cast<void>(ConsecutiveReader(files_, contents_, moment_.index, look).run());
+    for (raft::Entry& entry : found) {
+      PayloadHeader header = read_payload(entry.payload.view())->header;
+      header.clock_ms = moment_.clock_ms;  // a later clock would expire keys
+      entry.index = cluster_.last_index() + 1;
+      entry.payload = SkipDecision::in_entry(entry)->to_payload(header);
+      entry.payload_crc = crc32c(entry.payload.view());
+      if (Status added = cluster_.add(entry); !added) return added;
+    }
+    return Done{};
+  }
+
+  // A node takes no snapshot past a command that crashes it until it knows the decision, and it reaches the decision's
+  // entry soon afterwards. So the search can end at the second snapshot after the target.
+  [[nodiscard]] raft::LogIndex search_horizon() const {
+    const auto& snapshots = contents_.snapshots;
+    const auto later = std::ranges::upper_bound(snapshots, moment_.index.value, {}, &ArchivedSnapshot::index);
+    return raft::LogIndex{snapshots.end() - later >= 2 ? later[1].index : ~std::uint64_t{0}};
+  }
+
+  using IdleTimes = ArchiveManifest::IdleTimes;
+
+  FileSystem& files_;
+  const ArchiveContents& contents_;
+  const Result<ArchiveManifest>& manifest_;
+  const RestoreTarget& target_;
+  NewCluster& cluster_;
+  RestoredMoment moment_;
+  raft::LogIndex snapshot_index_;  // of the snapshot that the restore begins with
+  Status added_ = Done{};          // the result of the last write to the new directory
+  bool reached_ = false;           // the target entry was restored, or the next entry is beyond the target
+};
+
+}  // namespace
+
+Result<RestoredMoment> restore_archive(FileSystem& files, const std::string& folder, const RestoreTarget& target,
+                                       NewCluster& cluster) {
+  // The manifest is read first, because a running node updates it last.
+  const Result<ArchiveManifest> manifest = ArchiveManifest::read(files, folder);
+  const Result<ArchiveContents> contents = ArchiveContents::list(files, folder);
+  if (!contents) return contents.error();
+  return ArchiveRestorer(files, *contents, manifest, target, cluster).run();
+}
+
+}  // namespace redraft::replica

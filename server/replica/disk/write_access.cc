@@ -1,0 +1,17 @@
+#include "server/replica/disk/write_access.h"
+
+#include <cerrno>
+#include <cstring>
+
+namespace redraft::replica {
+
+Error explain_write_access(Error error, const std::string& directory) {
+  if (error.message.ends_with(std::strerror(EROFS)) || error.message.ends_with(std::strerror(EACCES))) {
+    error.message += ". The directory must exist and be writable for the server's user. The systemd unit has " +
+                     std::string("ProtectSystem=strict: run 'systemctl edit redraft-server' and add a drop-in with ") +
+                     "'ReadWritePaths=" + directory + "' under [Service]";
+  }
+  return error;
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,12 @@
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+
+namespace redraft::replica {
+
+// If `error` says that `directory` is read-only or not permitted, adds how to grant access under the systemd unit.
+[[nodiscard]] Error explain_write_access(Error error, const std::string& directory);
+
+}  // namespace redraft::replica
