@@ -309,6 +309,19 @@ class Import(unittest.TestCase):
         self.assertEqual(self.load(log), (0, ""))
         self.assertEqual(self.node.ask("HPEXPIRETIME", "h", "FIELDS", 2, "old", "new"), [-2, LATER])
 
+    def test_a_logged_restore_replaces_a_key_that_had_expired(self):
+        self.node.ask("SET", "k", "new")
+        log = command("SET", "k", "old", "PXAT", 1000) + command("RESTORE", "k", 0, self.node.ask("DUMP", "k"))
+        self.node.ask("DEL", "k")
+        self.assertEqual(self.load(log), (0, ""))
+        self.assertEqual(self.node.ask("GET", "k"), b"new")
+
+    def test_entries_that_a_logged_command_trims_do_not_count_as_deleted(self):
+        log = "XADD x 1-1 f v", "XGROUP CREATE x g $", "XTRIM x MAXLEN 0 ACKED"
+        self.assertEqual(self.load(b"".join(command(*line.split()) for line in log)), (0, ""))
+        info = self.node.ask("XINFO", "STREAM", "x")
+        self.assertEqual([info[info.index(name) + 1] for name in (b"length", b"max-deleted-entry-id")], [0, b"0-0"])
+
     def test_forms_that_newer_servers_write(self):
         """As Redis 8.8 and Valkey 9.1 have written them. A client still gets an error."""
         forms = [f"HPEXPIREAT h {LATER} FIELDS 2 a b NX", f"HPEXPIREAT h {LATER + 1} XX LT FIELDS 2 a c",

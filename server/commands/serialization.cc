@@ -127,7 +127,8 @@ void restore(Context& context) {
   const std::string_view key = context.argument(1);
   RestoreOptions options;
   if (!parse_restore_options(context, options)) return;
-  if (!options.replace && key_exists(context, key)) {
+  // A source may have found the key expired, and Redis does not always propagate that deletion.
+  if (!options.replace && !context.from_source && key_exists(context, key)) {
     return context.reply.error("BUSYKEY Target key name already exists.");
   }
   const std::optional<std::uint64_t> deadline_ms = restore_deadline(context, options.absolute_ttl);

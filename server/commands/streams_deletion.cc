@@ -175,11 +175,14 @@ std::uint64_t trim_stream(Context& context, std::string_view key, Stream& stream
   }
   Deletion deletion(context, key, stream);
   if (options.references == References::kAcknowledged) {
+    const StreamId max_deleted_id = stream.max_deleted_id();
     Breaths breaths(context);
     for (const StreamId id : acknowledged_entries(context, stream, *options.trim)) {
       deletion.erase(id);
       breaths.step();
     }
+    // Redis does not count trimmed entries as deleted.
+    if (context.from_source) stream.set_ids(stream.last_id(), stream.entries_added(), max_deleted_id);
     return deletion.deleted();
   }
   const std::uint64_t trimmed = stream.trim(*options.trim, context.breather);
