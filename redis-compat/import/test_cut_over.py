@@ -70,13 +70,14 @@ class CutOver(unittest.TestCase):
 
     def test_no_cut_over_while_anything_is_left_out(self):
         def assert_still_counted(links):
-            wait_for(lambda: self.there.info("stats")["sync_partial_ok"] == str(links), "partial resync")
+            wait_for(lambda: int(self.there.info("stats")["sync_partial_ok"]) == first + links, "partial resync")
             wait_up(self.cluster)
             wait_caught_up(self.cluster, self.source)
             self.assertEqual(source_of(self.cluster)["master_left_out"], "2")
 
         self.paste(self.follow)
         wait_up(self.cluster)
+        first = int(self.there.info("stats")["sync_partial_ok"])
         self.there.ask("ATTACH", "k", "an unknown command")
         self.there.ask("MSET", "moved", "to a database that the cluster lacks")
         self.there.ask("MOVE", "moved", 20)

@@ -315,6 +315,15 @@ class OneNode(unittest.TestCase):
         wait_up(self.cluster)
         self.assertEqual(source_of(self.cluster)["master_left_out"], "0")
 
+    def test_wait_counts_the_first_replica_of_a_source_only_after_the_load(self):
+        """All earlier writes have the offset 0 then, which Redis takes as acknowledged by any replica."""
+        self.there.ask("DEBUG", "POPULATE", 5000)
+        self.there.ask("SET", "last", "v")
+        self.follow()
+        self.assertEqual(self.there.ask("WAIT", 1, 0), 1)
+        self.assertEqual(self.node.ask("DBSIZE"), 5001)
+        self.assertEqual(self.there.info("stats")["sync_full"], "1")
+
     def test_a_sentinel_of_the_source_leaves_the_node_alone(self):
         self.follow()
         wait_up(self.cluster)

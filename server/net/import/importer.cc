@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "resp/number.h"
 #include "server/net/import/dump_request.h"
+#include "server/net/import/info_field.h"
 #include "server/net/import/node_door.h"
 #include "server/net/import/tool_options.h"
 
@@ -25,14 +26,6 @@ bool not_executed(std::string_view error) {
   constexpr std::array<std::string_view, 8> kWords{"CLUSTERDOWN", "INDOUBT", "LOADING",  "MASTERDOWN",
                                                    "MISCONF",     "OOM",     "READONLY", "TRYAGAIN"};
   return std::ranges::any_of(kWords, [&](std::string_view word) { return error.starts_with(word); });
-}
-
-// Returns the value of a field in the text of INFO, or an empty string.
-std::string_view info_field(std::string_view info, std::string_view name) {
-  const std::size_t at = info.find("\n" + std::string(name) + ":");
-  if (at == std::string_view::npos) return {};
-  const std::string_view rest = info.substr(at + name.size() + 2);
-  return rest.substr(0, rest.find('\r'));
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include "resp/number.h"
 #include "server/commands/letter_case.h"
 #include "server/net/import/dump_request.h"
+#include "server/net/import/info_field.h"
 #include "server/net/say.h"
 
 namespace redraft::net {
@@ -52,26 +53,52 @@ Error Replication::run() {
   if (position_) view_.offset = position_->offset;
   const auto info = node_.ask(encode_request({"INFO", "replication"}), 1, {});
   if (!info) return info.error();
-  const std::string own_id = identity_in(info->front().text);
+  own_id_ = info_field(info->front().text, "master_replid");
+  Result<bool> attached = synchronize();
+  if (attached && !*attached) attached = synchronize();
+  if (!attached) return attached.error();
+  say::notice("REPLICAOF: following {} from offset {}", source_name(), position_->offset);
+  const Status ended = stream();
+  return ended.ok() ? Error{ErrorCode::kIo, "the connection ended"} : ended.error();
+}
+
+std::string Replication::source_name() const {
+  return options_.source.address.host + ":" + options_.source.address.port;
+}
+
+// Connects and does a partial or a full resync. Returns false if the connection was only for the dump.
+Result<bool> Replication::synchronize() {
   if (Status connected = source_.connect(); !connected) return connected.error();
   // INFO recognizes a node of this cluster before it takes a snapshot for us. PSYNC's reply does so where masteruser
   // may not run INFO.
-  const Result<std::string> source_id = source_.identity();
-  if (!source_id) return source_id.error();
-  if (Status other = check_other_cluster(own_id, *source_id); !other) return other.error();
+  const Result<std::string> info = source_.info("replication");
+  if (!info) return info.error();
+  if (Status other = check_other_cluster(own_id_, info_field(*info, "master_replid")); !other) return other.error();
   const bool known = position_.has_value();
+  const Result<bool> dump_only = !known && info_field(*info, "repl_backlog_active") == "0" ? detach_if_idle() : false;
+  if (!dump_only) return dump_only.error();
   const Result<bool> dump = source_.begin(position_);
   if (!dump) return dump.error();
   ensure(position_.has_value(), "a source that accepts PSYNC has named a position");
-  if (Status other = check_other_cluster(own_id, position_->stream); !other) return other.error();
-  const std::string name = options_.source.address.host + ":" + options_.source.address.port;
-  if (*dump) {
-    say::notice("REPLICAOF: {}starting a full resync from {}", known ? "a partial resync was refused; " : "", name);
-    if (Status loaded = load(); !loaded) return loaded.error();
-  }
-  say::notice("REPLICAOF: following {} from offset {}", name, position_->offset);
-  const Status ended = stream();
-  return ended.ok() ? Error{ErrorCode::kIo, "the connection ended"} : ended.error();
+  if (Status other = check_other_cluster(own_id_, position_->stream); !other) return other.error();
+  if (!*dump) return true;
+  say::notice("REPLICAOF: {}starting a full resync from {}", known ? "a partial resync was refused; " : "",
+              source_name());
+  if (Status loaded = load(); !loaded) return loaded.error();
+  return !*dump_only;
+}
+
+// A Redis that has never had a replica gives all its writes the offset 0, so WAIT there counts us as soon as the dump
+// is sent, whatever we acknowledge. We avoid that by being no replica during the load. The backlog has to hold the
+// writes meanwhile, so this is done only if there are none now.
+Result<bool> Replication::detach_if_idle() {
+  constexpr std::string_view kWrites = "rdb_changes_since_last_save";
+  const Result<std::string> before = source_.info("persistence");
+  if (!before) return before.error();
+  if (!pause(-1, kMoment)) return Error{ErrorCode::kIo, "this node does not lead any more"};
+  const Result<std::string> after = source_.info("persistence");
+  if (!after) return after.error();
+  return info_field(*before, kWrites) == info_field(*after, kWrites) ? source_.request_dump_only() : false;
 }
 
 // By the log, so that whatever was under way before is in it or never will be.

@@ -44,6 +44,9 @@ class Replication {
   using Clock = std::chrono::steady_clock;
 
   [[nodiscard]] Result<std::string> ask_position();
+  [[nodiscard]] std::string source_name() const;
+  [[nodiscard]] Result<bool> synchronize();
+  [[nodiscard]] Result<bool> detach_if_idle();
   [[nodiscard]] Status load();
   [[nodiscard]] Status load_items(RdbFile& file);
   [[nodiscard]] Status end_dump(std::span<const RdbItem> libraries);
@@ -62,6 +65,7 @@ class Replication {
   Source source_;
   NodeDoor node_;
   NodeDoor::Beside beside_;
+  std::string own_id_;                      // this cluster's master_replid
   std::string logged_;                      // the position that the log has, as its text
   std::optional<StreamPosition> position_;  // of what was read
   Batch batch_;

@@ -80,6 +80,9 @@ Result<std::string> Source::ask(const std::vector<std::string_view>& words) {
 }
 
 Status Source::connect() {
+  input_.clear();
+  trouble_.clear();
+  spool_.reset();
   if (Status connected = client_.connect(options_.address); !connected) return connected;
   if (!options_.password.empty()) {
     std::vector<std::string_view> words{"AUTH", options_.password};
@@ -102,24 +105,24 @@ Status Source::connect() {
   return Done{};
 }
 
-std::string identity_in(std::string_view info) {
-  constexpr std::string_view kName = "master_replid:";
-  const std::size_t at = info.find(kName);
-  return at == std::string_view::npos ? std::string() : std::string(info.substr(at + kName.size(), kMarkSize));
-}
-
-Result<std::string> Source::identity() {
-  const Result<std::string> first = ask({"INFO", "replication"});
+Result<std::string> Source::info(std::string_view section) {
+  const Result<std::string> first = ask({"INFO", section});
   if (!first) return first.error();
   const std::uint64_t size =
       first->starts_with("$") ? resp::parse_uint64(std::string_view(*first).substr(1)).value_or(0) : 0;
-  if (size == 0) return std::string();  // masteruser may not run INFO
+  if (size == 0) return std::string();
   while (input_.size() < size + 2) {
     if (Status read = read_more(); !read) return read.error();
   }
-  const std::string identity = identity_in(std::string_view(input_).substr(0, size));
+  std::string text = input_.substr(0, size);
   input_.erase(0, size + 2);
-  return identity;
+  return text;
+}
+
+Result<bool> Source::request_dump_only() {
+  const Result<std::string> reply = ask({"REPLCONF", "rdb-only", "1"});
+  if (!reply) return reply.error();
+  return reply->starts_with("+");
 }
 
 Result<bool> Source::begin(std::optional<StreamPosition>& position) {

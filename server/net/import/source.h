@@ -25,9 +25,6 @@ struct StreamPosition {
   [[nodiscard]] static std::optional<StreamPosition> parse(std::string_view text);
 };
 
-// Out of the text of INFO replication.
-[[nodiscard]] std::string identity_in(std::string_view info);
-
 // A running Redis or Valkey to which this process speaks as a replica (redis/redis:src/replication.c): a dump, or the
 // rest of a stream, and then every write.
 class Source {
@@ -45,8 +42,10 @@ class Source {
   Source(const Options& options, int interrupt) : options_(options), client_(options.tls.get(), interrupt) {}
 
   [[nodiscard]] Status connect();
-  // Returns the source's master_replid, or an empty string if INFO is refused.
-  [[nodiscard]] Result<std::string> identity();
+  // Returns a section of the source's INFO, or an empty string if masteruser may not run INFO.
+  [[nodiscard]] Result<std::string> info(std::string_view section);
+  // Asks the source to close the connection after the dump. False if it is older than Redis 6.2 and cannot.
+  [[nodiscard]] Result<bool> request_dump_only();
   // Goes on there if the server still can. True: a dump comes first, and `position` is now the one behind it.
   [[nodiscard]] Result<bool> begin(std::optional<StreamPosition>& position);
   // The size is 0 until it is known.
