@@ -102,6 +102,15 @@ class Aborted(unittest.TestCase):
                 self.assertRaises((Closed, ConnectionError), connection.call, "SHUTDOWN", "NOW")
             self.assertEqual(leader.process.wait(LIMIT_S), 0, leader.log_tail())
 
+    def test_now_as_a_signals_flag(self):
+        for number, name in ((signal.SIGTERM, "shutdown-on-sigterm"), (signal.SIGINT, "shutdown-on-sigint")):
+            options = ["--election-timeout", "600000", "--shutdown-timeout", "600", f"--{name}", "nosave now"]
+            with self.subTest(name), Cluster(2, options) as cluster:
+                leader = cluster.wait_leader()
+                cluster.followers()[0].signal(signal.SIGSTOP)
+                leader.signal(number)
+                self.assertEqual(leader.process.wait(LIMIT_S), 0, leader.log_tail())
+
 
 class Members(unittest.TestCase):
     def test_while_loading(self):

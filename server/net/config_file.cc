@@ -1,7 +1,10 @@
 #include "server/net/config_file.h"
 
+#include <algorithm>
 #include <memory>
 #include <string_view>
+
+#include "server/replica/settings_file.h"
 
 namespace redraft::net {
 namespace {
@@ -38,7 +41,7 @@ std::optional<std::string> read_config_file(FileSystem& files, const std::string
   if (!file.ok()) return std::nullopt;
   const Result<std::uint64_t> size = (*file)->size();
   if (!size.ok()) return std::nullopt;
-  std::string text(*size, '\0');
+  std::string text(std::min<std::uint64_t>(*size, replica::kTextFileMax + 1), '\0');
   const Result<std::size_t> got = (*file)->read_at(0, text);
   if (!got.ok()) return std::nullopt;
   text.resize(*got);

@@ -7,6 +7,7 @@
 
 #include "server/net/exit_status.h"
 #include "server/net/listen_address.h"
+#include "server/net/process.h"
 #include "server/net/say.h"
 #include "server/net/server.h"
 #include "server/net/tls/directives.h"
@@ -80,6 +81,16 @@ Status Server::try_settings(std::span<const std::string_view> changed) {
   const replica::Values& values = settings_.values();
   if (values.port == 0 && values.tls_port == 0 && values.unix_socket.empty()) {
     return Error{ErrorCode::kInvalid, "no client could connect any more"};
+  }
+  if (std::ranges::find(changed, "maxclients") != changed.end()) {
+    const Result<std::uint32_t> fits =
+        raise_descriptor_limit(values.maxclients, std::stoull(*settings_.find("io-threads")));
+    if (!fits.ok()) return fits.error();
+    if (*fits != values.maxclients) {
+      return Error{ErrorCode::kInvalid,
+                   "The operating system is not able to handle the specified number of clients, try with " +
+                       std::to_string(*fits)};
+    }
   }
   std::vector<std::uint16_t> wanted;
   for (const OpenPort& open : ports_) wanted.push_back(open.port);

@@ -173,6 +173,8 @@ void Server::signalled(int signal_number) {
   if (stopping_ == static_cast<int>(ExitStatus::kRebuild)) stopping_ = static_cast<int>(ExitStatus::kClean);
   say::warning("Received {} scheduling shutdown...", signal_number == SIGINT ? "SIGINT" : "SIGTERM");
   replica_->terminate(static_cast<int>(ExitStatus::kClean));
+  const std::string& flags = *settings_.find(signal_number == SIGINT ? "shutdown-on-sigint" : "shutdown-on-sigterm");
+  if (flags.find("now") != std::string::npos) stop(static_cast<int>(ExitStatus::kClean));
 }
 
 void Server::stop(int exit_status) {
@@ -505,15 +507,6 @@ void Server::setting_changed(std::string_view name) {
   if (name == "log-format" || name == "log-timestamp-format") {
     set_log_form(log_form(*settings_.find("log-format"), *settings_.find("log-timestamp-format")));
   }
-  if (name != "maxclients") return;
-  const Result<std::uint32_t> fits =
-      raise_descriptor_limit(settings_.values().maxclients, number(settings_, "io-threads"));
-  if (fits.ok() && *fits == settings_.values().maxclients) return;
-  const std::uint32_t kept = fits.ok() ? *fits : static_cast<std::uint32_t>(clients_.count());
-  if (const Status set = settings_.set("maxclients", std::to_string(kept)); !set.ok()) {
-    say::warning("maxclients stays: {}", set.error().message);
-  }
-  share_settings();
 }
 
 // ---- ClientSink

@@ -11,6 +11,7 @@ target_link_libraries(metrics PUBLIC settings commands basics)
 
 # The replicated state, and all code that changes it: a function of the entries.
 add_library(state
+  state/config_plan.cc state/config_record.cc
   state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/following.cc state/fragments.cc state/logged_command.cc
   state/lookahead.cc state/skipped_commands.cc state/once.cc state/own_users.cc state/password_hash.cc state/state_machine.cc state/transactions.cc state/user_changes.cc)
 target_link_libraries(state PUBLIC settings commands store raft resp basics PRIVATE OpenSSL::Crypto)
@@ -52,7 +53,7 @@ add_subdirectory(local)
 # From a client's bytes to the group or to the node's own commands, and back.
 add_library(clients
   clients/administration.cc clients/blocked_clients.cc clients/client_output.cc clients/clients.cc clients/command_names.cc clients/dump_file.cc
-  clients/early_clients.cc clients/events.cc clients/memory_admission.cc
+  clients/config_sync.cc clients/early_clients.cc clients/events.cc clients/memory_admission.cc clients/min_replicas.cc
   clients/inner_runs.cc clients/migrations.cc clients/once.cc clients/outcomes.cc clients/prefetching.cc clients/read_waits.cc clients/reading.cc
   clients/proxied_clients.cc clients/redis_replicas.cc
   clients/relay.cc clients/replying.cc clients/requests.cc clients/resuming.cc clients/scripting.cc

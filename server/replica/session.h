@@ -87,6 +87,7 @@ struct Transaction {
   bool needs_memory = false;  // one of them is refused when there is none, and EXEC with it
   bool scripts = false;       // one of them is a script that may write, and is refused alone
   bool local = false;         // one of them is the node's own, and must run once
+  bool changes_data = false;  // one of them is a write command, which min-replicas-to-write may refuse
   std::uint32_t count = 0;    // of the commands queued, for CLIENT LIST
   // It may change the connection's database, user, protocol or subscriptions.
   bool changes_session = false;

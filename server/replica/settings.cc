@@ -66,6 +66,11 @@ bool Settings::known(std::string_view name) const {
   return find_directive(name) != nullptr;
 }
 
+bool Settings::given(std::string_view name) const {
+  const Directive* directive = find_directive(name);
+  return directive != nullptr && texts_->given.contains(directive);
+}
+
 bool Settings::immutable(std::string_view name) const {
   const Directive* directive = find_directive(name);
   return directive != nullptr && directive->is(Directive::kImmutable);
@@ -98,6 +103,7 @@ Status Settings::set(std::string_view name, std::string_view text) {
   if (!canonical) return canonical.error();
   const Directive& directive = *find_directive(name);
   texts_->of(directive) = *canonical;
+  texts_->given.insert(&directive);
   if (directive.take != nullptr) directive.take(values_, *canonical);
   return Done{};
 }

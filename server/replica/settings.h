@@ -97,7 +97,12 @@ struct Values {
   std::uint64_t audit_interval_s = 600;        // from the end of one comparison of all nodes' data to the next; 0: none
   std::uint64_t client_memory_max = 67108864;  // the one bound over unparsed input, open batch and uncommitted bytes
 
-  // Seeds of cluster state: they count only when a cluster is bootstrapped, afterwards the log has them.
+  std::uint32_t min_replicas_to_write = 0;
+  std::uint32_t min_replicas_max_lag_s = 10;
+  [[nodiscard]] bool needs_replicas() const { return min_replicas_to_write != 0 && min_replicas_max_lag_s != 0; }
+
+  // Cluster settings as this node's configuration has them; the values in force are in the store.
+  std::string config_record;  // the path of the ConfigRecord; empty if the settings come from no configuration text
   std::string require_pass;
   std::uint32_t databases = 16;
   std::uint64_t proto_max_bulk_len = 536870912;
@@ -134,7 +139,7 @@ struct Values {
 [[nodiscard]] std::optional<InitialMember> parse_join(std::string_view text);
 
 // Every name of redis.conf 7.2 and ours, with its current text. Node settings change here; cluster settings are kept in
-// the store and go through the log, this object only knows that they do and seeds them at bootstrap.
+// the store and go through the log, and this object has the values that this node's configuration gives them.
 class Settings {
  public:
   enum class Scope : std::uint8_t { kNode, kCluster };
@@ -159,6 +164,8 @@ class Settings {
              store::Breather* breather = nullptr) const;
   [[nodiscard]] const std::string* find(std::string_view name) const;
   [[nodiscard]] bool known(std::string_view name) const;
+  // Whether the configuration names the directive, even if with its default value.
+  [[nodiscard]] bool given(std::string_view name) const;
   [[nodiscard]] bool immutable(std::string_view name) const;
   [[nodiscard]] Scope scope(std::string_view name) const;
   // Checks only; the message is what CONFIG SET answers after "CONFIG SET failed (possibly related to argument 'x') -

@@ -22,6 +22,12 @@ namespace {
 
 constexpr std::string_view kSpace = " \t\r\n";
 constexpr int kIncludeDepthMax = 32;
+constexpr std::size_t kLineMax = std::size_t{4} << 20;
+constexpr std::size_t kShownLineMax = 1024;
+constexpr std::size_t kSavePointsMax = 1000;
+// Each include counts at least this many bytes, which bounds files that include each other many times.
+constexpr std::size_t kIncludeCost = 4096;
+constexpr std::string_view kTooLarge = "The configuration with its included files is larger than 64 MB";
 
 bool is_space(char c) {
   return c == ' ' || (c >= '\t' && c <= '\r') || c == '\0';
@@ -42,7 +48,8 @@ std::string_view trimmed(std::string_view line) {
 Error fatal_error(std::string_view message, std::size_t line = 0, std::string_view text = {}) {
   std::string report = "\n*** FATAL CONFIG FILE ERROR (Redis " + std::string(kRedisVersion) + ") ***\n";
   if (line != 0) {
-    report += "Reading the configuration file, at line " + std::to_string(line) + "\n>>> '" + std::string(text) + "'\n";
+    report += "Reading the configuration file, at line " + std::to_string(line) + "\n>>> '" +
+              std::string(text.substr(0, kShownLineMax)) + (text.size() > kShownLineMax ? "...'\n" : "'\n");
   }
   report += message;
   return {ErrorCode::kInvalid, std::move(report)};
@@ -52,11 +59,18 @@ struct CloseFile {
   void operator()(std::FILE* file) const { std::fclose(file); }
 };
 
+Error too_large() {
+  return {ErrorCode::kInvalid, "it is larger than 64 MB"};
+}
+
 Result<std::string> read_stream(std::FILE* file) {
   std::string text;
   std::array<char, 4096> buffer;
   std::size_t size = 0;
-  while ((size = std::fread(buffer.data(), 1, buffer.size(), file)) > 0) text.append(buffer.data(), size);
+  while ((size = std::fread(buffer.data(), 1, buffer.size(), file)) > 0) {
+    if (text.size() + size > kTextFileMax) return too_large();  // the file may be endless, like /dev/zero
+    text.append(buffer.data(), size);
+  }
   if (std::ferror(file) != 0) return Error{ErrorCode::kIo, std::strerror(errno)};
   return saved_text(std::move(text));
 }
@@ -153,7 +167,17 @@ std::string quoted(std::string_view word) {
   return result + '"';
 }
 
+std::string_view directive_text(std::string_view line) {
+  line = trimmed(line);
+  if (line.starts_with(kDowngradePrefix)) {
+    const std::string_view rest = trimmed(line.substr(kDowngradePrefix.size()));
+    if (commands::equals_ignoring_case(rest.substr(0, rest.find_first_of(kSpace)), "feature-level-max")) return rest;
+  }
+  return line.starts_with('#') ? std::string_view() : line;
+}
+
 Result<std::string> saved_text(std::string bytes) {
+  if (bytes.size() > kTextFileMax) return too_large();
   constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
   if (bytes.starts_with(kByteOrderMark)) bytes.erase(0, kByteOrderMark.size());
   const std::string_view start = std::string_view(bytes).substr(0, 2);
@@ -213,6 +237,7 @@ Status SettingsFile::load_files(const std::string& name) {
   for (const std::string& path : paths) {
     Result<std::string> one = read(path);
     if (!one) return one.error();
+    if (bytes_read_ + text.size() + one->size() > kTextFileMax) return fatal_error(kTooLarge);
     text += *one + "\n";  // the last line may lack its end
   }
   return load_text(text);
@@ -220,14 +245,18 @@ Status SettingsFile::load_files(const std::string& name) {
 
 Status SettingsFile::load_text(std::string_view text) {
   if (++depth_ > kIncludeDepthMax) return fatal_error("include goes round in a circle");
+  bytes_read_ += std::max(text.size(), kIncludeCost);
+  if (bytes_read_ > kTextFileMax) return fatal_error(kTooLarge);
   std::size_t number = 0;
   std::size_t begin = 0;
   while (begin <= text.size()) {
     const std::size_t end = std::min(text.find('\n', begin), text.size());
-    const std::string_view line = trimmed(text.substr(begin, end - begin));
+    const std::string_view whole = trimmed(text.substr(begin, end - begin));
+    const std::string_view line = directive_text(whole);
     begin = end + 1;
     ++number;
-    if (line.empty() || line.front() == '#') continue;
+    if (line.empty()) continue;
+    if (line.size() > kLineMax) return fatal_error("The line is longer than 4 MB", number, line);
     std::optional<std::vector<std::string>> words = split_quoted(line);
     if (!words) return fatal_error("Unbalanced quotes in configuration line", number, line);
     if (words->empty()) continue;
@@ -236,6 +265,11 @@ Status SettingsFile::load_text(std::string_view text) {
     const std::string message = apply(*words, number, fatal);
     if (fatal) return *fatal;
     if (!message.empty()) return fatal_error(message, number, line);
+    if (line == whole && words->front() == "feature-level-max" && seen_.insert("plain feature-level-max").second) {
+      warnings_.emplace_back(
+          "Release 76a1af7 does not start with a 'feature-level-max' line. In a file, write '#! feature-level-max N', "
+          "which that release reads as a comment");
+    }
   }
   --depth_;
   return Done{};
@@ -280,8 +314,10 @@ std::string SettingsFile::apply(const std::vector<std::string>& words, std::size
       text = *canonical;
     }
     if (directive->take != nullptr) directive->take(settings_.values_, text);
+    settings_.texts_->given.insert(directive);
+    if (settings_.values_.save_points.size() > kSavePointsMax) return "more than 1000 save points";
     if (directive->name == "dir") change_directory();
-    if (!directive->is(Directive::kEffect) && first) warn("has no effect in redraft");
+    if (!directive->is(Directive::kEffect) && first) warn(no_effect_note(directive->name));
     return {};
   }
   if (name == "include" && words.size() == 2) {
@@ -292,7 +328,7 @@ std::string SettingsFile::apply(const std::vector<std::string>& words, std::size
   // Redis 7 takes these and ignores them too.
   if ((name == "list-max-ziplist-entries" || name == "list-max-ziplist-value" || name == "lua-replicate-commands") &&
       words.size() == 2) {
-    warn("has no effect in redraft");
+    if (seen_.insert(name).second) warn(no_effect_note(name));
     return {};
   }
   // To ignore these would leave open what they close, or miss what they add.
@@ -326,6 +362,7 @@ Status SettingsFile::finish() {
                  "either an ACL file or declare users directly in your redis.conf, but not both."};
   }
   if (values.dir == ".") change_directory();
+  values.config_record = values.dir + "/config-record";
   // Redis opens these when it has read everything and stands in `dir`.
   for (std::string* path : {&values.acl_file, &values.log_file, &values.pid_file, &values.unix_socket}) {
     *path = absolute(*path);

@@ -16,8 +16,16 @@ namespace redraft::replica {
 // The word in double quotes, such that split_quoted gives it back.
 [[nodiscard]] std::string quoted(std::string_view word);
 
-// A text file's bytes as people's editors leave them: without the byte-order mark of UTF-8. UTF-16 is an error that
-// says so.
+// The largest ACL file, and the largest configuration with all that it includes.
+inline constexpr std::size_t kTextFileMax = std::size_t{64} << 20;
+
+// Releases before e6c4ab9 refuse to start with a feature-level-max line, which is meant to keep a downgrade possible.
+// So this directive, and no other, may follow a prefix that makes the line a comment for them.
+inline constexpr std::string_view kDowngradePrefix = "#! ";
+// The directive and its arguments in a line of a file; empty for a blank line or a comment.
+[[nodiscard]] std::string_view directive_text(std::string_view line);
+
+// Returns a text file's content without a UTF-8 byte-order mark. UTF-16 and more than kTextFileMax bytes are errors.
 [[nodiscard]] Result<std::string> saved_text(std::string bytes);
 // The same out of a file; an error is the reason alone, without the file's name.
 [[nodiscard]] Result<std::string> read_text_file(const std::string& path);
@@ -47,6 +55,7 @@ class SettingsFile {
   std::string directory_;  // from which relative names count: the working directory until there is a `dir`
   std::set<std::string, std::less<>> seen_;
   int depth_ = 0;
+  std::size_t bytes_read_ = 0;
 };
 
 }  // namespace redraft::replica

@@ -1,7 +1,9 @@
 #include "server/replica/settings_table.h"
 
+#include <algorithm>
 #include <array>
 #include <limits>
+#include <utility>
 
 namespace redraft::replica {
 
@@ -13,6 +15,7 @@ constexpr std::int64_t kIntMax = std::numeric_limits<std::int32_t>::max();
 constexpr std::int64_t kIntMin = std::numeric_limits<std::int32_t>::min();
 constexpr std::int64_t kUintMax = std::numeric_limits<std::uint32_t>::max();
 constexpr std::int64_t kLongMax = std::numeric_limits<std::int64_t>::max();
+constexpr std::int64_t kDatabasesMax = 65536;  // the most that a snapshot may have (docs/store-format.md)
 
 constexpr std::uint16_t kAtStart = Directive::kImmutable;
 constexpr std::uint16_t kMulti = Directive::kMultiArgument;
@@ -83,7 +86,8 @@ void take_output_limits(Values& values, std::string_view text) {
     text = space == std::string_view::npos ? std::string_view() : text.substr(space + 1);
   }
   const auto limit = [&](std::size_t at) {
-    return OutputLimit{number(words[at + 1]), number(words[at + 2]), number(words[at + 3])};
+    const std::uint64_t seconds = std::min<std::uint64_t>(number(words[at + 3]), kUintMax);  // used in microseconds
+    return OutputLimit{number(words[at + 1]), number(words[at + 2]), seconds};
   };
   values.output_normal = limit(0);
   values.output_replica = limit(4);
@@ -196,7 +200,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     text("cluster-announce-hostname", kEffect, {}, {}, take_text<&Values::announce_hostname>),
     text("cluster-announce-human-nodename", kNone),
     text("syslog-ident", kAtStart, "redis"),
-    text("dbfilename", Directive::kProtected, "dump.rdb"),
+    text("dbfilename", kEffect | Directive::kProtected, "dump.rdb"),
     text("appendfilename", kAtStart, "appendonly.aof"),
     text("appenddirname", kAtStart, "appendonlydir"),
     text("server_cpulist", kAtStart), text("bio_cpulist", kAtStart), text("aof_rewrite_cpulist", kAtStart),
@@ -228,11 +232,11 @@ constexpr auto kDirectives = std::to_array<Directive>({
     choice("enable-module-command", kAtStart, "no", kProtectedAction),
     choice("cluster-preferred-endpoint-type", kEffect, "ip", "ip hostname unknown-endpoint"),
     choice("propagation-error-behavior", kNone, "ignore", "ignore panic panic-on-replicas"),
-    {"shutdown-on-sigint", {}, Type::kFlags, kMulti, "default", 0, 0, kShutdown, nullptr},
-    {"shutdown-on-sigterm", {}, Type::kFlags, kMulti, "default", 0, 0, kShutdown, nullptr},
+    {"shutdown-on-sigint", {}, Type::kFlags, kMulti | kEffect, "default", 0, 0, kShutdown, nullptr},
+    {"shutdown-on-sigterm", {}, Type::kFlags, kMulti | kEffect, "default", 0, 0, kShutdown, nullptr},
 
     // Numbers
-    integer("databases", kAtStart | kCluster, "16", 1, kIntMax, {}, take_number<&Values::databases>),
+    integer("databases", kAtStart | kCluster, "16", 1, kDatabasesMax, {}, take_number<&Values::databases>),
     integer("port", kEffect, "6379", 0, 65535, {}, take_number<&Values::port>),
     integer("io-threads", kAtStart | kEffect, "1", 1, 128),
     integer("auto-aof-rewrite-percentage", kNone, "100", 0, kIntMax),
@@ -257,15 +261,17 @@ constexpr auto kDirectives = std::to_array<Directive>({
     integer("cluster-announce-bus-port", kEffect, "0", 0, 65535, {}, take_number<&Values::announce_bus_port>),
     integer("cluster-announce-port", kEffect, "0", 0, 65535, {}, take_number<&Values::announce_port>),
     integer("cluster-announce-tls-port", kEffect, "0", 0, 65535, {}, take_number<&Values::announce_tls_port>),
-    integer("repl-timeout", kNone, "60", 1, kIntMax),
-    integer("repl-ping-replica-period", kNone, "10", 1, kIntMax, "repl-ping-slave-period"),
-    integer("list-compress-depth", kCluster, "0", 0, kIntMax),
+    integer("repl-timeout", kEffect, "60", 1, kIntMax),
+    integer("repl-ping-replica-period", kEffect, "10", 1, kIntMax, "repl-ping-slave-period"),
+    integer("list-compress-depth", Directive::kCluster, "0", 0, kIntMax),
     integer("rdb-key-save-delay", Directive::kHidden, "0", kIntMin, kIntMax),
     integer("key-load-delay", Directive::kHidden, "0", kIntMin, kIntMax),
     integer("active-expire-effort", kNone, "1", 1, 10),
     integer("hz", kNone, "10", 0, kIntMax),
-    integer("min-replicas-to-write", kNone, "0", 0, kIntMax, "min-slaves-to-write"),
-    integer("min-replicas-max-lag", kNone, "10", 0, kIntMax, "min-slaves-max-lag"),
+    integer("min-replicas-to-write", kEffect, "0", 0, kIntMax, "min-slaves-to-write",
+            take_number<&Values::min_replicas_to_write>),
+    integer("min-replicas-max-lag", kEffect, "10", 0, kIntMax, "min-slaves-max-lag",
+            take_number<&Values::min_replicas_max_lag_s>),
     integer("watchdog-period", Directive::kHidden, "0", 0, kIntMax),
     integer("shutdown-timeout", kEffect, "10", 0, kIntMax, {}, take_number<&Values::shutdown_timeout_s>),
     integer("repl-diskless-sync-max-replicas", kNone, "0", 0, kIntMax),
@@ -285,7 +291,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     memory("proto-max-bulk-len", kCluster, "536870912", 1024 * 1024, kLongMax, {},
            take_number<&Values::proto_max_bulk_len>),
     integer("stream-node-max-entries", kCluster, "100", 0, kLongMax),
-    memory("repl-backlog-size", kNone, "1048576", 1, kLongMax),
+    memory("repl-backlog-size", kEffect, "1048576", 1, kLongMax),
     memory("maxmemory", kCluster, "0", 0, kLongMax),
     memory("cluster-link-sendbuf-limit", kNone, "0", 0, kLongMax),
     integer("hash-max-listpack-entries", kCluster, "512", 0, kLongMax, "hash-max-ziplist-entries"),
@@ -303,7 +309,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     memory("client-query-buffer-limit", kEffect, "1073741824", 1024 * 1024, kLongMax, {},
            take_number<&Values::client_query_buffer_limit>),
     {"maxmemory-clients", {}, Type::kPercent, kEffect, "0", -100, kLongMax, {}, take_maxmemory_clients},
-    integer("repl-backlog-ttl", kNone, "3600", 0, kLongMax),
+    integer("repl-backlog-ttl", kEffect, "3600", 0, kLongMax),
     memory("auto-aof-rewrite-min-size", kNone, "67108864", 0, kLongMax),
     integer("loading-process-events-interval-bytes", Directive::kHidden, "2097152", 1024, kIntMax),
 
@@ -386,6 +392,23 @@ constexpr auto kDirectives = std::to_array<Directive>({
 });
 // clang-format on
 
+constexpr std::string_view kUseDemote = "use CLUSTER DEMOTE to keep a node from leading";
+constexpr std::string_view kUseReadMode = "read-mode decides whether a node answers reads without a leader";
+constexpr auto kAlternatives = std::to_array<std::pair<std::string_view, std::string_view>>({
+    {"appendonly", "the log is always on"},
+    {"cluster-allow-reads-when-down", kUseReadMode},
+    {"cluster-node-timeout", "use election-timeout"},
+    {"cluster-replica-no-failover", kUseDemote},
+    {"oom-score-adj", "use the service manager's OOMScoreAdjust"},
+    {"replica-announce-ip", "use cluster-announce-ip"},
+    {"replica-announce-port", "use cluster-announce-port"},
+    {"replica-priority", kUseDemote},
+    {"replica-read-only", "only the leader accepts writes"},
+    {"replica-serve-stale-data", kUseReadMode},
+    {"server_cpulist", "use taskset or the service manager's CPUAffinity"},
+    {"syslog-enabled", "use logfile, or let the service manager collect standard output"},
+});
+
 void take_members(Values& values, std::string_view text) {
   values.initial_cluster.clear();
   while (!text.empty()) {
@@ -407,6 +430,14 @@ void take_members(Values& values, std::string_view text) {
 
 std::span<const Directive> all_directives() {
   return kDirectives;
+}
+
+std::string no_effect_note(std::string_view name) {
+  std::string note = "has no effect in redraft";
+  for (const auto& [directive, alternative] : kAlternatives) {
+    if (directive == name) note += ": " + std::string(alternative);
+  }
+  return note;
 }
 
 const Directive* find_directive(std::string_view name) {

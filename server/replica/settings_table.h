@@ -1,8 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <span>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/replica/settings.h"
 
@@ -57,6 +60,9 @@ struct Directive {
 // By name or alias, without regard to case; nullptr if there is none.
 [[nodiscard]] const Directive* find_directive(std::string_view name);
 
+// For a directive without kEffect: says so, and names what serves its purpose instead, if anything does.
+[[nodiscard]] std::string no_effect_note(std::string_view name);
+
 // Checks `arguments` and makes the text that CONFIG GET shows. `before` is the present text (kOutputLimits changes
 // parts of it). Errors are Redis's words.
 [[nodiscard]] Result<std::string> canonical_text(const Directive& directive, std::span<const std::string> arguments,
@@ -65,6 +71,7 @@ struct Directive {
 // The current text of every directive, in the order of all_directives().
 struct Settings::Texts {
   std::vector<std::string> values;
+  std::set<const Directive*> given;
   [[nodiscard]] std::string& of(const Directive& directive) {
     return values[static_cast<std::size_t>(&directive - all_directives().data())];
   }

@@ -16,6 +16,8 @@ namespace {
 using Type = Directive::Type;
 using Words = std::span<const std::string>;
 
+constexpr std::size_t kMembersMax = 1000;
+
 Error wrong(std::string message) {
   return {ErrorCode::kInvalid, std::move(message)};
 }
@@ -235,7 +237,7 @@ Result<std::string> events(const std::string& word) {
 // Redis Cluster's host:port@peer-port behind the node's number; the peer port defaults to port + 10000.
 Result<std::string> members(Words words) {
   const auto bad = [](std::string_view member, std::string_view why) {
-    return wrong("initial-cluster: '" + std::string(member) + "' " + std::string(why) +
+    return wrong("initial-cluster: '" + std::string(member.substr(0, 300)) + "' " + std::string(why) +
                  "; write 1=127.0.0.1:7001@17001,2=127.0.0.1:7002@17002,...");
   };
   std::string result;
@@ -245,6 +247,7 @@ Result<std::string> members(Words words) {
   for (const std::string_view member : split(text, ',')) {
     const std::size_t equals = member.find('=');
     if (equals == std::string_view::npos) return bad(member, "has no '='");
+    if (nodes.size() == kMembersMax) return bad(member, "exceeds the limit of 1000 members");
     const std::optional<std::int64_t> node = integer_of(member.substr(0, equals));
     if (!node || *node < 1) return bad(member, "does not begin with a node number above 0");
     if (std::ranges::find(nodes, *node) != nodes.end()) return bad(member, "repeats a node number");

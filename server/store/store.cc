@@ -334,13 +334,32 @@ void Store::copy(std::uint32_t from_db, std::string_view from, std::uint32_t to_
 
 void Store::flush(std::uint32_t db) {
   if (databases_[db]->keys == 0) return;
+  discard_database(db);
+  databases_[db] = std::make_unique<Database>();
+}
+
+// Leaves a null pointer in the database's place.
+void Store::discard_database(std::uint32_t db) {
   const auto unwalked = walk_databases_.begin() + static_cast<std::ptrdiff_t>(walk_database_);
   if (shared_.walking && std::find(unwalked, walk_databases_.end(), databases_[db].get()) != walk_databases_.end()) {
     walk_flushed_.push_back(std::move(databases_[db]));
   } else {
     garbage_databases_.push_back(std::move(databases_[db]));
   }
-  databases_[db] = std::make_unique<Database>();
+}
+
+void Store::adopt_database_count() {
+  const auto count = static_cast<std::uint32_t>(setting_number("databases", database_count_));
+  // Staged databases come after the regular ones, and staged() completes their number.
+  for (; database_count_ < count; ++database_count_) {
+    databases_.insert(databases_.begin() + database_count_, std::make_unique<Database>());
+  }
+  if (count < database_count_ && std::ranges::all_of(databases_, [](const auto& one) { return one->keys == 0; })) {
+    for (std::uint32_t db = count; db < databases_.size(); ++db) discard_database(db);
+    databases_.resize(count);
+    database_count_ = count;
+  }
+  watch_table_.resize(database_count_);
 }
 
 void Store::flush_all() {
@@ -349,14 +368,6 @@ void Store::flush_all() {
 
 void Store::swap(std::uint32_t a, std::uint32_t b) {
   std::swap(databases_[a], databases_[b]);
-}
-
-void Store::grow_databases(std::uint32_t count) {
-  // Staged databases come after the regular ones, and staged() completes their number.
-  for (; database_count_ < count; ++database_count_) {
-    databases_.insert(databases_.begin() + database_count_, std::make_unique<Database>());
-  }
-  watch_table_.resize(database_count_);
 }
 
 std::uint32_t Store::staged(std::uint32_t db) {

@@ -94,8 +94,9 @@ class Store {
 
   // ---- Keys
   [[nodiscard]] std::uint32_t database_count() const { return database_count_; }
-  // Adds empty databases until there are at least `count`.
-  void grow_databases(std::uint32_t count);
+  // Takes the count from the `databases` setting, which a cluster's first entry sets. Until then a store has the count
+  // from its own node's configuration. A store with keys only grows.
+  void adopt_database_count();
   [[nodiscard]] const Key* find(std::uint32_t db, std::string_view name) const;
   // Brings what lookups of these names will read into the processor's caches, for all of them at once; then, where the
   // name is a collection's, what the lookup of its element will. At most kPrefetchMax of them; has no other effect.
@@ -334,6 +335,7 @@ class Store {
   void walked_object();
   void walked_database();
   void adopt_settings();
+  void discard_database(std::uint32_t db);
 
   Shared shared_;
   DeadlineClock& clock_ = shared_.clock;

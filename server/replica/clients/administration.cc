@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -58,6 +59,14 @@ void log_administration(Host& host, const Session& session, const commands::Comm
     line += ' ' + (plain ? argument : Json().text(argument).result());
   }
   host.log(LogLevel::kNotice, line);
+  std::set<const Directive*> seen;
+  for (std::size_t i = 2; command.id == commands::CommandId::kConfigSet && i < arguments.size(); i += 2) {
+    const Directive* const directive = find_directive(arguments[i]);
+    if (directive == nullptr || !seen.insert(directive).second) break;  // the command fails there
+    if (directive->is(Directive::kEffect)) continue;
+    host.log(LogLevel::kWarning,
+             "CONFIG SET: '" + std::string(directive->name) + "' " + no_effect_note(directive->name));
+  }
 }
 
 }  // namespace redraft::replica

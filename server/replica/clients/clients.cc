@@ -39,7 +39,13 @@ Clients::Clients(Settings& settings, Host& host, Group& group, Peers& peers, loc
 
 void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) {
   events_.attach_store();
-  users_.start(*state_.store(), user_changes, has_cluster);
+  config_sync_.start(user_changes, has_cluster);
+  // SELECT must not accept a database that this node's configuration has and the cluster has not.
+  for (const UserChange& change : user_changes) {
+    for (std::size_t i = 0; change.settings && i + 1 < change.words.size(); i += 2) {
+      if (change.words[i] == "databases") static_cast<void>(settings_.set("databases", change.words[i + 1]));
+    }
+  }
 }
 
 void Clients::run_reads() {

@@ -18,6 +18,7 @@
 #include "server/replica/clients/blocked_clients.h"
 #include "server/replica/clients/client_output.h"
 #include "server/replica/clients/command_names.h"
+#include "server/replica/clients/config_sync.h"
 #include "server/replica/clients/dump_file.h"
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/migrations.h"
@@ -83,7 +84,9 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   void close_all();
   // Monotonic; and whether something is to be done now.
   [[nodiscard]] std::uint64_t next_step_us() const;
-  [[nodiscard]] bool work_is_left() const { return !resumed_.empty() || events_.work_is_left(); }
+  [[nodiscard]] bool work_is_left() const {
+    return !resumed_.empty() || events_.work_is_left() || config_sync_.work_is_left();
+  }
 
   // ---- For node-local commands, clients.cc
   // Exactly one reply to a session that was held with Hold::kBlocked, which goes on.
@@ -103,6 +106,8 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   void propose_or_forward(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] bool busy() const { return busy_; }
   [[nodiscard]] bool cluster_enabled() const;
+  // On the leader: the replicas that count for min-replicas-to-write.
+  [[nodiscard]] std::uint64_t good_replicas() const;
   // This client's reads are answered by this node, whoever leads, at the leader's read index: after READONLY, and where
   // no redirect tells plain clients of the leader.
   [[nodiscard]] bool reads_here(const Session& session) const {
@@ -133,6 +138,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
 
   [[nodiscard]] Sessions& sessions() { return sessions_; }
   [[nodiscard]] Users& users() { return users_; }
+  [[nodiscard]] ConfigSync& config_sync() { return config_sync_; }
   [[nodiscard]] PubSub& pubsub() { return pubsub_; }
   [[nodiscard]] Pushes& pushes() { return pushes_; }
   [[nodiscard]] Tracking& tracking() { return tracking_; }
@@ -164,7 +170,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   void run_on_node(const commands::Command& command, Arguments arguments, resp::Writer& reply) override;
   void denied(const commands::Command& command, Arguments arguments, std::string_view where) override;
   void user_changed(std::string_view name) override { users_.changed(name); }
-  void users_replaced(const std::set<std::string>& names) override { users_.all_changed(names); }
+  void users_replaced(const std::set<std::string>& names) override;
   void change_came(const commands::Context& context, std::string_view reply) override;
   void poisoned(Arguments arguments) override;
 
@@ -244,6 +250,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   static constexpr std::string_view kIdRefused = "refused";
   static constexpr std::string_view kUnderNoId = "ERR The id before this command was not taken, so it has not run";
   static constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset in memory";
+  static constexpr std::string_view kNoReplicasError = "NOREPLICAS Not enough good replicas to write.";
   static constexpr std::string_view kDisputedError =
       "MISCONF The nodes' copies of the data differ and no majority agrees: see their logs";
 
@@ -278,7 +285,14 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
 
   // early_clients.cc
   bool take_early(Session& session, const commands::Command& command, Arguments arguments);
+  bool wait_once(Session& session);
   void release_early();
+
+  // min_replicas.cc
+  [[nodiscard]] bool lacks_replicas(const Session& session) const {
+    return settings_.values().needs_replicas() && too_few_replicas(session);
+  }
+  [[nodiscard]] bool too_few_replicas(const Session& session) const;
 
   // memory_admission.cc
   // The error for a write that no amount of eviction would make fit; empty for any other.
@@ -391,6 +405,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   CommandNames command_names_;
   Sessions sessions_;
   Users users_;
+  ConfigSync config_sync_{settings_, host_, group_, peers_, users_, self_, now_};
   Pushes pushes_;
   PubSub pubsub_;
   Tracking tracking_;
@@ -427,6 +442,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   std::deque<std::vector<std::string_view>> read_commands_;
   std::size_t read_depth_ = 0;
   std::uint64_t http_logged_us_ = 0;
+  std::uint32_t databases_ = settings_.values().databases;  // the count that SELECT has accepted so far
 };
 
 }  // namespace redraft::replica

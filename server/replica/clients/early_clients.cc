@@ -1,3 +1,5 @@
+#include <utility>
+
 #include "server/commands/letter_case.h"
 #include "server/replica/clients/clients.h"
 
@@ -19,12 +21,7 @@ bool asks_whether_loading(const commands::Command& command, Clients::Arguments a
 
 bool Clients::take_early(Session& session, const commands::Command& command, Arguments arguments) {
   if (!command.is(commands::kLoading) || session.transaction.open) return refuse(session, &command, kLoadingError);
-  if (!session.waited_for_users) {
-    session.waited_for_users = true;
-    session.hold(Hold::kNoUsers);
-    early_.push_back({now_.monotonic_us + std::uint64_t{settings_.values().leaderless_wait_ms} * 1000, session.id()});
-    return false;
-  }
+  if (wait_once(session)) return false;
   if (asks_whether_loading(command, arguments)) {
     answer(session, [](resp::Writer& reply) { reply.verbatim("txt", kLoadingInfo); });
     return true;
@@ -35,8 +32,17 @@ bool Clients::take_early(Session& session, const commands::Command& command, Arg
   return true;
 }
 
+// Holds the session and returns true, unless it has waited before.
+bool Clients::wait_once(Session& session) {
+  if (std::exchange(session.waited_for_users, true)) return false;
+  session.hold(Hold::kNoUsers);
+  early_.push_back({now_.monotonic_us + std::uint64_t{settings_.values().leaderless_wait_ms} * 1000, session.id()});
+  return true;
+}
+
 void Clients::release_early() {
-  while (!early_.empty() && (users_.known() || now_.monotonic_us >= early_.front().until_us)) {
+  const bool ready = users_.known() && !config_sync_.has_changes();
+  while (!early_.empty() && (ready || now_.monotonic_us >= early_.front().until_us)) {
     if (Session* session = sessions_.find(early_.front().session)) resume(*session, Hold::kNoUsers);
     early_.pop_front();
   }

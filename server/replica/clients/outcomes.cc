@@ -15,8 +15,8 @@ using commands::Command;
 // Not the leader. True when answered; false when the request stays in the buffer until there is a leader or the park
 // time is over.
 bool Clients::take_elsewhere(Session& session, const Command& command, Arguments arguments) {
-  const bool nobody_leads = !group_.leader_known() && !group_.leading();
-  if (!group_.removed() && nobody_leads && !session.redirected && wait_for_leader(session)) return false;
+  const bool nobody_serves = (!group_.leader_known() && !group_.leading()) || config_sync_.withholds_data();
+  if (!group_.removed() && nobody_serves && !session.redirected && wait_for_leader(session)) return false;
   if (session.transaction.open) session.transaction.aborted = true;
   const Pending taken{.kind = Pending::Kind::kReply,
                       .has_id = !session.once.empty() && session.once != kIdRefused && !command.is(commands::kReadonly),
@@ -32,6 +32,9 @@ void Clients::redirect(Session& session, const Command& command, Arguments argum
     return reply.error("CLUSTERDOWN This node was removed from the cluster and serves nothing any more");
   session.redirected = session.proxied;
   if (group_.halted() && !group_.leader_known()) return reply.error(cluster_down());
+  if (config_sync_.withholds_data() && (group_.leader_known() || group_.leading())) {
+    return reply.error("CLUSTERDOWN This node waits until the users of its configuration are in force in the cluster");
+  }
   if (!cluster_enabled() && !session.proxied) {
     if (group_.leader_known() || group_.leading()) {
       reply.error("READONLY You can't write against a read only replica.");

@@ -308,7 +308,7 @@ void RedisReplicas::shorten_backlog() {
   if (read) left_us_ = 0;
   const std::uint64_t kept = std::min(backlog_.end(), number("repl-backlog-size"));
   backlog_.drop_before(std::min(needed, backlog_.end() - kept));
-  const bool over = left_us_ == 0 || now_.monotonic_us >= left_us_ + number("repl-backlog-ttl") * kSecond_us;
+  const bool over = left_us_ == 0 || (now_.monotonic_us - left_us_) / kSecond_us >= number("repl-backlog-ttl");
   if (read || !over) return;
   effects_.end();
   backlog_ = {};

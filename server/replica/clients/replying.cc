@@ -168,8 +168,14 @@ void Clients::settled_write(Session& session, bool might_wait) {
 // The first argument names the node whose client asked, if that was not the leader itself.
 void Clients::change_came(const commands::Context& context, std::string_view reply) {
   if (context.arguments[0] != std::to_string(self_.node)) return;
+  config_sync_.applied(context.origin, reply);
   const Session* session = find({self_.node, context.origin.connection, context.origin.number});
   if (session != nullptr) answer_forwarded(session->id(), context.origin.number, reply);
+}
+
+void Clients::users_replaced(const std::set<std::string>& names) {
+  users_.all_changed(names);
+  config_sync_.acl_load_applied();
 }
 
 void Clients::poisoned(Arguments arguments) {
@@ -182,9 +188,14 @@ void Clients::denied(const Command& command, Arguments arguments, std::string_vi
   users_.note_denial(sessions_.find(running_.session), command, arguments, where, now_);
 }
 
-// What this node derives from the cluster-wide settings.
+// Updates the state that this node derives from the cluster's settings.
 void Clients::settings_changed() {
-  if (const auto password = state_.store()->setting("requirepass")) settings_.values().require_pass = *password;
+  const std::uint32_t databases = state_.store()->database_count();
+  if (databases < std::exchange(databases_, databases)) {
+    sessions_.for_each([&](Session& session) {
+      if (session.db >= databases && !session.closing) kill(session);  // selected before this node joined the cluster
+    });
+  }
   std::uint64_t& bulk_max = settings_.values().proto_max_bulk_len;
   const std::uint64_t before = std::exchange(bulk_max, state_.store()->setting_number("proto-max-bulk-len", bulk_max));
   if (bulk_max == before) return;

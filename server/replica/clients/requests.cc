@@ -268,12 +268,16 @@ bool Clients::take(Session& session, Arguments arguments) {
     session.host_looks = true;
     return false;
   }
-  if (command != nullptr && session.proxied && (session.redirected || !group_.leading()) &&
-      !session.is_proxied_replica()) {
+  if (command != nullptr && session.proxied &&
+      (session.redirected || !group_.leading() || config_sync_.withholds_data()) && !session.is_proxied_replica()) {
     return take_elsewhere(session, *command, arguments);
   }
   if (const std::string why = objection(session, command, arguments); !why.empty()) {
     return why == kLoadingError ? take_early(session, *command, arguments) : refuse(session, command, why);
+  }
+  if (config_sync_.has_changes() && !by_own_name && wait_once(session)) return false;
+  if (config_sync_.withholds_data() && command->where == commands::Where::kLeader && !by_own_name) {
+    return take_elsewhere(session, *command, arguments);
   }
   if (paused(session, *command)) {
     session.hold(Hold::kPaused);
@@ -284,6 +288,9 @@ bool Clients::take(Session& session, Arguments arguments) {
   if (out_of_memory(session, *command)) {
     return refuse(session, command, "OOM command not allowed when used memory > 'maxmemory'.");
   }
+  const bool writes =
+      command->id == CommandId::kExec ? session.transaction.changes_data : command->is(commands::kWrite);
+  if (writes && lacks_replicas(session)) return refuse(session, command, kNoReplicasError);
   // Libraries from the source of REPLICAOF have no time limit, as in Redis.
   if (group_.leading() && !session.address().own_process &&
       !commands::libraries_load_in_time(*command, arguments, state_.scripts(), state_.breather())) {

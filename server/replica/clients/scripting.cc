@@ -16,9 +16,10 @@ using commands::ScriptPath;
 
 bool Clients::take_script(Session& session, const Command& command, Arguments arguments) {
   ScriptPath path = commands::script_path(command, arguments, *state_.store(), state_.scripts());
-  if (path == ScriptPath::kLog && group_.lacks_memory()) path = ScriptPath::kTry;
+  if (path == ScriptPath::kLog && (group_.lacks_memory() || lacks_replicas(session))) path = ScriptPath::kTry;
   if (path == ScriptPath::kLog && !group_.leading()) return take_elsewhere(session, command, arguments);
   if (path == ScriptPath::kLog || (path == ScriptPath::kTry && !Pipeline::fits(encoded_size({}, arguments)))) {
+    if (lacks_replicas(session)) return refuse(session, &command, kNoReplicasError);
     std::vector<std::string_view> replaced;
     CommandId id = command.id;
     const Arguments logged = for_log(command, arguments, id, replaced);
@@ -60,6 +61,10 @@ bool Clients::move_to_log(Session& session, Pending& head, Arguments arguments, 
   }
   if (group_.disk_full()) {
     session.writer().error("MISCONF Errors writing to the log: No space left on device");
+    return true;
+  }
+  if (lacks_replicas(session)) {
+    session.writer().error(kNoReplicasError);
     return true;
   }
   if (state_.disputed()) {

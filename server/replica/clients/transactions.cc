@@ -136,6 +136,7 @@ bool Clients::queue(Session& session, const Command& command, Arguments argument
     transaction.writes = transaction.writes || path == commands::ScriptPath::kLog;
   }
   transaction.needs_memory = transaction.needs_memory || command.is(commands::kDenyOom);
+  transaction.changes_data = transaction.changes_data || command.is(commands::kWrite);
   const bool about_connection = command.where == commands::Where::kLocal && command.id != CommandId::kPing &&
                                 (command.categories & (commands::kConnection | commands::kPubsubCategory)) != 0;
   transaction.changes_session = transaction.changes_session || about_connection;
@@ -182,6 +183,7 @@ bool Clients::take_exec(Session& session, const Command& command) {
   // Scripts that may write are tried as reads, so that an endless one can be killed.
   const bool tries = transaction.scripts && !transaction.local && Pipeline::fits(encoded_size({}, arguments));
   if (transaction.writes || (transaction.scripts && !tries)) {
+    if (transaction.scripts && lacks_replicas(session)) return refuse(session, &command, kNoReplicasError);
     if (transaction.scripts) group_.make_room();
     const std::size_t count = transaction.scripts && group_.lacks_memory() ? 4 : 3;
     if (!propose(session, CommandId::kTransaction, command, std::span(arguments).first(count))) return false;

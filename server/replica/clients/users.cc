@@ -182,7 +182,7 @@ void Users::start(const store::Store& store, std::span<const UserChange> log, bo
       own.push_back({false, std::move(words)});
     expected_ = users_after(store, own);
     become(State::kExpected);
-  } else if (!log.empty()) {
+  } else if (!log.empty() || (provisional_ && !store.users().empty())) {
     expected_ = users_after(store, log);
     become(State::kExpected);
   } else if (!store.users().empty()) {
@@ -200,10 +200,15 @@ void Users::join_cluster() {
 }
 
 void Users::settle(const store::Store& store) {
-  if (!store.users().empty()) become(State::kApplied);
+  if (!provisional_ && !store.users().empty()) become(State::kApplied);
+}
+
+void Users::end_provisional(const store::Store& store) {
+  if (std::exchange(provisional_, false)) settle(store);
 }
 
 void Users::adopt() {
+  if (provisional_) return;
   settled() ? all_changed({}) : become(State::kApplied);
 }
 

@@ -70,6 +70,10 @@ class Users {
   void join_cluster();
   // Between two entries: everything that was in the log is applied now.
   void settle(const store::Store& store);
+  // Between these two calls, `settle` and `adopt` do nothing: this node's configuration is yet to change the applied
+  // users, or to be compared with them (ConfigSync). Call the first before `start`.
+  void keep_provisional() { provisional_ = true; }
+  void end_provisional(const store::Store& store);
   [[nodiscard]] bool settled() const { return state_ == State::kApplied; }
   // The state came as a snapshot.
   void adopt();
@@ -89,6 +93,7 @@ class Users {
   store::Breather& breather_;
   std::function<void(Session&)> close_;
   State state_ = State::kUnknown;
+  bool provisional_ = false;
   commands::AclUsers expected_;  // in that state
   local::AclLog log_;
   std::set<std::pair<std::string, SessionId>> logged_in_;  // as whom, unless that is "default"

@@ -65,7 +65,7 @@ bool Ballast::restore() {
   if (file_ == nullptr) {
     const Result<std::uint64_t> free = files_.free_bytes(directory_);
     // Soon again when it was spent; but a small disk is not filled with it in the first place.
-    if (!free || *free < (spent_ ? size_ + size_ / 2 : 4 * size_)) return true;
+    if (!free || (spent_ ? *free < size_ + size_ / 2 : *free / 4 < size_)) return true;
     auto file = files_.open(path_, OpenMode::kCreateOrTruncate);
     if (!file) return true;
     file_ = std::move(*file);

@@ -122,6 +122,8 @@ class Group final : public Snapshots::Node {
   void found() { founding_ = true; }
   [[nodiscard]] bool founding() const { return founding_; }
   void seed_if_founding();
+  // This node has proposed the cluster's first settings and users, in the last term in which it led.
+  [[nodiscard]] bool seeded() const { return seeding_; }
   // This node was removed, and only says so from now on.
   void leave() { removed_ = true; }
   [[nodiscard]] bool removed() const { return removed_; }

@@ -12,6 +12,7 @@
 #include "server/replica/local/handlers.h"
 #include "server/replica/settings_file.h"
 #include "server/replica/state/acl_file.h"
+#include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"
 
 // ACL (redis.io/commands/?group=server). What users may do is cluster state: changes go through the log, answers come
@@ -51,6 +52,16 @@ void change(LocalContext& context, const std::vector<std::string>& words) {
   }
   if (context.in_transaction) return context.reply.error(kNotInTransaction);
   context.actions.change_users(context.session, views);
+}
+
+// As at a start, a file that leaves the default user without a password does not open a node that has requirepass in
+// its configuration. Of two definitions of a user in `load`, the later one counts.
+void keep_requirepass(LocalContext& context, std::span<const AclLine> lines, std::vector<std::string>& load) {
+  const std::string password = setting_text(context, "requirepass");
+  if (password.empty() || context.actions.settings().values().require_pass.empty()) return;
+  const auto line = std::ranges::find(lines, "default", &AclLine::name);
+  const std::string rules = line == lines.end() ? std::string(kBuiltInDefaultRules) : line->rules;
+  if (ends_with_nopass(rules)) load.insert(load.end(), {"default", rules + " #" + password_hash(password)});
 }
 
 void list_category(const Command& command, std::uint32_t mask, std::vector<std::string_view>& names) {
@@ -222,7 +233,7 @@ void acl_log(LocalContext& context) {
   for (std::size_t i = 0; i < count; ++i) answer_log_entry(context, entries[i], now_ms);
 }
 
-// "user <name> <rules>", one line each; the file takes the place of all users there are.
+// Replaces all users by those of the file, which has one line "user <name> <rules>" for each.
 void acl_load(LocalContext& context) {
   const std::string& path = context.actions.settings().values().acl_file;
   if (path.empty()) return context.reply.error(kNoFile);
@@ -237,6 +248,8 @@ void acl_load(LocalContext& context) {
     words.push_back(line.name);
     words.push_back(line.rules);
   }
+  keep_requirepass(context, *lines, words);
+  context.actions.acl_file_read(*lines);
   change(context, words);
 }
 
@@ -244,12 +257,18 @@ void acl_save(LocalContext& context) {
   const std::string& path = context.actions.settings().values().acl_file;
   if (path.empty()) return context.reply.error(kNoFile);
   std::string text;
-  for (const auto& [name, user] : context.actions.users().all()) text += "user " + name + " " + user.describe() + "\n";
+  std::vector<AclLine> lines;
+  for (const auto& [name, user] : context.actions.users().all()) {
+    const std::string rules = user.describe();
+    text += "user " + name + " " + rules + "\n";
+    lines.push_back({name, hashed_rules(rules)});
+  }
   if (Status written = context.actions.write_config_file(path, text); !written) {
     return context.reply.error(
         "ERR There was an error trying to save the ACLs. Please check the server logs for more "
         "information");
   }
+  context.actions.acl_file_saved(lines);
   context.reply.ok();
 }
 

@@ -57,6 +57,8 @@ struct StreamPosition {
   std::uint64_t next = 0;
 };
 
+struct AclLine;
+
 // All that node-local commands ask of the node they run on. NodeActions implements it; tests have a small one. Called
 // from the loop thread, inside the handler only.
 //
@@ -165,6 +167,11 @@ class Actions {
   [[nodiscard]] virtual Status write_config_file(const std::string& path, const std::string& text) = 0;
   // The present text of the file, or nothing if it cannot be read.
   [[nodiscard]] virtual std::optional<std::string> read_config_file(const std::string& path) = 0;
+  // These keep the record of the configuration in step with its files (clients/config_sync.h).
+  virtual void config_line_rewritten(std::string_view /*name*/, std::string_view /*before*/,
+                                     std::string_view /*after*/) {}
+  virtual void acl_file_saved(std::span<const AclLine> /*lines*/) {}
+  virtual void acl_file_read(std::span<const AclLine> /*lines*/) {}
   // CONFIG SET wants these node settings to be as they are now; an error says why they cannot.
   [[nodiscard]] virtual Status try_settings(std::span<const std::string_view> /*changed*/) { return Done{}; }
   // A node setting was set by CONFIG SET, its typed value is in settings().values(): whoever copied it takes it anew.

@@ -296,6 +296,7 @@ void Info::replicas() {
              "\r\n";
   }
   number("connected_slaves", count);
+  if (context_.actions.settings().values().needs_replicas()) number("min_slaves_good_slaves", view_.good_replicas);
   text_ += lines;
 }
 

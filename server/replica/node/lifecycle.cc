@@ -129,7 +129,8 @@ void Node::end_turn() {
   group_.acknowledge();
   group_.recover_from_poison();
   skip_requests_.turn(now_);
-  clients_.release_parked(group_.leading() || group_.leader_known());
+  clients_.config_sync().turn();
+  clients_.release_parked((group_.leading() || group_.leader_known()) && !clients_.config_sync().withholds_data());
   group_.doubt_old_batches();
   clients_.end_waits();
   group_.expire();

@@ -317,6 +317,18 @@ std::optional<std::string> NodeActions::read_config_file(const std::string& path
   return node_.host().read_config_file(path);
 }
 
+void NodeActions::config_line_rewritten(std::string_view name, std::string_view before, std::string_view after) {
+  node_.clients().config_sync().line_rewritten(name, before, after);
+}
+
+void NodeActions::acl_file_saved(std::span<const local::AclLine> lines) {
+  node_.clients().config_sync().acl_file_saved(user_lines(lines));
+}
+
+void NodeActions::acl_file_read(std::span<const local::AclLine> lines) {
+  node_.clients().config_sync().acl_file_read(user_lines(lines));
+}
+
 Status NodeActions::try_settings(std::span<const std::string_view> changed) {
   return node_.host().try_settings(changed);
 }
@@ -327,6 +339,12 @@ void NodeActions::setting_changed(std::string_view name) {
   if (name.starts_with("cluster-announce-") || name == "port" || name == "tls-port") node_.announce();
   if (name.ends_with("tls-port")) tell_of_leader();
   if (name.starts_with("master") || name.starts_with("tls-")) node_.connect_source_anew();
+  const raft::Raft* raft = node_.group().raft();
+  if (name == "read-mode" && settings().values().lease_us() != 0 && raft != nullptr && raft->config().lease_us == 0) {
+    node_.host().log(LogLevel::kWarning,
+                     "CONFIG SET: 'read-mode lease' needs a restart with that line in the configuration. Until then "
+                     "reads use read-index");
+  }
   node_.host().setting_changed(name);
 }
 

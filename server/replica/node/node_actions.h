@@ -77,6 +77,9 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] Status write_config_file(const std::string& path, const std::string& text) override;
   [[nodiscard]] std::optional<std::string> read_config_file(const std::string& path) override;
   [[nodiscard]] Status try_settings(std::span<const std::string_view> changed) override;
+  void config_line_rewritten(std::string_view name, std::string_view before, std::string_view after) override;
+  void acl_file_saved(std::span<const local::AclLine> lines) override;
+  void acl_file_read(std::span<const local::AclLine> lines) override;
   void setting_changed(std::string_view name) override;
   void configure_replica(Session& session, std::span<const std::string_view> options, resp::Writer& reply) override;
   void sync_replica(Session& session, std::optional<local::StreamPosition> has, resp::Writer& reply) override;

@@ -38,6 +38,9 @@ local::NodeView NodeActions::view() const {
                 .undecided = node_.group().audits().undecided,
                 .differences = node_.group().audits().differences,
                 .last_differed = node_.group().audits().last_differed};
+  if (node_.group().raft_leads() && node_.settings().values().needs_replicas()) {
+    view.good_replicas = node_.clients().good_replicas();
+  }
   view.poison = node_.group().poison().view();
   view.redis_replicas = node_.clients().redis_replicas().view();
   return view;

@@ -497,6 +497,7 @@ Peers::View Peers::view(std::uint64_t node) const {
   if (peer == peers_.end()) return {};
   View view{.status = peer->second.status, .round_trip_us = peer->second.round_trip_us};
   view.features = peer->second.features;
+  view.status_us = peer->second.status_us;
   if (!peer->second.control) return view;
   view.up = true;
   view.since_ms = peer->second.since_ms;

@@ -188,6 +188,7 @@ class Peers {
     PeerStatus status;                // the last one; zeros before the first
     std::uint64_t round_trip_us = 0;  // from one turn of the loop to another
     std::uint32_t features = 0;       // the highest level that it knows; 0 before its first handshake
+    std::uint64_t status_us = 0;      // when `status` arrived
   };
   [[nodiscard]] View view(std::uint64_t node) const;
   // Where clients reach that node by TLS; 0: nowhere, or it has not said.

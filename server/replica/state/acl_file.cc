@@ -14,6 +14,8 @@ using commands::AclUser;
 namespace {
 
 constexpr std::string_view kUnknownCommand = "Unknown command or category name in ACL";
+constexpr std::size_t kErrorsMax = std::size_t{16}
+                                   << 10;  // bytes of messages after which the rest of a file is not read
 
 // What stands before the next space, which goes too.
 std::string_view take_word(std::string_view& text) {
@@ -72,7 +74,7 @@ Result<std::vector<AclLine>> parse_acl_file(std::string_view text, const std::st
   std::vector<AclLine> lines;
   std::set<std::string_view> names;
   std::string errors;
-  for (std::size_t number = 1; !text.empty(); ++number) {
+  for (std::size_t number = 1; !text.empty() && errors.size() < kErrorsMax; ++number) {
     const std::string_view whole = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(text.size(), whole.size() + 1));
     std::string_view line = trimmed(whole);

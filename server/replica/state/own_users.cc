@@ -4,8 +4,10 @@
 #include <string_view>
 #include <utility>
 
+#include "server/commands/acl.h"
 #include "server/replica/settings_file.h"
 #include "server/replica/state/acl_file.h"
+#include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
 namespace {
@@ -14,6 +16,17 @@ namespace {
 std::pair<std::string, std::string> parts_of(const std::string& line) {
   const std::size_t space = std::min(line.find(' '), line.size());
   return {line.substr(0, space), line.substr(std::min(space + 1, line.size()))};
+}
+
+std::vector<std::string> rule_words(std::string_view rules) {
+  const std::string hashed = local::hashed_rules(rules);
+  std::vector<std::string> words;
+  for (std::size_t begin = 0; begin < hashed.size();) {
+    const std::size_t end = std::min(hashed.find(' ', begin), hashed.size());
+    words.push_back(hashed.substr(begin, end - begin));
+    begin = end + 1;
+  }
+  return words;
 }
 
 Status check_lines(std::vector<std::string>& lines) {
@@ -46,19 +59,25 @@ Status read_own_users(Values& values) {
   return Done{};
 }
 
+bool ends_with_nopass(std::string_view rules) {
+  commands::AclUser user;
+  // A word of a selector is no rule by itself, and says nothing about passwords.
+  for (const std::string& rule : rule_words(rules)) static_cast<void>(user.apply(rule, false));
+  return user.no_password;
+}
+
+std::vector<std::string> user_definition(const std::string& name, std::string_view rules, std::string_view password) {
+  std::vector<std::string> change = rule_words(rules);
+  change.insert(change.begin(), {"setuser", name, "reset"});
+  if (!password.empty() && ends_with_nopass(rules)) change.push_back("#" + local::password_hash(password));
+  return change;
+}
+
 std::vector<std::vector<std::string>> own_user_changes(const Values& values) {
   std::vector<std::vector<std::string>> changes;
   for (const std::string& line : values.users) {
     const auto [name, rules] = parts_of(line);
-    std::vector<std::string>& change = changes.emplace_back();
-    change = {"setuser", name};
-    if (name == "default") change.emplace_back("reset");  // or it would keep the rights that it begins with
-    const std::string kept = local::hashed_rules(rules);
-    for (std::size_t begin = 0; begin < kept.size();) {
-      const std::size_t end = std::min(kept.find(' ', begin), kept.size());
-      change.push_back(kept.substr(begin, end - begin));
-      begin = end + 1;
-    }
+    changes.push_back(user_definition(name, rules, name == "default" ? values.require_pass : ""));
   }
   // "default" first: what lets strangers in or keeps them out must not wait for an entry that is full.
   std::stable_partition(changes.begin(), changes.end(),

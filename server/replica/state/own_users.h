@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -11,9 +12,19 @@ namespace redraft::replica {
 // The users that a node's own files make: by requirepass and `user` lines, or by the ACL file. The founder's begin a
 // new cluster's users, and a node judges clients by its own until it knows the cluster's.
 
+// The rules of the default user where no line defines it.
+inline constexpr std::string_view kBuiltInDefaultRules = "on nopass ~* &* +@all";
+
 // Reads the ACL file into `values.users` and checks all rules. An error is a sentence for the log: the node must not
 // start, since whoever the file keeps out would get in.
 [[nodiscard]] Status read_own_users(Values& values);
+
+// The change that gives the user these rules and no others, whatever it had before. If the rules would admit the user
+// without a password and `password` is not empty, that is the user's password.
+[[nodiscard]] std::vector<std::string> user_definition(const std::string& name, std::string_view rules,
+                                                       std::string_view password);
+// Whether `rules` include `nopass`, and no later rule takes it back.
+[[nodiscard]] bool ends_with_nopass(std::string_view rules);
 
 // What makes them out of the users of a new store: changes as AclUsers::change takes them, in this order.
 [[nodiscard]] std::vector<std::vector<std::string>> own_user_changes(const Values& values);

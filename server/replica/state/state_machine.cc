@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/out_of_memory.h"
-#include "resp/number.h"
 #include "server/commands/evict.h"
 #include "server/commands/memory_claims.h"
 #include "server/commands/migrate.h"
@@ -324,10 +323,7 @@ void StateMachine::change_settings(commands::Context& context) {
     if (context.arguments[i] == store::Store::kSource && !follow(context, context.arguments[i + 1])) return;
     store_->set_setting(context.arguments[i], context.arguments[i + 1]);
     if (context.arguments[i] == "requirepass") set_default_password(context.arguments[i + 1]);
-    if (context.arguments[i] == "databases") {
-      // A node that replays the log from its first entry has sized the store by its own configuration.
-      store_->grow_databases(static_cast<std::uint32_t>(resp::parse_uint64(context.arguments[i + 1]).value_or(0)));
-    }
+    if (context.arguments[i] == "databases") store_->adopt_database_count();
   }
   adopt_dispute();
   memory_budget_.save(*store_);

@@ -20,7 +20,8 @@ void add_change(const CommandHeader& header, std::span<const std::string_view> a
   if (!settings && header.id != commands::CommandId::kChangeUsers) return;
   UserChange change{.settings = settings, .words = {}};
   for (std::size_t i = 1; i < arguments.size(); ++i) {
-    const bool counts = !settings || arguments[i] == "requirepass" || arguments[i] == kChannelsSetting;
+    const bool counts =
+        !settings || arguments[i] == "requirepass" || arguments[i] == kChannelsSetting || arguments[i] == "databases";
     if (counts) change.words.emplace_back(arguments[i]);
     if (!settings) continue;
     if (++i < arguments.size() && counts) change.words.emplace_back(arguments[i]);

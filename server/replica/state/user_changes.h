@@ -10,7 +10,8 @@
 
 namespace redraft::replica {
 
-// What an entry does to users: an ACL command, or settings that count for them.
+// A change that a node must know of before it applies the entry: an ACL command, or a setting that affects logins or
+// SELECT.
 struct UserChange {
   bool settings = false;           // else `words` are for AclUsers::change
   std::vector<std::string> words;  // of settings: name, value, ...

@@ -1,0 +1,182 @@
+#include "server/replica/clients/config_sync.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/replica/state/connection_id.h"
+#include "server/replica/state/entry_payload.h"
+
+namespace redraft::replica {
+namespace {
+
+constexpr std::uint64_t kBarrierRetry_us = 50'000;
+constexpr std::uint64_t kOversizeRetry_us = 10'000'000;
+
+// Sessions are numbered from 1, so no client has this connection id.
+std::uint64_t own_connection(const Self& self) {
+  return ConnectionId{static_cast<std::uint32_t>(self.boot), 0}.in_log();
+}
+
+}  // namespace
+
+ConfigPlan ConfigSync::plan(const commands::AclUsers& users) const {
+  return plan_config(lines_, recorded_ ? &*recorded_ : nullptr, *group_.state().store(), users);
+}
+
+void ConfigSync::start(std::span<const UserChange> log, bool has_cluster) {
+  const store::Store& store = *group_.state().store();
+  lines_ = replicated_lines(settings_);
+  read_record();
+  const bool had_record = recorded_.has_value();
+  if (!had_record) write_record();
+  const bool changed = recorded_ && *recorded_ != ConfigRecord(lines_);
+  std::vector<UserChange> expected(log.begin(), log.end());
+  if (changed || !lines_.empty()) {
+    step_ = Step::kWait;
+    // This node's log may be out of date, so the plan is made again after the barrier.
+    const ConfigPlan first = plan(users_after(store, log));
+    const bool knows_users = has_cluster && (!log.empty() || !store.users().empty());
+    if (knows_users) expected.insert(expected.end(), first.changes.begin(), first.changes.end());
+    has_changes_ = knows_users && (changed || !had_record || first.changes_users);
+    withholds_data_ = first.changes_users;
+    if (first.wants_password || first.changes_users) users_.keep_provisional();
+  }
+  users_.start(store, expected, has_cluster);
+}
+
+bool ConfigSync::work_is_left() const {
+  return (step_ == Step::kBarrier && group_.reads().passed() >= round_) ||
+         (step_ == Step::kSent && unconfirmed_ == 0) || (step_ == Step::kDone && record_is_due_);
+}
+
+void ConfigSync::turn() {
+  switch (step_) {
+    case Step::kWait:
+      // The first entry of a cluster's state creates the default user.
+      if (group_.state().store()->users().empty() || (!group_.leading() && !group_.leader_known())) return;
+      if (group_.leading() && group_.seeded()) return finish();
+      if (now_.monotonic_us < retry_us_) return;
+      round_ = group_.reads().join(kNoSession);
+      step_ = Step::kBarrier;
+      return;
+    case Step::kBarrier:
+      if (group_.reads().passed() >= round_) return send_changes();
+      if (!group_.reads().waiting()) retry_after(kBarrierRetry_us);  // the round was cancelled
+      return;
+    case Step::kSent:
+      if (unconfirmed_ == 0) return finish();
+      if (now_.monotonic_us >= retry_us_ || group_.raft()->term().value != term_) retry_after(0);
+      return;
+    case Step::kDone:
+      if (std::exchange(record_is_due_, false)) write_record();
+      return;
+  }
+}
+
+void ConfigSync::retry_after(std::uint64_t delay_us) {
+  step_ = Step::kWait;
+  retry_us_ = now_.monotonic_us + delay_us;
+}
+
+void ConfigSync::send_changes() {
+  ConfigPlan planned = plan(group_.state().users());
+  warnings_ = std::move(planned.warnings);
+  if (planned.changes.empty()) return finish();
+  if (planned.reasons != reasons_) {
+    reasons_ = std::move(planned.reasons);
+    for (const std::string& reason : reasons_) host_.log(LogLevel::kWarning, reason);
+  }
+  withholds_data_ = withholds_data_ || planned.changes_users;
+  step_ = Step::kSent;
+  term_ = group_.raft()->term().value;
+  retry_us_ = now_.monotonic_us + Group::kDoubtAfter_us;
+  unconfirmed_ = planned.changes.size();
+  for (const UserChange& change : planned.changes) {
+    if (!send(change)) return;
+  }
+}
+
+// Returns false if the change has to wait for another attempt.
+bool ConfigSync::send(const UserChange& change) {
+  const CommandHeader header{
+      .id = change.settings ? commands::CommandId::kSetSetting : commands::CommandId::kChangeUsers,
+      .connection = own_connection(self_),
+      .number = round_};
+  const std::string node = std::to_string(self_.node);
+  std::vector<std::string_view> arguments{node};
+  arguments.insert(arguments.end(), change.words.begin(), change.words.end());
+  if (group_.leading()) {
+    if (group_.takes_writes()) group_.log(header, arguments);
+    return group_.takes_writes();
+  }
+  if (!Pipeline::fits(encoded_size(header, arguments))) {
+    host_.log(LogLevel::kWarning,
+              "A changed line of this node's configuration exceeds the 1 MB that a follower can send to the leader. "
+              "Run CLUSTER FAILOVER on this node to apply it");
+    retry_us_ = now_.monotonic_us + kOversizeRetry_us;
+    return false;
+  }
+  std::string encoded;
+  append_command(encoded, header, arguments);
+  return peers_.forward(group_.raft()->leader().value, encoded);
+}
+
+void ConfigSync::applied(const Caller& origin, std::string_view reply) {
+  if (step_ != Step::kSent || origin.connection != own_connection(self_) || origin.number != round_) return;
+  ensure(unconfirmed_ > 0, "each change of an attempt is logged at most once");
+  --unconfirmed_;
+  if (!reply.starts_with('-')) return;
+  warnings_.push_back("The cluster refused a changed line of this node's configuration: " +
+                      std::string(reply.substr(1, reply.find('\r') - 1)));
+}
+
+void ConfigSync::finish() {
+  step_ = Step::kDone;
+  has_changes_ = withholds_data_ = false;
+  reasons_ = {};
+  for (const std::string& warning : std::exchange(warnings_, {})) host_.log(LogLevel::kWarning, warning);
+  write_record();
+  users_.end_provisional(*group_.state().store());
+}
+
+// ---- The record
+
+void ConfigSync::read_record() {
+  const std::string& path = settings_.values().config_record;
+  const std::optional<std::string> text = path.empty() ? std::nullopt : host_.read_config_file(path);
+  if (!text) return;
+  recorded_ = ConfigRecord::decode(*text);
+  if (recorded_) return;
+  host_.log(LogLevel::kWarning, path + " is corrupt, so this start cannot tell which lines of the configuration have " +
+                                    "changed. Lines that are not in force are reported, and the file is written again");
+}
+
+void ConfigSync::write_record() {
+  const std::string& path = settings_.values().config_record;
+  ConfigRecord record(lines_);
+  if (path.empty() || record == recorded_) return;
+  if (const Status written = host_.write_config_file(path, record.encode()); !written) {
+    return host_.log(LogLevel::kWarning, "Cannot write " + path + ", so the next start may misjudge which lines of " +
+                                             "the configuration have changed: " + written.error().message);
+  }
+  recorded_ = std::move(record);
+}
+
+void ConfigSync::line_rewritten(std::string_view name, std::string_view before, std::string_view after) {
+  const auto line = lines_.find(name);
+  if (line == lines_.end() || line->second != before) return;  // the command line or an included file overrides it
+  line->second = after;
+  record_is_due_ = true;
+}
+
+void ConfigSync::acl_file_saved(ConfigLines users) {
+  std::erase_if(lines_, [](const auto& line) { return line.first.starts_with(kUserLinePrefix); });
+  lines_.merge(users);
+  record_is_due_ = true;
+}
+
+void ConfigSync::acl_load_applied() {
+  if (std::optional<ConfigLines> users = std::exchange(loading_users_, std::nullopt)) acl_file_saved(*std::move(users));
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,199 @@
+#include "server/replica/state/config_plan.h"
+
+#include <string_view>
+#include <utility>
+
+#include "server/replica/settings_table.h"
+#include "server/replica/state/own_users.h"
+#include "server/replica/state/password_hash.h"
+
+namespace redraft::replica {
+namespace {
+
+constexpr std::string_view kPasswordLine = "requirepass";
+constexpr std::string_view kDefaultUserLine = "user default";
+
+// The command that sets a directive, or the reason why there is none.
+std::string how_to_set(const Directive& directive, const std::string& value) {
+  if (directive.name == "databases") return "The number of databases is fixed when a cluster is created";
+  if (directive.name == "replicaof") return "To apply it, run REPLICAOF " + (value.empty() ? "NO ONE" : value);
+  return "To apply it, run CONFIG SET " + std::string(directive.name) + " " + value;
+}
+
+class ConfigPlanner {
+ public:
+  ConfigPlanner(const ConfigLines& lines, const ConfigRecord* previous, const store::Store& store,
+                const commands::AclUsers& users)
+      : lines_(lines), previous_(previous), store_(store), users_(users), password_(value_of(kPasswordLine, "")) {}
+
+  ConfigPlan run() && {
+    for (const Directive& directive : all_directives()) {
+      if (directive.is(Directive::kCluster) && directive.name != kPasswordLine) plan_setting(directive);
+    }
+    // `wanted_` needs the planned acl-pubsub-default, which decides what a user's rules mean.
+    std::vector<UserChange> all{settings_, {false, default_user_change()}};
+    for (const auto& [name, rules] : lines_) {
+      if (is_other_user(name)) all.push_back({false, user_definition(user_of(name), rules, {})});
+    }
+    wanted_ = users_after(store_, all);
+    plan_.wants_password = !wanted_.open_to_strangers();
+    locks_ = plan_.wants_password && users_.open_to_strangers();
+    if (locks_) {
+      plan_.reasons.emplace_back(
+          "This node's configuration requires a password and the cluster has none: setting it on all nodes");
+    }
+    plan_default_user(plan_password());
+    plan_other_users();
+    if (!settings_.words.empty()) plan_.changes.insert(plan_.changes.begin(), std::move(settings_));
+    return std::move(plan_);
+  }
+
+ private:
+  static bool is_other_user(std::string_view line) {
+    return line.starts_with(kUserLinePrefix) && line != kDefaultUserLine;
+  }
+  static std::string user_of(std::string_view line) { return std::string(line.substr(kUserLinePrefix.size())); }
+
+  [[nodiscard]] std::string value_of(std::string_view name, std::string_view otherwise) const {
+    const auto line = lines_.find(name);
+    return line == lines_.end() ? std::string(otherwise) : line->second;
+  }
+  [[nodiscard]] bool changed(std::string_view name) const {
+    return previous_ != nullptr && previous_->differs(name, lines_);
+  }
+  [[nodiscard]] std::vector<std::string> default_user_change() const {
+    return user_definition("default", value_of(kDefaultUserLine, kBuiltInDefaultRules), password_);
+  }
+  [[nodiscard]] bool in_force(const std::string& user) const {
+    const commands::AclUser* present = users_.find(user);
+    const commands::AclUser* wanted = wanted_.find(user);
+    return present != nullptr && wanted != nullptr && present->describe() == wanted->describe();
+  }
+
+  void explain(std::string_view name, const std::string& action) {
+    const bool removed = !lines_.contains(name);
+    plan_.reasons.push_back("'" + std::string(name) + (removed ? "' was removed from" : "' has changed in") +
+                            " this node's configuration since its last start: " + action + " on all nodes");
+  }
+  void warn(std::string_view name, const std::string& why, const std::string& advice) {
+    const bool removed = !lines_.contains(name);
+    plan_.warnings.push_back((removed ? "The removal of '" : "The line '") + std::string(name) +
+                             (removed ? "' from" : "' in") + " this node's configuration is not in force: " + why +
+                             ". " + advice);
+  }
+  void set(std::string_view name, const std::string& value) {
+    settings_.words.emplace_back(name);
+    settings_.words.push_back(value);
+  }
+  void change_user(std::vector<std::string> words) {
+    plan_.changes.push_back({false, std::move(words)});
+    plan_.changes_users = true;
+  }
+
+  void plan_setting(const Directive& directive) {
+    const std::string wanted = value_of(directive.name, directive.text);
+    const std::string present = store_.setting(directive.name).value_or(std::string(directive.text));
+    const bool given = lines_.contains(directive.name);
+    if (wanted == present || (!given && !changed(directive.name))) return;
+    // Removing a line takes back that line's value, but not one that CONFIG SET has given since.
+    const bool applies = changed(directive.name) && (given || previous_->has(directive.name, present));
+    if (applies && !directive.is(Directive::kImmutable)) {
+      explain(directive.name, "setting it to " + wanted);
+      return set(directive.name, wanted);
+    }
+    warn(directive.name, "the cluster has " + (present.empty() ? "none" : present), how_to_set(directive, wanted));
+  }
+
+  // Returns true if requirepass is set, which replaces the passwords of the default user.
+  bool plan_password() {
+    const commands::AclUser& user = users_.default_user();
+    const bool has_line = lines_.contains(kDefaultUserLine);
+    if (password_.empty()) {
+      const bool named = lines_.contains(kPasswordLine) || changed(kPasswordLine);
+      if (named && !has_line && !user.no_password) {
+        warn(kPasswordLine, "a restart never removes the cluster's password",
+             "To apply it, run CONFIG SET requirepass \"\"");
+      }
+      return false;
+    }
+    const std::string hash = local::password_hash(password_);
+    const bool accepted = !user.no_password && user.has_password(hash);
+    if (!wanted_.default_user().has_password(hash)) {
+      if (accepted) return false;
+      warn(kPasswordLine, "the line 'user default' takes precedence",
+           "To apply it, change that line or run CONFIG SET requirepass <password>");
+      return false;
+    }
+    const bool exact =
+        accepted && store_.setting(kPasswordLine) == password_ && (has_line || user.passwords.size() == 1);
+    if (locks_ || (changed(kPasswordLine) && !exact)) {
+      if (!locks_) explain(kPasswordLine, "setting it");
+      set(kPasswordLine, password_);
+      plan_.changes_users = true;
+      return true;
+    }
+    if (!accepted && !has_line && !changed(kDefaultUserLine)) {
+      warn(kPasswordLine, "the cluster has another password", "To apply it, run CONFIG SET requirepass <password>");
+    }
+    return false;
+  }
+
+  void plan_default_user(bool password_is_set) {
+    if (!lines_.contains(kDefaultUserLine) && !changed(kDefaultUserLine)) return;
+    if (password_is_set) return change_user(default_user_change());  // the line may have further passwords
+    if (in_force("default")) return;
+    if (!plan_.wants_password && !users_.open_to_strangers()) {
+      return warn(kDefaultUserLine, "a restart never removes the cluster's password",
+                  "To apply it, run ACL SETUSER default on nopass");
+    }
+    if (!locks_ && !changed(kDefaultUserLine)) return warn_of_user(kDefaultUserLine);
+    if (!locks_) explain(kDefaultUserLine, "defining the user");
+    change_user(default_user_change());
+  }
+
+  void plan_other_users() {
+    for (const auto& [name, rules] : lines_) {
+      if (!is_other_user(name) || in_force(user_of(name))) continue;
+      // After `user default off`, a user that the cluster lacks may be the only one who can log in.
+      const bool needed = locks_ && users_.find(user_of(name)) == nullptr;
+      if (!changed(name) && !needed) {
+        warn_of_user(name);
+        continue;
+      }
+      if (changed(name)) explain(name, "defining the user");
+      change_user(user_definition(user_of(name), rules, {}));
+    }
+    if (previous_ == nullptr) return;
+    for (const auto& [name, digest] : previous_->digests()) {
+      if (!is_other_user(name) || lines_.contains(name) || users_.find(user_of(name)) == nullptr) continue;
+      explain(name, "deleting the user");
+      change_user({"deluser", user_of(name)});
+    }
+  }
+
+  void warn_of_user(std::string_view name) {
+    const std::string user = user_of(name);
+    warn(name,
+         users_.find(user) == nullptr ? "the cluster has no such user" : "the cluster has other rules for the user",
+         "To apply it, run ACL SETUSER " + user + " reset <rules>, or ACL LOAD for a whole ACL file");
+  }
+
+  const ConfigLines& lines_;
+  const ConfigRecord* const previous_;
+  const store::Store& store_;
+  const commands::AclUsers& users_;
+  const std::string password_;
+  commands::AclUsers wanted_;  // the users as the lines define them
+  bool locks_ = false;         // the cluster is open, and the lines require a password
+  UserChange settings_{.settings = true, .words = {}};
+  ConfigPlan plan_;
+};
+
+}  // namespace
+
+ConfigPlan plan_config(const ConfigLines& lines, const ConfigRecord* previous, const store::Store& store,
+                       const commands::AclUsers& users) {
+  return ConfigPlanner(lines, previous, store, users).run();
+}
+
+}  // namespace redraft::replica
