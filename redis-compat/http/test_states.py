@@ -91,6 +91,13 @@ def clients_are_paused(_):
         connection.ask("CLIENT", "UNPAUSE")
 
 
+def replicas_are_too_few(_):
+    with lone_node() as (node, connection):
+        connection.ask("CONFIG", "SET", "min-replicas-to-write", 1)
+        expect(node, 503, "[-]writes failed", 'redraft_writes_refused{reason="min-replicas"} 1', "fewer replicas")
+        connection.ask("CONFIG", "SET", "min-replicas-to-write", 0)
+
+
 def script_is_busy(_):
     with lone_node("--busy-reply-threshold", 50) as (node, connection):
         connection.send("EVAL", "while true do end", 0)
@@ -174,7 +181,7 @@ class States(unittest.TestCase):
         """The cases mostly wait for the page's next sample, so they run side by side."""
         cases = (maxmemory_is_reached, maxclients_is_reached, clients_are_paused, script_is_busy, source_is_down,
                  disk_is_stalled, certificate_has_expired, node_has_not_joined, proxy_cannot_reach_the_leader,
-                 node_is_removed_and_quorum_is_lost)
+                 node_is_removed_and_quorum_is_lost, replicas_are_too_few)
         with ThreadPoolExecutor(len(cases)) as pool:
             for case, result in [(case, pool.submit(case, self.new_directory())) for case in cases]:
                 with self.subTest(case.__name__):

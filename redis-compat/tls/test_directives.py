@@ -19,6 +19,7 @@ sys.path.append(str(Path(__file__).parent))
 
 from certificates import Authority, SecureCluster, SecureConnection, openssl  # noqa: E402
 from cluster import PEER_PORT_OFFSET, SERVER, Process, RedisServer, free_ports, wait_for  # noqa: E402
+from resp import Connection  # noqa: E402
 
 REFUSED = "refused"
 CHACHA, AES = "ECDHE-ECDSA-CHACHA20-POLY1305", "ECDHE-ECDSA-AES128-GCM-SHA256"
@@ -412,7 +413,7 @@ class Outgoing(unittest.TestCase):
         expect({REFUSED})
 
 
-class Failover(unittest.TestCase):
+class Addresses(unittest.TestCase):
     def test_new_ca_and_switch_master(self):
         cluster = self.enterContext(proxied_cluster("--tls-proxy-port", "--tls-cluster", "yes"))
         old, (new, watcher) = cluster.wait_leader(), cluster.followers()
@@ -434,6 +435,31 @@ class Failover(unittest.TestCase):
             for subscriber, ports in ((plain, (old.port, new.port)), (secure, (old.tls_port, new.tls_port)),
                                       (by_pattern, (old.tls_port, new.tls_port))):
                 self.assertEqual(subscriber.read().plain()[-1], b"mymaster 127.0.0.1 %d 127.0.0.1 %d" % ports)
+
+    def test_proxied_clients_are_told_ports_of_their_own_kind(self):
+        """Whatever the proxy uses toward the leader, and while that changes under a blocked client."""
+        cluster = proxied_cluster("--tls-proxy-port")
+        for node, port in zip(cluster.nodes, free_ports(3)):
+            node.plain_proxy_port = port
+            node.command += ["--proxy-port", str(port)]
+        self.enterContext(cluster)
+        leader, follower = cluster.wait_leader(), cluster.followers()[0]
+        question = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+        blocked = self.enterContext(Connection(follower.plain_proxy_port))
+        blocked.ask("PING")
+        blocked.send("BLPOP", "list", 0)
+        for value in ("no", "yes"):
+            for node in cluster.nodes:
+                config_set(node, {"tls-cluster": value})
+            for node in (leader, follower):
+                with self.subTest(tls_cluster=value, at_leader=node is leader), \
+                        Connection(node.plain_proxy_port) as plain, \
+                        SecureConnection(node.proxy_port, client_context()) as secure:
+                    self.assertEqual([int(client.ask(*question)[1]) for client in (plain, secure)],
+                                     [leader.port, leader.tls_port])
+        with cluster.connect() as connection:
+            connection.ask("RPUSH", "list", "element")
+        self.assertEqual(blocked.read().plain(), [b"list", b"element"])
 
 
 if __name__ == "__main__":

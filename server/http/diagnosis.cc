@@ -224,6 +224,9 @@ class Diagnosis {
     } else if (refused == "no-commits") {
       add(Weight::kSevere, "Writes are refused: no quorum of nodes writes the Raft log to disk.",
           "Look for full or stalled disks on the other nodes.");
+    } else if (refused == "min-replicas") {
+      add(Weight::kSevere, "Writes are refused: fewer replicas are reachable than min-replicas-to-write.",
+          "Start the nodes that are down, or lower min-replicas-to-write.");
     } else if (refused == "maxmemory") {
       add(Weight::kWarning, "maxmemory is reached: writes that need memory are refused.",
           "Raise maxmemory, delete keys, or choose a maxmemory-policy.");

@@ -21,6 +21,7 @@ struct ProxyLink {
   std::uint64_t greeted_us = 0;
   std::uint64_t inherited_index = 0;  // its writes at earlier leaders are at or below this log index
   bool receives_invalidations = false;
+  bool client_uses_tls = false;  // at the proxy port
 
   // A blocking command that was interrupted by a change of leader. The first one on the connection continues it.
   std::uint64_t wait_began_us = 0;  // 0: there is none

@@ -138,6 +138,8 @@ class Session {
   [[nodiscard]] SessionId id() const { return id_; }
   // The id that clients see. It differs from `id` for proxied clients, which keep theirs when the leader changes.
   [[nodiscard]] std::uint64_t client_id() const { return link != nullptr ? link->client_id : id_; }
+  // Whether the client is to be told TLS ports. For a proxied client, `address` describes the proxy's connection.
+  [[nodiscard]] bool client_uses_tls() const { return link != nullptr ? link->client_uses_tls : address().tls; }
   [[nodiscard]] const ClientAddress& address() const { return address_; }
   // It came through a proxy port, and not from this machine.
   void comes_from_afar() { address_.loopback = address_.unix_socket = false; }

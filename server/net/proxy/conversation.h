@@ -24,7 +24,7 @@ class SharedReads;
 class Conversation {
  public:
   // `local`: the client is on this machine, for protected-mode.
-  explicit Conversation(bool local) : local_(local) {}
+  explicit Conversation(bool local, bool by_tls = false) : local_(local), by_tls_(by_tls) {}
   ~Conversation() { leave_borrower(); }
   Conversation(const Conversation&) = delete;
   Conversation& operator=(const Conversation&) = delete;
@@ -160,6 +160,7 @@ class Conversation {
   void answer_unsent(std::string_view refusal);
 
   bool local_;
+  bool by_tls_;  // the client's own connection, not the one to the leader
   std::uint64_t now_ms_ = 0;
   bool hung_up_ = false;
   bool over_ = false;

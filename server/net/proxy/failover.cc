@@ -1,7 +1,9 @@
 #include <algorithm>
 #include <array>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/check.h"
 #include "resp/number.h"
@@ -67,8 +69,12 @@ void Conversation::connected() {
   greeting_ = true;
   greeted_with_wait_ = oldest_.interrupted;
   const std::uint64_t waited_ms = oldest_.interrupted ? now_ms_ - oldest_.since_ms : 0;
-  to_leader_ = resp::encode_request({"CLIENT", "PROXIED", local_ ? "LOCAL" : "REMOTE", std::to_string(client_id_),
-                                     std::to_string(waited_ms), std::to_string(oldest_.rank)});
+  const std::string id = std::to_string(client_id_);
+  const std::string waited = std::to_string(waited_ms);
+  const std::string rank = std::to_string(oldest_.rank);
+  std::vector<std::string_view> words{"CLIENT", "PROXIED", local_ ? "LOCAL" : "REMOTE", id, waited, rank};
+  if (by_tls_) words.emplace_back("1");
+  to_leader_ = resp::encode_request(words);
 }
 
 // The greeting that every release with a proxy port knows. It asks for no notes.

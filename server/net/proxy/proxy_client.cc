@@ -31,7 +31,7 @@ ProxyClient::ProxyClient(net::UniqueStream socket, bool local, Upstream& upstrea
                          std::unique_ptr<net::tls::Codec> codec)
     : upstream_(upstream),
       pool_(pool),
-      conversation_(local),
+      conversation_(local, codec != nullptr),
       client_(std::move(socket), *this, upstream.scratch, std::move(codec)) {
   now_ms_ = began_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
   connect(upstream_.leader ? upstream_.leader->address : "");

@@ -59,7 +59,8 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   };
   if (is("leader", 0)) return name_leader(session, reply);
   if (session.link == nullptr) {
-    if ((is("local", 3) || is("remote", 3)) && group_.leading()) return greet(session, numbers, reply);
+    const bool greets = is("local", 3) || is("remote", 3) || is("local", 4) || is("remote", 4);
+    if (greets && group_.leading()) return greet(session, numbers, reply);
   } else if (is("missed", 1)) {
     return missed_messages(session, numbers[0]) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
   } else if (is("watched", 2)) {
@@ -69,10 +70,12 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
 }
 
 // `numbers`: the client's id, for how many milliseconds it has been blocked, and its rank. Each is 0 if there is none.
+// A fourth number, 1, says that the client uses TLS.
 void ProxiedClients::greet(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
   Sessions& sessions = clients_.sessions();
   const std::uint64_t term = group_.raft()->term().value;
   ProxyLink link{.client_id = numbers[0], .greeted_us = now_.monotonic_us};
+  link.client_uses_tls = numbers.size() > 3 && numbers[3] == 1;
   if (link.client_id == 0) {
     next_client_id_ = std::max(next_client_id_, kProxiedIdBase + (term << 32));
     while (sessions.find_client(next_client_id_) != nullptr) ++next_client_id_;

@@ -96,7 +96,7 @@ std::uint64_t PubSub::send_all(const std::map<std::uint64_t, Session*>& sessions
   for (const auto protocol : {resp::Writer::Protocol::kResp2, resp::Writer::Protocol::kResp3}) {
     std::string bytes;
     for (const auto& [id, session] : sessions) {
-      if (session->writer().protocol() != protocol || (tls && session->address().tls != *tls)) continue;
+      if (session->writer().protocol() != protocol || (tls && session->client_uses_tls() != *tls)) continue;
       if (bytes.empty()) {
         resp::Writer writer(bytes, protocol);
         const bool by_pattern = word == "pmessage";

@@ -46,7 +46,8 @@ void Info::raft() {
   number("raft_audit_undecided", view_.audit.undecided);
   number("raft_audit_differences", view_.audit.differences);
   number("raft_audit_last_differed_node", view_.audit.last_differed);
-  constexpr std::array<std::string_view, 5> kRefusals{"no", "disk-full", "no-commits", "diverged", "maxmemory"};
+  constexpr std::array<std::string_view, 6> kRefusals{"no",       "disk-full",    "no-commits",
+                                                      "diverged", "min-replicas", "maxmemory"};
   field("raft_writes_refused", kRefusals[static_cast<std::size_t>(view_.write_refusal)]);
   number("raft_disk_stalled", view_.disk_stalled ? 1 : 0);
   number("raft_repairing", view_.repairing ? 1 : 0);

@@ -67,7 +67,7 @@ struct AuditView {
 };
 
 // Why this node refuses writes, apart from not being the leader.
-enum class WriteRefusal : std::uint8_t { kNone, kDiskFull, kNoCommits, kDiverged, kMaxmemory };
+enum class WriteRefusal : std::uint8_t { kNone, kDiskFull, kNoCommits, kDiverged, kMinReplicas, kMaxmemory };
 
 // A Redis server that copies this node, or somebody who takes a dump.
 struct RedisReplicaView {

@@ -56,12 +56,15 @@ void NodeActions::add_usage(local::NodeView& view) {
 void NodeActions::view_conditions(local::NodeView& view) const {
   constexpr std::uint64_t kSyncOverdue_us = 2'000'000;
   const Group& group = node_.group();
+  const Values& values = node_.settings().values();
   if (group.disk_full()) {
     view.write_refusal = local::WriteRefusal::kDiskFull;
   } else if (!group.takes_writes()) {
     view.write_refusal = local::WriteRefusal::kNoCommits;
   } else if (view.audit.disputed) {
     view.write_refusal = local::WriteRefusal::kDiverged;
+  } else if (group.leading() && values.needs_replicas() && view.good_replicas < values.min_replicas_to_write) {
+    view.write_refusal = local::WriteRefusal::kMinReplicas;
   } else if (group.lacks_memory()) {
     view.write_refusal = local::WriteRefusal::kMaxmemory;
   }
