@@ -16,7 +16,7 @@ from tls.certificates import Authority
 
 PASSWORD = "secret-of-default"
 # A recipe can start no other program, so none reaches a real service manager or object store.
-UTILITIES = ("cat", "cp", "date", "find", "grep", "mkdir", "mktemp", "mv", "rm", "sed", "sleep")
+UTILITIES = ("awk", "cat", "cp", "date", "find", "grep", "mkdir", "mktemp", "mv", "rm", "sed", "sleep", "tr")
 # The manual tells once how its tools get certificates and a user, and leaves these options out of the recipes.
 WRAPPERS = {
     "redraft-server": """case $1 in
@@ -24,7 +24,7 @@ WRAPPERS = {
           --export | --import) set -- "$@" --tls $CERTIFICATES ;;
         esac""",
     "redis-cli": """case " $* " in
-          *" -s "* | *" --cacert "*) ;;
+          *" -s "* | *" --cacert "* | *" -p $REDIS_PORT "*) ;;
           *) set -- -e -c --tls $CERTIFICATES -p "$TLS_PORT" "$@" ;;
         esac""",
 }

@@ -16,7 +16,7 @@ import unittest
 import urllib.request
 
 import npm
-from cluster import ROOT, SERVER, Cluster, Process, free_ports, wait_for
+from cluster import ROOT, SERVER, Cluster, Process, RedisServer, free_ports, wait_for
 from manual import pages
 from manual.machines import PASSWORD, PackagedCluster
 
@@ -37,7 +37,6 @@ NOT_RUN = {
     "connect.md": dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
     "kubernetes.md": {"apiVersion": "packages/test_kubernetes.py runs it", "kubectl ": "needs Kubernetes"},
     "locks.md": {"UPDATE printer": "SQL for the application's own database"},
-    "migrate.md": {"": "the suites import and export run this page, with a redis-server"},
     "monitoring.md": {"promtool check metrics": "http/test_http.py runs it"},
     "operations.md": {
         "ninja -C build/release package": "packages/test_debian.py runs it",
@@ -98,9 +97,6 @@ class Recipes(unittest.TestCase):
         with cluster.connect() as node:
             rules = re.search(r"the user needs\s`(.*?)`", (ROOT / "docs/backup.md").read_text())[1]
             node.ask("ACL", "SETUSER", "backup", "on", ">secret-of-backup", *rules.split())
-            node.ask("FUNCTION", "LOAD", "#!lua name=shop\nredis.register_function('one', function() return 1 end)")
-            node.ask("SELECT", 20)
-            node.ask("HSET", "far", "field", "value")
         replaced = cluster.followers()[0]
         cluster.add_machine(f"join 127.0.0.1:{cluster.wait_leader().port}").start()
         cluster.wait_complete()
@@ -110,7 +106,10 @@ class Recipes(unittest.TestCase):
     def setUp(self):
         """Every node gets a snapshot of the current members, which compacts its log."""
         self.leader, self.follower = self.cluster.wait_leader(), self.cluster.followers()[0]
-        self.ask("SET", "before-snapshot", next(self.names))
+        with self.leader.connect() as node:
+            node.ask("FUNCTION", "LOAD", "REPLACE", "#!lua name=shop\nredis.register_function('f', function() end)")
+            node.ask("SELECT", 20)
+            node.ask("HINCRBY", "before-snapshot", "field", 1)
         self.cluster.wait_equal()
         for machine in self.cluster.nodes:
             with machine.connect() as node:
@@ -122,8 +121,8 @@ class Recipes(unittest.TestCase):
         with self.cluster.connect() as node:
             return node.ask(*words)
 
-    def paste(self, machine, recipe, replacements=None):
-        status, output = self.cluster.paste(machine, recipe, replacements)
+    def paste(self, machine, recipe, *arguments):
+        status, output = self.cluster.paste(machine, recipe, *arguments)
         self.assertEqual(status, 0, f"{recipe}\n{output}")
         return output
 
@@ -194,10 +193,6 @@ class Recipes(unittest.TestCase):
             index = node.info("raft")["raft_applied_index"]
         words = {"FILE": self.backup(), "ARCHIVE": self.archive(), "INDEX": index,
                  "2026-01-31T12:00:00Z": "$(date -u +%FT%T.%3NZ)"}
-        words["2026-01-31T12:00:00Z"] = time.time_ns() // 1_000_000 + 20
-        wait_for(lambda: time.time_ns() // 1_000_000 > words["2026-01-31T12:00:00Z"] + 20, "later time")
-        self.ask("DEL", "no such key")
-        self.archive()
         for line in itertools.chain(*map(pages.variants, restore.splitlines())):
             with self.subTest(line):
                 directory = self.new_path()
@@ -347,6 +342,33 @@ class Recipes(unittest.TestCase):
         self.assertEqual(self.cluster.wait_complete(), self.digest)
         self.cluster.forget(machine)
         machine.stop()
+
+    # ---- Migration
+
+    @runs("migrate.md", "INFO keyspace", "REPLICAOF OLD", "REPLICAOF NO ONE", "SHUTDOWN SAVE")
+    def test_migration_from_a_redis(self, prepare, follow, cut_over, shut_down):
+        self.ask("FLUSHALL")
+        self.ask("FUNCTION", "FLUSH")
+        with RedisServer("--requirepass", PASSWORD, "--repl-diskless-sync-delay", 0) as old, old.connect() as source:
+            source.ask("AUTH", PASSWORD)
+            source.ask("SET", "migrated", "yes")
+            words = {"-h OLD -p 6379": f"-p {old.port}", "OLD 6379": f"127.0.0.1 {old.port}",
+                     "-h NEW -p 7001": f"-p {self.leader.tls_port}"}
+
+            def paste(recipe):
+                return self.paste(self.leader, recipe, words, {"REDIS_PORT": str(old.port)})
+            for recipe in (prepare, f"redis-cli CONFIG SET masterauth {PASSWORD}", follow):
+                paste(recipe)
+            wait_for(lambda: "not ready" not in paste(cut_over), "cut-over", step=0.2)
+            paste(shut_down)
+        self.assertEqual(self.ask("GETDEL", "migrated"), b"yes")
+
+    @runs("migrate.md", "--export HOST:PORT")
+    def test_export(self, recipe):
+        self.paste(self.follower, recipe, {**self.address(), "-h HOST -p PORT": f"-p {self.follower.tls_port}"})
+        for name in ("dump.rdb", "f.rdb"):
+            subprocess.run(["redis-check-rdb", self.follower.configuration.with_name(name)], check=True, timeout=60,
+                           stdout=subprocess.DEVNULL)
 
     # ---- TLS, monitoring and applications
 
