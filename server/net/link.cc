@@ -69,9 +69,8 @@ Link::Link(replica::LinkId id, UniqueStream socket, const Scratch& scratch, cons
       tls_(std::move(tls)) {
   socket_->handle.data = this;
   ensure(uv_read_start(&socket_->stream, &Link::allocate, &Link::read) == 0, "a connected socket can be read");
-  if (tls_ == nullptr) return;
-  tls_->shake_hands();
-  flush_sealed();
+  // The owner flushes the first TLS record: a write can fail, and the owner does not know this link yet.
+  if (tls_ != nullptr) tls_->shake_hands();
 }
 
 std::string Link::local_host() const {

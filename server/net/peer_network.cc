@@ -119,8 +119,9 @@ void PeerNetwork::connected(Dialer& dialer, UniqueStream socket) {
   if (certificates() != nullptr && (only_encrypted() || dialer.tries_tls)) {
     tls = std::make_unique<tls::Codec>(certificates()->connect(dialer.address().host));
   }
-  const Link& link = add(std::move(socket), &dialer, std::move(tls));
+  Link& link = add(std::move(socket), &dialer, std::move(tls));
   events_.emplace_back(LinkUp{link.id(), dialer.address().node, dialer.lane()});
+  link.flush();  // starts the TLS handshake
 }
 
 Link& PeerNetwork::add(UniqueStream socket, Dialer* dialer, std::unique_ptr<tls::Codec> tls) {

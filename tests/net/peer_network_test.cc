@@ -385,6 +385,32 @@ TEST(PeerNetwork, SpeaksTlsWhereOneSideDemandsIt) {
   }
 }
 
+TEST(PeerNetwork, SurvivesAResetBeforeTheFirstTlsRecord) {
+  tls::TestAuthority authority;
+  authority.sign("node", {.common_name = "node"});
+  const auto context = std::move(tls::Context::read(authority.options("node"))).value();
+  const int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+  const std::uint16_t port = free_port();
+  const auto address = parse_listen_address("127.0.0.1", port);
+  ASSERT_EQ(bind(listener, reinterpret_cast<const sockaddr*>(&address->address), sizeof(sockaddr_in)), 0);
+  ASSERT_EQ(listen(listener, 16), 0);
+  // The network asks for its certificates between the end of the connect and the first write.
+  const auto reset_connections = [&] {
+    for (int fd = accept(listener, nullptr, nullptr); fd >= 0; fd = accept(listener, nullptr, nullptr)) {
+      const linger reset{.l_onoff = 1, .l_linger = 0};
+      EXPECT_EQ(setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)), 0);
+      close(fd);
+    }
+    return context.get();
+  };
+  Side side(1);
+  side.network().encrypt({.context = reset_connections, .required = [] { return true; }});
+  side.dial(port);
+  settle({&side}, [&] { return !side.all<LinkDown>().empty(); });
+  EXPECT_TRUE(std::holds_alternative<LinkUp>(side.events.front()));
+  close(listener);
+}
+
 TEST(PeerNetwork, ACertificateOfAnotherAuthorityIsSaid) {
   tls::TestAuthority ours;
   tls::TestAuthority theirs;
