@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import time
 import unittest
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 from backup.kit import Restored, tool
@@ -214,3 +215,38 @@ class Tools(unittest.TestCase):
         done = tool("--dump-log", copy, text=True)
         self.assertEqual(done.returncode, 4)
         self.assertIn(piece.name, done.stderr)
+
+    def test_times_after_the_last_write(self):
+        now = datetime.now(timezone.utc)
+        self.assert_restored(self.restore(self.archive, "--to-time", now.isoformat()))  # waits for the archive
+        for text in (now.astimezone(timezone(timedelta(hours=-5))).isoformat(" "),
+                     now.isoformat(timespec="milliseconds").replace("+00:00", "Z"), int(now.timestamp() * 1000)):
+            done = self.restore(self.archive, "--to-time", text)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            shutil.rmtree(self.directory)
+        self.assert_nothing_restored(self.restore(self.archive, "--to-time", now.replace(tzinfo=None).isoformat()),
+                                     b"without a zone")
+        self.assert_nothing_restored(self.restore(self.archive, "--to-time", (now + timedelta(hours=1)).isoformat()),
+                                     b"Leave out --to-time")
+
+
+class StaleArchive(unittest.TestCase):
+    def test_times_at_which_the_node_was_cut_off_are_refused(self):
+        """The archiving node runs on, idle, while the others accept a write that it does not get."""
+        with Growing(1) as cluster:
+            archive = cluster.directory / "archive"
+            node = cluster.new_node("--join", f"127.0.0.1:{cluster.nodes[0].port}", "--archive-dir", archive,
+                                    "--archive-interval", 1)
+            cluster.nodes.append(node)
+            cluster.wait_role(node, "voter")
+
+            def restore(name, time_ms):
+                return tool("--restore", archive, "--dir", cluster.directory / name, "--to-time", time_ms)
+            cluster.wait_equal()
+            connected_ms = time.time_ns() // 1_000_000
+            wait_for(lambda: restore("connected", connected_ms).returncode == 0, "restorable time", step=0.2)
+            cluster.forget(node)
+            with cluster.connect() as connection:
+                connection.ask("SET", "missed", 1)
+            done = restore("cut-off", time.time_ns() // 1_000_000 + 100)
+            self.assertEqual((done.returncode, b"Leave out --to-time" in done.stderr), (2, True), done.stderr)

@@ -20,6 +20,7 @@ from cluster import ROOT, SERVER, Cluster, Process, RedisServer, free_ports, wai
 from manual import pages
 from manual.machines import PASSWORD, PackagedCluster
 
+LONG = bool(os.environ.get("REDRAFT_LONG"))
 # page: {a part of the recipe: why it is not run here}. The empty part stands for all recipes of the page.
 NOT_RUN = {
     "README.md": {
@@ -105,6 +106,7 @@ class Recipes(unittest.TestCase):
 
     def setUp(self):
         """Every node gets a snapshot of the current members, which compacts its log."""
+        self.assertTrue(all(machine.alive for machine in self.cluster.nodes), "an earlier test has left a node down")
         self.leader, self.follower = self.cluster.wait_leader(), self.cluster.followers()[0]
         with self.leader.connect() as node:
             node.ask("FUNCTION", "LOAD", "REPLACE", "#!lua name=shop\nredis.register_function('f', function() end)")
@@ -270,6 +272,7 @@ class Recipes(unittest.TestCase):
         self.assertTrue((survivor.directory / "recovery.txt").exists())
         self.join_again(join, survivor)
 
+    @unittest.skipUnless(LONG, "only with --long: all nodes crash twice")
     @runs("poison-commands.md", "CLUSTER POISON SHOW")
     def test_skipping_a_command(self, session):
         counter = self.ask("GET", "after-snapshot")
@@ -324,7 +327,7 @@ class Recipes(unittest.TestCase):
             cluster.retire(machine)
         self.assertEqual(cluster.wait_complete(), self.digest)
 
-    @unittest.skipUnless(os.environ.get("REDRAFT_LONG"), "only with --long: the leader waits an election timeout")
+    @unittest.skipUnless(LONG, "only with --long: the leader waits an election timeout")
     def test_replacing_a_disk_and_moving_a_node(self):
         """These two recipes of operations.md have no command line."""
         machine = self.cluster.add_machine(f"join 127.0.0.1:{self.leader.port}")
@@ -349,9 +352,9 @@ class Recipes(unittest.TestCase):
     def test_migration_from_a_redis(self, prepare, follow, cut_over, shut_down):
         self.ask("FLUSHALL")
         self.ask("FUNCTION", "FLUSH")
-        with RedisServer("--requirepass", PASSWORD, "--repl-diskless-sync-delay", 0) as old, old.connect() as source:
-            source.ask("AUTH", PASSWORD)
+        with RedisServer("--repl-diskless-sync-delay", 0) as old, old.connect() as source:
             source.ask("SET", "migrated", "yes")
+            source.ask("CONFIG", "SET", "requirepass", PASSWORD)
             words = {"-h OLD -p 6379": f"-p {old.port}", "OLD 6379": f"127.0.0.1 {old.port}",
                      "-h NEW -p 7001": f"-p {self.leader.tls_port}"}
 

@@ -2,24 +2,28 @@
 
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
 #include <memory>
 #include <string_view>
 #include <system_error>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/file_system.h"
 #include "base/format_utc.h"
 #include "resp/number.h"
+#include "server/net/clock.h"
 #include "server/net/directory_owner.h"
 #include "server/net/disk_threads.h"
 #include "server/net/entropy.h"
 #include "server/net/exit_status.h"
 #include "server/net/utc_time.h"
 #include "server/replica/disk/archive.h"
+#include "server/replica/disk/archive_manifest.h"
 #include "server/replica/disk/new_cluster.h"
 #include "snapshot/snapshot_reader.h"
 
@@ -114,6 +118,25 @@ Result<replica::RestoredMoment> restore_backup(FileSystem& files, const RestoreO
   return Error{ErrorCode::kCorrupt, "the input is truncated or corrupt: " + moment.error().message};
 }
 
+// A running node extends its archive once per interval, also while the cluster is idle. Waits for that if `time_ms` has
+// passed and is not covered yet. The restore reports an archive that stays short of it.
+void wait_until_archived(FileSystem& files, const std::string& folder, std::uint64_t time_ms) {
+  constexpr std::uint64_t kSlack_ms = 3000;
+  for (bool first = true;; first = false) {
+    const Result<replica::ArchiveManifest> manifest = replica::ArchiveManifest::read(files, folder);
+    if (!manifest || manifest->idle_until_ms.empty()) return;
+    const std::uint64_t end_ms = manifest->idle_until_ms.rbegin()->second;
+    const std::uint64_t overdue_ms = end_ms + manifest->interval_ms + kSlack_ms;
+    const std::uint64_t now_ms = read_clocks().wall_ms;
+    if (time_ms <= end_ms || time_ms > now_ms + kSlack_ms || now_ms >= overdue_ms) return;
+    if (first) {
+      std::fprintf(stderr, "The archive ends at %s. Waiting until %s for its node to extend it\n",
+                   format_utc(end_ms).c_str(), format_utc(overdue_ms).c_str());
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+}
+
 Result<std::string> restore(FileSystem& files, const RestoreOptions& options) {
   const std::string& source = options.source;
   if (source != "-" && !files.exists(source))
@@ -123,6 +146,7 @@ Result<std::string> restore(FileSystem& files, const RestoreOptions& options) {
     Result<std::string> found = replica::find_archive(files, source, options.target);
     if (!found) return found.error();
     archive = std::move(*found);
+    if (options.target.time_ms) wait_until_archived(files, *archive, *options.target.time_ms);
   } else if (options.target.index || options.target.time_ms) {
     return Error{ErrorCode::kInvalid, "a backup holds one point in time: --to-index and --to-time need an archive"};
   }

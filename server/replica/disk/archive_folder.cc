@@ -300,6 +300,7 @@ std::vector<std::string> ArchiveFolder::forget_before(std::uint64_t horizon) {
 
 Status ArchiveFolder::write_manifest() {
   ArchiveManifest manifest;
+  manifest.interval_ms = interval_ms_;
   const std::vector<RestorableRange> all_ranges = ranges();
   for (const RestorableRange& range : all_ranges) manifest.idle_until_ms[range.last_index] = range.last_ms;
   idle_until_ms_ = manifest.idle_until_ms;

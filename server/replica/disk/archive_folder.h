@@ -21,7 +21,8 @@ class ArchiveFolder {
  public:
   // Long operations call this regularly, and end with its error.
   using Progress = std::function<Status()>;
-  ArchiveFolder(FileSystem& files, Progress progress) : files_(files), progress_(std::move(progress)) {}
+  ArchiveFolder(FileSystem& files, std::uint64_t interval_ms, Progress progress)
+      : files_(files), interval_ms_(interval_ms), progress_(std::move(progress)) {}
 
   // Creates the folder if necessary, lists it, and removes temporary files.
   [[nodiscard]] Status open(const std::string& path);
@@ -93,6 +94,7 @@ class ArchiveFolder {
   [[nodiscard]] Status write_manifest();
 
   FileSystem& files_;
+  const std::uint64_t interval_ms_;
   const Progress progress_;
   ArchiveContents contents_;
   ArchiveManifest::IdleTimes idle_until_ms_;

@@ -27,6 +27,8 @@ bool parse_manifest(const std::string& text, ArchiveManifest& manifest) {
     std::uint64_t index = 0;
     if (word == "file") {
       words >> manifest.files.emplace_back();
+    } else if (word == "interval") {
+      words >> manifest.interval_ms;
     } else if ((word == "entries" || word == "idle") && words >> index) {
       words >> (word == "entries" ? manifest.runs : manifest.idle_until_ms)[index];
     } else {
@@ -55,6 +57,7 @@ std::string ArchiveManifest::encode() const {
   for (const std::string& name : files) text << "file " << name << "\n";
   for (const auto& [first, last] : runs) text << "entries " << first << " " << last << "\n";
   for (const auto& [index, time_ms] : idle_until_ms) text << "idle " << index << " " << time_ms << "\n";
+  text << "interval " << interval_ms << "\n";
   return text.str() + checksum_line(text.str());
 }
 

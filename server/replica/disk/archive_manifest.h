@@ -22,6 +22,7 @@ struct ArchiveManifest {
   std::vector<std::string> files;               // names
   std::map<std::uint64_t, std::uint64_t> runs;  // first and last index of consecutive archived entries
   IdleTimes idle_until_ms;
+  std::uint64_t interval_ms = 0;  // after which a running node rewrites the file
 
   [[nodiscard]] std::string encode() const;
   // kCorrupt if the file is corrupt or missing.

@@ -169,6 +169,7 @@ class ArchiveRestorer {
         message += "\nRestorable " + describe(range);
       }
     }
+    if (target_.time_ms && !reached_) message += "\nLeave out --to-time to restore the newest archived state";
     return {damage.empty() && has_target ? ErrorCode::kInvalid : ErrorCode::kCorrupt, message};
   }
 

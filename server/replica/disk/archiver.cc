@@ -23,7 +23,7 @@ Archiver::Archiver(FileSystem& node_files, FileSystem& archive_files, ArchiveFee
       feed_(feed),
       options_(std::move(options)),
       say_(std::move(say)),
-      folder_(archive_files, [this] { return progress(); }) {
+      folder_(archive_files, options_.interval_us / 1000, [this] { return progress(); }) {
   view_.enabled = true;
   view_.interval_s = options_.interval_us / 1'000'000;
   feed_.publish(view_, {}, std::nullopt);
