@@ -34,6 +34,7 @@ NOT_RUN = {
         "[--name value ...]": "a synopsis",
         "the size of a snapshot": "a formula",
         "redraft-server --import": "names a tool",
+        "is not in force": "sample output",
     },
     "connect.md": dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
     "kubernetes.md": {"apiVersion": "packages/test_kubernetes.py runs it", "kubectl ": "needs Kubernetes"},
@@ -300,7 +301,7 @@ class Recipes(unittest.TestCase):
             machine.start()
             self.cluster.wait_equal()
 
-    # ---- Members
+    # ---- Members and upgrades
 
     @runs("operations.md", "redis-cli INFO raft", "redis-cli CLUSTER FORGET 4", "redis-cli CLUSTER FORGET 2")
     @runs("membership.md", "--join 10.0.0.1:7001", "CLUSTER MEET", "CLUSTER FORGET <", "CLUSTER DEMOTE <",
@@ -345,6 +346,20 @@ class Recipes(unittest.TestCase):
         self.assertEqual(self.cluster.wait_complete(), self.digest)
         self.cluster.forget(machine)
         machine.stop()
+
+    @runs("upgrade.md", "#! feature-level-max")
+    def test_holding_the_feature_level(self, line):
+        machine, original = self.follower, self.follower.configuration.read_text()
+        with machine.connect() as node:
+            level = node.info("raft")["raft_cluster_level"]
+        machine.configure(re.sub(r"\d+$", level, line))
+        machine.stop()
+        machine.start()
+        self.cluster.wait_equal()
+        machine.configuration.write_text(original)
+        with machine.connect() as node:
+            self.assertEqual(node.ask("CONFIG", "GET", "feature-level-max")[1].decode(), level)
+            node.ask("CONFIG", "SET", "feature-level-max", 0)
 
     # ---- Migration
 
