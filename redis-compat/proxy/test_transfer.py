@@ -4,6 +4,7 @@ import contextlib
 import os
 import select
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -15,7 +16,7 @@ sys.path.append(str(Path(__file__).parent))
 from cluster import SERVER, Proxied, RedisServer, wait_for  # noqa: E402
 from connection_scripts import BLOCKING  # noqa: E402
 from leaders import blocked_ids, transfer  # noqa: E402
-from resp import Connection, command  # noqa: E402
+from resp import Closed, Connection, command  # noqa: E402
 
 TRANSFERS = 50 if os.environ.get("REDRAFT_LONG") else 3
 
@@ -153,6 +154,18 @@ class Transfer(unittest.TestCase):
         self.assertEqual(self.client.ask("GET", "n"), b"3000")
         wait_for(lambda: self.cluster.wait_leader() is not self.leader, "transfer")
 
+    def test_a_client_that_closes_right_after_its_writes(self):
+        self.client.ask("PING")
+        with self.leader.connect() as direct, self.far.connect() as far:
+            direct.ask("CLIENT", "PAUSE", 60000, "WRITE")
+            self.near.signal(signal.SIGSTOP)  # so that it reads the requests and their end at once
+            self.client.send_raw(command("INCR", "n") * 100)
+            self.client.socket.shutdown(socket.SHUT_WR)
+            self.near.signal(signal.SIGCONT)
+            wait_for(lambda: direct.info("clients")["blocked_clients"] == "1", "paused writer")
+            far.ask("CLUSTER", "FAILOVER")
+        self.assertEqual([self.client.read().plain() for _ in range(100)], list(range(1, 101)))
+
     def test_a_write_without_reply_that_is_in_doubt_closes_the_connection(self):
         self.client.send_raw(command("CLIENT", "REPLY", "OFF"))
         self.block(self.client, "BLPOP", "queue", 0)
@@ -176,6 +189,17 @@ class Transfer(unittest.TestCase):
         wait_for(lambda: self.other.ask("PUBSUB", "NUMSUB", "news")[1] == 1, "subscription at the new leader")
         self.other.ask("PUBLISH", "news", "hello")
         self.assertEqual(self.client.read().plain(), [b"message", b"news", b"hello"])
+
+    def test_a_subscriber_gets_a_stream_of_messages_without_a_gap(self):
+        self.client.ask("SUBSCRIBE", "news")
+        with contextlib.suppress(Closed):
+            for number in range(300):
+                if number == 100:
+                    self.other.ask("FAILOVER")
+                self.other.ask("PUBLISH", "news", number)
+                self.assertEqual(self.client.read().plain(), [b"message", b"news", b"%d" % number])
+        self.assertGreaterEqual(number, 100)
+        wait_for(lambda: self.cluster.wait_leader() is not self.leader, "transfer")
 
     def test_a_subscriber_is_closed_only_if_it_may_have_missed_a_message(self):
         by_pattern, unaffected = self.connect(), self.connect()

@@ -45,6 +45,7 @@ bool may_need_substitute(std::string_view begun, std::size_t missing) {
 void Conversation::from_client(std::string_view bytes) {
   if (to_client_.size() < kWholeMax) bytes_in_when_read_ = bytes_in_;
   bytes_in_ += bytes.size();
+  input_ms_ = now_ms_;
   if (raw_) {
     to_leader_.append(bytes);
     return;

@@ -34,8 +34,9 @@ class Conversation {
 
   // ---- The client's side
   void from_client(std::string_view bytes);
-  // The client has half-closed its connection. Its requests no longer go to another leader: a client that has given up
-  // on a write may have made a newer one elsewhere.
+  // The client has half-closed its connection. Its requests no longer go to another leader, because a client that has
+  // given up on a write may have made a newer one elsewhere. The exception is a planned transfer, for a client that
+  // closed right after sending and so has not given up on anything.
   void hang_up();
   [[nodiscard]] bool hung_up() const { return hung_up_; }
   // The client has hung up and the leader has all its requests, so the leader's connection can be half-closed too.
@@ -154,6 +155,7 @@ class Conversation {
   void take_note(std::string_view note);
   void settle(Request& request, std::string_view reply);
   void note_leader(std::string_view redirect);
+  [[nodiscard]] bool too_late() const { return hung_up_ && (gave_up_ || !planned_); }
   [[nodiscard]] bool ends_with_leader() const;
   void doubt_what_would_be_overtaken();
   void start_over();
@@ -162,7 +164,9 @@ class Conversation {
   bool local_;
   bool by_tls_;  // the client's own connection, not the one to the leader
   std::uint64_t now_ms_ = 0;
+  std::uint64_t input_ms_ = 0;  // when the client last sent something
   bool hung_up_ = false;
+  bool gave_up_ = false;  // it waited before it hung up
   bool over_ = false;
   bool raw_ = false;      // the client's bytes are passed on unparsed: after a protocol error, and for a replica
   bool streams_ = false;  // so are the node's
@@ -181,9 +185,10 @@ class Conversation {
   // The search for the next leader.
   bool wants_another_ = false;
   bool searching_ = false;  // the last leader has refused or failed, and no other has accepted the greeting yet
+  bool planned_ = false;    // the last leader was left after it had announced a transfer
   std::string leader_;
   bool closed_ = false;                        // the last leader has closed the connection
-  bool lost_ = false;                          // the last leader has left requests or notes unsaid, or may have
+  bool lost_ = false;                          // the connection to the last leader was lost, not left
   std::optional<std::uint64_t> gap_began_ms_;  // since then no published message could reach the client
   std::uint64_t client_id_ = 0;
   std::uint32_t id_conflicts_ = 0;

@@ -25,6 +25,8 @@ constexpr std::string_view kOvertaken =
     "-INDOUBT outcome unknown: the leader went away, and a later command of the pipeline may have run\r\n";
 constexpr std::string_view kTooLate = "The leader changed before this ran, and its client had hung up";
 
+// A client that closes its connection this soon after its last request has not waited for a reply.
+constexpr std::uint64_t kImmediateClose_ms = 20;
 // A node may not have noticed yet that this client's previous connection to it is closed.
 constexpr std::uint32_t kIdConflictsMax = 20;
 
@@ -192,7 +194,8 @@ void Conversation::take_note(std::string_view note) {
 
 void Conversation::hang_up() {
   hung_up_ = true;
-  if (searching_) give_up(kTooLate);
+  gave_up_ = now_ms_ > input_ms_ + kImmediateClose_ms;
+  if (searching_ && too_late()) give_up(kTooLate);
 }
 
 // Records the fate of a request that was refused, or that came after a refused one.
@@ -245,6 +248,7 @@ void Conversation::lost() {
   }
   if (open_ && !gap_began_ms_) gap_began_ms_ = heard_ms_;
   lost_ = lost_ || open_;
+  planned_ = transferring_ = false;
   leader_.clear();
   for (; settled_ < queue_.size(); ++settled_) {
     Request& request = queue_[settled_];
@@ -292,6 +296,7 @@ void Conversation::start_over() {
     }
   }
   oldest_.interrupted = blocks;
+  if (open_ && steps_.empty()) planned_ = transferring_;
   if (open_ && !gap_began_ms_) gap_began_ms_ = now_ms_;
   settled_ = ahead_ = 0;
   parsed_ = done_;
@@ -305,7 +310,7 @@ void Conversation::start_over() {
   successor_.reset();
   open_ = greeting_ = transferring_ = raw_ = awaits_stream_ = sent_is_stale_ = proven_ = false;
   wants_another_ = searching_ = true;
-  if (hung_up_) give_up(kTooLate);
+  if (too_late()) give_up(kTooLate);
 }
 
 // Answers the oldest request, which no leader will get. If it has an id, it may have run at an earlier attempt.

@@ -30,6 +30,7 @@ net::UniqueStream connect_to_node(uv_loop_t* loop, const std::string& name) {
 void OwnNode::ask() {
   if (std::exchange(lost_, false)) {
     stream_.reset();
+    reply_.clear();
     asked_ = false;
   }
   if (asked_) return;

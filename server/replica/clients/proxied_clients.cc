@@ -90,6 +90,7 @@ void ProxiedClients::greet(Session& session, std::span<const std::uint64_t> numb
   }
   sessions.link(session, link);
   reply.simple(std::to_string(term) + ' ' + std::to_string(link.client_id) + (session.authenticated ? " 1" : " 0"));
+  if (transferring_) note(session, {"transfer"});
 }
 
 // Every node answers at once: the term, 1 if the leader is this node, and the leader's address; or null.
