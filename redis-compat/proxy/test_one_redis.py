@@ -8,7 +8,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).parent))
 
 from cluster import Proxied, wait_for  # noqa: E402
-from leaders import transfer  # noqa: E402
+from leaders import blocked_ids, transfer  # noqa: E402
 from resp import Connection  # noqa: E402
 
 
@@ -21,6 +21,18 @@ class OneRedis(unittest.TestCase):
                     client.ask("CLIENT", "MAINT_NOTIFICATIONS", "ON")
                     transfer(cluster, far)
                     self.assertEqual(client.call("PING").raw, b"+PONG\r\n")
+
+    def test_a_blocked_client_outlasts_the_removal_of_the_leader(self):
+        with Proxied() as cluster, cluster.connect() as admin:
+            port = cluster.followers()[0].proxy_port
+            with Connection(port) as waiter, Connection(port) as other:
+                waiter.send("BLPOP", "queue", 0)
+                wait_for(lambda: blocked_ids(other), "blocked client")
+                removed = other.info("raft")["raft_leader_id"]
+                admin.ask("CLUSTER", "FORGET", admin.ask("CLUSTER", "MYID"))
+                wait_for(lambda: other.info("raft")["raft_leader_id"] != removed, "new leader")
+                other.ask("RPUSH", "queue", "x")
+                self.assertEqual(waiter.read().plain(), [b"queue", b"x"])
 
     def test_a_new_client_waits_for_a_paused_or_busy_leader(self):
         with contextlib.ExitStack() as stack:

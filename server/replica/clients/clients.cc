@@ -107,9 +107,10 @@ void Clients::lead() {
   cancel_fragments();  // of an earlier term, when one turn saw the loss of leadership and its return
 }
 
-// What the log served them since the last entry that came here is not known.
+// Only an entry of this node's own term can serve its blocked clients. If it has applied its whole log, none has.
 void Clients::leave() {
-  blocked_.end_in_doubt();
+  const bool applied_all = group_.raft() != nullptr && state_.applied() == group_.raft()->last_index();
+  applied_all ? blocked_.restart() : blocked_.end_in_doubt();
   release_parked(true);
 }
 

@@ -171,10 +171,12 @@ void ProxiedClients::turn() {
   if (!std::exchange(transferring_, transferring) && transferring) {
     for (const auto& [id, session] : clients_.sessions().linked()) note(*session, {"transfer"});
   }
-  if (!must_name_successor_ || !group_.leader_known()) return;
+  if (!must_name_successor_ || !(group_.leader_known() || group_.removed())) return;
   must_name_successor_ = false;
   moves_until_us_ = now_.monotonic_us + kMovesMax_us;
-  for (const auto& [id, session] : clients_.sessions().linked()) note(*session, {"moved", leader_address(*session)});
+  for (const auto& [id, session] : clients_.sessions().linked()) {
+    note(*session, {"moved", group_.removed() ? std::string() : leader_address(*session)});
+  }
 }
 
 bool ProxiedClients::awaits_moves() const {
