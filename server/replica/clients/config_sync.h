@@ -10,7 +10,6 @@
 #include "server/replica/clients/users.h"
 #include "server/replica/group/group.h"
 #include "server/replica/host.h"
-#include "server/replica/peers/peers.h"
 #include "server/replica/settings.h"
 #include "server/replica/state/config_plan.h"
 #include "server/replica/state/config_record.h"
