@@ -36,6 +36,7 @@ void World::begin_faults() {
   recur(FaultKind::kFigureEight, plan_.figure_ms, &World::figure_eight);
   recur(FaultKind::kAmnesia, plan_.amnesia_ms, &World::forget_everything);
   recur(FaultKind::kPoison, plan_.poison_ms, &World::poison);
+  recur(FaultKind::kArchive, plan_.archive_ms, &World::disturb_an_archive);
   recur(FaultKind::kMemory, plan_.memory_ms, &World::rot_memory);
   recur(FaultKind::kOldCopy, plan_.copy_ms,
         plan_.present_copies ? &World::put_back_present_copy : &World::restore_old_copy);
@@ -236,6 +237,11 @@ void World::fail_a_disk() {
                     short_write ? testing::Fault::kIoAfterPart : testing::Fault::kIo);
 }
 
+void World::disturb_an_archive() {
+  Node& node = *nodes_[random_.below(plan_.archives)];
+  trace_.note(schedule_.now_us(), "archive", node.id(), 0, node.archive_volume->disturb(schedule_.now_us()));
+}
+
 // A frozen machine: its clocks go on (storage-faults row 18, pitfall C4).
 void World::suspend_one() {
   Node& node = any_node();
@@ -332,6 +338,7 @@ void World::heal_everything() {
   for (const auto& node : nodes_) {
     node->files().clear_faults();
     node->files().set_capacity(std::nullopt);
+    if (node->archive_volume) node->archive_volume->heal();
     node->stall_disk(false);
     node->resume();
     if (enrolled_[node->id()] && !node->up()) node->start();

@@ -123,6 +123,7 @@ void Node::start() {
                                           .seed = random_.next(),
                                           .databases = settings_.values().databases,
                                           .has_peers = joins || settings_.values().initial_cluster.size() > 1,
+                                          .archive = archive_volume ? &archive_volume->new_feed() : nullptr,
                                           .lease_us = settings_.values().lease_us()};
   Result<std::unique_ptr<replica::Storage>> storage = replica::Storage::open(files_, "/node", options);
   if (!storage) {
@@ -142,6 +143,11 @@ void Node::start() {
   replica_ = std::make_unique<replica::Replica>(settings_, *this, random_.next(), read_clocks());
   network_.process_up(id_, *this);
   load_after(random_.between(200, 20'000));
+  if (archive_volume) {
+    archive_volume->start(files_, storage_->snapshot_directory(),
+                          [this](const std::string& line) { log(replica::LogLevel::kWarning, line); });
+    step_archive();
+  }
   wake();
 }
 
@@ -203,6 +209,7 @@ void Node::finish_half_done_work() {
 void Node::end_process(bool power) {
   trace_.note(schedule_.now_us(), power ? "power cut" : "killed", id_, life_);
   watcher_.lost_process(*this);
+  if (archive_volume) archive_volume->end_process(monotonic_us(), power);
   finish_half_done_work();
   if (power) {
     files_.crash(random_.next());

@@ -17,6 +17,7 @@
 #include "server/replica/host.h"
 #include "server/replica/replica.h"
 #include "tests/base/fault_file_system.h"
+#include "tests/sim/archive_volume.h"
 #include "tests/sim/network.h"
 
 namespace redraft::sim {
@@ -104,6 +105,9 @@ class Node final : public replica::Host, public Endpoint {
     at_turn([this] { replica_->terminate(0); });
   }
 
+  // Set it before the first start. Null: the node has no archive-dir.
+  std::unique_ptr<ArchiveVolume> archive_volume;
+
   // Disk and clock faults.
   Limits limits;
   void stall_disk(bool stalled);
@@ -150,6 +154,7 @@ class Node final : public replica::Host, public Endpoint {
   void submit(replica::DiskRequest request) override;
   void submit(replica::BulkRequest request) override;
   [[nodiscard]] replica::ApplyRecord* apply_record() override { return &apply_record_; }
+  [[nodiscard]] replica::ArchiveFeed* archive() const override { return storage_->archive(); }
   void crash(replica::CrashKind kind) override;
   void pump() override;
   void wake_at(std::uint64_t monotonic_us) override { wake_us_ = monotonic_us; }
@@ -222,6 +227,7 @@ class Node final : public replica::Host, public Endpoint {
   void report_early(const replica::DiskRequest& request);
   void start_bulk();
   void finish_bulk();
+  void step_archive();
 
   const std::uint64_t id_;
   Random random_;

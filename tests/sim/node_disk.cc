@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::uint64_t kQuiet_us = 5'000;
 constexpr std::uint64_t kNoSpaceRetry_us = 200'000;
+constexpr std::uint64_t kArchivePause_us = 250'000;
 
 }  // namespace
 
@@ -133,6 +134,13 @@ void Node::finish_bulk() {
   inbox_.push_back([this, box] { replica_->bulk_done(std::move(*box)); });
   wake();
   start_bulk();
+}
+
+// ---- The archive's thread
+
+void Node::step_archive() {
+  if (!paused_ && !disk_stalled_) archive_volume->step(monotonic_us(), schedule_.now_us());
+  schedule_.after(kArchivePause_us, while_alive([this] { step_archive(); }));
 }
 
 }  // namespace redraft::sim

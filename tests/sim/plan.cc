@@ -322,6 +322,13 @@ void draw_wrong_clocks(std::uint64_t seed, Plan& plan) {
   if (random.chance(1, 5)) plan.all_clocks_ms = random.skewed(2'000, 20'000);
 }
 
+// Every run has an archive. Some have one on each machine, and half have faults of the archives' volumes.
+void draw_archives(std::uint64_t seed, Plan& plan) {
+  Random random(seed * 0xbf58476d1ce4e5b9U + 29);
+  plan.archives = random.chance(1, 4) ? plan.nodes + plan.spares : 1;
+  plan.archive_ms = rate(random, 300, 10'000);
+}
+
 }  // namespace
 
 Plan Plan::draw(std::uint64_t seed, Aim aim) {
@@ -331,6 +338,7 @@ Plan Plan::draw(std::uint64_t seed, Aim aim) {
   Plan plan = kDraws[static_cast<std::size_t>(aim)](seed);
   draw_snapshot_rate(seed, plan);
   draw_wrong_clocks(seed, plan);
+  draw_archives(seed, plan);
   plan.seed = seed;
   return plan;
 }
@@ -372,6 +380,8 @@ std::string Plan::describe() const {
   say("of the present boot", present_copies ? 1 : 0);
   say("memory", memory_ms);
   say("poison", poison_ms);
+  say("archives", archives);
+  say("archive faults", archive_ms);
   say("figure 8", figure_ms);
   say("deaf one of", deaf_one_of);
   say("quiet", quiet_ms);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "raft/raft.h"
+#include "tests/sim/archive_check.h"
 #include "tests/sim/replay.h"
 
 namespace redraft::sim {
@@ -55,6 +56,7 @@ World::World(const Plan& plan)
     node.limits.disk_high_us = plan.disk_high_us;
     node.limits.command_cost_us = plan.command_cost_us;
     node.io_threads = plan.io_threads;
+    if (id <= plan.archives) node.archive_volume = std::make_unique<ArchiveVolume>(random_.next());
   }
   for (std::uint64_t id = 1; id <= plan.clients; ++id) {
     clients_.push_back(std::make_unique<Client>(id, random_.next(), schedule_, trace_, ledger_, node_list()));
@@ -454,6 +456,25 @@ void World::check_order() {
   settled_ = replay.settled();
 }
 
+// An archive that reports "ok" must restore. Only a flipped bit may stay unnoticed until the node has read it back.
+void World::check_archives() {
+  constexpr int kAttempts = 60;
+  for (Node* node : running_nodes()) {
+    if (!node->archive_volume) continue;
+    const raft::LogIndex applied = node->replica().raft()->applied_index();
+    Verdict broken = "it does not become healthy";
+    for (int attempt = 0; attempt < kAttempts && !broken_; ++attempt, run_for(kSecond_us)) {
+      const replica::local::ArchiveView view = node->archive()->view();
+      if (!view.trouble.empty() || view.ranges.empty() || view.ranges.back().last_index < applied.value) continue;
+      broken = check_archive(*node, observer.entries(), poisoner_ == nullptr, random_);
+      if (!broken || !node->archive_volume->has_flipped_bits()) break;
+    }
+    if (!broken) continue;
+    break_off("the archive of node " + std::to_string(node->id()) + ": " + *broken + " " +
+              node->archive()->view().trouble);
+  }
+}
+
 Outcome World::run() {
   if (set_up()) {
     begin_load();
@@ -464,6 +485,7 @@ Outcome World::run() {
     faults_on_ = false;
     if (!broken_) end_load();
     if (!broken_) check_order();
+    if (!broken_) check_archives();
   }
   Outcome outcome;
   outcome.broken = broken_;

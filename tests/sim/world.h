@@ -42,11 +42,12 @@ inline constexpr std::array<std::string_view, 11> kAimNames{
     "all", "crashes", "elections", "reads", "rot", "members", "audits", "copies", "proxies", "threads", "poison"};
 
 // What happens again and again, by the words of the summary.
-inline constexpr std::array<std::string_view, 30> kFaultNames{
+inline constexpr std::array<std::string_view, 31> kFaultNames{
     "kill",       "power",         "power of many",   "pause",       "partition",  "one way",  "reset",     "slow link",
     "disk stall", "disk error",    "clock",           "hang up",     "terminate",  "suspend",  "disk full", "bit flip",
     "old file",   "freeze",        "bridge",          "members",     "wipe",       "figure 8", "amnesia",   "memory",
-    "old copy",   "fallen leader", "aimed power cut", "deaf leader", "all clocks", "poison"};
+    "old copy",   "fallen leader", "aimed power cut", "deaf leader", "all clocks", "poison",
+    "archive"};
 enum class FaultKind : std::uint8_t {
   kKill,
   kPower,
@@ -78,6 +79,7 @@ enum class FaultKind : std::uint8_t {
   kDeafLeader,
   kAllClocks,
   kPoison,
+  kArchive,
 };
 using FaultCounts = std::array<std::uint64_t, kFaultNames.size()>;
 
@@ -127,6 +129,7 @@ struct Plan {
   bool present_copies = false;      // ... or of the present one, which nobody can tell by its number
   std::uint64_t memory_ms = 0;      // a value in memory is another one, once in a life
   std::uint64_t poison_ms = 0;      // a client sends a command that crashes nodes
+  std::uint64_t archive_ms = 0;     // an archive's volume fails, hangs, or loses files
   bool one_down_at_end = false;     // liveness is asked of a majority
 
   // One of so many promises (votes, candidacies, acknowledgements of entries) is followed at once by a power cut.
@@ -156,6 +159,7 @@ struct Plan {
   bool leases = false;                // read-mode lease
   std::uint64_t command_cost_us = 0;  // what a node is busy for at most with one read or one entry's commands
   std::uint64_t io_threads = 0;       // beside the main one
+  std::uint64_t archives = 0;         // so many machines, from the first on, have an archive
 
   Bug bug = Bug::kNone;
   planted::Bug planted = planted::Bug::kNone;
@@ -240,6 +244,7 @@ class World final : public Node::Watcher {
   void end_load();
   void stay_calm();
   void check_order();
+  void check_archives();
 
   // faults.cc
   void begin_faults();
@@ -250,6 +255,7 @@ class World final : public Node::Watcher {
   void cut_power_of_one();
   void cut_power_of_many();
   void pause_one();
+  void disturb_an_archive();
   void partition();
   void cut_one_way();
   void reset_one();

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "server/replica/disk/archiver.h"
+#include "tests/base/fault_file_system.h"
+#include "tests/base/random.h"
+
+namespace redraft::sim {
+
+// The volume of one machine's archive-dir with its faults, and the production Archiver while a process runs.
+class ArchiveVolume {
+ public:
+  static constexpr const char* kPath = "/archive";
+
+  explicit ArchiveVolume(std::uint64_t seed);
+
+  // A process calls these in this order.
+  [[nodiscard]] replica::ArchiveFeed& new_feed();
+  void start(FileSystem& node_files, const std::string& snapshots, replica::Archiver::Say say);
+  void step(std::uint64_t monotonic_us, std::uint64_t schedule_us);
+  void end_process(std::uint64_t monotonic_us, bool power);
+
+  // Injects one fault and returns its name.
+  std::string disturb(std::uint64_t schedule_us);
+  void heal();
+
+  [[nodiscard]] testing::FaultFileSystem& files() { return files_; }
+  [[nodiscard]] bool has_flipped_bits() const { return has_flipped_bits_; }
+
+ private:
+  std::string damage_a_file();
+  std::string put_back_a_copy();
+  void remove_all();
+
+  testing::Random random_;
+  const std::uint64_t interval_us_;
+  const std::uint64_t backlog_;
+  const std::uint64_t keep_ms_;
+  testing::FaultFileSystem files_;
+  std::unique_ptr<replica::ArchiveFeed> feed_;
+  std::unique_ptr<replica::Archiver> archiver_;
+  std::uint64_t hangs_until_us_ = 0;
+  std::uint64_t full_until_us_ = 0;
+  std::map<std::string, std::string> copy_;  // of all files at an earlier time
+  bool has_flipped_bits_ = false;
+};
+
+}  // namespace redraft::sim
