@@ -92,11 +92,12 @@ class OneNode(ArchivingNode):
             self.assertEqual(restored.digest(), abandoned)
 
     def test_an_emptied_volume_is_filled_again(self):
-        self.write("a")
+        self.write("a", 30, 100_000)  # more than one segment
         with self.cluster.connect() as connection:
             connection.ask("SAVE")
         self.wait_archived()
-        next(self.archive.iterdir()).rename(self.cluster.directory / "unmounted")
+        for path in list(self.archive.glob("*/*")):
+            path.unlink(missing_ok=True)
         self.write("b")
         self.assert_restores()
         self.assertNotEqual(archive_info(self.node)["archive_lost_files"], "0")

@@ -350,6 +350,7 @@ TEST(Archive, BeginsANewTimelineWhenACopyOfTheDirectoryTakesAnotherCourse) {
     EXPECT_EQ(expect_healthy(files, node), std::to_string(last) + "-100");
     EXPECT_EQ(node.view().folder, old_folder + "-timeline2");
     EXPECT_EQ(files_in(files, old_folder), old_files);
+    EXPECT_EQ(check(files).lines.front(), "Earlier timeline, not checked: " + old_folder);
     EXPECT_EQ(restore(files, to_time(10), node).value(), 10U);
   }
 }

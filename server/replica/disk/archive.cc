@@ -14,6 +14,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::string_view kTimelineInfix = "-timeline";
+constexpr std::uint64_t kTimelinesListedMax = 1000;
 
 bool is_archive(FileSystem& files, const std::string& path) {
   const auto names = files.list(path);
@@ -80,6 +81,23 @@ void describe_ranges(const ArchiveContents& contents, ArchiveReport& report) {
   } else if (report.ranges.back().last_index < contents.last_index()) {
     report.damage.push_back(contents.folder + ": the entries after " + std::to_string(report.ranges.back().last_index) +
                             " cannot be restored, because no snapshot follows the gap there");
+  }
+}
+
+// Lists the node's other timelines beside `folder`, from their file names alone.
+void describe_other_timelines(FileSystem& files, const std::string& folder, ArchiveReport& report) {
+  const Timeline own = parse_timeline_name(folder.substr(0, folder.find_last_not_of('/') + 1));
+  for (std::uint64_t number = 1; number <= kTimelinesListedMax; ++number) {
+    if (number == own.number) continue;
+    const std::string other = timeline_name(own.node_name, number);
+    const Result<ArchiveContents> contents = ArchiveContents::list(files, other);
+    if (!contents && number > own.number) return;
+    if (!contents) continue;
+    const Result<ArchiveManifest> manifest = ArchiveManifest::read(files, other);
+    report.lines.push_back((number < own.number ? "Earlier" : "Later") + (" timeline, not checked: " + other));
+    for (const RestorableRange& range : contents->ranges(idle_times_of(manifest))) {
+      report.lines.push_back("  " + describe(range));
+    }
   }
 }
 
@@ -151,6 +169,7 @@ Result<ArchiveReport> report_archive(FileSystem& files, const std::string& folde
   if (!contents) return contents.error();
   ArchiveReport report;
   report.damage = manifest ? contents->missing(*manifest) : std::vector{manifest.error().message};
+  describe_other_timelines(files, folder, report);
   report.lines.push_back("Archive " + folder);
   if (Status verified = verify_snapshots(files, *contents); !verified) return verified.error();
   for (const ArchiveContents::Unreadable& file : contents->unreadable) report.damage.push_back(file.error.message);
@@ -162,7 +181,7 @@ Result<ArchiveReport> report_archive(FileSystem& files, const std::string& folde
   for (std::string& line : verify_logs(files, *contents)) report.damage.push_back(std::move(line));
   report.lines.push_back("Log: " + std::to_string(log_files) + " pieces, up to entry " +
                          std::to_string(contents->logs.empty() ? 0 : contents->logs.back().last));
-  report.ranges = contents->ranges(manifest ? manifest->idle_until_ms : ArchiveManifest::IdleTimes());
+  report.ranges = contents->ranges(idle_times_of(manifest));
   describe_ranges(*contents, report);
   return report;
 }

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/hex.h"
 #include "base/format_utc.h"
+#include "base/hex.h"
 #include "snapshot/codec.h"
 #include "snapshot/snapshot_reader.h"
 

@@ -48,7 +48,7 @@ Status ArchiveFolder::open(const std::string& path) {
   contents_ = std::move(*contents);
   const Result<ArchiveManifest> manifest = ArchiveManifest::read(files_, path);
   if (!manifest && manifest.error().code != ErrorCode::kCorrupt) return manifest.error();
-  idle_until_ms_ = manifest ? manifest->idle_until_ms : ArchiveManifest::IdleTimes();
+  idle_until_ms_ = idle_times_of(manifest);
   missing_at_open_ = manifest ? contents_.missing(*manifest) : std::vector<std::string>();
   if (contents_.unreadable.empty()) return Done{};
   return quarantine(contents_.unreadable.front().path, contents_.unreadable.front().error);

@@ -29,4 +29,9 @@ struct ArchiveManifest {
   [[nodiscard]] static Result<ArchiveManifest> read(FileSystem& file_system, const std::string& folder);
 };
 
+// Empty if the manifest could not be read.
+[[nodiscard]] inline ArchiveManifest::IdleTimes idle_times_of(const Result<ArchiveManifest>& manifest) {
+  return manifest ? manifest->idle_until_ms : ArchiveManifest::IdleTimes();
+}
+
 }  // namespace redraft::replica

@@ -165,7 +165,7 @@ class ArchiveRestorer {
     if (!damage.empty() || !contents_.legacy.empty()) {
       message += "\n--check lists the ranges that can be restored";
     } else {
-      for (const RestorableRange& range : contents_.ranges(manifest_ ? manifest_->idle_until_ms : IdleTimes())) {
+      for (const RestorableRange& range : contents_.ranges(idle_times_of(manifest_))) {
         message += "\nRestorable " + describe(range);
       }
     }
@@ -204,8 +204,6 @@ class ArchiveRestorer {
     const auto later = std::ranges::upper_bound(snapshots, moment_.index.value, {}, &ArchivedSnapshot::index);
     return raft::LogIndex{snapshots.end() - later >= 2 ? later[1].index : ~std::uint64_t{0}};
   }
-
-  using IdleTimes = ArchiveManifest::IdleTimes;
 
   FileSystem& files_;
   const ArchiveContents& contents_;

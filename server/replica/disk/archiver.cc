@@ -12,7 +12,8 @@ namespace {
 
 constexpr std::uint64_t kArchiveRetry_us = 1'000'000;
 constexpr std::uint64_t kCorruptSnapshotRetry_us = 2'000'000;
-constexpr std::uint64_t kScrubBytesPerInterval = std::uint64_t{4} << 20;
+constexpr std::uint64_t kScrubBytesPerSurvey = std::uint64_t{4} << 20;
+constexpr std::uint64_t kSurveyPausePerFile_us = 100;  // a folder with very many files is listed less often
 constexpr std::uint64_t kRecordsPerProgress = 64;
 
 }  // namespace
@@ -46,7 +47,8 @@ void Archiver::step(std::uint64_t now_us) {
 }
 
 bool Archiver::pass_is_due(const Snapshots& snapshots) const {
-  if (!session_ || view_.starting || !view_.trouble.empty() || now_us_ >= next_interval_us_) return true;
+  if (!session_ || view_.starting || !view_.trouble.empty()) return true;
+  if (now_us_ >= std::min(next_interval_us_, next_survey_us_)) return true;
   const bool segment_is_full =
       !offer_.pieces.empty() && session_->cursor.position.segment < offer_.pieces.back().segment;
   const bool new_snapshot = !snapshots.empty() && !session_->copied.contains(snapshots.front().path) &&
@@ -55,7 +57,8 @@ bool Archiver::pass_is_due(const Snapshots& snapshots) const {
 }
 
 Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapshots) {
-  if (Status opened = session_ ? notice_changes() : open_folder(); !opened) return opened.error();
+  if (Status surveyed = survey(); !surveyed) return surveyed.error();
+  next_interval_us_ = now_us_ + options_.interval_us;
   if (Status copied = copy_all(snapshots); !copied) return copied.error();
   if (session_->diverged) {
     folder_.discard_unfinished();
@@ -64,9 +67,6 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
     ++view_.timeline;
     if (Status opened = open_folder(); !opened) return opened.error();
   }
-  const bool interval_is_over = now_us_ >= next_interval_us_;
-  if (Status intact = folder_.scrub(interval_is_over ? kScrubBytesPerInterval : 0); !intact) return intact.error();
-  if (interval_is_over) next_interval_us_ = now_us_ + options_.interval_us;
 
   // The manifest is left as it is while there is a problem, so that --check and --restore see what is missing.
   const std::optional<Problem> problem = find_problem(snapshots);
@@ -81,6 +81,17 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
 }
 
 // ---- The folder
+
+// Checks that the folder has what this object believes, and that the files can be read.
+Status Archiver::survey() {
+  const bool due = now_us_ >= next_survey_us_;
+  if (session_ && !due && view_.trouble.empty() && folder_.manifest_exists()) return Done{};
+  if (Status opened = session_ ? notice_changes() : open_folder(); !opened) return opened;
+  if (Status intact = folder_.scrub(due ? kScrubBytesPerSurvey : 0); !intact) return intact;
+  const std::uint64_t pause_us = folder_.contents().logs.size() * kSurveyPausePerFile_us;
+  if (due) next_survey_us_ = now_us_ + std::max(options_.interval_us, pause_us);
+  return Done{};
+}
 
 // Continues the newest timeline, and reads the node's log again from its beginning.
 Status Archiver::open_folder() {

@@ -65,6 +65,7 @@ class Archiver {
 
   [[nodiscard]] bool pass_is_due(const Snapshots& snapshots) const;
   [[nodiscard]] Result<std::optional<Problem>> pass(const Snapshots& snapshots);
+  [[nodiscard]] Status survey();
   [[nodiscard]] Status open_folder();
   [[nodiscard]] Status notice_changes();
   [[nodiscard]] Status copy_all(const Snapshots& snapshots);
@@ -95,8 +96,9 @@ class Archiver {
   std::optional<Session> session_;  // empty: the folder has to be opened
   std::uint64_t retry_us_ = 0;      // no pass before this time
   std::uint64_t next_interval_us_ = 0;
-  std::uint64_t next_recheck_us_ = 0;
-  std::set<std::string> corrupt_;  // paths of the node's snapshots that could not be copied
+  std::uint64_t next_survey_us_ = 0;
+  std::uint64_t next_recheck_us_ = 0;  // of the snapshots in `corrupt_`
+  std::set<std::string> corrupt_;      // paths of the node's snapshots that could not be copied
 
   local::ArchiveView view_;
   wal::Position restorable_;        // the node's log before this position can be restored
