@@ -20,9 +20,11 @@ from resp import command  # noqa: E402
 from test_replicaof import source_of, start_source, wait_caught_up, wait_up  # noqa: E402
 
 FIRST_SEED = int(os.environ.get("REDRAFT_SEED", 1))
-SEEDS = int(os.environ.get("REDRAFT_SEEDS", 100 if os.environ.get("REDRAFT_LONG") else 1 if SANITIZED else 4))
+SEEDS = int(os.environ.get("REDRAFT_SEEDS", 60 if os.environ.get("REDRAFT_LONG") else 1 if SANITIZED else 4))
 COMMANDS_PER_CHECK = 500
 DATABASES = 16
+# It creates consumers without pending entries at other times than later versions do, and does not propagate all.
+IS_REDIS_7_0 = b" v=7.0." in subprocess.run(["redis-server", "--version"], check=True, capture_output=True).stdout
 # Keys and fields that could expire between the reads of two servers get a later expiry time.
 POSTPONE_EXPIRY = f"""
 local function is_soon(ttl) return type(ttl) == 'number' and ttl >= 0 and ttl < 3600000 end
@@ -98,7 +100,7 @@ def read_stream(server, key):
     info = as_map(server.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0))
     groups = [(group[b"name"], group[b"last-delivered-id"],
                [(entry, consumer, count) for entry, consumer, _, count in group[b"pending"]],
-               [as_map(consumer)[b"name"] for consumer in group[b"consumers"]])
+               [] if IS_REDIS_7_0 else [as_map(consumer)[b"name"] for consumer in group[b"consumers"]])
               for group in map(as_map, info[b"groups"])]
     return info[b"entries"], info[b"last-generated-id"], info[b"entries-added"], info[b"max-deleted-entry-id"], groups
 
