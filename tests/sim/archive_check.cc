@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "raft/raft.h"
 #include "server/replica/disk/archive.h"
 #include "server/replica/state/state_machine.h"
 
