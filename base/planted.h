@@ -6,8 +6,8 @@
 #include <string_view>
 
 // Bugs that systems of this kind have had, planted where they would be made, so that the tests are tested: the
-// simulation must find each (docs/testing.md). They exist only in a build with -DREDRAFT_PLANTED=ON, where one of them
-// is switched on by name at run time; in every other build `is` is constant and the compiler removes them.
+// simulation must find each (docs/internals/testing.md). They exist only in a build with -DREDRAFT_PLANTED=ON, where
+// one of them is switched on by name at run time; in every other build `is` is constant and the compiler removes them.
 namespace redraft::planted {
 
 enum class Bug : std::uint8_t {
@@ -32,7 +32,7 @@ enum class Bug : std::uint8_t {
   kRestartedVoterVotesAtOnce,  // pitfall C5
   kIncarnationUnchecked,       // storage-faults row 16
   kForgottenNotTold,           // storage-faults row 16
-  kSkipAnswered,               // docs/decisions/0021-poison-commands.md
+  kSkipAnswered,               // docs/internals/decisions/0021-poison-commands.md
 };
 
 struct Name {

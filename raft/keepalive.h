@@ -8,7 +8,7 @@
 namespace redraft::raft {
 
 // The message by which a node that is too busy to step Raft tells member `to` that it is alive: a leader tells every
-// member, a follower tells its leader (docs/decisions/0020-keepalives.md).
+// member, a follower tells its leader (docs/internals/decisions/0020-keepalives.md).
 //
 // Both are ordinary messages with every field but the term left at zero. They restart an election timer or satisfy
 // check-quorum. They acknowledge no entry, confirm no ReadIndex round and neither ask for nor grant a lease, so they

@@ -8,7 +8,8 @@
 #include "base/result.h"
 #include "snapshot/format.h"
 
-// The bytes of docs/snapshot-format.md, without input or output. Messages of errors name no file; the caller does.
+// The bytes of docs/internals/snapshot-format.md, without input or output. Messages of errors name no file; the caller
+// does.
 namespace redraft::snapshot {
 
 inline constexpr std::uint32_t kFormatVersion = 1;

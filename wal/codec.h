@@ -10,7 +10,7 @@
 #include "base/result.h"
 #include "wal/record.h"
 
-// The bytes of docs/wal-format.md: segment headers and record headers, and nothing that does input or output.
+// The bytes of docs/internals/wal-format.md: segment headers and record headers, and nothing that does input or output.
 namespace redraft::wal {
 
 inline constexpr std::uint32_t kFormatVersion = 1;

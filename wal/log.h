@@ -60,9 +60,9 @@ struct Recovery {
   std::optional<Cut> cut;
 };
 
-// The write-ahead log of one group: numbered records of bytes in a directory of segment files; docs/wal-format.md has
-// the bytes. Knows no terms and no indexes. Not thread-safe: after `open` one thread, the disk thread, calls
-// everything.
+// The write-ahead log of one group: numbered records of bytes in a directory of segment files;
+// docs/internals/wal-format.md has the bytes. Knows no terms and no indexes. Not thread-safe: after `open` one thread,
+// the disk thread, calls everything.
 //
 // Errors. ErrorCode::kNoSpace from `append` leaves the log as it was before the call and usable (row 7). Any other
 // error of a writing call is final: the caller ends the process (rows 5, 6); the log refuses every later call with the

@@ -14,7 +14,7 @@ namespace redraft::wal {
 
 // A small value that is replaced as a whole and survives the damage of either of its two copies: term and vote, the
 // node's identity. A new value goes to one slot, is synced, and then to the other, so that once `write` has returned
-// the loss of one slot can not bring an older value back. Bytes: docs/wal-format.md. Not thread-safe.
+// the loss of one slot can not bring an older value back. Bytes: docs/internals/wal-format.md. Not thread-safe.
 class TwoSlotFile {
  public:
   static constexpr std::size_t kValueSizeMax = 4000;

@@ -205,7 +205,7 @@ class Tools(unittest.TestCase):
                       "exp_samples": [{"labels": f'{{alertname="RedraftArchive{alert}"}}', "value": 1}] * bool(alert)}]}
                  for alert, series in cases]
         path = self.folder / "tests.json"
-        path.write_text(json.dumps({"rule_files": [str(ROOT / "docs/monitoring/alerts.yml")], "tests": tests}))
+        path.write_text(json.dumps({"rule_files": [str(ROOT / "docs/operate/monitoring/alerts.yml")], "tests": tests}))
         done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 

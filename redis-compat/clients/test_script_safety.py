@@ -1,4 +1,4 @@
-"""Scripts that crash a plain Lua 5.1.5 get an error from real nodes (docs/lua-safety.md)."""
+"""Scripts that crash a plain Lua 5.1.5 get an error from real nodes (docs/internals/lua-safety.md)."""
 
 import unittest
 

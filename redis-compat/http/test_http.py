@@ -13,7 +13,7 @@ import unittest
 from cluster import ROOT, Cluster, Process, free_ports, wait_for
 from http_port import get
 
-MONITORING = ROOT / "docs/monitoring"
+MONITORING = ROOT / "docs/operate/monitoring"
 # `promtool check metrics` objects to their names, and they say nothing about redraft.
 LEFT_OUT = re.compile(r"redis_(exporter_|target_|last_key_groups_|.*_sec$|.*_ms(_total)?$)|(go|process|promhttp)_")
 

@@ -1,4 +1,5 @@
-"""HAProxy in front, as docs/connect.md has it: clients of one address go on when a node is killed or stopped."""
+"""HAProxy in front, as docs/develop/connect.md has it: clients of one address go on when a node is killed or
+stopped."""
 
 import shutil
 import signal
@@ -12,8 +13,8 @@ from resp import Connection
 
 
 def documented():
-    """The configuration in docs/connect.md."""
-    page = (ROOT / "docs/connect.md").read_text()
+    """The configuration in docs/develop/connect.md."""
+    page = (ROOT / "docs/develop/connect.md").read_text()
     begin = page.index("    defaults\n")
     end = page.index("\n\n", page.index("    listen followers\n"))
     return "\n".join(line[4:] for line in page[begin:end].splitlines())

@@ -29,7 +29,7 @@ def recipes_in(page):
 
 @functools.cache
 def all_recipes():
-    pages = [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))]
+    pages = [ROOT / "README.md", *sorted(ROOT.glob("docs/*/*.md"))]
     return [Recipe(page.name, text) for page in pages for text in dict.fromkeys(recipes_in(page.read_text()))]
 
 

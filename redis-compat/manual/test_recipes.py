@@ -40,7 +40,7 @@ NOT_RUN = {
     "kubernetes.md": {"apiVersion": "packages/test_kubernetes.py runs it", "kubectl ": "needs Kubernetes"},
     "locks.md": {"UPDATE printer": "SQL for the application's own database"},
     "monitoring.md": {"promtool check metrics": "http/test_http.py runs it"},
-    "operations.md": {
+    "deploy.md": {
         "ninja -C build/release package": "packages/test_debian.py runs it",
         "apt install ": "packages/test_debian.py installs the package; released/test_released.py replaces nodes",
         "redraft-server@7001": "packages/test_debian.py runs it",
@@ -85,7 +85,7 @@ class Recipes(unittest.TestCase):
     names = itertools.count()
 
     @classmethod
-    @runs("operations.md", "systemctl enable --now redraft-server")
+    @runs("deploy.md", "systemctl enable --now redraft-server")
     def setUpClass(cls, first_start):
         cls.cluster = cluster = PackagedCluster()
         cls.addClassCleanup(cluster.__exit__, None)
@@ -97,7 +97,7 @@ class Recipes(unittest.TestCase):
             cluster.paste(machine, first_start)
         cluster.wait_complete()
         with cluster.connect() as node:
-            rules = re.search(r"the user needs\s`(.*?)`", (ROOT / "docs/backup.md").read_text())[1]
+            rules = re.search(r"the user needs\s`(.*?)`", (ROOT / "docs/operate/backup.md").read_text())[1]
             node.ask("ACL", "SETUSER", "backup", "on", ">secret-of-backup", *rules.split())
         replaced = cluster.followers()[0]
         cluster.add_machine(f"join 127.0.0.1:{cluster.wait_leader().port}").start()
@@ -247,7 +247,7 @@ class Recipes(unittest.TestCase):
         self.assert_survives_the_loss_of(first)
 
     @runs("backup.md", "--dir /var/lib/redraft")
-    @runs("operations.md", "$a join")
+    @runs("deploy.md", "$a join")
     def test_restore_on_packaged_machines(self, restore, join):
         file, machine = self.backup(), self.follower
         self.ask("SET", "lost", "since the backup")
@@ -260,7 +260,7 @@ class Recipes(unittest.TestCase):
         self.assertTrue(list(machine.root.glob("var/lib/redraft.*/identity")))
         self.join_again(join, machine)
 
-    @runs("operations.md", "/tmp/node-2", "--recover /var/lib/redraft --yes", "$a join")
+    @runs("deploy.md", "/tmp/node-2", "--recover /var/lib/redraft --yes", "$a join")
     def test_majority_is_lost(self, compare, recover, join):
         survivor = self.follower
         for machine in self.cluster.nodes:
@@ -303,7 +303,7 @@ class Recipes(unittest.TestCase):
 
     # ---- Members and upgrades
 
-    @runs("operations.md", "redis-cli INFO raft", "redis-cli CLUSTER FORGET 4", "redis-cli CLUSTER FORGET 2")
+    @runs("deploy.md", "redis-cli INFO raft", "redis-cli CLUSTER FORGET 4", "redis-cli CLUSTER FORGET 2")
     @runs("membership.md", "--join 10.0.0.1:7001", "CLUSTER MEET", "CLUSTER FORGET <", "CLUSTER DEMOTE <",
           "CLUSTER PROMOTE <")
     @runs("configuration.md", "CLUSTER FORGET")
@@ -415,7 +415,7 @@ class Recipes(unittest.TestCase):
     @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed")
     @runs("monitoring.md", "scrape_configs")
     def test_prometheus(self, configuration):
-        folder = shutil.copytree(ROOT / "docs/monitoring", self.new_path())
+        folder = shutil.copytree(ROOT / "docs/operate/monitoring", self.new_path())
         (folder / "prometheus.yml").write_text(configuration)
         subprocess.run(["promtool", "check", "config", folder / "prometheus.yml"], check=True, timeout=60,
                        stdout=subprocess.DEVNULL)

@@ -1,4 +1,4 @@
-"""Recipes of docs/operations.md that no other test runs."""
+"""Recipes of docs/operate that no other test runs."""
 
 import shutil
 import subprocess

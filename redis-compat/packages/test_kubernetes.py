@@ -1,4 +1,4 @@
-"""The manifest of docs/kubernetes.md, without a Kubernetes: its parts fit together, and three nodes with its
+"""The manifest of docs/operate/kubernetes.md, without a Kubernetes: its parts fit together, and three nodes with its
 configuration and arguments keep their data through restarts with new addresses."""
 
 import contextlib
@@ -11,7 +11,7 @@ import yaml
 from cluster import ROOT, SERVER, wait_for
 from membership.machines import Machines, OwnNetwork, permitted
 
-PAGE = (ROOT / "docs/kubernetes.md").read_text()
+PAGE = (ROOT / "docs/operate/kubernetes.md").read_text()
 MANIFEST = {(part["kind"], part["metadata"]["name"]): part
             for part in yaml.safe_load_all(re.search("```yaml\n(.*?)```", PAGE, re.DOTALL)[1])}
 CLUSTER = MANIFEST["StatefulSet", "redraft"]["spec"]

@@ -296,7 +296,7 @@ def canonical(name):
 
 
 def without_effect():
-    manual = (ROOT / "docs/configuration.md").read_text()
+    manual = (ROOT / "docs/reference/configuration.md").read_text()
     return re.findall(r"`([\w-]+)`", manual.split("These are accepted and do nothing:")[1].split("\n\n")[0])
 
 

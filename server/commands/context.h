@@ -107,7 +107,7 @@ class Context {
   bool may_block = true;              // false in EXEC and scripts: blocking commands act as if timed out
   bool from_script = false;
   // A Redis has already accepted the command: it comes from the source of REPLICAOF or from an append-only file. Limits
-  // and syntax rules for clients are waived (docs/migrate.md, "Commands of the source").
+  // and syntax rules for clients are waived (docs/operate/migrate.md, "Commands of the source").
   bool from_source = false;
   MemoryBudget* budget = nullptr;  // nullptr: no limit applies (memory_claims.h)
   // Where a read that waits on its own node leaves what it waits for (XREAD BLOCK, waiters.h), with `blocked` set;

@@ -21,9 +21,9 @@ struct Reply;
 
 namespace redraft::commands {
 
-// What applied commands do, as commands that do the same on a Redis that follows (docs/decisions/0016-effects.md). A
-// command goes as it came where that depends on nothing but its key; SPOP and the like go as what they did; of all
-// others the keys' new values are sent.
+// What applied commands do, as commands that do the same on a Redis that follows
+// (docs/internals/decisions/0016-effects.md). A command goes as it came where that depends on nothing but its key; SPOP
+// and the like go as what they did; of all others the keys' new values are sent.
 class Effects final : public store::Observer {
  public:
   // Gets whole commands in RESP. What belongs together comes at once, in MULTI and EXEC.

@@ -6,7 +6,7 @@ namespace redraft::commands {
 
 // What an entry does must not depend on which release applies it. So a command that comes to store something else than
 // it did asks `Context::level`, which is the entry's: the leader writes the highest level that all members know
-// (docs/entry-payload.md).
+// (docs/internals/entry-payload.md).
 enum FeatureLevel : std::uint8_t {
   kFirstLevel = 1,
   // SORT's BY and GET need the right to read every key; who is served after a blocking pop needs its rights then; too

@@ -8,7 +8,7 @@ class Store;
 
 namespace redraft::commands {
 
-// maxmemory and the bounds that follow from it (docs/configuration.md, "Memory").
+// maxmemory and the bounds that follow from it (docs/reference/configuration.md, "Memory").
 struct MemoryLimit {
   std::uint64_t bytes = 0;  // 0: no limit
 

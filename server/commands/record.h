@@ -40,9 +40,9 @@ constexpr AnyHandler in_session(Where where) {
 // A container, which is called by its subcommands only.
 inline constexpr AnyHandler kSubcommands{Where::kLocal, nullptr, true};
 
-// All there is to say about a command. COMMAND, ACL, arity errors, redirects, docs/commands.md and the dispatch come
-// from it. Records are in table/, one file for a family, sorted by name. Versions, tips, keys and arguments are those
-// of Redis 7.2; the sentences are ours.
+// All there is to say about a command. COMMAND, ACL, arity errors, redirects, docs/reference/commands.md and the
+// dispatch come from it. Records are in table/, one file for a family, sorted by name. Versions, tips, keys and
+// arguments are those of Redis 7.2; the sentences are ours.
 struct Record {
   CommandId id;           // never changes, see command_id.h
   std::string_view name;  // lower case; of a subcommand "container|sub"
@@ -60,7 +60,7 @@ struct Record {
   std::string_view history = {};     // lines "<version> <text>"
   std::string_view deprecated = {};  // "<version> <what to use instead>"
   bool system = false;               // internal, not meant for clients
-  std::string_view differs = {};     // from Redis 7.2, for docs/commands.md
+  std::string_view differs = {};     // from Redis 7.2, for docs/reference/commands.md
   // The command is unknown until all members know this level (feature_level.h), since its entries would stop the
   // others.
   std::uint8_t level = kFirstLevel;

@@ -15,7 +15,8 @@ namespace redraft::commands {
 class Context;
 class ScriptHost;
 
-// What a script does is in its entry: every node runs it (redis-semantics, "Scripts"; docs/decisions/0007-lua.md).
+// What a script does is in its entry: every node runs it (redis-semantics, "Scripts";
+// docs/internals/decisions/0007-lua.md).
 
 // How a script call should run.
 enum class ScriptPath : std::uint8_t {

@@ -17,9 +17,9 @@ struct Door {
   bool optional = false;
 };
 
-// The HTTP port of a node: metrics, health and the status page (docs/monitoring.md). It reads and changes nothing. All
-// of it runs on one thread of its own, which talks to the node as a client through `node_socket`, the name of an
-// abstract unix socket; no memory is shared, and neither side waits for the other.
+// The HTTP port of a node: metrics, health and the status page (docs/operate/monitoring.md). It reads and changes
+// nothing. All of it runs on one thread of its own, which talks to the node as a client through `node_socket`, the name
+// of an abstract unix socket; no memory is shared, and neither side waits for the other.
 class HttpPort {
  public:
   // Errors are sentences for the operator. `show_arguments` is the directive http-show-arguments.

@@ -6,7 +6,7 @@
 
 namespace redraft::http {
 
-// What the status page shows, as JSON (docs/monitoring.md). Keys and values appear only with `show_arguments`.
+// What the status page shows, as JSON (docs/operate/monitoring.md). Keys and values appear only with `show_arguments`.
 [[nodiscard]] std::string status_json(const History& history, History::Clock::time_point now, bool show_arguments);
 
 }  // namespace redraft::http

@@ -12,9 +12,9 @@
 
 namespace redraft::net {
 
-// Clients while a script keeps the thread (docs/decisions/0008-busy-scripts.md). The main loop must not be run from
-// inside one of its own callbacks, so this asks the kernel itself: which idle clients have sent something, and who
-// wants to connect. Holds nothing between two calls. Lives on the main loop's thread.
+// Clients while a script keeps the thread (docs/internals/decisions/0008-busy-scripts.md). The main loop must not be
+// run from inside one of its own callbacks, so this asks the kernel itself: which idle clients have sent something, and
+// who wants to connect. Holds nothing between two calls. Lives on the main loop's thread.
 class BusyClients {
  public:
   // All outlive it.

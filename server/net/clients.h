@@ -31,8 +31,9 @@ class Clients {
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
 
-  // Gives the process so many more threads for the clients' sockets (docs/decisions/0015-io-threads.md). They have them
-  // only while at least `crowd` clients are served in a turn, so that one that is alone crosses no thread; 0: always.
+  // Gives the process so many more threads for the clients' sockets (docs/internals/decisions/0015-io-threads.md). They
+  // have them only while at least `crowd` clients are served in a turn, so that one that is alone crosses no thread; 0:
+  // always.
   void start_threads(uv_loop_t* loop, std::size_t count, std::uint64_t crowd);
 
   // A connection of a listener; `unix_path` is empty for TCP. Refused with Redis's words past maxclients, and by
@@ -92,7 +93,7 @@ class Clients {
   void count_unsent(Client& client);
   [[nodiscard]] io::Threads& threads() { return *threads_; }
   // Bytes came: too many for the limit, or so many behind a request that has to wait that its socket waits too. TCP
-  // then makes the client wait (architecture, "Back-pressure, never a drop"). Past client-memory-max for all clients
+  // then makes the client wait (architecture, "Backpressure"). Past client-memory-max for all clients
   // together, of those with a longer unfinished request only one is read at a time.
   void check_input(Client& client);
   // The socket is useless: no reply can be written.

@@ -162,7 +162,7 @@ Status Server::expect_newcomers() {
 Status Server::listen_to_peers() {
   if (peers_.listening()) return Done{};
   const replica::Values& values = settings_.values();
-  // Asked again here, since a directory may know of peers that no setting names (redis-semantics, "Doors").
+  // Asked again here, since a directory may know of peers that no setting names (redis-semantics, "Access control").
   if (values.cluster_secret.empty() && !settings_.loopback_only()) {
     return Error{ErrorCode::kInvalid,
                  "cluster-secret must be set on all nodes, since the peer port is not bound to loopback only"};

@@ -17,7 +17,7 @@ namespace redraft::net {
 
 // Sends keepalives to the peers while the event loop is busy with work that does not yield, so that such work causes no
 // election. Sends nothing for a loop that is blocked, or that has been stalled for longer than a limit
-// (docs/decisions/0020-keepalives.md). The member functions are for the thread that runs the event loop.
+// (docs/internals/decisions/0020-keepalives.md). The member functions are for the thread that runs the event loop.
 class KeepaliveThread {
  public:
   struct Options {

@@ -42,7 +42,7 @@ namespace redraft::net {
 // The libuv driver of one Replica. Two loops on one thread: the main loop has clients and signals, the peer loop has
 // the peers' sockets. The main loop sleeps on the peer loop's own descriptor. So a command that takes long can serve
 // Raft alone by running the peer loop and taking the disk threads' results, and nothing of a client is touched
-// meanwhile; docs/decisions/0001-long-work-pump.md says why.
+// meanwhile; docs/internals/decisions/0001-long-work-pump.md says why.
 //
 // A turn, from the first callback after the main loop wakes to the last:
 //

@@ -19,7 +19,7 @@ struct CommandPlace {
 };
 
 // Records which command this node is applying, in memory that outlives the process. The server keeps it in a shared
-// file mapping (docs/wal-format.md), so the next process knows where the last one died, even after SIGKILL.
+// file mapping (docs/internals/wal-format.md), so the next process knows where the last one died, even after SIGKILL.
 //
 // The record is never synced. The host must replace it with a new one after the machine has rebooted, and the record
 // then treats everything that an earlier process could have applied as possibly answered.

@@ -96,7 +96,7 @@ class Host {
   [[nodiscard]] virtual std::size_t unsent_bytes(LinkId link) const = 0;
   virtual void close_link(LinkId link) = 0;
   // Replaces the frames that the host may send by itself, at any time, while the replica is busy and does not call
-  // `pump` (docs/decisions/0020-keepalives.md). Some of the links may be closed by then.
+  // `pump` (docs/internals/decisions/0020-keepalives.md). Some of the links may be closed by then.
   virtual void set_keepalives(std::vector<Keepalive> /*keepalives*/) {}
   // This machine's own address on the link, without a port; empty if it has none to tell. How a node that is bound to
   // every address learns where others find it.

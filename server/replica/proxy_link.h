@@ -5,7 +5,7 @@
 
 namespace redraft::replica {
 
-// The protocol between a proxy port and a node is in docs/decisions/0018-proxy-connections.md.
+// The protocol between a proxy port and a node is in docs/internals/decisions/0018-proxy-connections.md.
 
 // The error that tells the proxy that this node closes the client on purpose, so that it does not reconnect.
 inline constexpr std::string_view kDismissed = "CLOSED by the server";

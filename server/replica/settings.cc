@@ -153,7 +153,8 @@ Status Settings::check_ratios() const {
   if (values_.peer_port == 0 && values_.main_port() > 55535 && values_.node_id != 0) {
     return refuse("peer-port must be given, since port + 10000 is above 65535");
   }
-  // requirepass alone would protect nothing when anybody could speak to the peer port (redis-semantics, "Doors").
+  // requirepass alone would protect nothing when anybody could speak to the peer port (redis-semantics, "Access
+  // control").
   const bool has_peers = values_.initial_cluster.size() > 1 || values_.node_id != 0 || !values_.join.empty();
   if (has_peers && values_.cluster_secret.empty() && !loopback_only()) {
     return refuse("cluster-secret must be set on all nodes, since the peer port is not bound to loopback only");

@@ -15,7 +15,7 @@ constexpr std::int64_t kIntMax = std::numeric_limits<std::int32_t>::max();
 constexpr std::int64_t kIntMin = std::numeric_limits<std::int32_t>::min();
 constexpr std::int64_t kUintMax = std::numeric_limits<std::uint32_t>::max();
 constexpr std::int64_t kLongMax = std::numeric_limits<std::int64_t>::max();
-constexpr std::int64_t kDatabasesMax = 65536;  // the most that a snapshot may have (docs/store-format.md)
+constexpr std::int64_t kDatabasesMax = 65536;  // the most that a snapshot may have (docs/internals/store-format.md)
 
 constexpr std::uint16_t kAtStart = Directive::kImmutable;
 constexpr std::uint16_t kMulti = Directive::kMultiArgument;

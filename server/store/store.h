@@ -203,8 +203,8 @@ class Store {
   [[nodiscard]] Answers& answers() { return answers_; }
 
   // What clients say and hear of absolute times is wall time, every time in here is the logical clock's. They differ by
-  // a replicated number, 0 unless wall clocks were wrong (docs/decisions/0012-clock-lag.md): a setting like the others,
-  // under a name that is no directive.
+  // a replicated number, 0 unless wall clocks were wrong (docs/internals/decisions/0012-clock-lag.md): a setting like
+  // the others, under a name that is no directive.
   static constexpr std::string_view kWallOffset = "wall-clock-offset-ms";
   [[nodiscard]] std::int64_t wall_offset_ms() const { return wall_offset_ms_; }
   [[nodiscard]] std::int64_t to_wall_ms(std::uint64_t logical_ms) const {

@@ -28,7 +28,7 @@ class WatchTable {
     return databases_[db] > index || places_[place_of(hash)] > index;
   }
 
-  // docs/store-format.md, the store record.
+  // docs/internals/store-format.md, the store record.
   void encode(std::string& to) const;
   // False when malformed or of another size; the table then is unusable.
   [[nodiscard]] bool decode(std::string_view& from);

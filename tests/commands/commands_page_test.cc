@@ -11,7 +11,7 @@
 #include "server/commands/command.h"
 #include "server/commands/docs.h"
 
-// docs/commands.md is made from the table: REDRAFT_REWRITE=1 writes it anew.
+// docs/reference/commands.md is made from the table: REDRAFT_REWRITE=1 writes it anew.
 
 namespace redraft::commands {
 namespace {
@@ -78,8 +78,8 @@ TEST(CommandsPage, IsMadeFromTheTable) {
   const auto has = [&](std::string_view group) {
     return found.find("\n## " + std::string(group) + "\n") != std::string::npos;
   };
-  EXPECT_TRUE(found == page(has))
-      << "docs/commands.md is not what the table says: run this test with REDRAFT_REWRITE=1 and read the diff";
+  EXPECT_TRUE(found == page(has)) << "docs/reference/commands.md is not what the table says: run this test with "
+                                     "REDRAFT_REWRITE=1 and read the diff";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The archive of a node's log and snapshots (docs/backup.md), on a file system in memory.
+// The archive of a node's log and snapshots (docs/operate/backup.md), on a file system in memory.
 
 #include <gmock/gmock.h>
 

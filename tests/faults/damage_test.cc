@@ -183,7 +183,7 @@ Started damaged_log(FaultFileSystem& files, std::uint64_t entry) {
 }
 
 // Row 2: the node keeps what is verified in front of the hole, is fed from there, and votes when it is told that it is
-// whole, over restarts at any point (docs/decisions, "Repair from peers").
+// whole, over restarts at any point (docs/internals/decisions, "Repair from peers").
 TEST(Repairs, AHoleInTheLogIsFilledFromTheLeader) {
   auto files = life(3);
   {

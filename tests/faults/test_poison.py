@@ -1,5 +1,5 @@
 """Commands that crash the nodes which apply them, with real processes that are restarted as a service manager would
-(docs/poison-commands.md)."""
+(docs/operate/poison-commands.md)."""
 
 import collections
 import contextlib

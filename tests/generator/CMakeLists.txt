@@ -1,4 +1,4 @@
-# Generated commands against the production state machine (docs/testing.md).
+# Generated commands against the production state machine (docs/internals/testing.md).
 add_library(generator
   checked_node.cc episode.cc generator.cc grammar.cc invariants.cc redis_mirror.cc values.cc workload.cc)
 target_link_libraries(generator PUBLIC state PRIVATE warnings)

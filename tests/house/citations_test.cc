@@ -1,5 +1,5 @@
 // What comments cite is in the repository: pitfalls, storage faults, Redis's semantics, the architecture. And every
-// pitfall is named by a test, or docs/pitfalls.md says what else guards against it.
+// pitfall is named by a test, or docs/internals/pitfalls.md says what else guards against it.
 
 #include <gtest/gtest.h>
 
@@ -125,7 +125,7 @@ bool has(const Names& titles, std::string_view name) {
 }
 
 TEST(Citations, EachPitfallIsNamedByATestOrGuardedByDesign) {
-  const std::string document = read(kSources / "docs" / "pitfalls.md");
+  const std::string document = read(kSources / "docs/internals/pitfalls.md");
   const std::size_t by_design = document.find("## Guarded by design");
   ASSERT_NE(by_design, std::string::npos);
   const std::string_view text = document;
@@ -141,9 +141,9 @@ TEST(Citations, EachPitfallIsNamedByATestOrGuardedByDesign) {
 }
 
 TEST(Citations, AreFoundInTheDocuments) {
-  const Names pitfalls = first_column(read(kSources / "docs" / "pitfalls.md"));
-  const Names faults = first_column(read(kSources / "docs" / "storage-faults.md"));
-  const Names semantics = headings(read(kSources / "docs" / "redis-semantics.md"));
+  const Names pitfalls = first_column(read(kSources / "docs/internals/pitfalls.md"));
+  const Names faults = first_column(read(kSources / "docs/internals/storage-faults.md"));
+  const Names semantics = headings(read(kSources / "docs/develop/redis-semantics.md"));
   const Names architecture = headings(read(kSources / "ARCHITECTURE.md"));
   for (const fs::path& file :
        files_below({"base", "resp", "raft", "wal", "snapshot", "server", "tests", "redis-compat", "docs"})) {

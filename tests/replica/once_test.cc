@@ -71,7 +71,7 @@ TEST_F(OnceTest, WhatHasAnIdThatIsNotTakenDoesNotRun) {
   EXPECT_EQ(ask({{"GET", "x"}}), "$-1\r\n");
 }
 
-// The token of a lock is the place of the write that took it, also when its reply was lost (docs/locks.md).
+// The token of a lock is the place of the write that took it, also when its reply was lost (docs/develop/locks.md).
 TEST_F(OnceTest, LastIndexIsThatOfTheFirstRun) {
   const std::vector<std::vector<std::string>> take{
       {"CLIENT", "ONCE", id(1)}, {"SET", "lock", "me", "NX", "PX", "10000"}, {"CLIENT", "LASTINDEX"}};

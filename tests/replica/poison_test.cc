@@ -1,5 +1,6 @@
-// Commands that crash the nodes which apply them (docs/poison-commands.md), in simulated clusters whose nodes are
-// restarted after each crash. `redraft-sim --aim poison` adds random faults; tests/faults/test_poison.py has real ones.
+// Commands that crash the nodes which apply them (docs/operate/poison-commands.md), in simulated clusters whose nodes
+// are restarted after each crash. `redraft-sim --aim poison` adds random faults; tests/faults/test_poison.py has real
+// ones.
 
 #include <gmock/gmock.h>
 

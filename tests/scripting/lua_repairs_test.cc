@@ -1,5 +1,5 @@
 // The known bugs of Lua 5.1.5 and of Redis's scripting, and other ways in which a script could end the process.
-// docs/lua-safety.md lists them. Unless a test needs exact budgets, it runs on guarded machines.
+// docs/internals/lua-safety.md lists them. Unless a test needs exact budgets, it runs on guarded machines.
 
 #include <gtest/gtest.h>
 #include <sys/mman.h>

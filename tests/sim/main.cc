@@ -1,5 +1,5 @@
 // redraft-sim: many seeds of the whole-cluster simulation, each in a process of its own, so that a broken invariant
-// ends one seed and not the run. See docs/testing.md.
+// ends one seed and not the run. See docs/internals/testing.md.
 
 #include <algorithm>
 #include <cstdio>
@@ -24,10 +24,10 @@ constexpr std::string_view kUsage =
     "  --aim AIM   all (every fault), crashes, elections, reads, rot, members, audits, copies, proxies, threads\n"
     "              or poison: what the seeds' faults are aimed at\n"
     "  --crashes   the same as --aim crashes\n"
-    "  --bug NAME  plant a bug (docs/testing.md has the names); the run succeeds when it is found\n"
+    "  --bug NAME  plant a bug (docs/internals/testing.md has the names); the run succeeds when it is found\n"
     "  --twice     run each seed twice and compare the traces\n"
     "  --trace     print everything that happens, with one seed\n"
-    "  --table     the seeds needed for each planted bug, or for one, as docs/testing.md shows them\n";
+    "  --table     the seeds needed for each planted bug, or for one, as docs/internals/testing.md shows them\n";
 
 std::optional<Aim> aim_by_name(std::string_view name) {
   const auto found = std::ranges::find(kAimNames, name);

@@ -13,7 +13,7 @@ namespace redraft::sim {
 
 // Judges the log's clock against true time, and with it every deadline that any key may have had: the clock decides
 // expiry, so a key with a relative time to live goes early by what the clock gained on true time since the key was set,
-// and late by what it lost (docs/testing.md, "Deadlines").
+// and late by what it lost (docs/internals/testing.md, "Deadlines").
 class TrueTime {
  public:
   // What wall clocks may add too much when they are asked, which is after an outage of all nodes.

@@ -17,8 +17,9 @@ constexpr std::uint64_t kCalm_us = 3 * kSecond_us;
 // Longer than any key of the expiry workload lives.
 constexpr std::uint64_t kAfterglow_us = 3 * kSecond_us;
 
-// How much earlier than its time a key may go (docs/decisions/0012-clock-lag.md). After an outage of all nodes wall
-// clocks tell how long that was, and a leader that heard of the clock late lags until a later one knows better.
+// How much earlier than its time a key may go (docs/internals/decisions/0012-clock-lag.md). After an outage of all
+// nodes wall clocks tell how long that was, and a leader that heard of the clock late lags until a later one knows
+// better.
 std::uint64_t early_expiry_us(const Plan& plan) {
   const bool restarts = plan.kill_ms + plan.power_ms + plan.all_power_ms + plan.disk_error_ms + plan.terminate_ms +
                             plan.aimed + plan.fallen_leader + plan.bridge_ms + plan.bit_flip_ms + plan.member_ms +
@@ -320,13 +321,13 @@ void World::read_canary() {
   if (!run_until(kRestBound_us, [&done] { return done; })) break_off("the canary is silent");
 }
 
-// The log has the difference to wall time to within three seconds (docs/decisions/0012-clock-lag.md).
+// The log has the difference to wall time to within three seconds (docs/internals/decisions/0012-clock-lag.md).
 std::int64_t World::outage_gain_us() const {
   const bool agree = plan_.clock_jump_ms + plan_.all_clocks_ms == 0 && 2 * plan_.skew_max_ms <= 2'000;
   return agree ? static_cast<std::int64_t>(3'000 + 2 * plan_.skew_max_ms + 1'000) * 1'000 : kNever / 4;
 }
 
-// Once clocks are right, an absolute deadline is when its client means it (docs/decisions/0012-clock-lag.md).
+// Once clocks are right, an absolute deadline is when its client means it (docs/internals/decisions/0012-clock-lag.md).
 void World::tell_wall_time() {
   constexpr std::int64_t kLife_ms = 20'000;
   const auto bound_ms = static_cast<std::int64_t>(3'000 + plan_.skew_max_ms + 1'000);

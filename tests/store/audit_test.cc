@@ -1,4 +1,4 @@
-// Digests of ranges, by which nodes compare their states (docs/decisions/0009-audit.md).
+// Digests of ranges, by which nodes compare their states (docs/internals/decisions/0009-audit.md).
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -191,7 +191,8 @@ TEST(ExpiringFields, AreFreedInSlicesAndToldOf) {
   EXPECT_EQ(store.counts(1).keys, 0u);
 }
 
-// docs/store-format.md. Without deadlines the bytes are those of earlier releases, also when there were some before.
+// docs/internals/store-format.md. Without deadlines the bytes are those of earlier releases, also when there were some
+// before.
 TEST(ExpiringFields, AreStoredInAFormOfTheirOwn) {
   Shared shared;
   Hash hash(shared);

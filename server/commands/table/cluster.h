@@ -278,7 +278,7 @@ inline constexpr Record kClusterCommands[] = {
      .summary = "Shows or skips a command of the log that crashes the nodes.",
      .complexity = "O(1)",
      .arguments = "action:oneof{show:pure-token=SHOW index:integer=SKIP allow:pure-token=ALLOW}",
-     .differs = "redraft's own: shows or skips a [command that crashes the nodes](poison-commands.md)."},
+     .differs = "redraft's own: shows or skips a [command that crashes the nodes](../operate/poison-commands.md)."},
     {.id = CommandId::kClusterPromote,
      .name = "cluster|promote",
      .arity = -3,

@@ -222,7 +222,7 @@ inline constexpr Record kServerCommands[] = {
                 "nothing (CHANGE-REPL-ID, DICT-RESIZING, DROP-CLUSTER-PACKET-FILTER, LOG, PAUSE-CRON, "
                 "QUICKLIST-PACKED-THRESHOLD, REPLYBUFFER, SET-DISABLE-DENY-SCRIPTS, SET-SKIP-CHECKSUM-VALIDATION), as "
                 "is JMAP, which Redis does not know; what would reach into Redis's own memory or end it is refused. "
-                "POISON logs a [command that crashes the nodes](poison-commands.md)."},
+                "POISON logs a [command that crashes the nodes](../operate/poison-commands.md)."},
     {.id = CommandId::kFailover,
      .name = "failover",
      .arity = -1,

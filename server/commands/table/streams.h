@@ -79,7 +79,7 @@ inline constexpr Record kStreamCommands[] = {
                 "8.2.0 `KEEPREF`, `DELREF` and `ACKED`.\n"
                 "8.6.0 `IDMP` and `IDMPAUTO`.",
      .differs = "`*` is an id of the log's clock. KEEPREF, DELREF and ACKED are those of Redis 8.2, IDMP and IDMPAUTO "
-                "those of 8.6 ([retries.md](retries.md#streams))."},
+                "those of 8.6 ([retries.md](../develop/retries.md#streams))."},
     {.id = CommandId{415},
      .name = "xautoclaim",
      .arity = -6,

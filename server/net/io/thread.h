@@ -53,7 +53,7 @@ struct News {
 };
 
 // A thread that reads and writes the sockets of many clients for the main loop, and does their TLS. It understands
-// nothing of what it moves (docs/decisions/0015-io-threads.md).
+// nothing of what it moves (docs/internals/decisions/0015-io-threads.md).
 class Thread {
  public:
   // `news` outlives it. `name` is shown by ps -T.

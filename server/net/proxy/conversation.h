@@ -20,7 +20,8 @@ class SharedReads;
 // One proxied connection: a client and its connection to the leader, as bytes in and bytes out, without sockets or a
 // clock of its own. The leader may change at any time. Requests that it certainly did not run go to the next leader,
 // after the connection's state has been restored there. Requests that may have run are answered with INDOUBT. If the
-// client cannot be served as by one Redis, its connection is closed (docs/decisions/0018-proxy-connections.md).
+// client cannot be served as by one Redis, its connection is closed
+// (docs/internals/decisions/0018-proxy-connections.md).
 class Conversation {
  public:
   // `local`: the client is on this machine, for protected-mode.

@@ -12,9 +12,9 @@
 
 namespace redraft::proxy {
 
-// The port at which a node looks like one plain Redis, whoever leads (docs/connect.md): each client gets a connection
-// of its own to the leader. All of it runs on one thread, which talks to the nodes as a client and shares only
-// SharedSettings with its own node.
+// The port at which a node looks like one plain Redis, whoever leads (docs/develop/connect.md): each client gets a
+// connection of its own to the leader. All of it runs on one thread, which talks to the nodes as a client and shares
+// only SharedSettings with its own node.
 class ProxyPort {
  public:
   struct Options {

@@ -12,8 +12,8 @@
 namespace redraft::proxy {
 
 // One connection to the leader that carries the short reads of many clients, so that all of a turn cost one write and
-// one read (docs/decisions/0018-proxy-connections.md). Bytes in and bytes out, as a Conversation. It copes with no
-// trouble: it ends, and the reads go by their clients' own connections.
+// one read (docs/internals/decisions/0018-proxy-connections.md). Bytes in and bytes out, as a Conversation. It copes
+// with no trouble: it ends, and the reads go by their clients' own connections.
 class SharedReads {
  public:
   // For conversations with the same `opening` as this one.

@@ -17,7 +17,7 @@ class Group;
 class Peers;
 
 // The node's side of moving proxied connections from one leader to the next
-// (docs/decisions/0018-proxy-connections.md). An old leader tells the proxies what only it knows about their
+// (docs/internals/decisions/0018-proxy-connections.md). An old leader tells the proxies what only it knows about their
 // connections. A new leader takes that over, and briefly holds back commands that would notice a connection's absence.
 class ProxiedClients {
  public:

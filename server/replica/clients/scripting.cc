@@ -105,7 +105,8 @@ bool Clients::move_to_log(Session& session, Pending& head, Arguments arguments, 
 }
 
 // Past busy-reply-threshold the other clients are served, so far as that goes: nearly all they get is BUSY. A client
-// that waits for something keeps waiting, so no reply overtakes another (docs/decisions/0008-busy-scripts.md).
+// that waits for something keeps waiting, so no reply overtakes another
+// (docs/internals/decisions/0008-busy-scripts.md).
 void Clients::script_runs(commands::ScriptHost::Running& running) {
   const std::uint64_t now_ms = now_.monotonic_us / 1000;
   if (running.since_ms == 0) running.since_ms = now_ms;

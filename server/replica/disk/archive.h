@@ -11,7 +11,7 @@
 #include "server/replica/disk/archive_contents.h"
 #include "server/replica/disk/new_cluster.h"
 
-// Finds, restores and checks an archive (docs/backup.md).
+// Finds, restores and checks an archive (docs/operate/backup.md).
 namespace redraft::replica {
 
 // Restore up to and including that entry, or the last entry whose clock is not later. Neither: everything.

@@ -10,7 +10,7 @@
 #include "base/result.h"
 #include "raft/types.h"
 
-// The log files of an archive. Each holds consecutive committed entries (docs/wal-format.md, "Archives").
+// The log files of an archive. Each holds consecutive committed entries (docs/internals/wal-format.md, "Archives").
 namespace redraft::replica {
 
 // Consecutive entries, and the file that holds them. The file's name has the three numbers.

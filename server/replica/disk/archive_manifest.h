@@ -13,7 +13,7 @@ namespace redraft::replica {
 inline constexpr const char* kManifestName = "newest";
 
 // The file `newest` of an archive. It lists what the archive must contain, so that a lost file can be told from a gap
-// that the node knew of (docs/wal-format.md, "Archives").
+// that the node knew of (docs/internals/wal-format.md, "Archives").
 struct ArchiveManifest {
   // Maps the last index of a restorable range to a time up to which no later entry was acknowledged.
   using IdleTimes = std::map<std::uint64_t, std::uint64_t>;

@@ -17,9 +17,9 @@
 
 namespace redraft::replica {
 
-// Keeps a node's archive restorable (docs/backup.md, docs/decisions/0022-archive.md). Each pass compares the folder
-// with the node's committed entries and snapshots, copies what the folder lacks, and derives the status from the files
-// that are then there. It runs on the archive thread, so a hanging volume blocks nothing else.
+// Keeps a node's archive restorable (docs/operate/backup.md, docs/internals/decisions/0022-archive.md). Each pass
+// compares the folder with the node's committed entries and snapshots, copies what the folder lacks, and derives the
+// status from the files that are then there. It runs on the archive thread, so a hanging volume blocks nothing else.
 class Archiver {
  public:
   struct Options {

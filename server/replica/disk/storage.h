@@ -89,7 +89,8 @@ struct Recovered {
 // returns is final, and the caller ends the process without another word to the disk (storage-faults rows 5, 6).
 //
 // Damage (rows 2, 8, 9, 15). A node that has peers starts all the same, with what is verified and without a vote, and
-// is repaired by them (docs/decisions, "Repair from peers"); one that is alone is kCorrupt and changes nothing.
+// is repaired by them (docs/internals/decisions, "Repair from peers"); one that is alone is kCorrupt and changes
+// nothing.
 class Storage {
  public:
   struct Options {

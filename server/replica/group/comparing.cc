@@ -5,7 +5,7 @@
 
 // The audit: the leader logs which part of the state is compared, every node says what it has there at that entry, the
 // collected digests are logged, and whoever is not in the majority stops serving and fetches the state from a peer
-// (architecture, section 6; docs/decisions/0009-audit.md).
+// (architecture, section 6; docs/internals/decisions/0009-audit.md).
 
 namespace redraft::replica {
 
@@ -59,10 +59,10 @@ void Group::follow_verdict(const StateMachine::Effects::Verdict& decided) {
   const AuditVerdict& verdict = decided.verdict;
   audit_.decided(verdict, now_.monotonic_us);
   if (decided.disputed) {
-    host_.log(LogLevel::kWarning,
-              "Audit: the nodes' copies differ in " + verdict.range.describe() + " at index " +
-                  std::to_string(verdict.index) +
-                  ", and no majority agrees: writes are refused until one does. See docs/configuration.md, \"Audit\".");
+    host_.log(LogLevel::kWarning, "Audit: the nodes' copies differ in " + verdict.range.describe() + " at index " +
+                                      std::to_string(verdict.index) +
+                                      ", and no majority agrees: writes are refused until one does. See "
+                                      "docs/operate/recovery.md, \"Diverged data\".");
   } else if (decided.settled) {
     host_.log(LogLevel::kWarning, "Audit: a majority agrees on " + verdict.range.describe() + " again: writes go on");
   }

@@ -13,7 +13,7 @@ namespace redraft::replica {
 // monotonic time, is slewed towards wall time, and never goes back, stands still or jumps.
 //
 // Wall clocks may be wrong, all at once. So this clock need not show wall time: the log has the difference, and what
-// clients mean by an absolute time is translated by it (docs/decisions/0012-clock-lag.md).
+// clients mean by an absolute time is translated by it (docs/internals/decisions/0012-clock-lag.md).
 class LogicalClock {
  public:
   explicit LogicalClock(std::uint32_t drift_max_ppm) : drift_max_ppm_(drift_max_ppm) {}

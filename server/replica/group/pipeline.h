@@ -24,8 +24,8 @@ struct Batch {
   std::vector<SessionId> readers;  // sessions whose reads wait for this entry though they have no command in it
 };
 
-// Group commit that adapts (docs/decisions/0014-group-commit.md). Writes of all sockets gather in one open batch, which
-// closes as one entry:
+// Group commit that adapts (docs/internals/decisions/0014-group-commit.md). Writes of all sockets gather in one open
+// batch, which closes as one entry:
 // - at once when nothing before it is uncommitted and it holds as many commands as were under way at the last commit:
 //   a lone command, or all of the clients that wait for their replies before they go on;
 // - else when half of a commit's usual time has passed since then, or a millisecond if that is shorter;

@@ -18,7 +18,7 @@
 
 namespace redraft::replica {
 
-// Gets a node past a committed command that crashes it (docs/decisions/0021-poison-commands.md).
+// Gets a node past a committed command that crashes it (docs/internals/decisions/0021-poison-commands.md).
 //
 // A node that has died twice in one command is halted: it takes part in Raft, applies the log only up to the entry
 // before, and serves no data. It resumes with the snapshot of a member that has applied the entry, or when the cluster

@@ -3,7 +3,8 @@
 #include "resp/number.h"
 #include "server/replica/group/group.h"
 
-// What the log has of the leader's clock, and of its difference to wall time (docs/decisions/0012-clock-lag.md).
+// What the log has of the leader's clock, and of its difference to wall time
+// (docs/internals/decisions/0012-clock-lag.md).
 
 namespace redraft::replica {
 namespace {

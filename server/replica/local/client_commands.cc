@@ -175,7 +175,7 @@ void client_id(LocalContext& context) {
   context.reply.integer(static_cast<std::int64_t>(context.session.client_id()));
 }
 
-// The token of a lock that its last write took (docs/locks.md).
+// The token of a lock that its last write took (docs/develop/locks.md).
 void client_lastindex(LocalContext& context) {
   context.reply.integer(static_cast<std::int64_t>(context.session.last_write_index));
 }

@@ -8,7 +8,7 @@
 #include "server/replica/state/debug_poison.h"
 #include "server/replica/state/skipped_commands.h"
 
-// The commands about commands that crash nodes (docs/poison-commands.md).
+// The commands about commands that crash nodes (docs/operate/poison-commands.md).
 
 namespace redraft::replica::local {
 namespace {

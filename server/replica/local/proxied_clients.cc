@@ -2,9 +2,9 @@
 
 namespace redraft::replica::local {
 
-// CLIENT PROXIED is how a proxy port talks to a node (docs/decisions/0018-proxy-connections.md). The forms LOCAL and
-// REMOTE are the greeting, the first command of each of its connections. Without further arguments the greeting
-// answers the term in which this node leads.
+// CLIENT PROXIED is how a proxy port talks to a node (docs/internals/decisions/0018-proxy-connections.md). The forms
+// LOCAL and REMOTE are the greeting, the first command of each of its connections. Without further arguments the
+// greeting answers the term in which this node leads.
 void client_proxied(LocalContext& context) {
   Session& session = context.session;
   const bool remote = argument_is(context, 2, "remote");

@@ -12,7 +12,7 @@ namespace redraft::replica::local {
 namespace {
 
 // A run of the log is the same on every node, so none may end it by itself; its budget does
-// (docs/decisions/0008-busy-scripts.md). Redis says the same of a script that its master sent.
+// (docs/internals/decisions/0008-busy-scripts.md). Redis says the same of a script that its master sent.
 void kill_running(LocalContext& context, bool function) {
   commands::ScriptHost::Running* const running = context.actions.script_host()->running();
   if (running == nullptr) return context.reply.error("NOTBUSY No scripts in execution right now.");

@@ -18,7 +18,7 @@ struct Shard {
 };
 
 // The leader's first. With `follower_slots` each follower that can be reached is the master of one of the last slots.
-// The rest are the leader's replicas (docs/decisions/0017-one-master.md).
+// The rest are the leader's replicas (docs/internals/decisions/0017-one-master.md).
 [[nodiscard]] std::vector<Shard> shards_of(const NodeView& view, bool follower_slots);
 
 }  // namespace redraft::replica::local

@@ -13,10 +13,10 @@
 
 namespace redraft::replica {
 
-// Nodes that come, go and change their role (docs/membership.md). On a node without cluster: its way in (Joining). On a
-// member: clients' CLUSTER MEET, FORGET, PROMOTE and DEMOTE, which are answered when their effect is committed; on the
-// leader also whoever asks to join, the promotion of learners that have caught up, and members that moved to another
-// address. One change of the configuration at a time; what comes meanwhile waits its turn.
+// Nodes that come, go and change their role (docs/operate/membership.md). On a node without cluster: its way in
+// (Joining). On a member: clients' CLUSTER MEET, FORGET, PROMOTE and DEMOTE, which are answered when their effect is
+// committed; on the leader also whoever asks to join, the promotion of learners that have caught up, and members that
+// moved to another address. One change of the configuration at a time; what comes meanwhile waits its turn.
 class Membership final : public Peers::Newcomers {
  public:
   // What the rest of the node does for it.

@@ -12,7 +12,7 @@
 namespace redraft::replica {
 
 // The part of the state that one audit entry compares: keys in a range, some units of one large value, or everything
-// that is no key. Its words are the entry's arguments, docs/entry-payload.md.
+// that is no key. Its words are the entry's arguments, docs/internals/entry-payload.md.
 struct AuditRange {
   enum class Kind : std::uint8_t { kKeys, kPart, kRest };
   Kind kind = Kind::kRest;

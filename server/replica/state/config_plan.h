@@ -10,8 +10,8 @@
 
 namespace redraft::replica {
 
-// The changes that bring a node's configuration into force in its cluster (docs/configuration.md, "Changing a cluster
-// setting").
+// The changes that bring a node's configuration into force in its cluster (docs/reference/configuration.md, "Changing a
+// cluster setting").
 struct ConfigPlan {
   std::vector<UserChange> changes;  // to be logged in this order
   bool changes_users = false;       // one of them affects who may log in, or their rights

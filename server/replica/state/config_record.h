@@ -22,7 +22,7 @@ inline constexpr std::string_view kUserLinePrefix = "user ";
 [[nodiscard]] ConfigLines replicated_lines(const Settings& settings);
 
 // A digest of each line, which a node keeps in its data directory to find the lines that change between two starts.
-// The format is in docs/wal-format.md.
+// The format is in docs/internals/wal-format.md.
 class ConfigRecord {
  public:
   using Digests = std::map<std::string, std::string, std::less<>>;

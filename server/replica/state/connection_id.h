@@ -4,8 +4,8 @@
 
 namespace redraft::replica {
 
-// A client's connection as the log names it (docs/entry-payload.md): the start of its node, and a number that no other
-// living connection of that start has. The numbers wrap, CLIENT ID does not (sessions.h).
+// A client's connection as the log names it (docs/internals/entry-payload.md): the start of its node, and a number that
+// no other living connection of that start has. The numbers wrap, CLIENT ID does not (sessions.h).
 struct ConnectionId {
   std::uint32_t boot = 0;
   std::uint32_t number = 0;

@@ -14,8 +14,8 @@
 
 namespace redraft::replica {
 
-// What a command entry of the log says; bytes in docs/entry-payload.md. Encoded once, on the leader, straight from the
-// client's input; every node applies from views of that same buffer.
+// What a command entry of the log says; bytes in docs/internals/entry-payload.md. Encoded once, on the leader, straight
+// from the client's input; every node applies from views of that same buffer.
 
 // No entry's payload is larger; a larger command travels as fragments.
 inline constexpr std::size_t kPayloadMax = std::size_t{1} << 20;

@@ -16,7 +16,7 @@
 namespace redraft::replica {
 
 // The cluster's decision not to run one command of the log, because it crashes the nodes. The decision is an entry of
-// its own, later in the log than the command (docs/decisions/0021-poison-commands.md).
+// its own, later in the log than the command (docs/internals/decisions/0021-poison-commands.md).
 struct SkipDecision {
   CommandPlace place;
   bool by_operator = false;  // the command may have been answered

@@ -274,7 +274,7 @@ void StateMachine::add_fragment(commands::Context& context, const Applied& comma
   ran.whole = std::move(whole);
 }
 
-// ---- Commands that crash nodes (docs/decisions/0021-poison-commands.md)
+// ---- Commands that crash nodes (docs/internals/decisions/0021-poison-commands.md)
 
 // The command may have exhausted the memory, so a large one is moved and never copied.
 void StateMachine::skip(const Applied& command, const SkipDecision& decision, resp::Writer& reply, Ran& ran) {
@@ -361,7 +361,7 @@ void StateMachine::change_users(commands::Context& context) {
   replies_.change_came(context, context.reply.out());
 }
 
-// ---- The audit (docs/decisions/0009-audit.md)
+// ---- The audit (docs/internals/decisions/0009-audit.md)
 
 void StateMachine::digest(const commands::Context& context, std::uint64_t from) {
   Arguments words(context.arguments);

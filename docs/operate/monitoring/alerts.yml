@@ -1,4 +1,5 @@
-# Alerts for Prometheus; docs/monitoring.md says how to use them. The job that scrapes the nodes is called redraft here.
+# Alerts for Prometheus; docs/operate/monitoring.md says how to use them. The job that scrapes the nodes is called
+# redraft here.
 groups:
   - name: redraft
     rules:
@@ -22,7 +23,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has stopped applying the log at a command that crashes it"
-          description: Its server log says what it waits for. See docs/poison-commands.md.
+          description: Its server log says what it waits for. See docs/operate/poison-commands.md.
       - alert: RedraftNodeCannotServe
         expr: redraft_ready_check{check!="writes"} == 0
         for: 2m
@@ -42,7 +43,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within a week
-          description: Install a new one. See docs/tls.md.
+          description: Install a new one. See docs/operate/tls.md.
       - alert: RedraftCertificateNotLoaded
         expr: redraft_tls_reload_failed == 1
         for: 15m
@@ -110,7 +111,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The archive of {{ $labels.instance }} cannot restore the newest state
-          description: archive_trouble in INFO persistence says why. See docs/backup.md.
+          description: archive_trouble in INFO persistence says why. See docs/operate/backup.md.
       - alert: RedraftArchiveBehind
         expr: redraft_archive_lag_seconds > 300 + 2 * redraft_archive_interval_seconds
         for: 5m
@@ -127,7 +128,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The archive of {{ $labels.instance }} has a new gap or has lost files
-          description: redraft-server --check lists the time ranges that can be restored. See docs/backup.md.
+          description: redraft-server --check lists the time ranges that can be restored. See docs/operate/backup.md.
       - alert: RedraftMemoryFull
         expr: redis_memory_used_dataset_bytes > 0.9 * (redis_memory_max_bytes > 0)
         for: 5m
