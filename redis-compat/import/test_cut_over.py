@@ -12,7 +12,7 @@ sys.path.append(str(Path(__file__).parent))
 from cluster import ROOT, Cluster, wait_for  # noqa: E402
 from test_replicaof import source_of, start_source, wait_caught_up, wait_up  # noqa: E402
 
-GUIDE = (ROOT / "docs/operate/migrate.md").read_text().partition("## The way back")[0]
+GUIDE = (ROOT / "docs/operate/migrate.md").read_text().partition("## Import a file")[0]
 BLOCKS = re.findall(r"(?:^    .*\n)+", GUIDE, re.MULTILINE)
 
 

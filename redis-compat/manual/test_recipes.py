@@ -26,31 +26,41 @@ NOT_RUN = {
     "README.md": {
         "./quickstart": "installs packages, builds, and uses fixed ports",
         "./runtests": "runs this test",
-        "--initial-cluster": "cluster.py starts the nodes of all other suites with this command line",
         "redis-cli -c": "names a client",
     },
     "backup.md": dict.fromkeys(("systemctl edit", "[Service]"), "a drop-in needs a running systemd"),
-    "configuration.md": {
-        "[--name value ...]": "a synopsis",
-        "the size of a snapshot": "a formula",
-        "redraft-server --import": "names a tool",
-        "is not in force": "sample output",
+    "connect.md": {
+        **dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
+        "redis-cli -c -p 7001": "needs the fixed ports of ./quickstart",
     },
-    "connect.md": dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
-    "kubernetes.md": {"apiVersion": "packages/test_kubernetes.py runs it", "kubectl ": "needs Kubernetes"},
-    "locks.md": {"UPDATE printer": "SQL for the application's own database"},
-    "monitoring.md": {"promtool check metrics": "http/test_http.py runs it"},
     "deploy.md": {
-        "ninja -C build/release package": "packages/test_debian.py runs it",
-        "apt install ": "packages/test_debian.py installs the package; released/test_released.py replaces nodes",
+        "initial-cluster 1=": "setUpClass configures these directives with its own addresses",
         "redraft-server@7001": "packages/test_debian.py runs it",
         "raft_role:leader": "sample output",
     },
-    "performance.md": {"redis-cli --pipe": "names a client"},
+    "info.md": {"raft_node1:": "sample output"},
+    "install.md": {
+        "./quickstart": "installs packages, builds, and uses fixed ports; packages/test_debian.py installs the package",
+        "--initial-cluster": "cluster.py starts the nodes of all other suites with this command line",
+        "podman ": "needs a container runtime",
+    },
+    "kubernetes.md": {"apiVersion": "packages/test_kubernetes.py runs it", "kubectl ": "needs Kubernetes"},
+    "locks.md": {"UPDATE printer": "SQL for the application's own database"},
+    "metrics.md": {"promtool check metrics": "http/test_http.py runs it"},
+    "performance.md": {"redis-cli --pipe": "names a client", "bench/compare": "the stage bench of runtests runs it"},
     "poison-commands.md": {"redis-cli --pipe": "names a client"},
     "retries.md": {"func once(": "a Go function without a program around it"},
+    "security.md": {
+        "openssl rand": "does not involve redraft",
+        "systemctl restart": "needs a running systemd",
+        "cryptsetup": "needs root and a block device",
+        "gpg --encrypt": "needs GnuPG and a key; test_object_stores_and_restore sends a backup through a pipe",
+    },
+    "sizing.md": {"snapshot size": "a formula"},
     "tls.md": {"./quickstart --tls": "installs packages, builds, and uses fixed ports"},
-    "upgrade.md": {"released_test": "for developers"},
+    "upgrade.md": {
+        "apt install ": "packages/test_debian.py installs the package; released/test_released.py replaces nodes",
+    },
     **{page: {"": "for developers"} for page in ("generator.md", "lua-safety.md", "testing.md")},
     **{page: {"": "file layouts"} for page in ("snapshot-format.md", "wal-format.md")},
 }
@@ -85,7 +95,7 @@ class Recipes(unittest.TestCase):
     names = itertools.count()
 
     @classmethod
-    @runs("deploy.md", "systemctl enable --now redraft-server")
+    @runs("deploy.md", "sudo systemctl enable --now redraft-server")
     def setUpClass(cls, first_start):
         cls.cluster = cluster = PackagedCluster()
         cls.addClassCleanup(cluster.__exit__, None)
@@ -247,7 +257,7 @@ class Recipes(unittest.TestCase):
         self.assert_survives_the_loss_of(first)
 
     @runs("backup.md", "--dir /var/lib/redraft")
-    @runs("deploy.md", "$a join")
+    @runs("membership.md", "$a join")
     def test_restore_on_packaged_machines(self, restore, join):
         file, machine = self.backup(), self.follower
         self.ask("SET", "lost", "since the backup")
@@ -260,7 +270,8 @@ class Recipes(unittest.TestCase):
         self.assertTrue(list(machine.root.glob("var/lib/redraft.*/identity")))
         self.join_again(join, machine)
 
-    @runs("deploy.md", "/tmp/node-2", "--recover /var/lib/redraft --yes", "$a join")
+    @runs("recovery.md", "/tmp/node-2", "--recover /var/lib/redraft --yes")
+    @runs("membership.md", "$a join")
     def test_majority_is_lost(self, compare, recover, join):
         survivor = self.follower
         for machine in self.cluster.nodes:
@@ -303,10 +314,10 @@ class Recipes(unittest.TestCase):
 
     # ---- Members and upgrades
 
-    @runs("deploy.md", "redis-cli INFO raft", "redis-cli CLUSTER FORGET 4", "redis-cli CLUSTER FORGET 2")
-    @runs("membership.md", "--join 10.0.0.1:7001", "CLUSTER MEET", "CLUSTER FORGET <", "CLUSTER DEMOTE <",
-          "CLUSTER PROMOTE <")
-    @runs("configuration.md", "CLUSTER FORGET")
+    @runs("deploy.md", "redis-cli INFO raft")
+    @runs("membership.md", "redis-cli CLUSTER FORGET 4", "redis-cli CLUSTER FORGET 2", "--join 10.0.0.1:7001",
+          "CLUSTER MEET", "CLUSTER FORGET <", "CLUSTER DEMOTE <", "CLUSTER PROMOTE <")
+    @runs("recovery.md", "CLUSTER FORGET")
     def test_changing_members(self, info, remove, replace, join, meet, forget, demote, promote, force):
         cluster, here = self.cluster, self.leader
         self.assertEqual(self.paste(here, info).count("role=voter,link=up"), 3)
@@ -330,7 +341,7 @@ class Recipes(unittest.TestCase):
 
     @unittest.skipUnless(LONG, "only with --long: the leader waits an election timeout")
     def test_replacing_a_disk_and_moving_a_node(self):
-        """These two recipes of operations.md have no command line."""
+        """These two recipes of membership.md have no command line."""
         machine = self.cluster.add_machine(f"join 127.0.0.1:{self.leader.port}")
         machine.start()
         self.cluster.wait_complete()
@@ -346,6 +357,11 @@ class Recipes(unittest.TestCase):
         self.assertEqual(self.cluster.wait_complete(), self.digest)
         self.cluster.forget(machine)
         machine.stop()
+
+    @runs("deploy.md", "CLUSTER FAILOVER")
+    def test_transferring_leadership(self, transfer):
+        self.assertEqual(self.paste(self.follower, transfer), "OK\n")
+        wait_for(lambda: self.cluster.wait_leader() is self.follower, "new leader")
 
     @runs("upgrade.md", "#! feature-level-max")
     def test_holding_the_feature_level(self, line):
@@ -388,13 +404,24 @@ class Recipes(unittest.TestCase):
             subprocess.run(["redis-check-rdb", self.follower.configuration.with_name(name)], check=True, timeout=60,
                            stdout=subprocess.DEVNULL)
 
-    # ---- TLS, monitoring and applications
+    # ---- Security, monitoring and applications
 
-    @runs("tls.md", "--cacert ca.crt", "CONFIG SET tls-cert-file", "--rdb dump.rdb")
-    @runs("rdb-payloads.md", "--import FILE")
+    @runs("security.md", "ACL SETUSER default", "CONFIG SET requirepass")
+    def test_changing_the_password(self, add, finish):
+        def accepts(password):
+            with Process.connect(self.follower) as node:
+                return not node.call("AUTH", password).is_error
+        for old, new in ((PASSWORD, "another"), ("another", PASSWORD)):
+            self.paste(self.follower, add, {"OLD": old, "NEW": new})
+            self.assertEqual((accepts(old), accepts(new)), (True, True))
+            self.paste(self.follower, finish, {"NEW": new})
+            self.assertEqual((accepts(old), accepts(new)), (False, True))
+
+    @runs("tls.md", "--cacert ca.crt", "CONFIG SET tls-cert-file")
+    @runs("migrate.md", "--tls --rdb dump.rdb", "--import FILE")
     def test_tls(self, client, reload, fetch, synopsis):
         self.assertEqual(self.paste(self.leader, client + " PING", {"-p 6380": f"-p {self.leader.tls_port}"}), "PONG\n")
-        self.assertEqual(self.paste(self.leader, "redis-cli " + reload), "OK\n")
+        self.assertEqual(self.paste(self.leader, reload), "OK\n")
         self.paste(self.leader, fetch)
         keys = sorted(self.ask("KEYS", "*"))
         self.ask("FLUSHALL")

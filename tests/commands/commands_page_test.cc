@@ -39,11 +39,10 @@ std::string page(Has has) {
   }
   std::string text =
       "# Commands\n\n"
-      "Every command that redraft answers, by group: since which version Redis has it, where it runs, and where it\n"
-      "differs from Redis 7.2. What is not said to differ answers as Redis does; the differential runner in\n"
-      "`redis-compat/` compares the replies. *any node* commands are answered by the node one is connected to, "
-      "*leader*\n"
-      "ones by the leader behind the log or a read barrier.\n\n"
+      "This page lists every command that redraft answers, the Redis version that introduced it, where it runs, and\n"
+      "how it differs from Redis 7.2. A command without a listed difference behaves as in Redis. *Any node* means the\n"
+      "node that the client is connected to, and *leader* means that the command needs the Raft log or a read "
+      "barrier.\n\n"
       "This page is made from the command table by a test (`REDRAFT_REWRITE=1 commands_test "
       "--gtest_filter='*Page*'`).\n"
       "There are " +
