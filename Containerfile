@@ -1,4 +1,4 @@
-# An image that is used like the official one of redis:
+# An image that is used like the official redis image:
 #
 #     podman build -t redraft .
 #     podman run -p 6379:6379 -v redraft:/data redraft
@@ -8,7 +8,7 @@ COPY . .
 RUN ./quickstart packages && cmake/build release package && mv build/release/redraft-server_*.deb /redraft.deb
 
 FROM debian:12-slim
-# The numbers are the entry point's, and what a volume's files belong to.
+# The entry point relies on these ids, and they own the files in a volume.
 RUN groupadd --system --gid 999 redraft && useradd --system --uid 999 --gid redraft --home-dir /data redraft
 COPY --from=build /redraft.deb /
 RUN apt-get update && \

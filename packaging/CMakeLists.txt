@@ -1,4 +1,4 @@
-# What `cmake --install` installs, and the Debian package: ninja -C build/release package
+# Defines the files that `cmake --install` installs, and the Debian package: ninja -C build/release package
 include(GNUInstallDirs)
 set(docs ${CMAKE_INSTALL_DATADIR}/doc/redraft-server)
 
@@ -8,7 +8,7 @@ install(FILES ${PROJECT_SOURCE_DIR}/README.md DESTINATION ${docs} COMPONENT prog
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${docs} COMPONENT program)
 install(FILES redraft.conf DESTINATION ${docs} COMPONENT program)
 
-# Only the package has what belongs to a system: these go where Debian looks for them, whatever the prefix.
+# System files are only in the package. They go to Debian's standard paths, regardless of the prefix.
 function(install_unit name instance of_instance options)
   configure_file(redraft-server.service.in ${name} @ONLY)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${name} DESTINATION /usr/lib/systemd/system
@@ -41,7 +41,7 @@ foreach(name conffiles postinst prerm postrm)
   list(APPEND CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/${name})
 endforeach()
 
-# CPack's own target of this name would build every test first; it is made where CPackConfig.cmake is found.
+# CMake's own `package` target would build every test first. Renaming CPackConfig.cmake keeps it from being created.
 set(CPACK_OUTPUT_CONFIG_FILE ${CMAKE_CURRENT_BINARY_DIR}/deb.cmake)
 include(CPack)
 add_custom_target(package DEPENDS redraft-server USES_TERMINAL
