@@ -14,7 +14,7 @@ inline void append_hex(std::string& to, char byte) {
   to += kHexDigits[static_cast<unsigned char>(byte) & 15];
 }
 
-// Two digits for each byte of a string or an array of bytes.
+// Encodes a string or byte array as two hexadecimal digits per byte.
 template <class Bytes>
 [[nodiscard]] std::string to_hex(const Bytes& bytes) {
   std::string digits;
@@ -23,7 +23,7 @@ template <class Bytes>
   return digits;
 }
 
-// A number in 16 digits, as files have it in their names.
+// Formats a number as 16 hexadecimal digits, as used in file names.
 [[nodiscard]] inline std::string hex_number(std::uint64_t number) {
   std::string digits(16, '0');
   for (std::size_t i = digits.size(); i-- > 0; number >>= 4) digits[i] = kHexDigits[number & 15];

@@ -6,10 +6,10 @@
 
 namespace redraft {
 
-// Writes JSON from front to back. Text may be any bytes (plain_text.h).
+// A streaming JSON writer. Strings may contain arbitrary bytes (plain_text.h).
 class Json {
  public:
-  // The next value of an object has this name.
+  // Writes the name of an object's next member.
   Json& name(std::string_view name);
   Json& text(std::string_view bytes);
   Json& number(double value);
@@ -32,7 +32,7 @@ class Json {
   void quote(std::string_view bytes);
 
   std::string result_;
-  bool first_ = true;  // in its array or object, or behind its name
+  bool first_ = true;  // the next value needs no comma: it is first in its array or object, or follows a name
 };
 
 }  // namespace redraft

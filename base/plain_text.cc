@@ -12,7 +12,7 @@ std::uint8_t byte_at(std::string_view bytes, std::size_t place) {
   return static_cast<std::uint8_t>(bytes[place]);
 }
 
-// Of the well-formed character at the front (Unicode, table 3-7), or 0.
+// Returns the length of the well-formed UTF-8 character at the front (Unicode, table 3-7), or 0 if there is none.
 std::size_t character_size(std::string_view bytes) {
   const std::uint8_t first = byte_at(bytes, 0);
   if (first < 0x80) return 1;

@@ -5,7 +5,7 @@
 
 namespace redraft {
 
-// Any bytes as valid UTF-8: what is none, and control characters, is shown as \xHH.
+// Converts arbitrary bytes to valid UTF-8. Invalid bytes and control characters are escaped as \xHH.
 [[nodiscard]] std::string plain_text(std::string_view bytes);
 
 }  // namespace redraft

@@ -5,8 +5,8 @@
 
 namespace redraft {
 
-// Asks the processor for memory that is needed soon, and does not wait for it. Any address will do, also nullptr.
-// Asking for many places and then using them costs a fraction of waiting for one after the other.
+// Prefetches memory into the CPU cache without waiting for it. Any address is allowed, including nullptr. Prefetching
+// many addresses before using them is much cheaper than taking one cache miss after another.
 inline void prefetch(const void* begin, std::size_t size = 1) {
   constexpr std::uintptr_t kCacheLine = 64;
   const auto first = reinterpret_cast<std::uintptr_t>(begin);

@@ -5,15 +5,16 @@
 
 namespace redraft {
 
-// The output function of SplitMix64: neighbouring numbers give unrelated ones.
+// The output function of SplitMix64. It maps consecutive numbers to unrelated ones.
 [[nodiscard]] constexpr std::uint64_t mix(std::uint64_t number) {
   number = (number ^ (number >> 30)) * 0xbf58476d1ce4e5b9u;
   number = (number ^ (number >> 27)) * 0x94d049bb133111ebu;
   return number ^ (number >> 31);
 }
 
-// SplitMix64 (Steele, Lea, Flood 2014). A seed gives the same numbers on every machine and with every library, unlike
-// std's distributions. Commands draw theirs from an entry's seed, so what it returns never changes (pitfall G1).
+// SplitMix64 (Steele, Lea, Flood 2014). Unlike the distributions of std, it gives the same numbers for a seed on every
+// machine and with every library. Commands draw random numbers from an entry's seed, so the output must never change
+// (pitfall G1).
 class Random {
   __extension__ using Wide = unsigned __int128;
 
