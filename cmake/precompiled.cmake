@@ -1,5 +1,5 @@
-# Headers that most units read are compiled once: the standard library's, a node's, and those with GoogleTest. The preset
-# `dev` does without, and so finds an #include that is missing.
+# Precompiles the headers that most units include: the standard library's, a node's, and those with GoogleTest. The
+# preset `dev` does not use precompiled headers, so it detects a missing #include.
 if(NOT REDRAFT_UNITY)
   return()
 endif()

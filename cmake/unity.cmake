@@ -1,5 +1,6 @@
-# Sources of a module are compiled many at a time: most of what a compiler does here is reading headers. The preset `dev`
-# compiles them one by one. A file stands alone whose names another one of its module uses too.
+# A module's sources are compiled in unity batches, because most of the compile time goes into reading headers. The
+# preset `dev` compiles them one by one. A file is compiled alone if its names collide with those of another file in its
+# module.
 option(REDRAFT_UNITY "compile the sources of a module several at a time" ON)
 set(CMAKE_UNITY_BUILD ${REDRAFT_UNITY})
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 48)
