@@ -6,7 +6,7 @@
 
 namespace redraft::raft {
 
-// In [0, bound), and 0 for bound 0. The bias of the remainder is far below what a timer could show.
+// Returns a number in [0, bound), or 0 if `bound` is 0. The modulo bias is far too small to affect a timer.
 [[nodiscard]] inline std::uint32_t random_ticks(Random& random, std::uint32_t bound) {
   return bound == 0 ? 0 : static_cast<std::uint32_t>(random.next() % bound);
 }
