@@ -1,4 +1,4 @@
-"""For the tests of backups: a load with moments that its client knows, and clusters that begin with a restore."""
+"""Helpers for backup tests: a write load that records points in time, and clusters that start from a restore."""
 
 import random
 import shutil
@@ -19,7 +19,7 @@ def archive_info(node):
 
 
 class Load(threading.Thread):
-    """Writes all the time, but for moments at which it tells index and digest."""
+    """Writes continuously, pausing only to record the log index and digest of a point in time."""
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
@@ -41,14 +41,15 @@ class Load(threading.Thread):
             return int(self.node.info("raft")["raft_applied_index"]), digest
 
     def hand_over(self, cluster):
-        """The next writes go to another leader."""
+        """Transfers leadership, so that the next writes go to another leader."""
         with self.lock:
             cluster.hand_over()
             self.node.close()
             self.node = cluster.connect(timeout=60)
 
     def time(self):
-        """The node's clock in milliseconds, and the digest then: what is written next is later."""
+        """Returns a time on the node's clock in milliseconds, and the digest at that time. All further writes are
+        later."""
         def now():
             seconds, microseconds = self.node.call("TIME").value
             return int(seconds.value) * 1000 + int(microseconds.value) // 1000

@@ -1,4 +1,5 @@
-"""A node's archive: random moments of a busy cluster restored from it, and what is damaged or missing is named."""
+"""Restores random points in time of a busy cluster from a node's archive, and checks that corrupt or missing files are
+named."""
 
 import os
 import random
@@ -23,7 +24,7 @@ SMALL_LOG = ("--snapshot-log-bytes", "1mb", "--snapshot-tail-bytes", "1mb", "--l
 class Archive(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        """One archive of some snapshots and many pieces, with the moments that its clients know."""
+        """Creates one archive with several snapshots and many log files, and records points in time for the tests."""
         cls.folder = Path(tempfile.mkdtemp(prefix="redraft-archive-"))
         cls.addClassCleanup(shutil.rmtree, cls.folder)
         cls.whole = cls.folder / "archive"
@@ -99,7 +100,7 @@ class Archive(unittest.TestCase):
                 else:
                     victim.unlink()
                 done = tool("--check", self.archive)
-                # Only the newest snapshot is missed: without another one an older one does as well.
+                # Only a missing newest snapshot is an error. Any other snapshot can be replaced by an older one.
                 spare = change == "remove" and victim.name not in self.files("newest")[0].read_text()
                 if pattern == "*.wal" or not spare:
                     self.assertEqual(done.returncode, 4, (change, victim, done.stdout))
@@ -109,11 +110,11 @@ class Archive(unittest.TestCase):
 
     @staticmethod
     def word_for(victim):
-        """The name; for a log file, its first index."""
+        """Returns the text by which messages name the file: its name or, for a log file, its first index."""
         return (victim.name if victim.suffix == ".rsnap" else victim.name[:16]).encode()
 
     def judge_restores(self, victim):
-        """Right, or refused with the file's name."""
+        """Checks that each restore is either correct or refused with the file's name."""
         for index, digest in self.moments if LONG else random.sample(self.moments, 1):
             done = tool("--restore", self.archive, "--dir", self.directory, "--to-index", index)
             if done.returncode != 0:
@@ -137,7 +138,8 @@ class Formats(unittest.TestCase):
 
 class Trouble(unittest.TestCase):
     def test_an_archive_that_takes_nothing(self):
-        """The log waits for it up to archive-backlog; INFO and the log say so, and later it is whole again."""
+        """The log is kept for a failing archive up to archive-backlog. INFO and the server log report that, and the
+        archive catches up later."""
         with tempfile.TemporaryDirectory() as folder:
             archive = Path(folder) / "archive"
             archive.write_text("in the way")

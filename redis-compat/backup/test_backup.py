@@ -1,4 +1,4 @@
-"""Backups of a follower under load, and new clusters that begin with them."""
+"""Tests backups from a follower under load, and new clusters that are restored from them."""
 
 import os
 import subprocess
@@ -68,7 +68,7 @@ class Backup(unittest.TestCase):
                 with Restored(self.file) as restored:
                     self.assertEqual(restored.digest(), digest)
                 self.file.unlink()
-            self.back_up()  # while writes go on
+            self.back_up()  # while writes continue
             self.assertEqual(tool("--check", self.file).returncode, 0)
 
     def test_a_pipe(self):
