@@ -1,4 +1,4 @@
-"""What processes have cost so far, by Linux's own counts, and what machine they run on."""
+"""Reads the resource usage of processes from Linux's counters, and describes the machine that they run on."""
 
 import os
 import statistics
@@ -9,19 +9,19 @@ from pathlib import Path
 
 
 def threads_of(pid):
-    """Processor seconds by thread name; of the main thread by "main"."""
+    """Returns CPU seconds by thread name. The main thread is called "main"."""
     used = Counter()
     for task in Path(f"/proc/{pid}/task").iterdir():
         try:
             name = "main" if task.name == str(pid) else (task / "comm").read_text().strip()
             used[name] += int((task / "schedstat").read_text().split()[0]) / 1e9
         except OSError:
-            continue  # it has ended
+            continue  # the thread has exited
     return used
 
 
 def switches_of(pid):
-    """How often its threads left the processor."""
+    """Returns the number of context switches of the process's threads."""
     count = 0
     for task in Path(f"/proc/{pid}/task").iterdir():
         try:
@@ -33,13 +33,14 @@ def switches_of(pid):
 
 
 def calls_of(pid):
-    """System calls that read or write something, sockets too; a trace of all would cost what is measured."""
+    """Returns the number of read and write system calls, including those on sockets. Tracing all calls would distort
+    the measurement."""
     lines = Path(f"/proc/{pid}/io").read_text().splitlines()
     return sum(int(line.split()[1]) for line in lines if line.startswith(("syscr", "syscw")))
 
 
 def machine():
-    """Processor, cores, and how long the disk takes to make 4 KiB durable."""
+    """Describes the CPU, the number of cores, and how long the disk takes to make 4 KiB durable."""
     lines = Path("/proc/cpuinfo").read_text().splitlines()
     model = next((line.split(":", 1)[1].strip() for line in lines if line.startswith("model name")), "unknown")
     times = []

@@ -1,8 +1,8 @@
-/* Preloaded into a server (LD_PRELOAD): clients who cost its io threads no time in the kernel, so that one core can
- * bring the main loop as many requests as it takes. Nothing that the main loop does is changed.
+/* Preloaded into a server (LD_PRELOAD) to simulate clients that cost its I/O threads no kernel time, so that one core
+ * can supply as many requests as the main loop can handle. The main loop's own work is unchanged.
  *
- * What a client sends at once, if it is short and has a key "key:<12 digits>", is repeated REPEATS times, each time
- * with one of KEYS keys and only when the one before is answered. The client gets the last reply, or the first error.
+ * If a client's input is short and has a key "key:<12 digits>", it is repeated REPEATS times, each time with one of
+ * KEYS keys and only after the previous repetition was answered. The client gets the last reply, or the first error.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -19,8 +19,8 @@ enum { kDescriptors = 1024, kRequestMax = 256, kDigits = 12 };
 struct client {
   char request[kRequestMax];
   size_t size;
-  char* digits; /* of the key, in `request` */
-  long left;    /* repetitions */
+  char* digits; /* the key's digits within `request` */
+  long left;    /* remaining repetitions */
 };
 
 static struct client clients[kDescriptors];
