@@ -1,4 +1,4 @@
-"""CLIENT LIST beside redis-server's, where it tells of clients as they are at the moment."""
+"""Compares the fields of CLIENT LIST that show a client's current state with those of redis-server."""
 
 import unittest
 
@@ -9,7 +9,7 @@ from resp import Connection
 
 class ClientList(BesideRedis):
     def test_messages_that_nobody_reads_are_in_omem(self):
-        """More than the sockets take, so most of them stay in the server."""
+        """More is published than the socket buffers hold, so most messages stay in the server."""
         for port in (self.oracle.port, self.port):
             with self.subTest(port), Connection(port) as publisher, Connection(port) as subscriber:
                 def field(name):

@@ -1,4 +1,4 @@
-"""`cluster-follower-slots yes`: every node is named as a master, and every key can still be reached."""
+"""With `cluster-follower-slots yes`, every node is reported as a master, and every key can still be reached."""
 
 import itertools
 import subprocess

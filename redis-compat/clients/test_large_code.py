@@ -1,4 +1,4 @@
-"""Scripts and libraries that take megabytes of Lua's memory before they run."""
+"""Tests scripts and libraries that use megabytes of Lua memory before they run."""
 
 import unittest
 

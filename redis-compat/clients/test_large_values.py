@@ -1,4 +1,4 @@
-"""Values and requests beyond what one turn of the loop can take: they are answered, and the leader stays."""
+"""Values and requests that are too large for one event loop iteration are answered without a leader change."""
 
 import subprocess
 import tempfile
@@ -52,7 +52,8 @@ class LargeValues(unittest.TestCase):
         self.assertEqual(self.connection.ask("DEL", *names), 0)
 
     def test_a_large_value_is_imported(self):
-        """A list of a hundred elements of a megabyte, sent in one piece. A checksum of 0 says that there is none."""
+        """Imports a list of a hundred 1 MB elements, sent as one value. A checksum of 0 means that the file has
+        none."""
         element = b"\x80" + (1_000_000).to_bytes(4, "big") + b"x" * 1_000_000
         with tempfile.NamedTemporaryFile(suffix=".rdb") as file:
             file.write(b"REDIS0009\x01\x04list\x40\x64" + element * 100 + b"\xff" + bytes(8))

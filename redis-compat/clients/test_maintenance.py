@@ -1,4 +1,5 @@
-"""Clients that want to know are told when their node hands over or ends, in the forms that client libraries read."""
+"""Clients that ask for maintenance notifications are told when their node transfers leadership or shuts down, in the
+formats that client libraries understand."""
 
 import signal
 import unittest
@@ -8,7 +9,7 @@ from resp import Closed
 
 
 def told(connection, last):
-    """The pushes that come, as plain values, until one of the type `last`, or the end."""
+    """Returns the push messages as plain values, up to one of the type `last` or the end of the connection."""
     pushes = []
     while not pushes or pushes[-1][0] != last:
         try:
@@ -50,7 +51,7 @@ class Maintenance(unittest.TestCase):
             self.assertEqual(silent.ask("PING"), b"PONG")
 
     def test_fixed_address(self):
-        """A leader that ends says beforehand that it will, and where to go, and so does a follower."""
+        """A leader that shuts down announces that in advance, with the address to move to. So does a follower."""
         with Cluster(options=["--cluster-enabled", "no"]) as cluster:
             old = cluster.wait_leader()
             named = self.listen(old, "moving-endpoint-type", "external-ip")

@@ -1,4 +1,4 @@
-"""WATCH beside many writes of others: only what was watched counts."""
+"""Tests WATCH during many writes by other clients. Only changes to the watched keys may abort a transaction."""
 
 import unittest
 
