@@ -1,4 +1,4 @@
-"""Deadlines on real nodes while clocks and processes misbehave: a key lives as long as its client said."""
+"""Tests TTLs on real nodes while clocks are wrong and processes pause. A key must live as long as its client asked."""
 
 import mmap
 import os
@@ -18,7 +18,7 @@ DAY_S = 86400
 
 
 class WallShift:
-    """The wall clocks of all servers that have `environment`, off by as many seconds as `set` says."""
+    """Shifts the wall clock of every server started with `environment` by the number of seconds passed to `set`."""
 
     def __init__(self):
         self.directory = tempfile.TemporaryDirectory(prefix="wall-shift-")
@@ -42,7 +42,7 @@ class WallShift:
 
 
 def life(cluster, key, bound):
-    """Seconds from now until the key is gone."""
+    """Returns the seconds from now until the key has expired."""
     begin = time.monotonic()
     with cluster.connect() as connection:
         wait_for(lambda: connection.ask("EXISTS", key) == 0, f"end of {key}", bound)
@@ -74,7 +74,7 @@ class WallClocks(unittest.TestCase):
         return Cluster(environments=[self.shift.environment] * 3, short_timeout=True)
 
     def check(self, cluster):
-        """What absolute times mean, once the wall clocks are right again."""
+        """Checks that absolute expiry times are interpreted correctly once the wall clocks are right again."""
         def means_a_minute():
             with cluster.connect() as connection:
                 connection.ask("SET", "probe", "v", "EXAT", int(time.time()) + 60)

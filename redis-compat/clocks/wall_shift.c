@@ -1,5 +1,5 @@
-/* Preloaded into a server (LD_PRELOAD): its wall clock is off by the milliseconds in the file that WALL_SHIFT names, an
- * int64 that the test maps too. The monotonic clocks stay.
+/* Preloaded into a server (LD_PRELOAD) to shift its wall clock. The file that WALL_SHIFT names holds the shift in
+ * milliseconds, as an int64 that the test also maps. The monotonic clocks are not affected.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
