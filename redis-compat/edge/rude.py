@@ -1,7 +1,7 @@
-"""Clients as they really behave: bytes cut anywhere, pipelines of any length, and every way to leave.
+"""Clients that behave as real ones do: input split at any byte, pipelines of any length, and every way to disconnect.
 
-A script is a function of its seed alone. `play` sends it to one server; what a server has to answer is what another
-one answers to `politely`.
+A script depends only on its seed. `play` sends it to one server. The expected replies are those that another server
+gives when the script is sent with `politely`.
 """
 
 import fcntl
@@ -15,7 +15,7 @@ from typing import Iterator, NamedTuple
 from cluster import SLOWDOWN
 from resp import Connection, command
 
-# How a client leaves once its bytes are sent.
+# The ways in which a client disconnects after sending its bytes.
 READS = "reads all replies, then closes"
 HALF_CLOSES = "shuts its side, then reads to the end"
 IS_DEAF = "shuts its side and reads nothing"
@@ -31,12 +31,12 @@ class Script(NamedTuple):
     protocol: int
     unix: bool
     commands: list[bytes]
-    tail: bytes  # the begin of a command that never comes whole
-    cuts: list[int]  # where the stream is cut into sends
-    greets: bool  # PING first, and the rest when its reply is there, which is left unread
-    hurries: bool  # leaves without waiting for any reply
+    tail: bytes  # the start of a command that is never completed
+    cuts: list[int]  # the offsets at which the stream is split into sends
+    greets: bool  # sends PING first, and the rest once the reply has arrived, without reading it
+    hurries: bool  # disconnects without waiting for any reply
     ending: str
-    looks: list[tuple[str, ...]]  # commands that show what the script has done
+    looks: list[tuple[str, ...]]  # commands that read back the script's effects
 
     def __str__(self) -> str:
         way = "unix" if self.unix else "TCP"
@@ -45,7 +45,7 @@ class Script(NamedTuple):
 
 
 def _spoken(rng: random.Random, *words: object) -> bytes:
-    """As a library sends it, or as a person types it."""
+    """Encodes a command in RESP as a library does, or inline as a person types it."""
     if rng.random() < 0.8 or any(len(str(word)) > 1000 or " " in str(word) for word in words):
         return command(*words)
     return " ".join(f'"{word}"' if rng.random() < 0.2 else str(word) for word in words).encode() + b"\r\n"
@@ -55,7 +55,7 @@ Step = list[tuple[object, ...]]
 
 
 def _steps(rng: random.Random, name: str) -> Iterator[Step]:
-    """Commands that belong together, on the client's own keys, for ever."""
+    """Endlessly yields groups of related commands on the client's own keys."""
     text, number, things, fields = (f"{name}:{kind}" for kind in ("text", "number", "list", "hash"))
     while True:
         size = rng.choice((1, 10, 100, 100, 5000)) if rng.random() < 0.97 else rng.choice((70_000, 400_000))
@@ -101,7 +101,7 @@ def connect(address: str | tuple[str, int]) -> socket.socket:
 
 
 def read_until(connection: socket.socket, end: bytes) -> bytes:
-    """To the end of the stream if that comes first."""
+    """Reads until the data ends with `end`, or until the stream ends."""
     got = bytearray()
     while not got.endswith(end) or not end:
         piece = connection.recv(1 << 20)
@@ -112,7 +112,7 @@ def read_until(connection: socket.socket, end: bytes) -> bytes:
 
 
 def politely(port: int, played: Script) -> bytes:
-    """Everything that a server answers to the script."""
+    """Sends the script as a well-behaved client, and returns all of the server's replies."""
     with Connection(port, timeout=PATIENCE, protocol=played.protocol) as connection:
         connection.send_raw(b"".join(played.commands) + command("ECHO", TOKEN))
         end = b"$%d\r\n%b\r\n" % (len(TOKEN), TOKEN)
@@ -120,7 +120,8 @@ def politely(port: int, played: Script) -> bytes:
 
 
 def wait_until_sent(connection: socket.socket) -> None:
-    """Until the other side's kernel has it all: to close with replies unread is a reset, which throws the rest away."""
+    """Waits until the peer's kernel has all data. Closing with unread replies causes a reset, which discards the
+    rest."""
     if connection.family == socket.AF_UNIX:
         return
     deadline = time.monotonic() + PATIENCE
@@ -131,7 +132,8 @@ def wait_until_sent(connection: socket.socket) -> None:
 
 
 def play(address: str | tuple[str, int], played: Script, expected: bytes) -> Iterator[str]:
-    """Plays the script in steps, so that several can be mixed. Yields GOES_ON, STAYS or what is wrong."""
+    """Plays the script in steps, so that several scripts can be interleaved. Yields GOES_ON, STAYS or an error
+    message."""
     connection = connect(address)
     try:
         if played.protocol == 3:

@@ -1,9 +1,10 @@
-"""The real edge: seeded clients that behave as real ones do, against redis-server and redraft.
+"""Compares redraft with redis-server at the network edge, using seeded clients that behave as real ones do.
 
-Each seed is a few clients whose steps are mixed. What redis-server answers to their commands when they are sent
-politely is what redraft has to answer, as far as the client reads, and the data afterwards are the same: every command
-that came whole has run. With odd seeds the node has `io-threads`. A failure names its seed; `REDRAFT_SEED=n
-redis-compat/run --only seeds edge` repeats it.
+Each seed gives a few clients whose steps are interleaved. As far as a client reads, redraft must give the replies that
+redis-server gives to the same commands from a well-behaved client. The data must be equal afterwards, which means that
+every complete command has run. With odd seeds the node uses `io-threads`. A failure names its seed; to repeat it, run:
+
+    REDRAFT_SEED=n redis-compat/run --only seeds edge
 """
 
 import os
@@ -55,7 +56,7 @@ class Edge(unittest.TestCase):
         self.assertEqual([cluster.nodes[0].pid for cluster in clusters], self.pids)
 
     def play(self, seed):
-        """What is wrong, as a list of sentences."""
+        """Plays one seed and returns a list of error messages."""
         self.node, self.path = clusters[seed % 2].nodes[0], paths[seed % 2]
         rng = random.Random(seed)
         scripts = [rude.script(rng, f"{seed}:{number}") for number in range(rng.choice((1, 1, 2, 5)))]
@@ -80,7 +81,7 @@ class Edge(unittest.TestCase):
         return wrong
 
     def differences(self, scripts):
-        """Of the data, once everything that was sent can have run."""
+        """Returns the differences between the two servers' data, after all commands have had time to run."""
         looks = b"".join(command(*look) for script in scripts for look in script.looks)
         with oracle.connect() as connection:
             connection.send_raw(looks + command("ECHO", rude.TOKEN))
@@ -111,7 +112,7 @@ class Edge(unittest.TestCase):
 
 
 class ProxyPort(Edge):
-    """The same through the proxy port."""
+    """Runs the same tests through the proxy port."""
 
     seeds = SEEDS[::3]
 

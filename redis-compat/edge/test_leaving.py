@@ -1,4 +1,5 @@
-"""Clients that shut their side or read nothing: what came whole is run and answered, and nobody fills the memory."""
+"""Tests clients that half-close their connection or read nothing. Every complete command is run and answered, and no
+client can exhaust the memory."""
 
 import os
 import socket
@@ -42,10 +43,11 @@ class Edge(unittest.TestCase):
 
 
 class HalfClosed(Edge):
-    """Behind a request that is answered later, which holds what follows it."""
+    """The client half-closes after a request that is answered later, and that delays the requests after it."""
 
     def answers(self, *first):
-        """To the commands `first` and the increments after them, from a client that has shut its side at once."""
+        """Returns the replies to the commands `first` and the increments after them, for a client that half-closes at
+        once."""
         with rude.connect(("127.0.0.1", leader.port)) as client:
             client.sendall(b"".join(command(*words) for words in first) + command("INCR", "n") * INCREMENTS)
             client.shutdown(socket.SHUT_WR)
@@ -90,7 +92,7 @@ class HalfClosed(Edge):
 
     def test_who_waits_for_ever_is_gone(self):
         for waits in (["BLPOP", "list", 0], ["XREAD", "BLOCK", 0, "STREAMS", "stream", "$"], ["WAIT", 9, 0]):
-            for late in (False, True):  # whether the wait begins before or after the end has come
+            for late in (False, True):  # whether the command blocks only after the half-close has arrived
                 with self.subTest(command=waits[0], late=late), rude.connect(("127.0.0.1", leader.port)) as client:
                     client.sendall((command("SAVE") if late else b"") + command(*waits))
                     if not late:
@@ -102,12 +104,12 @@ class HalfClosed(Edge):
 
 
 class Unread(Edge):
-    """Replies that nobody reads yet."""
+    """Tests replies that the client has not read yet."""
 
     CLIENTS, REQUESTS = (20, 5000) if LONG else (20, 200)
 
     def test_many_large_replies(self):
-        """Nobody else notices, memory has a bound, and whoever reads in the end gets everything."""
+        """Other clients are unaffected, memory use is bounded, and a client that finally reads gets its replies."""
         self.connection.ask("SET", "large", "x" * MIB)
         before = leader.rss()
         clients = [rude.connect(("127.0.0.1", leader.port)) for _ in range(self.CLIENTS)]
@@ -133,7 +135,7 @@ class Unread(Edge):
         wait_for(lambda: self.connection.info("clients")["connected_clients"] == "1", "everybody to be gone", 120)
 
     def test_a_pipeline_that_is_written_before_anything_is_read(self):
-        """As libraries do: the replies are more than a client may leave unread, and so are the requests."""
+        """Libraries do this. Both the replies and the requests are larger than the limit on unread replies."""
         count = 20_000 if SANITIZED else 400_000
         with rude.connect(("127.0.0.1", leader.port)) as client:
             client.settimeout(60)

@@ -1,7 +1,7 @@
-"""Crowds of rude clients against three nodes under load: eight at a time, 100,000 with `--long`.
+"""Runs many misbehaving clients against three nodes under load: eight at a time, and 100,000 in total with `--long`.
 
-Each pushes numbers onto a list of its own and leaves in one of the ways of `rude`. No process ends, term and leader
-stay, and every command that came whole has run, once and in its order.
+Each client pushes numbers onto its own list and disconnects in one of the ways in `rude`. No process may exit, term and
+leader must not change, and every complete command must have run once and in order.
 """
 
 import contextlib
@@ -24,12 +24,12 @@ from resp import Connection, command  # noqa: E402
 
 CLIENTS = 100_000 if os.environ.get("REDRAFT_LONG") else 2_000
 AT_A_TIME = 8
-GROUP = 50  # clients of one process between two looks at what they have done
+GROUP = 50  # the number of clients that a process runs between two checks of their lists
 PASSWORD = "open sesame"
 
 
 class Rude:
-    """One client: what it sends, and what its list has to be afterwards."""
+    """One client: the bytes that it sends, and the expected content of its list."""
 
     def __init__(self, rng, name, leads, password):
         self.name, self.ending = name, rng.choice(rude.ENDINGS)
@@ -48,7 +48,7 @@ class Rude:
         self.expected = [str(number).encode() for number in range(pushes)] if leads and knows else []
 
     def play(self, port):
-        """The socket if it stays open."""
+        """Runs the client. Returns its socket if that stays open."""
         connection = rude.connect(("127.0.0.1", port))
         if self.greets:
             connection.sendall(b"PING\r\n")
@@ -72,13 +72,13 @@ class Rude:
 
 
 def what_differs(connection, group):
-    """The clients whose lists are not, or not yet, what they pushed."""
+    """Returns the clients whose lists do not match, or do not match yet, what they pushed."""
     connection.send_raw(b"".join(command("LRANGE", client.name, 0, -1) for client in group))
     return [(client, got) for client in group if (got := connection.read().plain()) != client.expected]
 
 
 def play_many(seed, count, leader, followers, password, wrong):
-    """In a process of its own; what went wrong goes into the queue, and None at the end."""
+    """Runs in its own process. Puts error messages into the queue `wrong`, and None at the end."""
     rng = random.Random(seed)
     try:
         with Connection(leader, timeout=60) as looks:
@@ -106,7 +106,7 @@ def play_many(seed, count, leader, followers, password, wrong):
 
 @contextlib.contextmanager
 def load(port, password):
-    """Ordinary clients that write all the while."""
+    """Runs ordinary clients that write continuously."""
     process = subprocess.Popen(
         ["redis-benchmark", "-p", str(port), "-n", "1000000000", "-c", "10", "-P", "4", "-r", "10000", "-q",
          *(["-a", PASSWORD] if password else []), "SET", "load:__rand_int__", "value"],
@@ -139,7 +139,7 @@ class Storm(unittest.TestCase):
             print(f"  {clients} rude clients in {seconds:.1f} s, {clients / seconds:.0f}/s", flush=True)
 
     def play(self, count, leader, followers, password):
-        """What went wrong, a sentence for each client."""
+        """Returns an error message for each client that failed."""
         found, wrong = multiprocessing.Queue(), []
         players = [multiprocessing.Process(target=play_many, args=(seed, count, leader, followers, password, found))
                    for seed in range(AT_A_TIME)]
