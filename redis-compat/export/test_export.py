@@ -1,4 +1,4 @@
-"""The way out: a node's data as a file that Debian's redis-server loads, by --export and by redis-cli --rdb."""
+"""Exports a node's data, with --export and with redis-cli --rdb, as a file that Debian's redis-server loads."""
 
 import os
 import shutil
@@ -49,7 +49,7 @@ class Export(unittest.TestCase):
                               check=False)
 
     def expect_loaded(self, databases=(0,)):
-        """redis-server starts with the file and has what the cluster has."""
+        """Checks that redis-server starts with the file and has the same data as the cluster."""
         self.cluster.wait_equal()
         with RedisServer("--dir", str(self.file.parent)) as server, server.connect() as redis:
             for db in databases:
@@ -85,7 +85,7 @@ class Export(unittest.TestCase):
         self.expect_loaded()
 
     def test_deadlines_of_fields_come_out_and_in_again(self):
-        """In the forms of Redis 7.4 and Valkey 9, which Debian's does not load."""
+        """Uses the formats of Redis 7.4 and Valkey 9, which Debian's redis-server cannot load."""
         self.node.ask("HSETEX", "small", "PXAT", "4102444800000", "FIELDS", "1", "ends", "1")
         self.node.ask("EVAL", "for i = 1, 2000 do redis.call('HSETEX', KEYS[1], 'PXAT', 4102444800000 + i, "
                       "'FIELDS', 1, i, i) end redis.call('HSET', KEYS[1], 'stays', 1)", "1", "large")
@@ -123,7 +123,7 @@ class Export(unittest.TestCase):
             for i in range(4):
                 counts = {"h": "HLEN", "l": "LLEN", "z": "ZCARD", "s": "SCARD"}
                 self.assertEqual({redis.ask(word, f"{{large}}{kind}{i}") for kind, word in counts.items()}, {size})
-            # All changed in the same commands, so the file has as many of each.
+            # All values were changed by the same commands, so they must be equal in the file.
             values = {int(redis.ask("HGET", f"{{large}}h{i}", "5")) for i in range(4)}
             values |= {int(redis.ask("ZSCORE", f"{{large}}z{i}", "5")) for i in range(4)}
             self.assertEqual(len(values), 1, values)

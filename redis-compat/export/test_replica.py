@@ -1,4 +1,4 @@
-"""Debian's redis-server as a replica of a redraft node: a full copy, then everything that is written."""
+"""Tests Debian's redis-server as a replica of a redraft node: a full resync, then every later write."""
 
 import os
 import random
@@ -20,7 +20,7 @@ from test_values import fill  # noqa: E402
 
 LONG = bool(os.environ.get("REDRAFT_LONG"))
 
-# Of after Redis 7. N: a number, G: a group, ID: an entry that may be there.
+# Commands that are newer than Redis 7. N stands for a number, G for a group, and ID for an entry that may exist.
 NEW_COMMANDS = """\
 SET k N IFEQ N PX 90000
 SET k N IFNE N KEEPTTL
@@ -86,7 +86,8 @@ class Replica(unittest.TestCase):
         wait_for(lambda: self.replica.info("replication")["master_link_status"] == "up", "a replica that is online")
 
     def wait_for_all(self):
-        """What is written last comes last. The commands before may have left a transaction, or the database."""
+        """Writes a marker and waits until the replica has it. Earlier commands may have left a transaction open or
+        another database selected."""
         for words in (("DISCARD",), ("UNWATCH",), ("SELECT", "0")):
             self.node.call(*words)
         mark = str(random.random())
@@ -128,7 +129,7 @@ class Replica(unittest.TestCase):
                 self.node.ask("ZADD", "ranks", "1", "x", "2", "y")
                 self.node.ask("XADD", "events", "*", "f", "v")
                 waiting.read()
-                self.node.ask("DEL", "queue", "ranks", "events")  # so that the next one waits, too
+                self.node.ask("DEL", "queue", "ranks", "events")  # so that the next command blocks too
         self.node.ask("SADD", "members", *range(1000))
         self.node.ask("EVAL", "for i = 1, 20 do redis.call('SPOP', KEYS[1], 3) redis.call('SET', KEYS[2] .. i, "
                       "redis.call('TIME')[2] .. math.random()) end", "2", "members", "drawn")
@@ -156,7 +157,7 @@ class Replica(unittest.TestCase):
         self.expect_equal()
 
     def test_fields_that_expire(self):
-        """This Redis knows no deadlines of fields: it has them until they end."""
+        """This Redis has no TTLs on hash fields, so it keeps each field until the field expires on the node."""
         self.node.ask("HSETEX", "old", "PX", "300", "FIELDS", "2", "a", "1", "b", "2")
         self.node.ask("HSETEX", "stays", "PX", "300", "FIELDS", "2", "a", "1", "b", "2")
         self.node.ask("HSET", "stays", "c", "3")
