@@ -1,5 +1,5 @@
-"""The HTTP port of real nodes, by the tools that people point at it: Prometheus' promtool, Debian's redis exporter,
-and Chromium. A tool that is not installed is not tested with; .ci/packages.txt has them all."""
+"""Tests the HTTP port of real nodes with the tools that people use on it: Prometheus' promtool, Debian's redis
+exporter, and Chromium. A tool that is not installed is left out; .ci/packages.txt lists them all."""
 
 import html
 import json
@@ -14,12 +14,12 @@ from cluster import ROOT, Cluster, Process, free_ports, wait_for
 from http_port import get
 
 MONITORING = ROOT / "docs/operate/monitoring"
-# `promtool check metrics` objects to their names, and they say nothing about redraft.
+# Metrics that are left out because `promtool check metrics` rejects their names, and they say nothing about redraft.
 LEFT_OUT = re.compile(r"redis_(exporter_|target_|last_key_groups_|.*_sec$|.*_ms(_total)?$)|(go|process|promhttp)_")
 
 
 def series(page):
-    """{metric: {label names}}"""
+    """Returns {metric: {label names}}."""
     found = {}
     for line in page.splitlines():
         if not line.startswith("#"):
@@ -80,7 +80,7 @@ class HttpPort(unittest.TestCase):
         checked = subprocess.run(["promtool", "check", "rules", rules], capture_output=True, text=True)
         self.assertEqual(checked.returncode, 0, checked.stdout + checked.stderr)
         with self.leader.connect() as connection:
-            connection.call("NOSUCH")  # errors are counted from the first of their kind on
+            connection.call("NOSUCH")  # an error code gets its metric only after it first occurs
         there = series(get(self.leader, "/metrics")[1]).keys() | series(get(self.cluster.followers()[0], "/metrics")[1])
         board = json.loads((MONITORING / "grafana.json").read_text())
         asked = rules.read_text() + "\n".join(target["expr"] for panel in board["panels"]
@@ -155,7 +155,8 @@ class HttpPort(unittest.TestCase):
             self.assertEqual(connection.ask("SET", "key", "value"), b"OK")
         for request, status in [(b"DELETE / HTTP/1.1\r\nHost: x\r\n\r\n", b"405"),
                                 (b"GET / HTTP/1.1\r\nHost: x\r\nX: " + b"x" * 100_000 + b"\r\n\r\n", b"431"),
-                                (b"\x16\x03\x01\x00\xa5\x01\x00\r\n\r\n", b"")]:  # TLS: closed
+                                # A TLS handshake: the connection is closed.
+                                (b"\x16\x03\x01\x00\xa5\x01\x00\r\n\r\n", b"")]:
             with socket.create_connection(address, timeout=20) as client:
                 client.sendall(request)
                 self.assertIn(status, client.recv(100))
