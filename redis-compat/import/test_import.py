@@ -1,4 +1,5 @@
-"""--import with files as people have them. Most are made here, with a checksum of 0, which says that there is none."""
+"""Tests --import with realistic files. Most are generated here, with a checksum of 0, which means that there is
+none."""
 
 import gzip
 import subprocess
@@ -48,7 +49,7 @@ class Import(unittest.TestCase):
         self.port = self.cluster.nodes[0].port
 
     def load(self, content, *options, port=None):
-        """(exit status, standard error)"""
+        """Imports `content` and returns (exit status, standard error)."""
         with tempfile.NamedTemporaryFile(suffix=".rdb") as file:
             file.write(content)
             file.flush()
@@ -120,7 +121,7 @@ class Import(unittest.TestCase):
         self.assertEqual(self.node.ask("DBSIZE"), 0)
 
     def test_deadlines_of_fields_come_along(self):
-        """As Redis 7.4.1 has saved them: one field that expires and one that does not."""
+        """The hash is as Redis 7.4.1 saved it, with one field that expires and one that does not."""
         fields = bytes.fromhex("29000000 0600 85746f6b656e06 82743103 f400d8c32cbb03000009"
                                "847573657205 83616e6e04 0001 ff")
         expiring = EXPIRING_HASH + text(b"session") + LATER.to_bytes(8, "little") + text(fields)
@@ -134,7 +135,7 @@ class Import(unittest.TestCase):
         self.assertEqual(self.node.ask("KEYS", "*"), [b"k"])
 
     def test_streams_of_old_versions(self):
-        """Two entries and a length of three, as an old fault left it, and a group that has read both."""
+        """The stream has two entries but a length of three, as an old bug left it, and a group that has read both."""
         entries = bytes.fromhex("2800 0000 0f00 0201 0001 0101 816e 0200 0102 0100 0100 0181 6102 0401"
                                 "0201 0101 0001 8162 0204 01ff")
         first = (1).to_bytes(8, "big") + (5).to_bytes(8, "big")
@@ -167,7 +168,7 @@ class Import(unittest.TestCase):
         self.assertEqual(self.node.ask("GET", "k"), b"v")
 
     def test_dumps_of_valkey_9_and_redis_8(self):
-        """Both have a type 22 and an opcode 243 of their own, and Redis 8.6 remembers a stream's producers."""
+        """Both use type 22 and opcode 243, with different meanings, and Redis 8.6 also stores a stream's producers."""
         expiring = b"\x16" + text(b"session") + b"\x01" + text(b"f") + text(b"v") + LATER.to_bytes(8, "little")
         valkey = b"VALKEY080" + dump(string(b"a", b"1"), expiring, string(b"b", b"2"))[9:]
         status, error = self.load(valkey)
@@ -181,7 +182,8 @@ class Import(unittest.TestCase):
         self.assertEqual(self.node.ask("GET", "c"), b"3")
 
     def test_append_only_files(self):
-        """Alone, and behind a dump: their commands count as in a Redis that starts, whatever has expired since."""
+        """With or without an RDB preamble, the commands take effect as in a starting Redis, regardless of what has
+        expired since."""
         log = b"".join(command(*words) for words in (
             ("SELECT", "3"), ("SET", "n", "1", "PXAT", "1000"), ("INCR", "n"), ("PERSIST", "n"), ("MULTI",),
             ("RPUSH", "l", "a"), ("RPUSH", "l", "b"), ("EXEC",), ("SET", "gone", "1", "PXAT", "1000")))
@@ -221,7 +223,7 @@ class Import(unittest.TestCase):
                 self.assertEqual(self.node.ask("FCALL", "f", "0"), 1)
 
     def load_directory(self, files):
-        """(exit status, standard error) for a directory with {name: content}."""
+        """Imports a directory with the files {name: content} and returns (exit status, standard error)."""
         with tempfile.TemporaryDirectory() as directory:
             for name, content in files.items():
                 Path(directory, name).write_bytes(content)
@@ -323,7 +325,7 @@ class Import(unittest.TestCase):
         self.assertEqual([info[info.index(name) + 1] for name in (b"length", b"max-deleted-entry-id")], [0, b"0-0"])
 
     def test_forms_that_newer_servers_write(self):
-        """As Redis 8.8 and Valkey 9.1 have written them. A client still gets an error."""
+        """The import accepts these forms, as Redis 8.8 and Valkey 9.1 wrote them. A client still gets an error."""
         forms = [f"HPEXPIREAT h {LATER} FIELDS 2 a b NX", f"HPEXPIREAT h {LATER + 1} XX LT FIELDS 2 a c",
                  f"HSETEX h FIELDS 1 d 4 PXAT {LATER + 2} FNX", f"HPEXPIREAT h {1 << 47} FIELDS 1 e",
                  "XADD x ACKED IDMP p m MAXLEN = 2 LIMIT 5 3-1 f v", "XIDMPRECORD x p m 3-1"]

@@ -1,4 +1,4 @@
-"""Moving in and out at real sizes, with --long: millions of keys under load, and values of a gigabyte."""
+"""Tests migration in both directions at realistic sizes, with --long: millions of keys under load, and 1 GB values."""
 
 import os
 import subprocess
@@ -23,7 +23,7 @@ UNBOUNDED = ("--proto-max-bulk-len", "2gb", "--client-query-buffer-limit", "2gb"
 
 
 def read_all(connection, kind, first):
-    """The replies for a thousand keys and their deadlines, as bytes."""
+    """Returns the raw replies for the values and expiry times of a thousand keys."""
     name, *rest = READERS[kind]
     keys = [b"%s:%d" % (kind, number) for number in range(first, first + 1000)]
     connection.send_raw(b"".join(command(name, key, *rest) + command("PEXPIRETIME", key) for key in keys) + b"PING\r\n")
@@ -73,7 +73,7 @@ class RealSizes(unittest.TestCase):
             for first in range(0, OF_EACH, 1000):
                 self.assertEqual(read_all(leader, kind, first), read_all(self.there, kind, first))
         behind.ask("REPLICAOF", "NO", "ONE")
-        for connection in self.there, behind:  # a digest counts expired keys until they are asked for
+        for connection in self.there, behind:  # a digest includes expired keys until they are accessed
             for database in 3, 0:
                 connection.ask("SELECT", database)
                 connection.ask("MGET", *(f"ek{number}" for number in range(200)))

@@ -1,4 +1,4 @@
-"""REPLICAOF: a cluster takes the data of a redis-server that is written to all the time, and takes over from it."""
+"""Tests REPLICAOF: a cluster replicates from a redis-server under continuous writes, and then takes over from it."""
 
 import contextlib
 import random
@@ -17,7 +17,7 @@ LIBRARY = "#!lua name=shop\nredis.register_function('sold', function(keys) retur
 
 
 def value(connection, key):
-    """(type, deadline, content) of a key; what has no order is sorted."""
+    """Returns (type, expiry time, content) of a key. Unordered content is sorted."""
     kind = connection.ask("TYPE", key)
     command, *rest = READERS[kind]
     content = connection.ask(command, key, *rest)
@@ -40,7 +40,7 @@ def contents(connection, databases=(0, 3)):
 
 
 class Load(threading.Thread):
-    """Writes of every type, about as fast as one connection can."""
+    """Writes to keys of every type, about as fast as one connection can."""
 
     def __init__(self, port):
         super().__init__(daemon=True)
@@ -83,7 +83,7 @@ def source_of(cluster):
 
 
 def wait_caught_up(cluster, source):
-    """All that the source has written is in the cluster's log."""
+    """Waits until everything that the source has written is in the cluster's log."""
     def caught_up():
         with source.connect() as there:
             wanted = int(there.info("replication")["master_repl_offset"])
@@ -124,7 +124,7 @@ class UnderLoad(unittest.TestCase):
             self.assertEqual(source_of(cluster)["master_left_out"], "0")
             with cluster.connect() as leader:
                 self.assertEqual(leader.ask("REPLICAOF", "NO", "ONE"), b"OK")
-                # Some keys live for 30 ms, by two clocks.
+                # Some keys have a TTL of 30 ms, which the two servers measure with different clocks.
                 wait_for(lambda: there.ask("DBSIZE") == leader.ask("DBSIZE"), "the end of short lives")
                 self.assertEqual(contents(there), contents(leader))
                 self.assertEqual(leader.ask("FCALL", "sold", "1", "new"), 1)
@@ -132,12 +132,12 @@ class UnderLoad(unittest.TestCase):
 
 
 class OneNode(unittest.TestCase):
-    """What else happens to those who follow; a node alone is enough for that."""
+    """The other cases of REPLICAOF, for which a single node is enough."""
 
     @classmethod
     def setUpClass(cls):
         settings = Path(cls.enterClassContext(tempfile.TemporaryDirectory())) / "redraft.conf"
-        settings.write_text("rename-command FLUSHALL EMPTY\n")  # of clients; the source means its own
+        settings.write_text("rename-command FLUSHALL EMPTY\n")  # affects clients only; the source uses the real name
         cls.cluster = Cluster(1)
         cls.cluster.nodes[0].command.insert(1, str(settings))
         cls.enterClassContext(cls.cluster)
@@ -191,7 +191,7 @@ class OneNode(unittest.TestCase):
         wait_up(self.cluster)
         self.assertEqual(self.node.ask("DBSIZE"), 1)
         self.assertIsNone(self.node.ask("GET", "short"))
-        self.assertIsNone(self.there.ask("GET", "short"))  # which deletes it
+        self.assertIsNone(self.there.ask("GET", "short"))  # this access deletes the key
         wait_for(lambda: self.node.ask("DBSIZE") == 0, "deletion")
 
     def test_a_source_that_begins_anew_and_one_that_takes_over(self):
