@@ -1,5 +1,5 @@
-"""The programs in drivers/, one for each client library. Each appends one number after the other to a list, and prints
-it, with what went wrong if anything did."""
+"""Runs the programs in drivers/, one for each client library. Each appends consecutive numbers to a list and prints
+each number, followed by the error if there was one."""
 
 import os
 import selectors
@@ -13,7 +13,7 @@ from cluster import die_with_parent
 
 HERE = Path(__file__).resolve().parent / "drivers"
 GO = Path("/usr/share/gocode")
-SILENT = 0.15  # seconds; the shortest time-out of a driver is 0.2
+SILENT = 0.15  # seconds; the shortest timeout of a driver is 0.2
 
 
 def compiled_c(directory):
@@ -33,7 +33,8 @@ def compiled_go(directory):
 
 
 class Library:
-    """`command(directory)` is how its driver runs, `ways` what it can be. One that --long installs has a `file`."""
+    """A client library. `command(directory)` returns its driver's command line, and `ways` lists its connection modes.
+    A library that is only installed for --long has a `file` that shows whether it is present."""
 
     def __init__(self, name, ways, command, file=None):
         self.name, self.ways, self.command, self.file = name, set(ways.split()), command, file
@@ -65,7 +66,7 @@ LIBRARIES = [
 
 
 class Driver:
-    """One that runs, and what it said."""
+    """A running driver and its output."""
 
     def __init__(self, library, way, directory, ports, node):
         self.name, self.key, self.node = f"{library.name} ({way})", f"{library.name}:{way}", node
@@ -81,7 +82,7 @@ class Driver:
         return self.name
 
     def hear(self):
-        """Takes what it has said by now; False at its end."""
+        """Reads the output that is available. Returns False at the end of the output."""
         text, now = os.read(self.process.stdout.fileno(), 65536), time.monotonic()
         *lines, self.rest = (self.rest + text).split(b"\n")
         for line in lines:
@@ -99,18 +100,19 @@ class Driver:
         return [number for _, number, problem in self.said if not problem]
 
     def acknowledged_since(self, since):
-        """How many; the newest are looked at only."""
+        """Counts the acknowledgements after `since`, among the newest 50 lines only."""
         return sum(when > since and not problem for when, _, problem in self.said[-50:])
 
     def first_acknowledgement(self, since):
         return next(when for when, _, problem in self.said if when > since and not problem)
 
     def trouble(self, began, over):
-        """A leader was lost and everybody went on between these times."""
+        """Records the period from the loss of a leader until all drivers had recovered."""
         self.troubles.append((began, over))
 
     def in_doubt(self):
-        """What the library may have sent again: it met an error, or its answer came late or in a trouble."""
+        """Returns the numbers that the library may have sent again: those that failed, or whose reply came late or
+        during a failover."""
         doubtful, last = set(), self.began
         for when, number, problem in self.said:
             if problem or when - last > SILENT or any(began <= when <= over for began, over in self.troubles):
@@ -124,7 +126,7 @@ class Driver:
 
 
 class Audience(threading.Thread):
-    """Listens to all of them, and ends them."""
+    """Reads the output of all drivers, and stops them at the end."""
 
     def __init__(self, drivers):
         super().__init__(daemon=True)

@@ -1,5 +1,5 @@
-"""HAProxy in front, as docs/develop/connect.md has it: clients of one address go on when a node is killed or
-stopped."""
+"""Tests HAProxy in front of the cluster, configured as in docs/develop/connect.md. Clients that know one address must
+continue when a node is killed or paused."""
 
 import shutil
 import signal
@@ -40,7 +40,7 @@ class HaProxy(unittest.TestCase):
         self.addCleanup(haproxy.kill)
 
     def wait_for_roles(self):
-        """HAProxy takes a node for good until it has checked it."""
+        """HAProxy treats a node as healthy until its first check."""
         for port, role in ((self.any, b"master"), (self.leader, b"master"), (self.followers, b"slave")):
             wait_for(lambda: all(self.role(port) == role for _ in range(6)), f"{role} only through port {port}")
 

@@ -1,7 +1,8 @@
-"""Client libraries at every node while leaders are handed over, killed and stopped: each goes on, nothing that was
-acknowledged is lost, and nothing is there twice but what was in doubt and sent again.
+"""Runs client libraries against every node while leadership is transferred and leaders are killed and paused. Each
+library must recover, no acknowledged write may be lost, and only writes that were in doubt and resent may appear twice.
 
-How soon they go on depends on the machine's load. It is printed, and judged only with --long."""
+The recovery time depends on the machine's load. It is printed, and checked only with --long.
+"""
 
 import contextlib
 import itertools
@@ -17,7 +18,7 @@ from libraries.drive import LIBRARIES, Audience, Driver
 from npm import install
 from resp import Closed
 
-GOES_ON_WITHIN = 3.0  # seconds, from when another leader is there
+GOES_ON_WITHIN = 3.0  # seconds, counted from the election of the new leader
 LONG = bool(os.environ.get("REDRAFT_LONG"))
 
 
@@ -28,8 +29,8 @@ class Libraries(unittest.TestCase):
         self.cluster = None
 
     def begin(self, ways, options=()):
-        """The drivers of every library that is installed: cluster and Sentinel clients know all nodes, each beginning
-        with another one, and plain ones only the proxy port of one."""
+        """Starts the drivers of all installed libraries. Cluster and Sentinel clients know all nodes, each starting
+        with a different one. Plain clients know only one node's proxy port."""
         self.cluster = self.enterContext(Proxied(options=options, short_timeout=True))
         drivers = []
         for place, library in enumerate(library for library in LIBRARIES if library.installed(LONG)):
@@ -43,7 +44,7 @@ class Libraries(unittest.TestCase):
         self.wait_for_all(drivers, time.monotonic(), 5, 60)
 
     def wait_for_all(self, drivers, since, count, limit):
-        """Each has `count` more acknowledgements than when it was `since`."""
+        """Waits until each driver has `count` acknowledgements after the time `since`."""
         def behind():
             return [driver for driver in drivers if driver.acknowledged_since(since) < count]
         try:
@@ -52,7 +53,7 @@ class Libraries(unittest.TestCase):
             self.fail("\n".join(f"{driver} does not go on: {driver.last_words()}" for driver in behind()))
 
     def leader(self, among):
-        """The one of these nodes that leads now, if any."""
+        """Returns the node among these that is the leader now, or None."""
         for node in among:
             with contextlib.suppress(OSError, Closed), node.connect(timeout=2) as connection:
                 if connection.ask("ROLE")[0] == b"master":
@@ -60,7 +61,7 @@ class Libraries(unittest.TestCase):
         return None
 
     def lead(self, node):
-        """Hands leadership over to this node."""
+        """Transfers leadership to this node."""
         def leads():
             leader = self.leader(self.cluster.nodes)
             if leader is None or leader is node:
@@ -73,9 +74,11 @@ class Libraries(unittest.TestCase):
         wait_for(leads, f"hand-over to port {node.port}", step=0.1)
 
     def trouble(self, way, node):
-        """Those that took too long after `node` led and was lost in this way."""
+        """Makes `node` the leader, removes it in the given way, and returns the drivers that took too long to
+        recover."""
         self.lead(node)
-        self.wait_for_all(self.drivers, time.monotonic(), 3, 30)  # node-redis never gives up a first connection
+        # node-redis never abandons its first connection attempt.
+        self.wait_for_all(self.drivers, time.monotonic(), 3, 30)
         others = [other for other in self.cluster.nodes if other is not node]
         concerned = [driver for driver in self.drivers if driver.node is not node or way == "hand over"]
         began = time.monotonic()
@@ -101,7 +104,7 @@ class Libraries(unittest.TestCase):
         return {str(driver) for driver, seconds in silence.items() if seconds > GOES_ON_WITHIN}
 
     def go_through_everything(self, ways=("hand over", "kill", "stop")):
-        """Each way at one node after the other; whoever is slow at all three is slow."""
+        """Applies each kind of failure to one node after another. A driver fails only if it is slow all three times."""
         nodes = itertools.cycle(self.cluster.nodes)
         for way in ways:
             slow = [self.trouble(way, next(nodes)) for _ in range(3 if LONG else 1)]
@@ -127,10 +130,10 @@ class Libraries(unittest.TestCase):
 
     @unittest.skipUnless(LONG, "phpredis and redisc are installed for --long")
     def test_followers_with_slots(self):
-        """`lasting`: a cluster client that turns only to masters, and is never made anew."""
+        """`lasting` is a cluster client that only switches to masters and is never recreated."""
         self.clustered = True
         self.begin({"cluster", "lasting"}, ["--cluster-follower-slots", "yes"])
-        self.go_through_everything(("hand over", "kill"))  # phpredis stays with a node that hangs but takes connections
+        self.go_through_everything(("hand over", "kill"))  # phpredis sticks to a hung node that accepts connections
 
     def test_sentinel_clients(self):
         self.clustered = False

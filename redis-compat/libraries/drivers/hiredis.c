@@ -1,4 +1,5 @@
-// hiredis, which knows one address at a time: as Sentinel client it asks the nodes for the leader after each error.
+// The driver for hiredis, which knows one address at a time. As a Sentinel client, it asks the nodes for the leader
+// after each error.
 #include <hiredis/hiredis.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-// ioredis.
+// The driver for ioredis.
 import { nodes, require, work } from './work.mjs';
 
 const Redis = require('ioredis');
@@ -6,7 +6,7 @@ const limits = { socketTimeout: 500, connectTimeout: 500 };
 
 let newest = 0;
 
-// The socketTimeout of a connection that was closed goes on, and ends the next one: what is under way is sent again.
+// The socketTimeout of a closed connection keeps running and closes the next one, so commands in flight are resent.
 function telling(client) {
   for (const event of ['error', 'node error']) client.on(event, (error) => console.log(newest, String(error)));
   return client;

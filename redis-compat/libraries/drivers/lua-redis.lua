@@ -1,4 +1,4 @@
--- lua-redis, which knows one address; it makes no second connection by itself.
+-- The driver for lua-redis, which knows only one address and does not reconnect by itself.
 local redis = require 'redis'
 local socket = require 'socket'
 

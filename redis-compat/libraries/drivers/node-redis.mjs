@@ -1,17 +1,17 @@
-// node-redis.
+// The driver for node-redis.
 import { nodes, require, work } from './work.mjs';
 
 const { createClient, createCluster, createSentinel } = require('node-redis-6');
 const socket = {
   connectTimeout: 500,
   socketTimeout: 500,
-  reconnectStrategy: () => 50, // by itself it ends the client after a time-out
+  reconnectStrategy: () => 50, // by default the client gives up after a timeout
 };
-// After a notice of a hand-over a time-out is 10 s and ends the process.
+// After a notification of a leadership transfer, the timeout becomes 10 s and ends the process when it fires.
 const quiet = { socket, maintNotifications: 'disabled' };
 
 function connected(client) {
-  client.on('error', () => {}); // commands tell, too
+  client.on('error', () => {}); // commands report the errors too
   return client.connect();
 }
 
@@ -20,14 +20,14 @@ await work({
   cluster: () => connected(createCluster({
     rootNodes: nodes.map((node) => ({ socket: node })),
     defaults: { socket },
-    topologyRefreshOnReconnectionAttemptStrategy: () => 100, // by itself after 5 s
+    topologyRefreshOnReconnectionAttemptStrategy: () => 100, // the default is 5 s
   })),
   sentinel: () => connected(createSentinel({
     name: 'mymaster',
     sentinelRootNodes: nodes,
     nodeClientOptions: quiet,
-    // It listens to a Sentinel, and silence would be a time-out. Each one begins the search for the leader anew, which
-    // takes as long beside a node that hangs, and then may never end.
+    // The client subscribes to a Sentinel, and without pings an idle connection would time out. Each timeout restarts
+    // the search for the leader, which takes just as long if a node hangs, so the search might never finish.
     sentinelClientOptions: { ...quiet, pingInterval: 100 },
   })),
 }, (client, key, number) => client.rPush(key, number));

@@ -1,4 +1,5 @@
-# Perl's Redis. After a time-out its connection would take the late reply for the next one, so that takes a new client.
+# The driver for Perl's Redis. After a timeout, its connection would take the late reply for the next command's, so the
+# driver creates a new client.
 use strict;
 use warnings;
 use Redis;
@@ -22,7 +23,7 @@ for (my $number = 1; ; $number++) {
     } else {
         print "$number ", (split /\n/, $@)[0], "\n";
         undef $client;
-        push @nodes, shift @nodes if $way eq 'sentinel';  # it does not pass over one that is silent
+        push @nodes, shift @nodes if $way eq 'sentinel';  # the library does not skip an unresponsive Sentinel
     }
     sleep 0.02;
 }

@@ -1,5 +1,6 @@
 <?php
-// phpredis. Its RedisSentinel only asks, and a RedisCluster does not turn to a node that was not a master before.
+// The driver for phpredis. Its RedisSentinel only queries, and its RedisCluster never switches to a node that was not a
+// master before.
 require __DIR__ . '/work.php';
 
 function connected(string $host, int $port): Redis

@@ -1,5 +1,5 @@
 <?php
-// predis. It forgets a node that it did not reach, and after some of them it knows none.
+// The driver for predis, which forgets each node that it fails to reach and so eventually knows none.
 require 'Predis/autoload.php';
 require __DIR__ . '/work.php';
 

@@ -1,4 +1,4 @@
-"""redis-py."""
+"""The driver for redis-py."""
 
 import sys
 import time
@@ -16,7 +16,7 @@ limits = {"socket_timeout": 0.5}
 def connect():
     if way == "plain":
         return Redis(*nodes[0], **limits)
-    if way == "cluster":  # tries a node that is silent five times
+    if way == "cluster":  # it tries an unresponsive node five times
         return RedisCluster(startup_nodes=[ClusterNode(*node) for node in nodes], socket_timeout=0.2)
     return Sentinel(nodes, sentinel_kwargs=limits, **limits).master_for("mymaster")
 
@@ -30,6 +30,6 @@ while True:
         print(number, flush=True)
     except Exception as error:
         print(number, repr(error), flush=True)
-        if not isinstance(error, RedisError):  # version 4.3 of RedisCluster cannot go on then
+        if not isinstance(error, RedisError):  # RedisCluster 4.3 cannot recover from such an error
             client = None
     time.sleep(0.02)

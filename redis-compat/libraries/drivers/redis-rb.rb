@@ -1,4 +1,5 @@
-# redis-rb. Its cluster client stays with a node that is silent; that takes a new client, which begins with another node.
+# The driver for redis-rb. Its cluster client sticks to an unresponsive node, so the driver creates a new client that
+# starts with another node.
 require 'redis'
 
 way, key, *ports = ARGV

@@ -1,5 +1,5 @@
-// valkey-glide, which has no Sentinel client. Its cluster client stays with a node that is silent: that takes a new one,
-// and only a lazy one begins without that node.
+// The driver for valkey-glide, which has no Sentinel client. Its cluster client sticks to an unresponsive node, so the
+// driver creates a new one. Only a lazily connecting client can start without that node.
 import { nodes, require, work } from './work.mjs';
 
 const { GlideClient, GlideClusterClient, Logger, TimeoutError } = require('@valkey/valkey-glide');

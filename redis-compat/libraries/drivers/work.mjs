@@ -1,4 +1,4 @@
-// What the drivers for Node.js share: where the packages are, and the work.
+// Shared by the Node.js drivers: the location of the packages, and the main loop.
 import { createRequire } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
 
@@ -6,7 +6,8 @@ export const require = createRequire(new URL('../../node/package.json', import.m
 const [way, key, ...ports] = process.argv.slice(2);
 export const nodes = ports.map((port) => ({ host: '127.0.0.1', port: Number(port) }));
 
-// connect[way]() is a client, push(client, key, number) appends. When closed(client, error) is true, another is made.
+// connect[way]() returns a client, and push(client, key, number) appends a number. If closed(client, error) is true, a
+// new client is created.
 export async function work(connect, push, closed = () => false) {
   let client;
   for (let number = 1; ; number += 1) {

@@ -1,5 +1,6 @@
 <?php
-// What the drivers for PHP share. $connect[$way]() is a client; after an error another one is made, but for `lasting`.
+// Shared by the PHP drivers. $connect[$way]() returns a client. After an error a new client is created, except in the
+// mode `lasting`.
 function work(array $connect): void
 {
     global $way, $key;

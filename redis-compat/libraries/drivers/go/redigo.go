@@ -13,7 +13,7 @@ var limits = []redis.DialOption{redis.DialConnectTimeout(limit), redis.DialReadT
 
 func dial(address string) (redis.Conn, error) { return redis.Dial("tcp", address, limits...) }
 
-// Sentinel by FZambia's package.
+// The Sentinel mode uses FZambia's package.
 func redigo(way string) func(key string, number int) error {
 	pool := &redis.Pool{Dial: func() (redis.Conn, error) { return dial(addresses[0]) }}
 	switch way {
@@ -43,8 +43,8 @@ func redigo(way string) func(key string, number int) error {
 	}
 }
 
-// By redisc, which does not turn to a node that was not a master before: after an error it takes a new Cluster,
-// unless followers have slots.
+// The cluster mode uses redisc, which never switches to a node that was not a master before. After an error it needs a
+// new Cluster, unless followers own slots.
 func redigoCluster(lasting bool) func(key string, number int) error {
 	var cluster *redisc.Cluster
 	return func(key string, number int) error {
