@@ -1,4 +1,5 @@
-"""A node with many keys stops as fast as one with few: a service manager kills what takes too long."""
+"""A node with many keys must stop as fast as one with few, because a service manager kills a process that takes too
+long."""
 
 import os
 import signal
@@ -10,7 +11,8 @@ KEYS = 2_000_000
 
 
 def user_seconds(node):
-    """Without the kernel's time, which takes the memory back. An ended process can be asked until it is reaped."""
+    """Returns user CPU time only, without the kernel's time for reclaiming memory. Works for an exited process until it
+    is reaped."""
     with open(f"/proc/{node.pid}/stat", encoding="ascii") as file:
         return int(file.read().rsplit(")", 1)[1].split()[11]) / os.sysconf("SC_CLK_TCK")
 

@@ -1,6 +1,7 @@
-"""Mass insertion as Redis's documentation tells: redis-cli --pipe, as fast as it goes, into three nodes.
+"""Tests mass insertion as Redis's documentation describes it: redis-cli --pipe at full speed, into three nodes.
 
-Every write is acknowledged, no node is deaf meanwhile, the leader stays, and no follower grows beyond it.
+Every write must be acknowledged, every node must stay responsive, the leader must not change, and no follower may use
+much more memory than the leader.
 """
 
 import os
@@ -30,7 +31,8 @@ def commands(count, step=10_000):
 
 
 def insert(node, count):
-    """What redis-cli says; a line for each error, so it goes to a file."""
+    """Inserts the keys and returns the end of redis-cli's output. It prints a line per error, so the output goes to a
+    file."""
     with tempfile.TemporaryFile() as said:
         with subprocess.Popen(["redis-cli", "-p", str(node.port), "--pipe"], stdin=subprocess.PIPE, stdout=said,
                               stderr=said) as pipe:
@@ -41,13 +43,14 @@ def insert(node, count):
 
 
 def stolen():
-    """Seconds in which the host did not run this virtual machine. The kernel charges them to whoever was running."""
+    """Returns the steal time: seconds in which the host did not run this virtual machine. The kernel charges them to
+    the thread that was running."""
     with open("/proc/stat", encoding="ascii") as file:
         return int(file.readline().split()[8]) / os.sysconf("SC_CLK_TCK")
 
 
 class LoopClock:
-    """Seconds of processor time that a node's loop has had, on either of the threads that relay it."""
+    """Measures the CPU seconds of a node's main loop, on both of the threads that can run it."""
 
     def __init__(self, node):
         threads = [thread for thread, name in node.threads().items() if thread == node.pid or name == "loop"]
@@ -62,7 +65,8 @@ class LoopClock:
 
 
 class Pinger(threading.Thread):
-    """How much a node computes before it answers a PING. What it waits for a processor is the machine's affair."""
+    """Measures the CPU time that a node uses before it answers a PING. Time spent waiting for a CPU depends on the
+    machine and is not counted."""
 
     def __init__(self, node):
         super().__init__(daemon=True)
@@ -123,11 +127,11 @@ class MassInsertion(unittest.TestCase):
                 self.assertEqual(connection.ask("DBSIZE"), count)
 
     def test_with_small_bounds(self):
-        """What else takes millions of keys to reach is reached at once."""
+        """Small limits are reached at once, where the defaults would need millions of keys."""
         self.insert(200_000, ["--client-memory-max", "1mb", "--snapshot-log-bytes", "8mb"], 64 * MEGABYTE)
 
     def test_a_log_far_smaller_than_the_data_is_said_once(self):
-        """The log of 32 MB is written five times over with one key, and then eight times with new ones."""
+        """Fills the 32 MB log five times by overwriting one key, and then eight times with new keys."""
         with Cluster(size=1, options=["--snapshot-log-bytes", "32mb", "--snapshot-tail-bytes", "0"]) as cluster:
             node = cluster.wait_leader()
             with node.connect(timeout=120) as connection:
@@ -137,7 +141,7 @@ class MassInsertion(unittest.TestCase):
                     self.assertEqual(node.log.read_text().count("make snapshot-log-bytes"), count)
 
     def test_slow_scripts(self):
-        """An entry is applied whole, and a thousand scripts of a millisecond fit into one."""
+        """An entry is applied as a whole, and a thousand scripts of one millisecond each would fit into one."""
         flood = command("EVAL", "for i = 1, 100000 do end return redis.call('INCR', KEYS[1])", 1, "n") * 10
         with Cluster(short_timeout=True) as cluster, ExitStack() as stack:
             pinger = Pinger(cluster.wait_leader())

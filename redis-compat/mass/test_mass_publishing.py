@@ -1,4 +1,4 @@
-"""Messages for a crowd of subscribers on a follower, published at the leader faster than they can be copied."""
+"""Tests many subscribers on a follower, with messages published on the leader faster than they can be delivered."""
 
 import socket
 import unittest
