@@ -1,6 +1,6 @@
-"""Machines for tests of how nodes find each other: each has a network namespace with addresses that can change, and
-names as the test's own files tell them. Nothing leaves this machine: the test's thread goes into a network of its own
-first, and comes back. Needs root."""
+"""Simulated machines for testing how nodes find each other. Each has a network namespace whose addresses can change,
+and resolves names from the test's own files. No traffic leaves the host: the test's thread first enters its own network
+namespace, and returns afterwards. Needs root."""
 
 import ctypes
 import os
@@ -20,7 +20,7 @@ def ip(*words, inside=None):
 
 
 class OwnNetwork:
-    """This thread and the processes that it starts have a network with nothing but themselves in it."""
+    """Moves this thread, and the processes that it starts, into an isolated network namespace."""
 
     def __enter__(self):
         self.before = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
@@ -45,7 +45,7 @@ def permitted():
 
 
 class Names:
-    """What /etc/hosts and /etc/resolv.conf say to processes that are started by `command`."""
+    """Controls /etc/hosts and /etc/resolv.conf for the processes that are started through `command`."""
 
     def __init__(self, directory):
         self.hosts, self.servers = Path(directory) / "hosts", Path(directory) / "resolv.conf"
@@ -53,7 +53,7 @@ class Names:
         self.ask("127.0.0.1")
 
     def say(self, names):
-        """{name: address or addresses}; in place, since the files are mounted."""
+        """Sets the hosts file from {name: address or addresses}. It is written in place, because it is bind-mounted."""
         lines = [f"{address} {name}" for name, addresses in names.items()
                  for address in ([addresses] if isinstance(addresses, str) else addresses)]
         self.hosts.write_text("\n".join(lines) + "\n")
@@ -67,7 +67,7 @@ class Names:
 
 
 class Machine:
-    """A process that only sleeps holds the namespace, so that the node's own end does not free it."""
+    """A sleeping process holds the network namespace, so that it outlives the node's process."""
 
     def __init__(self, number):
         self.number = number
@@ -93,8 +93,8 @@ class Machine:
 
 
 class Machines(Cluster):
-    """A cluster whose node i + 1 is bound to every address of a machine of its own, first at 10.77.0.<i + 1>:7000. For
-    use inside OwnNetwork. `members` is what --initial-cluster says of a node, by its number."""
+    """A cluster whose node i + 1 listens on all addresses of its own machine, initially 10.77.0.<i + 1>:7000. Use it
+    inside OwnNetwork. `members` maps a node's number to its host in --initial-cluster."""
 
     def __init__(self, size=3, options=(), members=lambda number: f"10.77.0.{number}"):
         super().__init__(size)
@@ -117,7 +117,7 @@ class Machines(Cluster):
         node.host = address
 
     def pull_the_plug(self, node):
-        """It goes without a word: nothing says to the others that its connections have ended."""
+        """Kills the node silently, so that the other nodes do not learn that its connections are closed."""
         number = self.nodes.index(node) + 1
         ip("link", "set", f"node{number}", "down")
         node.kill()
@@ -130,7 +130,7 @@ class Machines(Cluster):
         ip("link", "delete", "bridge0")
 
     def addresses(self):
-        """{node id: address} as the leader has them."""
+        """Returns {node id: address} as the leader records them."""
         with self.connect() as connection:
             raft = connection.info("raft")
         found = {}

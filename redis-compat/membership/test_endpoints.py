@@ -1,5 +1,5 @@
-"""Where clients are sent, by cluster-announce-hostname, cluster-preferred-endpoint-type and with IPv6 addresses: beside
-redis-server where one node is enough to ask."""
+"""Tests the addresses that clients are sent to, with cluster-announce-hostname, cluster-preferred-endpoint-type and
+IPv6. Where one node is enough, the replies are compared with those of redis-server."""
 
 import contextlib
 import itertools
@@ -10,7 +10,7 @@ from membership.machines import OwnNetwork, permitted
 
 
 def plain(value, node):
-    """What a reply says, without what differs between any two nodes."""
+    """Normalizes a reply by replacing ports and node ids, which differ between any two nodes."""
     if isinstance(value, list):
         return [plain(one, node) for one in value]
     if value == node.port:

@@ -1,4 +1,4 @@
-"""A new cluster waits for all its members, and says in the log and to clients for whom and why."""
+"""A new cluster waits for all its members, and tells clients and the server log which ones are missing and why."""
 
 import contextlib
 import shutil
@@ -9,7 +9,7 @@ from membership.machines import Names, OwnNetwork, permitted
 
 
 def says(node, *texts):
-    """Waits until a client is told all of this, and the log says it too."""
+    """Waits until both a client's error and the server log contain all of these texts."""
     def told():
         with node.connect(timeout=5) as connection:
             reply = connection.call("GET", "k")
@@ -27,7 +27,8 @@ def change(node, flag, old, new):
 
 class Founding(unittest.TestCase):
     def waits(self, cluster, third, *reasons):
-        """Nodes 1 and 2 wait for the third for these reasons; with `third` as its command it comes."""
+        """Checks that nodes 1 and 2 wait for node 3 for these reasons, and that the cluster forms once node 3 is
+        restarted with the command line `third`."""
         first, second, last = cluster.nodes
         for node in cluster.nodes:
             node.start()
@@ -35,7 +36,7 @@ class Founding(unittest.TestCase):
         says(first, *reasons)
         says(second, *reasons)
         last.kill()
-        shutil.rmtree(last.directory)  # it says who was to use it
+        shutil.rmtree(last.directory)  # the directory records the old node id
         last.directory.mkdir()
         last.command = third
         with cluster:
@@ -61,7 +62,7 @@ class Founding(unittest.TestCase):
         self.waits(cluster, right, "node 3", "does not know the cluster-secret")
 
     def test_another_node_at_that_address(self):
-        """Two nodes were given each other's ids, by a command line that was copied."""
+        """A node has the wrong id, as happens when a command line is copied."""
         cluster = Cluster(3)
         last = cluster.nodes[2]
         right = list(last.command)

@@ -1,4 +1,5 @@
-"""Machines whose address changes, nodes that say another one, and two processes that say they are the same node."""
+"""Tests machines whose address changes, nodes that advertise another address, and two processes that claim to be the
+same node."""
 
 import contextlib
 import shutil
@@ -19,7 +20,7 @@ class MovingMachines(unittest.TestCase):
         self.addCleanup(self.stack.close)
 
     def test_one_after_the_other_gets_another_address(self):
-        """With the same command lines, whose addresses are all wrong in the end."""
+        """The command lines stay the same, so in the end all of their addresses are wrong."""
         with Machines() as cluster:
             written = 0
             for number, node in enumerate(cluster.nodes, 1):
@@ -35,7 +36,7 @@ class MovingMachines(unittest.TestCase):
             with cluster.connect() as connection:
                 for key in range(1, written + 1):
                     self.assertEqual(connection.ask("GET", key), str(key).encode())
-            # And again, where only the log knows the addresses.
+            # Restart all nodes, now that only the Raft log has the right addresses.
             for node in cluster.nodes:
                 node.stop()
             cluster.start()
@@ -57,7 +58,7 @@ class MovingMachines(unittest.TestCase):
             self.assertEqual(cluster.addresses()[1], f"machine1:{PORT}@{PEER_PORT}")
 
     def test_two_that_moved_one_after_the_other_meet_by_the_third(self):
-        """The second comes back without having heard that the first, which leads now, is elsewhere."""
+        """The second node restarts without knowing that the first, which is now the leader, has moved."""
         with Machines() as cluster:
             first, second, _ = cluster.nodes
             first.stop()
@@ -70,7 +71,8 @@ class MovingMachines(unittest.TestCase):
             cluster.start()
 
     def test_a_machine_that_lost_its_power_comes_back_elsewhere(self):
-        """The others still have connections from where it was; they are not taken for another process."""
+        """The other nodes still have connections from the old address, and must not mistake them for a duplicate
+        process."""
         with Machines() as cluster:
             for number, node in enumerate(cluster.nodes, 1):
                 cluster.pull_the_plug(node)
@@ -100,7 +102,7 @@ class Announced(unittest.TestCase):
 
 
 def forward(listening, port):
-    """What comes to that socket goes to the port, and back."""
+    """Forwards connections on the listening socket to the port, in both directions."""
     def carry(source, target):
         with contextlib.suppress(OSError):
             while data := source.recv(65536):
@@ -126,7 +128,7 @@ def forward(listening, port):
 
 class Translated(unittest.TestCase):
     def test_a_node_behind_a_translated_address_keeps_it(self):
-        """It has not got the address at which the others find it, and nothing but --initial-cluster says so."""
+        """The address at which the others reach the node is not one of its own, and only --initial-cluster names it."""
         cluster = Cluster(3)
         behind = cluster.nodes[2]
         with socket.create_server(("127.0.0.2", behind.port + 10000)) as outside:
@@ -137,7 +139,7 @@ class Translated(unittest.TestCase):
             forward(outside, behind.port + 10000)
             with cluster:
                 for _ in range(2):
-                    time.sleep(4)  # as long as it would take to doubt the address, twice
+                    time.sleep(4)  # twice the time after which the node would try another address
                     with cluster.connect() as connection:
                         self.assertIn(f" {public} ", connection.ask("CLUSTER", "NODES").decode())
                     behind.stop()
@@ -171,7 +173,8 @@ class Copies(unittest.TestCase):
                     self.assertNotIn(f":{port}@", connection.ask("CLUSTER", "NODES").decode())
                 with cluster.connect() as connection:
                     connection.ask("SET", "k", "v")
-                # Not in the time either in which the node starts again, once the members have heard both for a while.
+                # The copy must not take over while the node restarts either, once the members have seen both for a
+                # while.
                 time.sleep(3)
                 node.stop()
                 node.start()

@@ -1,5 +1,5 @@
-"""Names of nodes: several addresses, changing ones, name servers that do not answer. Each node sees the hosts file and
-the name server of the test."""
+"""Tests hostnames of nodes: names with several addresses, changing addresses, and name servers that do not answer. Each
+node sees the test's hosts file and name server."""
 
 import contextlib
 import socket
@@ -10,7 +10,7 @@ from membership.machines import Names, OwnNetwork, permitted
 
 
 def renamed(cluster, names, host):
-    """The nodes know each other as `host`."""
+    """Makes the nodes refer to each other by the name `host`."""
     for node in cluster.nodes:
         words = node.command
         at = words.index("--initial-cluster") + 1
@@ -26,7 +26,7 @@ class NamesOfNodes(unittest.TestCase):
         self.addCleanup(self.stack.close)
 
     def test_every_address_of_a_name_is_tried(self):
-        """As Debian's localhost: ::1 comes first, and nobody listens there."""
+        """As with Debian's localhost, ::1 comes first and nothing listens there."""
         cluster = Cluster(3)
         names = Names(cluster.directory)
         names.say({"here": ["::1", "127.0.0.1"]})
@@ -36,7 +36,7 @@ class NamesOfNodes(unittest.TestCase):
                 connection.ask("SET", "k", "v")
 
     def test_a_dead_name_server(self):
-        """Nodes that knew each other's addresses come together again, also one that starts and knows none."""
+        """Nodes that knew each other's addresses reconnect, including one that restarts and has no address cached."""
         silent = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.addCleanup(silent.close)
         silent.bind(("127.0.0.1", 53))
@@ -46,7 +46,7 @@ class NamesOfNodes(unittest.TestCase):
         names.say({"here": "127.0.0.1"})
         renamed(cluster, names, "here")
         with cluster:
-            names.say({})  # only the name server could tell
+            names.say({})  # now only the name server could resolve the name
             for node in cluster.followers():
                 node.kill()
                 node.start()

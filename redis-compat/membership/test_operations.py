@@ -1,4 +1,4 @@
-"""Recipes of docs/operate that no other test runs."""
+"""Tests the procedures in docs/operate that no other test runs."""
 
 import shutil
 import subprocess

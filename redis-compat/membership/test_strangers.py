@@ -1,4 +1,4 @@
-"""What comes to the port of the peers and is no peer: it costs neither links nor memory nor a log full of lines."""
+"""Connections to the peer port that are not from a peer must not break links, use up memory or flood the server log."""
 
 import contextlib
 import socket
@@ -44,13 +44,13 @@ class Strangers(unittest.TestCase):
             self.assertLess(len(leader.log.read_text().splitlines()) - before, 40)
 
     def test_who_does_not_greet_is_shown_the_door(self):
-        """A frame that is too long for a greeting is not waited for."""
+        """The node does not wait for the rest of a frame that is too long to be a handshake."""
         with Cluster(3) as cluster:
             port = cluster.wait_leader().port + PEER_PORT_OFFSET
             for said in (b"GET / HTTP/1.1\r\n\r\n", b"\0\0\0\0", struct.pack("<I", 1 << 20) + b"\1",
                          struct.pack("<I", 5) + b"\1abcd", struct.pack("<I", 3) + b"\5ab", b"\1"):
                 with visit(port, said) as stranger, contextlib.suppress(ConnectionResetError):
-                    while stranger.recv(4096):  # it may greet first
+                    while stranger.recv(4096):  # the node may send its handshake first
                         pass
             with cluster.connect() as connection:
                 connection.ask("SET", "k", "v")
