@@ -1,5 +1,5 @@
-// node-redis, which asks to be told when its node ends: writes one number after the other, and says each that was
-// acknowledged, and at which port. A write that was refused did not run, so it is sent again.
+// A node-redis client with maintenance notifications. It writes consecutive numbers and prints each acknowledged one
+// with the port that served it. A refused write did not run, so it is sent again.
 import { createClient } from 'node-redis-5';
 
 const client = createClient({

@@ -1,5 +1,5 @@
-// ioredis with a password and a database, which has a command waiting while its node starts again. For each line on
-// stdin it says "ready" at once, and then what that command came to.
+// An ioredis client with a password and a database, which has a command queued while its node restarts. For each line
+// on stdin it prints "ready" at once, and then the command's result.
 import { createInterface } from 'node:readline';
 import Redis from 'ioredis';
 
