@@ -1,4 +1,5 @@
-"""The image's entry point, without an engine: what it starts, as whom, and what it does to the files in /data."""
+"""Tests the image's entry point without a container engine: what it starts, as which user, and what it does to the
+files in /data."""
 
 import os
 import shutil
@@ -27,7 +28,7 @@ class EntryPoint(SingleNode):
         self.path = {"PATH": f"{self.programs}:{os.environ['PATH']}"}
 
     def node(self, *words, **environment):
-        """`podman run redraft WORDS`, with `data` for /data."""
+        """Simulates `podman run redraft WORDS`, with `data` in place of /data."""
         command = ["sh", "-c", f'cd {self.data} && exec "$0" "$@"', ROOT / "packaging/entrypoint", *words]
         node = Process(self.data, self.port, command, {**self.path, **environment})
         node.start()
@@ -50,7 +51,7 @@ class EntryPoint(SingleNode):
         self.assertEqual(self.setting(node, "dir"), str(self.data))
         if os.geteuid() == 0:
             self.assertEqual(os.stat(f"/proc/{node.pid}").st_uid, USER)
-        node.stop()  # a node that runs renames files
+        node.stop()  # a running node renames files
         if os.geteuid() == 0:
             self.assertEqual({path.stat().st_uid for path in self.data.iterdir()}, {USER})
         self.assertEqual({path.stat().st_mode & 0o077 for path in self.data.iterdir() if path.name != "older"}, {0})

@@ -1,8 +1,8 @@
-"""The Debian package in a bare Debian 12: installed, three nodes run as its units say, logs rotated, removed. And the
-image, made as the Containerfile says, without an engine.
+"""Tests the Debian package on a minimal Debian 12: installation, three nodes started from its units, log rotation and
+removal. Also tests the image, built by following the Containerfile without a container engine.
 
-debootstrap makes the system, so this needs root, packages from the network and minutes: only --long runs it. A socket
-plays the part of systemd.
+debootstrap creates the system, so this needs root, network access and several minutes, and only --long runs it. A
+socket stands in for systemd.
 """
 
 import json
@@ -19,7 +19,7 @@ from pathlib import Path
 from cluster import BUILD, PEER_PORT_OFFSET, ROOT, Process, free_ports, wait_for
 
 LIMIT_S = 60
-# /proc is there for the process alone, and gone with it.
+# /proc is mounted for this process only, and disappears with it.
 ENTER = 'mount -t proc proc "$0/proc" && exec chroot --userspec="$1" "$0" "${@:2}"'
 SYSTEMCTL = """#!/bin/sh
 echo "$*" >>/systemctl.log
@@ -39,7 +39,7 @@ def run(*words):
 @unittest.skipUnless(os.environ.get("REDRAFT_LONG"), "only with --long")
 @unittest.skipUnless(os.geteuid() == 0 and shutil.which("debootstrap"), "needs root and debootstrap")
 class BareDebian(unittest.TestCase):
-    """self.root is a new one for each test, with the package's file in it."""
+    """Each test gets a fresh system in self.root, with the package file in it."""
 
     @classmethod
     def setUpClass(cls):
@@ -69,7 +69,7 @@ class BareDebian(unittest.TestCase):
 
 class Image(BareDebian):
     def stage(self):
-        """The instructions of the last stage: [(name, rest)]"""
+        """Returns the instructions of the last stage as [(name, rest)]."""
         text = (ROOT / "Containerfile").read_text().replace("\\\n", "")
         return re.findall(r"^([A-Z]+) (.*)$", text[text.rindex("\nFROM"):], re.MULTILINE)
 
@@ -79,7 +79,7 @@ class Image(BareDebian):
             said[name] = rest
             if name == "RUN":
                 self.run_inside("sh", "-c", rest)
-            if name == "COPY" and not rest.startswith("--from"):  # what the first stage makes is there
+            if name == "COPY" and not rest.startswith("--from"):  # the first stage's output is already there
                 source, target = rest.split()
                 shutil.copy(ROOT / source, self.path(target))
         port = free_ports(1)[0]
@@ -109,7 +109,7 @@ class Package(BareDebian):
         return dict(line.split("=", 1) for line in text.splitlines() if "=" in line and not line.startswith("#"))
 
     def start(self, port):
-        """The node of redraft-server@PORT.service, ready as systemd hears it."""
+        """Starts the node of redraft-server@PORT.service, and waits for its readiness notification to systemd."""
         settings = self.service("redraft-server@.service", str(port))
         user, group = settings["User"], settings["Group"]
         self.run_inside("install", "-d", "-o", user, "-g", group, f"/var/lib/{settings['StateDirectory']}")

@@ -1,4 +1,4 @@
-"""What `cmake --install` and the Debian package bring runs outside of the checkout."""
+"""The files from `cmake --install` and from the Debian package must run outside the source tree."""
 
 import os
 import re

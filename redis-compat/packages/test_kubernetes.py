@@ -1,5 +1,5 @@
-"""The manifest of docs/operate/kubernetes.md, without a Kubernetes: its parts fit together, and three nodes with its
-configuration and arguments keep their data through restarts with new addresses."""
+"""Tests the manifest of docs/operate/kubernetes.md without Kubernetes. Its parts must be consistent, and three nodes
+with its configuration and arguments must keep their data across restarts with new addresses."""
 
 import contextlib
 import http.client
@@ -44,12 +44,12 @@ class Parts(unittest.TestCase):
 
 
 class Pods(Machines):
-    """A machine stands for a pod."""
+    """Each simulated machine stands for a pod."""
 
     def __init__(self):
         super().__init__(CLUSTER["replicas"])
         configuration = self.directory / "redraft.conf"
-        # The tests log in as nobody.
+        # The tests do not authenticate.
         configuration.write_text(re.sub("(?m)^requirepass.*", "protected-mode no", CONFIGURATION))
         container = POD["containers"][0]
         for number, node, machine in zip(NUMBERS, self.nodes, self.machines):
@@ -59,7 +59,7 @@ class Pods(Machines):
             node.port = 6379
 
     def place(self, base):
-        """Every pod gets an address, and the headless service says which."""
+        """Gives every pod an address, and publishes the addresses as the headless service would."""
         places = {f"redraft-{number}.{CLUSTER['serviceName']}": f"10.77.0.{base + number}" for number in NUMBERS}
         self.names.say(places)
         for node, address in zip(self.nodes, places.values()):
@@ -85,7 +85,7 @@ class Restarts(unittest.TestCase):
                     node.stop()
                 pods.place(100)
                 pods.nodes[0].start()
-                # One alone lives and is not ready, so nobody starts it anew and nobody is sent there.
+                # A node on its own is live but not ready, so it is not restarted and gets no clients.
                 wait_for(lambda: pods.probe(pods.nodes[0], "livenessProbe") == 200, "live node")
                 self.assertNotEqual(pods.probe(pods.nodes[0], "readinessProbe"), 200)
                 pods.start()
