@@ -1,4 +1,5 @@
-"""The proxy port: at every node the same plain Redis, whoever leads and whatever happens to that node."""
+"""Tests the proxy port, which must look like the same plain Redis on every node, whichever node leads and whatever
+happens to the leader."""
 
 import contextlib
 import signal
@@ -12,8 +13,8 @@ from resp import Closed, Connection
 
 
 class Counter(threading.Thread):
-    """A client without any notion of nodes: one connection, one counter, one INCR after the other, each with an id if
-    so wished."""
+    """A client that knows nothing of the cluster. It sends one INCR after another for one counter on one connection,
+    each with a CLIENT ONCE id if `ids` is set."""
 
     def __init__(self, node, name, ids=False):
         super().__init__(daemon=True)

@@ -1,5 +1,5 @@
-"""The proxy port keeps a connection's database, user and transaction through a change of leader, or ends it: nothing
-runs elsewhere, as somebody else or by halves."""
+"""Across a leader change, the proxy port either keeps a connection's database, user and transaction or closes the
+connection. No command runs in another database or as another user, and no transaction runs partly."""
 
 import unittest
 

@@ -1,4 +1,5 @@
-"""`redirect-mode proxy`: the main ports, plain and by TLS, are proxy ports; the unix socket stays the node's own."""
+"""With `redirect-mode proxy`, the plain and TLS main ports act as proxy ports. The unix socket still reaches the node
+itself."""
 
 import shutil
 import socket

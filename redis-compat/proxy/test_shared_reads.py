@@ -1,5 +1,5 @@
-"""Many clients read through a proxy port at once, so their reads share connections to the leader. Each must still get
-its own answers, by its own rights."""
+"""Many clients read through a proxy port at once, so their reads share connections to the leader. Each client must
+still get its own replies, subject to its own permissions."""
 
 import signal
 import unittest
@@ -20,7 +20,8 @@ class SharedReads(unittest.TestCase):
         return self.enterContext(Connection(self.node.proxy_port, timeout=30))
 
     def at_once(self, requests):
-        """The proxy finds all of them in one turn. `requests`: (client, words); returns the replies."""
+        """Sends `requests`, pairs of (client, words), so that the proxy sees all of them in one event loop iteration.
+        Returns the replies."""
         self.node.signal(signal.SIGSTOP)
         try:
             for client, words in requests:
@@ -30,7 +31,7 @@ class SharedReads(unittest.TestCase):
         return [client.read() for client, _ in requests]
 
     def until_shared(self, read):
-        """Calls `read` until some of the crowd's GETs have reached the leader by a connection that is not theirs."""
+        """Calls `read` until some of the clients' GETs have reached the leader over a shared connection."""
         def shared():
             for _ in range(10):
                 read()
