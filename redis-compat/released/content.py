@@ -1,4 +1,4 @@
-"""Everything that a node holds, as text that does not depend on encodings: what two versions are compared by."""
+"""Reads all data of a node in a form that does not depend on encodings, for comparing two versions."""
 
 READERS = {
     "string": lambda node, key: node.ask("GET", key),
@@ -14,14 +14,14 @@ READERS = {
 
 
 def in_pairs(items, depth=1):
-    """Names with their values in the order of names; times that pass meanwhile are left out."""
+    """Returns name-value pairs sorted by name. Idle times are left out, because they keep changing."""
     if depth > 1:
         return [[pair for pair in in_pairs(item) if pair[0] not in (b"idle", b"inactive")] for item in items]
     return sorted(zip(items[::2], items[1::2]))
 
 
 def content(node, databases=16):
-    """{(database, key): (type, deadline, value)}, and what is no key, of the node behind this connection."""
+    """Returns {(database, key): (type, expiry time, value)}, plus the state other than keys, for the connected node."""
     found = {}
     for database in range(databases):
         node.ask("SELECT", database)
@@ -37,6 +37,6 @@ def content(node, databases=16):
 
 
 def differences(before, after):
-    """A line for each thing that is not the same."""
+    """Returns a line for each difference."""
     return [f"{name}: {str(before.get(name))[:200]} became {str(after.get(name))[:200]}"
             for name in sorted(before.keys() | after.keys(), key=str) if before.get(name) != after.get(name)]

@@ -1,4 +1,5 @@
-"""What a command stores changes only when all members know how: until then nodes of both versions store the same."""
+"""A command's stored result changes only once all members support the new feature level. Until then, nodes of both
+versions store the same."""
 
 import shutil
 import signal
@@ -9,7 +10,7 @@ from pathlib import Path
 from cluster import SERVER, Cluster, wait_for
 from released.test_released import RELEASES, follows, setUpModule, unpack_server  # noqa: F401
 
-# Each with the value that the key has afterwards: by 76a1af7, and since.
+# Each case has a command, a command that reads its result, and that result in 76a1af7 and in later versions.
 CHANGED = [
     (["EVAL", "redis.call('set', KEYS[1], 19.99)", "1", "number"], ["GET", "number"], b"19.989999999999998", b"19.99"),
     (["BITFIELD", "bit", "OVERFLOW", "SAT", "INCRBY", "i1", "0", "0"], ["BITCOUNT", "bit"], 1, 0),
@@ -24,7 +25,7 @@ CHANGED = [
 
 class Levels(unittest.TestCase):
     def store(self, cluster, since):
-        """Runs them all on the leader of the moment; `since`: every node is of this version."""
+        """Runs all cases on the current leader. `since` is true if every node runs this version."""
         with cluster.connect() as leader:
             leader.ask("FLUSHALL")
             leader.ask("SADD", "set", "b", "aa", "c")
@@ -50,7 +51,7 @@ class Levels(unittest.TestCase):
                 self.check_defaults(cluster)
 
     def check_defaults(self, cluster):
-        """Defaults of the release that founded the cluster give way to this one's."""
+        """Checks that this version's defaults replace those of the release that bootstrapped the cluster."""
         with cluster.connect() as leader:
             wait_for(lambda: leader.ask("CONFIG", "GET", "script-steps-max")[1] == b"300000000", "the new default")
         cluster.wait_equal()

@@ -1,6 +1,7 @@
-"""Nodes of two versions side by side, led by each in turn, under random commands of all types: equal digests.
+"""Runs random commands of all types on a cluster of two versions, with each node as the leader in turn. The nodes'
+digests must be equal.
 
-Ten minutes with --long; otherwise one turn of each node.
+The test takes ten minutes with --long; otherwise each node is the leader once.
 """
 
 import itertools
@@ -26,7 +27,7 @@ BATCH, BATCHES = 50, 20
 
 class Mixed(unittest.TestCase):
     def play(self, cluster, rng):
-        """Random commands to the leader of the moment. Returns how many were answered without an error."""
+        """Sends random commands to the current leader. Returns how many were answered without an error."""
         good = 0
         with cluster.connect(timeout=60) as leader:
             leader.ask("FUNCTION", "LOAD", "REPLACE", FUNCTIONS)

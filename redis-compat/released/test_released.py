@@ -1,7 +1,7 @@
-"""What a released version stored opens whole, and this version takes its place node by node, and gives it back.
+"""Data stored by a released version must open completely, and a rolling upgrade and downgrade must work.
 
-Beside this file is a folder for each release, by its commit: its server, and the directories of three nodes that were
-killed with -9, one of them lagging behind.
+Next to this file is a directory for each release, named after its commit. It holds that release's server and the data
+directories of three nodes that were killed with -9, one of which was lagging.
 """
 
 import lzma
@@ -25,7 +25,7 @@ RELEASES = sorted(path.name for path in HERE.iterdir() if (path / "nodes.tar.xz"
 
 
 def setUpModule():
-    """Into a network of our own, where the ports are free that the directories know."""
+    """Enters a private network namespace, in which the ports recorded in the data directories are free."""
     if platform.machine() != "x86_64":
         raise unittest.SkipTest("the released servers are for x86-64")
     if not namespaces.isolate():
@@ -41,7 +41,7 @@ def unpack_server(release, directory):
 
 
 class Stored(Cluster):
-    """The nodes of a release on a fresh copy of their directories."""
+    """The nodes of a release, running on a fresh copy of their data directories."""
 
     def __init__(self, release, server):
         super().__init__(3, server=server, short_timeout=True)
@@ -56,7 +56,7 @@ class Stored(Cluster):
 
 
 def follows(node):
-    """It belongs to the cluster, and its leader answers."""
+    """Returns whether the node is a member of the cluster and can reach its leader."""
     with node.connect(timeout=5) as connection:
         return connection.info("raft")["raft_role"] in ("leader", "follower") and connection.ask("READONLY") \
             and not connection.call("EXISTS", "probe").is_error
@@ -81,7 +81,7 @@ class Released(unittest.TestCase):
                 self.assertEqual(differences(before, self.stored_content(release, SERVER)), [])
 
     def replace(self, node, server, how):
-        """The node's next start is another version's, on the same directory."""
+        """Restarts the node with another version, on the same data directory."""
         node.signal(how)
         node.process.wait(30)
         node.command[0] = str(server)
@@ -89,7 +89,8 @@ class Released(unittest.TestCase):
         wait_for(lambda: follows(node), f"port {node.port} as a member again", 60)
 
     def roll(self, order):
-        """Under a load every node is replaced by this version, and back again; `order` gets the leader first."""
+        """Under load, upgrades every node to this version, downgrades it and upgrades it again. `order` arranges the
+        nodes, which it receives with the leader first."""
         for release in RELEASES:
             old = unpack_server(release, self.directory)
             with self.subTest(release), Cluster(server=old, short_timeout=True) as cluster:
@@ -113,7 +114,7 @@ class Released(unittest.TestCase):
         self.roll(lambda nodes: [nodes[1], nodes[0], nodes[2]])
 
     def join(self, members, joiner):
-        """A node of the one version joins a cluster of the other, and has everything."""
+        """A node of one version joins a cluster of the other version and receives all data."""
         with Cluster(server=members, short_timeout=True) as cluster:
             with cluster.connect() as leader:
                 for number in range(1000):
