@@ -1,4 +1,4 @@
-"""A client that does everything that Redis's data types offer, for ever, on keys whose number and size stay bounded."""
+"""A client that endlessly uses the operations of all Redis data types, on keys whose number and size stay bounded."""
 
 import itertools
 import random
@@ -15,7 +15,7 @@ redis.register_function('soak%d', function(keys, arguments) return redis.call('A
 
 
 class Work:
-    """`batch` is what one connection sends next: a pipeline, in which errors of the data are normal."""
+    """`batch` returns the next pipeline for one connection. Errors that depend on the data are expected."""
 
     def __init__(self, seed):
         self.random = random.Random(seed)

@@ -1,4 +1,5 @@
-"""An hour of mixed work by clients that come and go, while the leader changes: what a node holds levels off."""
+"""Runs an hour of mixed work from clients that connect and disconnect, while the leader changes. Each node's resource
+usage must level off."""
 
 import os
 import sys
@@ -15,12 +16,12 @@ from resp import Closed, command  # noqa: E402
 
 MINUTES = 60
 CLIENTS = 4
-BATCHES = 40  # before a client connects anew
-PAUSE = 0.1  # seconds between two batches, so that the work does not grow with the machine
+BATCHES = 40  # batches before a client reconnects
+PAUSE = 0.1  # seconds between two batches, so that the load does not depend on the machine's speed
 MEGABYTE = 1 << 20
-# What a client is told of a node that no longer leads, or that does not know yet who does.
+# Errors from a node that is no longer the leader, or does not know the leader yet.
 ELSEWHERE = (b"MOVED", b"CLUSTERDOWN", b"INDOUBT", b"LOADING")
-# Of the data, which are what the clients happened to leave.
+# Errors that depend on the data that the clients happened to leave.
 OF_THE_DATA = (b"WRONGTYPE", b"BUSYGROUP", b"NOGROUP", b"ERR no such key", b"ERR value is not an integer",
                b"ERR The XGROUP subcommand requires", b"ERR Function not found", b"ERR index out of range",
                b"ERR hash value is not an integer", b"ERR source and destination objects are the same",
@@ -42,7 +43,7 @@ class Client(threading.Thread):
                 self.over.wait(PAUSE)
 
     def use(self, connection):
-        """Some go with a subscription, tracked keys or replies that they never read."""
+        """Uses one connection. Some are closed with a subscription, tracked keys or unread replies."""
         connection.call(*self.work.random.choice([("PING",), ("CLIENT", "TRACKING", "ON"), ("CLIENT", "SETNAME", "s")]))
         for _ in range(BATCHES):
             batch = self.work.batch()
@@ -63,7 +64,7 @@ class Client(threading.Thread):
         return reply
 
     def judge(self, words, reply):
-        """Whether to go on at this node."""
+        """Returns whether the client should stay with this node."""
         if not reply.is_error:
             return True
         if reply.value.startswith(ELSEWHERE):
@@ -74,7 +75,7 @@ class Client(threading.Thread):
 
 
 def held_by(node):
-    """Memory, descriptors and disk of one node."""
+    """Returns one node's usage of memory, file descriptors and disk."""
     disk = wait_for(lambda: sum(path.stat().st_size for path in Path(node.directory).rglob("*")), "size")
     return {"memory": node.rss(), "descriptors": len(os.listdir(f"/proc/{node.pid}/fd")), "disk": disk}
 
@@ -107,7 +108,8 @@ class Soak(unittest.TestCase):
 
     @staticmethod
     def minute(cluster, number):
-        """Its samples' highest values by node; every third one begins with another leader."""
+        """Samples for one minute and returns each node's highest values. Every third minute starts with a leadership
+        transfer."""
         if number % 3 == 2:
             cluster.hand_over()
         end = time.monotonic() + 60
