@@ -1,4 +1,4 @@
-"""One redraft node with a configuration of its own, for the tests beside this file."""
+"""A single redraft node with its own configuration, for the tests in this directory."""
 
 import shutil
 import subprocess
@@ -13,7 +13,7 @@ LIMIT_S = 30
 
 
 class SingleNode(unittest.TestCase):
-    """self.directory is there for the test alone; a node's data are in self.directory / "data"."""
+    """Each test has its own self.directory. The node's data is in the subdirectory `data`."""
 
     def setUp(self) -> None:
         self.directory = Path(tempfile.mkdtemp(prefix="redraft-")).resolve()
@@ -27,7 +27,7 @@ class SingleNode(unittest.TestCase):
         return path
 
     def command(self, *options: Any, config: str | bytes | None = None) -> list[str]:
-        """The command line: port and directory come first, so that `config` and `options` may say otherwise."""
+        """Returns the command line. Port and directory come first, so that `config` and `options` can override them."""
         words: list[Any] = [SERVER]
         common = f"port {self.port}\nbind 127.0.0.1\ndir {self.directory / 'data'}\n"
         if config is None:
@@ -47,13 +47,13 @@ class SingleNode(unittest.TestCase):
         return node
 
     def judges(self, node: Process) -> bool:
-        """It knows its users: a stranger gets in or has to log in."""
+        """Returns whether the node knows its users, so that a new client is either admitted or asked to log in."""
         self.assertTrue(node.alive, node.log_tail())
         with node.connect(timeout=2) as connection:
             return not connection.call("PING").value.startswith(b"LOADING")
 
     def refused(self, *options: Any, config: str | bytes | None = None, status: int = 1) -> str:
-        """What a server says that does not start."""
+        """Returns the output of a server that refuses to start."""
         done = subprocess.run(self.command(*options, config=config), cwd=self.directory, stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=LIMIT_S)
         output = done.stdout.decode(errors="replace")

@@ -1,4 +1,4 @@
-"""Configuration files as people have them, the files that they name, and what lies in a directory already."""
+"""Tests realistic configuration files, the files that they refer to, and existing content in the data directory."""
 
 import os
 import sys
@@ -12,7 +12,7 @@ from single import SingleNode  # noqa: E402
 
 
 class Saved(SingleNode):
-    """The same file as different editors leave it."""
+    """The same file as different editors save it."""
 
     def test_marks_and_line_ends(self):
         lines = ["# cache of the shop", "maxmemory 100mb", 'requirepass "se cret"', "timeout 7"]
@@ -43,7 +43,7 @@ class Saved(SingleNode):
 
 
 class Names(SingleNode):
-    """Relative names count from `dir`, as if the server went there when it reads the line."""
+    """Relative paths are resolved against `dir`, as if the server changed to that directory when it reads the line."""
 
     def test_relative_names(self):
         self.write("data/users.acl", "user default on nopass ~* &* +@all\nuser bob on nopass +ping\n")
@@ -56,7 +56,7 @@ class Names(SingleNode):
             self.assertEqual(connection.ask("CONFIG", "GET", "timeout"), [b"timeout", b"7"])
             self.assertEqual(connection.ask("CONFIG", "GET", "dir"), [b"dir", os.fsencode(data)])
             self.assertEqual(connection.ask("CONFIG", "GET", "logfile"), [b"logfile", b"server.log"])
-            connection.ask("EXISTS", "k")  # there is a leader
+            connection.ask("EXISTS", "k")  # waits until there is a leader
             connection.ask("ACL", "SETUSER", "carol", "on")
             connection.ask("ACL", "SAVE")
             self.assertIn("user carol on", (data / "users.acl").read_text())
@@ -68,7 +68,7 @@ class Names(SingleNode):
         self.assertFalse((data / "server.pid").exists())
 
     def test_include_before_dir(self):
-        """Then it counts from where the server was started."""
+        """The path is then resolved against the server's working directory."""
         self.write("here.conf", "timeout 7\n")
         path = self.write("whole.conf", f"include here.conf\nport {self.port}\nbind 127.0.0.1\ndir data\ndir deeper\n")
         node = self.start(path, "--timeout", "8", config=None)
@@ -77,13 +77,13 @@ class Names(SingleNode):
                              [b"dir", os.fsencode(self.directory / "data/deeper")])
 
     def command(self, *options, config=None):
-        if options and isinstance(options[0], Path):  # a file that stands for itself
+        if options and isinstance(options[0], Path):  # a complete configuration file, used without the common options
             return [super().command()[0], *map(str, options)]
         return super().command(*options, config=config)
 
 
 class Commands(SingleNode):
-    """rename-command."""
+    """Tests rename-command."""
 
     def test_taken_away_and_renamed(self):
         node = self.start(config='rename-command FLUSHDB ""\nrename-command FLUSHALL ""\n'
@@ -122,7 +122,7 @@ class Doors(SingleNode):
 
 
 class Foreign(SingleNode):
-    """A Redis's data in the directory."""
+    """Tests a data directory that contains the files of a Redis."""
 
     def test_a_new_directory_says_so(self):
         node = self.start()
@@ -150,7 +150,7 @@ class Foreign(SingleNode):
 
 
 class Stock(SingleNode):
-    """Files that others ship start as they are, but for `dir`."""
+    """Configuration files that other projects ship must start unchanged, apart from `dir`."""
 
     CHART = """# as popular charts write it
 appendonly yes

@@ -1,4 +1,5 @@
-"""What the log says, in the form that is asked for: administration, and what clients bring into it."""
+"""Tests the server log: its configured format, the lines for administrative commands, and text that comes from
+clients."""
 
 import json
 import re
@@ -16,14 +17,14 @@ class Log(SingleNode):
         self.path = self.directory / "server.log"
 
     def start(self, *options):
-        """The node has nothing more to say of itself."""
+        """Starts the node and waits until it has written all of its startup lines."""
         node = super().start("--logfile", self.path, *options)
         with node.connect() as connection:
             connection.ask("EXISTS", "leader")
         return node
 
     def said(self, connection, *words):
-        """What a command adds to the log."""
+        """Runs a command and returns the text that it added to the server log."""
         before = self.path.read_bytes()
         connection.call(*words)
         return self.path.read_bytes()[len(before):].decode()

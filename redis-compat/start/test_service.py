@@ -1,4 +1,4 @@
-"""What service managers, log rotation and an operator's mistakes do to a start."""
+"""Tests startup with service managers, log rotation and operator mistakes."""
 
 import contextlib
 import os
@@ -43,7 +43,7 @@ class Log(SingleNode):
 
 
 class Manager(SingleNode):
-    """A socket that plays systemd's part."""
+    """A socket stands in for systemd."""
 
     def setUp(self):
         super().setUp()
@@ -68,7 +68,7 @@ class Manager(SingleNode):
                 node = self.start("--supervised", mode, "--daemonize", "yes", ready=False,
                                   environment={"NOTIFY_SOCKET": name.replace("\0", "@")})
                 self.assertIn("STATUS=", self.hear("READY=1"))
-                node.wait_ready()  # it did not leave for the background: this is still its process
+                node.wait_ready()  # the node did not daemonize, so this is still its process
                 self.assertTrue(node.alive)
                 node.process.terminate()
                 self.hear("STOPPING=1")
@@ -116,7 +116,8 @@ class Mistakes(SingleNode):
 
 class Descriptors(SingleNode):
     def limited(self, soft, hard, *options):
-        """The node under `ulimit -n`, as who may not raise it."""
+        """Returns the command line and a function that lowers `ulimit -n`, as for a user who may not raise the
+        limit."""
         command = self.command("--maxclients", 1000, *options)
 
         def limit():

@@ -1,4 +1,4 @@
-"""A node is told to end, at whatever moment of its life: it ends, with status 0."""
+"""A node that is told to shut down, at any point in its life, must exit with status 0."""
 
 import shutil
 import signal
@@ -77,7 +77,7 @@ class Lonely(unittest.TestCase):
 
 class Aborted(unittest.TestCase):
     def test_goes_on_serving(self):
-        """A leader whose followers stand still waits for them, and may be told not to end after all."""
+        """A leader whose followers are paused waits for them at shutdown, and the shutdown can be aborted meanwhile."""
         with Cluster(options=["--election-timeout", "20000", "--shutdown-timeout", "60"]) as cluster:
             leader = cluster.wait_leader()
             followers = cluster.followers()

@@ -1,4 +1,4 @@
-"""Who may do something while a node starts: nobody, until its users are known; and no node starts without them."""
+"""While a node starts, no client may do anything until the users are known, and no node starts without its users."""
 
 import os
 import signal
@@ -99,7 +99,7 @@ class OwnUsers(SingleNode):
 
 class WhileStarting(SingleNode):
     def ask_as_strangers(self, node, until):
-        """Opens connections as fast as it can from the first moment on; the sessions stay open."""
+        """Opens connections as fast as possible from the moment of startup, and keeps them open."""
         sessions, replies = [], set()
         while not until():
             for words in STRANGERS:
@@ -131,7 +131,7 @@ class WhileStarting(SingleNode):
         self.ask_as_strangers(node, self.serves(node, "secret"))
 
     def test_a_password_that_only_the_log_knows(self):
-        """Also with a password in the file that is out of date."""
+        """The password in the log applies even if the configuration has an outdated one."""
         node = self.start("--requirepass", "old")
         wait_for(self.serves(node, "old"), "service")
         with node.connect(timeout=60) as connection:
