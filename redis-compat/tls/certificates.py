@@ -1,4 +1,5 @@
-"""A test CA and certificates that it signs, by the openssl program; and servers and connections with TLS."""
+"""A test CA and the certificates that it signs, made with the openssl program, and servers and connections that use
+TLS."""
 
 import ssl
 import subprocess
@@ -17,7 +18,8 @@ def openssl(*words, text=None):
 
 
 class Authority:
-    """Its files are in `directory`: NAME.crt and NAME.key for each certificate, its own as "ca"."""
+    """A certificate authority. It keeps NAME.crt and NAME.key for each certificate in `directory`; its own are named
+    `ca`."""
 
     def __init__(self, directory, name="ca"):
         self.directory, self.name = Path(directory), name
@@ -31,7 +33,7 @@ class Authority:
         return self.directory / f"{name}.key"
 
     def sign(self, name, common_name=None, alternatives="IP:127.0.0.1,DNS:localhost", days=30, key=CURVE):
-        """A negative number of days: it has expired already."""
+        """Creates a certificate. With a negative number of days, it has already expired."""
         request = self.directory / f"{name}.csr"
         openssl("req", "-new", *key, "-nodes", "-subj", f"/CN={common_name or name}", "-addext",
                 f"subjectAltName={alternatives}", "-keyout", self.key(name), "-out", request)
@@ -58,7 +60,8 @@ class Authority:
                 self.certificate()]
 
     def context(self, client=None):
-        """What a client verifies the server by, and the certificate that it shows, if any."""
+        """Returns a client's SSL context, which verifies the server with this CA and presents the certificate `client`,
+        if given."""
         context = ssl.create_default_context(cafile=self.certificate())
         if client:
             context.load_cert_chain(self.certificate(client), self.key(client))
@@ -66,7 +69,7 @@ class Authority:
 
 
 class SecureConnection(Connection):
-    """As resp.Connection, by TLS."""
+    """Like resp.Connection, over TLS."""
 
     def __init__(self, port, context, timeout=60.0, protocol=2):
         super().__init__(port, timeout=timeout)

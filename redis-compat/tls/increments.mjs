@@ -1,5 +1,5 @@
-// INCRs by TLS through the library whose name is given, until a line arrives on stdin: "acknowledged" after the first
-// 100 of them, and at the end how many.
+// Sends INCRs over TLS through the named library until a line arrives on stdin. Prints "acknowledged" after the first
+// 100, and their total number at the end.
 import { createRequire } from 'node:module';
 import { readFileSync } from 'node:fs';
 

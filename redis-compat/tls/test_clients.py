@@ -1,4 +1,4 @@
-"""Clients by TLS: who gets in, as redis-server decides it, and that they notice no difference otherwise."""
+"""Tests TLS clients. They are admitted by the same rules as in redis-server, and notice no other difference."""
 
 import shutil
 import socket
@@ -45,7 +45,7 @@ def connect(node=None, client="client", **options):
 
 
 def gets_in(port, context):
-    """Whether a PING is answered. With TLS 1.3 a client learns only when it reads that it was refused."""
+    """Returns whether a PING is answered. With TLS 1.3, a client learns that it was refused only when it reads."""
     try:
         with SecureConnection(port, context) as connection:
             return connection.call("PING").value == b"PONG"
@@ -62,7 +62,7 @@ def cli(port, *words, client="client"):
 
 
 class Admission(unittest.TestCase):
-    """Each kind of certificate under each setting, beside redis-server with the same files."""
+    """Tests each kind of certificate under each setting, against redis-server with the same files."""
 
     def contexts(self):
         strange = authority.context()
@@ -96,7 +96,7 @@ class Admission(unittest.TestCase):
                     client.shutdown(socket.SHUT_WR)
                     while more := client.recv(4096):
                         received += more
-                except OSError:  # it was closed with bytes unread
+                except OSError:  # the server closed the connection with input unread
                     pass
                 self.assertNotIn(b"PONG", received)
         with connect(node) as connection:
@@ -145,7 +145,7 @@ class Users(unittest.TestCase):
 class Traffic(unittest.TestCase):
     def test_large_values_and_pipelines(self):
         value = b"x" * (100 << 20)
-        # A leader among others would hand over where a shared disk takes long for this.
+        # Use a single node. In a cluster, the leader would transfer leadership if a shared disk is slow for this write.
         with SecureCluster(authority, 1) as alone, connect(alone.nodes[0], timeout=60) as connection:
             self.assertEqual(connection.ask("SET", "large", value), b"OK")
             self.assertEqual(connection.ask("GET", "large"), value)
@@ -156,15 +156,15 @@ class Traffic(unittest.TestCase):
                 self.assertEqual(connection.read().value, b"e" * 100)
 
     def test_half_closed(self):
-        """All that came whole is answered. TLS's own farewell is in tests/net."""
+        """Every complete request is answered. TLS's close_notify is tested in tests/net."""
         with connect() as connection:
             connection.send_raw(command("SET", "half", "closed") + command("GET", "half") + b"*2\r\n$3\r\nGE")
-            socket.socket.shutdown(connection.socket, socket.SHUT_WR)  # that of SSLSocket would end TLS first
+            socket.socket.shutdown(connection.socket, socket.SHUT_WR)  # SSLSocket.shutdown would end TLS first
             self.assertEqual([connection.read().value for _ in range(2)], [b"OK", b"closed"])
             self.assertTrue(connection.at_end())
 
     def test_slow_reader_is_bounded(self):
-        """Who asks and does not read waits, and gets everything in the end."""
+        """A client that sends requests without reading is paused, and gets all replies in the end."""
         with connect() as setter:
             setter.ask("SET", "block", b"b" * (1 << 20))
         count = 60
@@ -261,17 +261,17 @@ class Libraries(unittest.TestCase):
             self.addCleanup(process.kill)
             self.assertEqual(process.stdout.readline(), "acknowledged\n")
         cluster.wait_leader().kill()
-        cluster.start()  # node-redis waits for a node that it knows, however long
+        cluster.start()  # node-redis waits indefinitely for a node that it knows
         with cluster.connect() as connection:
             for library, process in processes.items():
                 before = int(connection.ask("GET", library))
                 wait_for(lambda: int(connection.ask("GET", library)) > before, f"writes of {library} after it fell")
                 output, _ = process.communicate("stop\n", timeout=30)
-                # These libraries send again what was not answered, so there may be more.
+                # These libraries resend unanswered commands, so the counter may be higher.
                 self.assertGreaterEqual(int(connection.ask("GET", library)), int(output))
 
     def test_leader_killed(self):
-        """Its successor is found by TLS, and what was acknowledged is there."""
+        """The client finds the new leader over TLS, and acknowledged writes are still there."""
         leader, follower = cluster.wait_leader(), cluster.followers()[0]
         with connect(leader) as connection:
             connection.ask("SET", "before", "1")

@@ -1,4 +1,4 @@
-"""What operators do: new certificates while a node runs, and TLS between the nodes, taken up one after the other."""
+"""Tests operator tasks: replacing certificates at run time, and enabling TLS between nodes one node at a time."""
 
 import shutil
 import socket
@@ -32,7 +32,7 @@ def tearDownModule():
 
 
 def serial(node):
-    """Of the certificate that the node shows, in hexadecimal."""
+    """Returns the serial number of the certificate that the node presents, in hexadecimal."""
     context = authority.context("client")
     with SecureConnection(node.tls_port, context) as connection:
         connection.call("PING")
@@ -69,7 +69,7 @@ class Certificates(unittest.TestCase):
         with SecureConnection(self.node.tls_port, authority.context("client")) as old:
             old.ask("PING")
             self.assertFalse(self.set("newer", "newer").is_error)
-            self.assertEqual(old.ask("PING"), b"PONG")  # who is in stays
+            self.assertEqual(old.ask("PING"), b"PONG")  # existing connections stay open
         self.assertNotEqual(serial(self.node), before)
         self.assertEqual(self.connection.info("tls")["tls_server_cert_serial"], serial(self.node))
 
@@ -90,7 +90,7 @@ class Certificates(unittest.TestCase):
 
 class Peers(unittest.TestCase):
     def refused(self, port, context=None):
-        """The peer port hangs up on who does not show a certificate of the cluster's authority."""
+        """Returns whether the peer port closes a connection that presents no certificate from the cluster's CA."""
         try:
             with socket.create_connection(("127.0.0.1", port), 10) as plain:
                 stranger = context.wrap_socket(plain, server_hostname="127.0.0.1") if context else plain
@@ -125,7 +125,7 @@ class Peers(unittest.TestCase):
         self.assertTrue(self.refused(cluster.nodes[0].port + 10000, authority.context()))
 
     def test_stranger_is_told_of(self):
-        """A node whose certificate is another authority's stays out, and says why."""
+        """A node whose certificate is from another CA cannot connect, and logs the reason."""
         (directory / "other").mkdir()
         other = Authority(directory / "other")
         other.sign("server")

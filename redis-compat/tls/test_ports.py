@@ -1,4 +1,4 @@
-"""`port` and `tls-port` change while a node runs, and MIGRATE takes the way that `tls-cluster` says."""
+"""Tests changing `port` and `tls-port` at run time, and that MIGRATE uses TLS according to `tls-cluster`."""
 
 import shutil
 import sys
@@ -97,7 +97,7 @@ class Member(unittest.TestCase):
 
 class Migrate(unittest.TestCase):
     def test_encrypted(self):
-        """To a redis-server that clients reach by TLS only; a second call uses the same connection."""
+        """Migrates to a redis-server that accepts only TLS clients. A second call reuses the connection."""
         secure = free_ports(1)[0]
         options = [*authority.server_options(), "--tls-port", secure]
         cluster = Cluster(1, [*authority.server_options(), "--tls-cluster", "yes"])

@@ -1,4 +1,4 @@
-"""The proxy port by TLS and as a unix socket, of nodes that have no plain port at all."""
+"""Tests the proxy port over TLS and as a unix socket, on nodes that have no plain port at all."""
 
 import shutil
 import socket

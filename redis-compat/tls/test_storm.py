@@ -1,4 +1,4 @@
-"""Thousands of clients that want a handshake at once: 2,000, or 10,000 with `--long`."""
+"""Tests thousands of simultaneous TLS handshakes: 2,000, or 10,000 with `--long`."""
 
 import os
 import select
@@ -19,8 +19,8 @@ CLIENTS = 10_000 if os.environ.get("REDRAFT_LONG") else 2_000
 
 
 def first_flight(context):
-    """What a client begins with. Each may send the same, so that the storm costs this side nothing."""
-    context.set_ecdh_curve("prime256v1")  # whatever this machine prefers
+    """Returns a ClientHello. All clients can send the same one, so that the test itself uses little CPU time."""
+    context.set_ecdh_curve("prime256v1")  # regardless of this machine's default
     outgoing = ssl.MemoryBIO()
     client = context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname="127.0.0.1")
     try:
@@ -47,7 +47,7 @@ class Storm(unittest.TestCase):
                 client.connect(("127.0.0.1", leader.tls_port))
                 client.sendall(hello)
                 unanswered[client.fileno()] = client
-            # One of those who come last gets in, too.
+            # A client that arrives last is admitted too.
             with leader.connect() as plain, SecureConnection(leader.tls_port, authority.context(), 300) as late:
                 self.assertEqual(plain.ask("SET", "in the", "storm"), b"OK")
                 self.assertEqual(late.ask("GET", "in the"), b"storm")
