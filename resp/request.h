@@ -7,7 +7,7 @@
 
 namespace redraft::resp {
 
-// A request as clients send it.
+// Encodes a request as clients send it: a RESP array of bulk strings.
 [[nodiscard]] std::string encode_request(std::span<const std::string_view> words);
 [[nodiscard]] inline std::string encode_request(std::initializer_list<std::string_view> words) {
   return encode_request(std::span(words.begin(), words.size()));
