@@ -12,8 +12,8 @@
 #include "server/store/scan_cursor.h"
 #include "server/store/store.h"
 
-// CLUSTERSCAN (valkey.io/commands/clusterscan): SCAN with cursors that a cluster client can route, since they are in
-// the slot where the walk goes on: "fingerprint-{tag}-place".
+// CLUSTERSCAN (valkey.io/commands/clusterscan) is SCAN with cursors that a cluster client can route: a cursor hashes to
+// the slot in which the scan continues. Its format is "fingerprint-{tag}-position".
 
 namespace redraft::commands {
 
@@ -21,14 +21,15 @@ namespace {
 
 using store::ScanCursor;
 
-// Valkey's says whether a place still means something. Here it always does, as with SCAN; another server's does not.
+// Valkey's fingerprint tells whether a cursor's position is still valid. Our positions always stay valid, as with SCAN,
+// so the fingerprint only detects cursors from another kind of server.
 constexpr std::string_view kFingerprint = "r1";
-constexpr std::string_view kStart = "0";  // at the beginning of a slot
+constexpr std::string_view kStart = "0";  // the fingerprint of a cursor at the beginning of a slot
 
 constexpr std::size_t kTagSize = 3;
 using Tag = std::array<char, kTagSize>;
 
-// For each slot the first word of three letters and digits that is in it.
+// Returns, for each slot, the first three-character alphanumeric tag that hashes to it.
 std::vector<Tag> make_tags() {
   constexpr std::string_view kLetters = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
   std::vector<Tag> tags(store::kSlotCount, Tag{});
@@ -50,7 +51,7 @@ std::string cursor_text(std::string_view fingerprint, ScanCursor cursor) {
   return std::string(fingerprint) + "-{" + std::string(tag.data(), tag.size()) + "}-" + std::to_string(cursor.hash);
 }
 
-// Takes SLOT from among the options; what is left are SCAN's. False when an error was answered.
+// Parses and removes the SLOT option, which leaves the options of SCAN. Returns false after replying with an error.
 bool take_slot(Context& context, std::vector<std::string_view>& arguments, std::optional<std::uint32_t>& slot) {
   for (std::size_t i = 2; i + 1 < arguments.size();) {
     if (!equals_ignoring_case(arguments[i], "slot")) {

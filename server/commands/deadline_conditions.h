@@ -5,7 +5,7 @@
 
 namespace redraft::commands {
 
-// NX, XX, GT and LT of the commands that set a deadline (redis.io/commands/expire).
+// The NX, XX, GT and LT options of the commands that set an expiry time (redis.io/commands/expire).
 struct DeadlineConditions {
   bool only_without = false;
   bool only_with = false;
@@ -13,7 +13,7 @@ struct DeadlineConditions {
   bool only_earlier = false;
 
   [[nodiscard]] bool any() const { return only_without || only_with || only_later || only_earlier; }
-  // No deadline counts as one that is infinitely far away.
+  // Returns whether the conditions allow the change. Having no expiry time counts as an infinite TTL.
   [[nodiscard]] bool allow(std::optional<std::uint64_t> present, std::int64_t wanted) const {
     if (only_without && present) return false;
     if (only_with && !present) return false;

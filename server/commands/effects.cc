@@ -12,22 +12,22 @@ namespace redraft::commands {
 namespace {
 
 enum class Form : std::uint8_t {
-  kValues,    // what the keys hold afterwards
-  kSame,      // as it came: it depends on its key alone, or replaces the other whole
-  kAlways,    // the same, of what no key shows
-  kDeadline,  // when the keys end
-  kPopped,    // the same without waiting and without a choice of keys
+  kValues,    // send the keys' new values
+  kSame,      // send unchanged: the command depends only on its key, or overwrites its destination entirely
+  kAlways,    // send unchanged even if no key changed (FUNCTION commands)
+  kDeadline,  // send the keys' new expiry times
+  kPopped,    // send the non-blocking pop, on the key that was chosen
   kPoppedMany,
   kMoved,
-  kRandom,      // SREM of what the reply names
-  kFloat,       // the sum as a text: others may calculate it otherwise
-  kFields,      // what the named fields hold afterwards
-  kLostFields,  // those of them that are gone
+  kRandom,      // send SREM of the members in the reply
+  kFloat,       // send the sum as text, because a replica might round it differently
+  kFields,      // send the new values of the named fields
+  kLostFields,  // send HDEL of those named fields that no longer exist
   kEntry,
   kTrimmed,
   kRead,
   kClaimed,
-  kTold,  // as its handler says
+  kTold,  // send the commands that the handler passed to `tell`
 };
 
 struct Line {
@@ -171,7 +171,7 @@ void Effects::end() {
 }
 
 void Effects::ran(Context& context, std::size_t reply_begin) {
-  if (!watching()) return;  // the command has ended it
+  if (!watching()) return;  // the command itself has called `end`
   const std::string_view reply = std::string_view(context.reply.out()).substr(reply_begin);
   // An XREADGROUP that blocks has already created its consumer.
   if (context.blocked && context.command->id == CommandId::kXreadgroup) put_read(context, {});
@@ -229,7 +229,7 @@ bool Effects::put_command(Context& context, std::string_view reply) {
   return true;
 }
 
-// Its first `count` words, by the name that Redis knows.
+// Sends the command's first `count` words, with `name` as the command name that Redis knows.
 void Effects::put_same(const Context& context, std::string_view name, std::size_t count) {
   std::vector<std::string_view> words(context.arguments.begin(),
                                       context.arguments.begin() + static_cast<std::ptrdiff_t>(count));
@@ -244,7 +244,7 @@ void Effects::put_popped(const Context& context, const resp::Reply& reply) {
   put(context.db, words);
 }
 
-// The key, then what came from it.
+// The reply holds the key, followed by the elements that were popped from it.
 void Effects::put_popped_many(const Context& context, const resp::Reply& reply) {
   const std::size_t count_at = context.command->name.front() == 'b' ? 2 : 1;
   const std::size_t keys = resp::parse_uint64(context.argument(count_at)).value_or(0);
@@ -298,7 +298,7 @@ void Effects::put(std::uint32_t db, Words words) {
   append(words);
 }
 
-// What has no handler for clients, an eviction for example, leaves only the keys that it touched.
+// An operation without a command handler, such as an eviction, leaves only touched keys. Send their values here.
 void Effects::settle() {
   if (!watching()) return;
   for (const Key& key : touched_) put_value(key);

@@ -21,33 +21,34 @@ struct Reply;
 
 namespace redraft::commands {
 
-// What applied commands do, as commands that do the same on a Redis that follows
-// (docs/internals/decisions/0016-effects.md). A command goes as it came where that depends on nothing but its key; SPOP
-// and the like go as what they did; of all others the keys' new values are sent.
+// Translates applied commands into commands that have the same effect on a Redis replica
+// (docs/internals/decisions/0016-effects.md). A command is forwarded unchanged if its effect depends only on its key.
+// SPOP and similar commands are rewritten to what they did. For all other commands the new values of the keys are sent.
 class Effects final : public store::Observer {
  public:
-  // Gets whole commands in RESP. What belongs together comes at once, in MULTI and EXEC.
+  // Receives complete commands in RESP. Commands that must be atomic arrive in one call, wrapped in MULTI and EXEC.
   using Send = std::function<void(std::string_view)>;
   explicit Effects(Send send) : send_(std::move(send)) {}
 
-  // From now on, and from a Redis that is in no database yet.
+  // Starts observing `store`. The replica is assumed to have no database selected yet.
   void begin(store::Store& store);
   void end();
-  // The store was another's since, or is gone.
+  // Forgets the store without accessing it, because it has been replaced or destroyed.
   void lose_store() { store_ = nullptr; }
   [[nodiscard]] bool watching() const { return store_ != nullptr; }
 
-  // For a handler of a command that Redis 7 does not know or may run differently: a part of what it does, as a command
-  // that Redis 7 knows.
+  // Lets a handler record one part of its effect as a command that Redis 7 knows. It is meant for commands that Redis 7
+  // does not know or may run differently.
   void tell(std::uint32_t db, std::initializer_list<std::string_view> words) {
     told_.emplace_back(db, Told(words.begin(), words.end()));
   }
-  // The handler of `context.command` has run, and its reply begins there in `context.reply`.
+  // Called after the handler of `context.command` has run. Its reply starts at offset `reply_begin` of `context.reply`.
   void ran(Context& context, std::size_t reply_begin);
   void expired(std::uint32_t db, std::string_view key);
-  // None are named when the key went with them.
+  // Reports expired hash fields. `fields` is empty if the key was deleted with its last fields.
   void fields_expired(std::uint32_t db, std::string_view key, std::span<const std::string> fields);
-  // A command of the log is done, with all that it called and whom it served.
+  // Sends the collected commands. Called when a logged command has finished, including the commands that it called and
+  // the blocked clients that it served.
   void settle();
 
   // store::Observer
@@ -71,7 +72,7 @@ class Effects final : public store::Observer {
   void put_told();
   void put_value(const Key& key);
   void put_deadline(const Key& key);
-  // False when the values say it.
+  // Translates the command according to its form. Returns false if the keys' new values must be sent instead.
   [[nodiscard]] bool put_command(Context& context, std::string_view reply);
   void put_same(const Context& context, std::string_view name, std::size_t count);
   void put_popped(const Context& context, const resp::Reply& reply);
@@ -95,8 +96,8 @@ class Effects final : public store::Observer {
   std::set<Key> touched_;
   std::vector<std::pair<std::uint32_t, Told>> told_;
   bool flushed_ = false;
-  std::optional<std::uint32_t> db_;  // that the other is in
-  std::string commands_;             // of the command that runs
+  std::optional<std::uint32_t> db_;  // the database that the replica has selected
+  std::string commands_;             // the output collected for the running command
   std::size_t count_ = 0;
 };
 

@@ -4,13 +4,13 @@
 #include "server/commands/arguments.h"
 #include "server/commands/effects.h"
 
-// A Redis before 7.4 knows no deadlines of fields. So none is sent to any: there as here fields stay until HDEL comes,
-// which is when they end.
+// Redis before 7.4 has no TTLs on hash fields, so these TTLs are not sent to any replica. The replica keeps a field
+// until it receives an HDEL, which is sent when the field expires here.
 
 namespace redraft::commands {
 namespace {
 
-// Behind FIELDS and their number.
+// Returns the arguments after FIELDS and the field count.
 std::span<const std::string_view> fields_of(const Context& context) {
   std::size_t at = 2;
   while (!option_is(context, at, "fields")) ++at;

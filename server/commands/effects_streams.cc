@@ -9,8 +9,8 @@
 #include "server/commands/streams_kit.h"
 #include "server/store/stream.h"
 
-// Streams: ids are those that were given, lengths those that trimming left, and what consumers were given is claimed
-// for them, as Redis tells its own replicas.
+// Effects of stream commands. As Redis does for its own replicas, send the ids that were assigned, the lengths that
+// trimming left, and an XCLAIM for each entry that was delivered to a consumer.
 
 namespace redraft::commands {
 namespace {
@@ -21,7 +21,7 @@ const store::Stream* find_whole_stream(const store::Store& store, std::uint32_t 
   return static_cast<const store::Stream*>(key->object());
 }
 
-// Entries as XREADGROUP and XCLAIM answer them, or ids alone.
+// Returns the ids in a reply of XREADGROUP or XCLAIM, which lists either entries or bare ids.
 std::vector<std::string_view> ids_of(const resp::Reply& entries) {
   std::vector<std::string_view> ids;
   for (const resp::Reply& entry : entries.elements) {
@@ -42,7 +42,7 @@ void Effects::put_entry(Context& context, const resp::Reply& reply) {
   if (options->trim) put_length(context);
 }
 
-// Entries from the middle go one by one before; then there is nothing left to trim.
+// Entries deleted from the middle of the stream are sent first, one by one. The XTRIM then has nothing left to remove.
 void Effects::put_length(const Context& context) {
   put_told();
   const store::Stream* const stream = find_whole_stream(*store_, context.db, context.argument(1));
@@ -72,7 +72,8 @@ void Effects::put_read(const Context& context, const resp::Reply& reply) {
   }
 }
 
-// XCLAIM names the ids that it may have taken; XAUTOCLAIM answers them, and behind them those that were gone.
+// XCLAIM's arguments list the ids that it may have claimed. XAUTOCLAIM's reply lists the claimed ids, followed by the
+// ids of entries that had been deleted.
 void Effects::put_claimed(const Context& context, const resp::Reply& reply) {
   std::vector<std::string_view> ids;
   if (context.command->name == "xclaim") {
@@ -96,7 +97,7 @@ void Effects::put_deliveries(const Group& group, std::string_view consumer, Word
   }
   for (const std::string_view word : ids) {
     const std::optional<store::StreamId> id = parse_id(word);
-    if (!id) break;  // XCLAIM's options
+    if (!id) break;  // XCLAIM's options start here
     const store::Delivery* const delivery = from.pending().at_or_after(*id);
     if (delivery == nullptr || delivery->id != *id) {
       put(group.db, {"XACK", group.key, group.name, word});

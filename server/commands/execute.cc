@@ -5,7 +5,7 @@
 namespace redraft::commands {
 namespace {
 
-// These look at a key without using it (LOOKUP_NOTOUCH in redis/redis:src/db.c): its access clock stays.
+// These commands inspect a key without updating its access clock (LOOKUP_NOTOUCH in redis/redis:src/db.c).
 constexpr bool only_looks(CommandId id) {
   switch (id) {
     case CommandId::kExists:
@@ -27,7 +27,7 @@ constexpr bool only_looks(CommandId id) {
 
 }  // namespace
 
-// Whoever repeats elsewhere what commands do is told of it.
+// Runs the command's handler and, if its effects are being replicated to a Redis, reports the command to Effects.
 void run_alone(Context& context) {
   Effects* const effects = context.applying ? context.surroundings.effects() : nullptr;
   const std::size_t reply_begin = effects == nullptr ? 0 : context.reply.out().size();
@@ -38,7 +38,7 @@ void run_alone(Context& context) {
 void execute(Context& context) {
   store::AccessClock& clock = context.store.access_clock();
   const bool touching = clock.touching();
-  // TOUCH is what a CLIENT NO-TOUCH connection has left.
+  // TOUCH updates the access clock even on a connection with CLIENT NO-TOUCH.
   clock.set_touching((touching && !only_looks(context.command->id)) || context.command->id == CommandId::kTouch);
   run_alone(context);
   clock.set_touching(touching);

@@ -4,18 +4,18 @@
 
 namespace redraft::commands {
 
-// What an entry does must not depend on which release applies it. So a command that comes to store something else than
-// it did asks `Context::level`, which is the entry's: the leader writes the highest level that all members know
-// (docs/internals/entry-payload.md).
+// The effect of an entry must not depend on the release that applies it. A command whose stored result changes between
+// releases therefore checks `Context::level`, the feature level of the entry. The leader writes the highest level that
+// all members support (docs/internals/entry-payload.md).
 enum FeatureLevel : std::uint8_t {
   kFirstLevel = 1,
-  // SORT's BY and GET need the right to read every key; who is served after a blocking pop needs its rights then; too
-  // large random choices fail before they draw; BITFIELD's i1 holds 0 and -1; the first line of scripts and libraries
-  // is split as an inline request; a script's SORT gives sets an order, its numbers become arguments with the fewest
-  // digits, what its user may not is ERR; RESTORE believes a stream's entries, counts what old
-  // groups have read and takes 7.4's payloads; users and settings change in transactions; LREM takes the least number;
-  // HSCAN knows NOVALUES, SET IFEQ and its like, XADD and XTRIM KEEPREF, DELREF and ACKED, XADD IDMP,
-  // XREADGROUP CLAIM.
+  // SORT's BY and GET need permission to read every key. A blocked client's permissions are checked when it is served.
+  // Random choices with too large a count fail before drawing any number. BITFIELD's i1 holds 0 and -1. The first line
+  // of a script or library is split like an inline request. In scripts, SORT orders sets deterministically, numbers
+  // become arguments with the fewest digits, and a permission error is ERR. RESTORE trusts a stream's entries, computes
+  // the entries read by groups in old payloads, and accepts the payloads of Redis 7.4. Users and settings can change in
+  // transactions. LREM accepts the smallest integer. New options: NOVALUES for HSCAN; IFEQ and related conditions for
+  // SET; KEEPREF, DELREF and ACKED for XADD and XTRIM; IDMP for XADD; CLAIM for XREADGROUP.
   kSecondLevel = 2,
   // The cluster can skip a command that crashes the nodes.
   // The budgets of scripts are strict (scripting::Budget).

@@ -8,7 +8,7 @@
 #include "server/commands/deadline_conditions.h"
 #include "server/commands/table/hashes.h"
 
-// redis.io/commands/?group=hash: those that end fields by themselves.
+// The commands that set, read and remove TTLs of hash fields (redis.io/commands/?group=hash).
 
 namespace redraft::commands {
 
@@ -136,7 +136,7 @@ void expire_fields(Context& context, TimeKind kind) {
   if (hash != nullptr) fields_changed(context, key, *hash, changes);
 }
 
-// Seconds are rounded up.
+// Replies with the TTL or expiry time of each field. Seconds are rounded up.
 void answer_field_deadlines(Context& context, TimeKind kind) {
   const store::Hash* hash = nullptr;
   if (!find_for_read(context, context.argument(1), hash)) return;

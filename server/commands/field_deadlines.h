@@ -10,7 +10,7 @@
 
 namespace redraft::commands {
 
-// What the commands about deadlines of hash fields share (redis.io/commands/hexpire and its neighbours).
+// Helpers shared by the commands for TTLs of hash fields (redis.io/commands/hexpire and related commands).
 
 enum class TimeUnit : std::uint8_t { kSeconds, kMilliseconds };
 enum class TimeBase : std::uint8_t { kNow, kEpoch };
@@ -19,26 +19,27 @@ struct TimeKind {
   TimeBase base;
 };
 
-// A deadline of the logical clock from argument `i`. Answers the error and returns nothing when it is no such time.
+// Parses argument `i` as an expiry time on the logical clock. If it is invalid, replies with an error and returns
+// nullopt.
 [[nodiscard]] std::optional<std::int64_t> field_deadline_argument(Context& context, std::size_t i, TimeKind kind);
 
-// FIELDS at argument `i`, their number, and they themselves, which are the rest of the command. Answers the error and
-// returns nothing when that is not so; `bad_number` is the one for a number that is none or not positive.
+// fields_argument parses FIELDS at argument `i`, the field count, and the fields, which must end the command. Otherwise
+// it replies with an error and returns nullopt. `bad_number` is the error for a count that is not a positive integer.
 inline constexpr std::string_view kBadFieldCount = "ERR Number of fields must be a positive integer";
 [[nodiscard]] std::optional<std::span<const std::string_view>> fields_argument(
     Context& context, std::size_t i, std::string_view bad_number = kBadFieldCount);
 
-// What became of fields, for the events at the command's end.
+// Records how a command changed fields, for the keyspace notifications sent at its end.
 struct FieldChanges {
   bool deadline_set = false;
   bool deadline_cleared = false;
   bool deleted = false;
   [[nodiscard]] bool any() const { return deadline_set || deadline_cleared || deleted; }
 };
-// Gives a field that exists a deadline; one that has passed deletes it.
+// Sets the expiry time of an existing field. A time in the past deletes the field.
 void give_deadline(Context& context, store::Hash& hash, std::string_view field, std::int64_t deadline_ms,
                    FieldChanges& changes);
-// Tells the store, WATCH and whoever hears events; a hash without fields goes.
+// Reports the changes to the store, to WATCH and to keyspace notifications. Deletes the hash if it has no fields left.
 void fields_changed(Context& context, std::string_view key, const store::Hash& hash, const FieldChanges& changes);
 
 }  // namespace redraft::commands

@@ -9,12 +9,12 @@
 #include "server/commands/table/hashes.h"
 #include "server/commands/transient_memory.h"
 
-// HGETDEL, HGETEX and HSETEX: values of fields and their deadlines in one step.
+// HGETDEL, HGETEX and HSETEX, which access the values of hash fields and their TTLs in one command.
 
 namespace redraft::commands {
 namespace {
 
-// EX, PX, EXAT and PXAT.
+// Parses EX, PX, EXAT or PXAT at argument `i`.
 std::optional<TimeKind> time_option(const Context& context, std::size_t i) {
   if (option_is(context, i, "ex")) return TimeKind{TimeUnit::kSeconds, TimeBase::kNow};
   if (option_is(context, i, "px")) return TimeKind{TimeUnit::kMilliseconds, TimeBase::kNow};
@@ -23,7 +23,7 @@ std::optional<TimeKind> time_option(const Context& context, std::size_t i) {
   return std::nullopt;
 }
 
-// False when there is no such field.
+// Replies with the field's value or null. Returns false if the field does not exist.
 bool answer_field(Context& context, const store::Hash* hash, std::string_view field) {
   store::NumberText scratch;
   const std::optional<std::string_view> value = hash == nullptr ? std::nullopt : hash->get(field, scratch);
@@ -33,7 +33,7 @@ bool answer_field(Context& context, const store::Hash* hash, std::string_view fi
 
 struct SetFieldsOptions {
   bool only_if_absent = false;   // FNX: none of the fields exists
-  bool only_if_present = false;  // FXX: all do
+  bool only_if_present = false;  // FXX: all of the fields exist
   bool keep_deadlines = false;
   std::optional<std::int64_t> deadline_ms;
   std::span<const std::string_view> pairs;
@@ -59,7 +59,7 @@ bool parse_pairs(Context& context, std::size_t& i, SetFieldsOptions& options) {
   return true;
 }
 
-// The option at `i`, which moves behind it; false after an error.
+// Parses the option at `i` and leaves `i` at the option's last argument. Returns false after replying with an error.
 bool parse_option(Context& context, std::size_t& i, SetFieldsOptions& options) {
   const std::optional<TimeKind> time = time_option(context, i);
   const auto refuse = [&](std::string_view error) {

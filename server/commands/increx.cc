@@ -10,13 +10,13 @@
 #include "server/commands/string_text.h"
 #include "server/commands/table/strings.h"
 
-// INCREX: a number that stays between bounds, with a time to live (redis.io/commands/increx).
+// INCREX increments a number within bounds and can set a TTL (redis.io/commands/increx).
 
 namespace redraft::commands {
 
 namespace {
 
-// Places of arguments; 0: not given.
+// `increment`, `lower` and `upper` are argument positions; 0 means that the option was not given.
 struct IncreaseOptions {
   SetOptions expiration;
   std::size_t increment = 0;
@@ -72,14 +72,14 @@ struct Integers {
 
   static std::optional<Number> parse(std::string_view text) { return resp::parse_int64(text); }
   static std::optional<Number> stored(StringText& text) { return text.integer(); }
-  // False when the result does not fit.
+  // These return false on overflow.
   static bool add(Number a, Number b, Number& sum) { return !__builtin_add_overflow(a, b, &sum); }
   static bool subtract(Number a, Number b, Number& rest) { return !__builtin_sub_overflow(a, b, &rest); }
   static std::string to_text(Number number) { return std::to_string(number); }
   static void answer(resp::Writer& reply, Number number) { reply.integer(number); }
 };
 
-// As INCRBYFLOAT's.
+// Floating-point arithmetic, as in INCRBYFLOAT.
 struct Floats {
   using Number = long double;
   static constexpr Number kLeast = std::numeric_limits<long double>::lowest();
@@ -99,7 +99,7 @@ struct Floats {
   static void answer(resp::Writer& reply, Number number) { reply.human_long_double(number); }
 };
 
-// The new text of the key, with the deadline that the options give or leave.
+// Stores the key's new value, and sets, keeps or removes its expiry time according to the options.
 void store(Context& context, const IncreaseOptions& options, std::optional<std::uint64_t> deadline_ms,
            std::string_view text, std::string_view event) {
   const std::string_view key = context.argument(1);

@@ -12,12 +12,12 @@ struct LocalContext;
 
 namespace redraft::commands {
 
-// A handler in server/replica/local: it sees the node that the client is connected to, and no data. A record names it
-// and that layer calls it; nothing here does.
+// A handler in server/replica/local. It sees the node that the client is connected to, but no data. A Record only
+// stores the pointer; that layer calls it.
 using LocalHandler = void (*)(replica::local::LocalContext&);
 
-// A command's handler. Its type says where the command runs: a Handler on the leader, a LocalHandler on the client's
-// own node. What has neither says so by one of the names below.
+// A command's handler. Its type determines where the command runs: a Handler on the leader, a LocalHandler on the node
+// that the client is connected to. Other commands use one of the helpers below.
 struct AnyHandler {
   constexpr AnyHandler(Handler handler) : where(Where::kLeader), on_data(handler) {}
   constexpr AnyHandler(LocalHandler handler) : where(Where::kLocal), on_node(handler) {}
@@ -29,40 +29,40 @@ struct AnyHandler {
   LocalHandler on_node = nullptr;
   bool is_container = false;
 };
-// PUBLISH: every node takes it, and it reaches the clients of all.
+// For PUBLISH: any node accepts the command, and the message reaches the clients of all nodes.
 constexpr AnyHandler forwarded(LocalHandler handler) {
   return {Where::kForward, handler, false};
 }
-// MULTI and the like: the session does it.
+// For MULTI and similar commands, which the session handles itself.
 constexpr AnyHandler in_session(Where where) {
   return {where, nullptr, false};
 }
-// A container, which is called by its subcommands only.
+// For a container command, which can only be called through its subcommands.
 inline constexpr AnyHandler kSubcommands{Where::kLocal, nullptr, true};
 
-// All there is to say about a command. COMMAND, ACL, arity errors, redirects, docs/reference/commands.md and the
-// dispatch come from it. Records are in table/, one file for a family, sorted by name. Versions, tips, keys and
-// arguments are those of Redis 7.2; the sentences are ours.
+// The complete description of a command. COMMAND, ACL, arity errors, redirects, docs/reference/commands.md and dispatch
+// are derived from it. The records are in table/, one file per family, sorted by name. Versions, tips, keys and
+// arguments follow Redis 7.2; the descriptions are our own text.
 struct Record {
   CommandId id;           // never changes, see command_id.h
-  std::string_view name;  // lower case; of a subcommand "container|sub"
-  int arity;              // counts the name (and the subcommand); negative: at least
+  std::string_view name;  // lower case; "container|sub" for a subcommand
+  int arity;              // includes the name (and the subcommand); negative means "at least"
   std::uint32_t flags = 0;
-  std::uint32_t categories = 0;  // ACL's, beyond those that follow from the flags
+  std::uint32_t categories = 0;  // ACL categories, in addition to those implied by the flags
   std::string_view keys = {};    // see KeySpec in docs.h
-  FindKeys find_keys = nullptr;  // when `keys` alone does not tell their positions
+  FindKeys find_keys = nullptr;  // set if `keys` alone does not determine the key positions
   AnyHandler handler;
-  std::string_view since;  // version of Redis
+  std::string_view since;  // the Redis version that introduced the command
   std::string_view summary;
   std::string_view complexity = {};
-  std::string_view tips = {};        // separated by blanks
+  std::string_view tips = {};        // separated by spaces
   std::string_view arguments = {};   // see ArgumentReader in docs.h
   std::string_view history = {};     // lines "<version> <text>"
   std::string_view deprecated = {};  // "<version> <what to use instead>"
   bool system = false;               // internal, not meant for clients
-  std::string_view differs = {};     // from Redis 7.2, for docs/reference/commands.md
-  // The command is unknown until all members know this level (feature_level.h), since its entries would stop the
-  // others.
+  std::string_view differs = {};     // differences from Redis 7.2, for docs/reference/commands.md
+  // The command is treated as unknown until all members support this feature level (feature_level.h), because its
+  // entries would halt the older members.
   std::uint8_t level = kFirstLevel;
 };
 

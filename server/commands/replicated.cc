@@ -23,7 +23,7 @@
 namespace redraft::commands {
 namespace {
 
-// Settings that are no directives. The second is empty unless a dump is being loaded.
+// Internal settings, which are not directives. The second is empty unless a dump is being loaded.
 constexpr std::string_view kLeftOutOfData = "replicaof-left-out";
 constexpr std::string_view kLeftOutOfDump = "replicaof-left-out-of-dump";
 
@@ -48,7 +48,7 @@ void end_dump(Context& context) {
     set_left_out(context.store, kLeftOutOfData, count);
     set_left_out(context.store, kLeftOutOfDump, {});
   }
-  if (Effects* const effects = context.surroundings.effects()) effects->end();  // no command says what changed
+  if (Effects* const effects = context.surroundings.effects()) effects->end();  // no command describes the change
 }
 
 }  // namespace

@@ -9,8 +9,8 @@
 #include "server/commands/keyspace.h"
 #include "server/commands/table/streams.h"
 
-// Deleting entries with a view to the consumer groups that have them pending: XDELEX, XACKDEL, and KEEPREF, DELREF and
-// ACKED of XADD and XTRIM (redis.io/commands/xdelex).
+// Deletion of stream entries that consumer groups may still have pending: XDELEX, XACKDEL, and the KEEPREF, DELREF and
+// ACKED options of XADD and XTRIM (redis.io/commands/xdelex).
 
 namespace redraft::commands {
 
@@ -27,10 +27,10 @@ bool is_needed(const Stream& stream, StreamId id) {
   });
 }
 
-// Deletes entries of one stream, and tells a Redis that follows in words that it knows.
+// Deletes entries of one stream, and reports the changes to Redis replicas as XDEL and XACK, which Redis 7 knows.
 class Deletion {
  public:
-  // What the commands answer for an id.
+  // The reply for each id.
   enum Outcome : std::int8_t { kMissing = -1, kDeleted = 1, kReferenced = 2 };
 
   Deletion(Context& context, std::string_view key, Stream& stream)
@@ -84,7 +84,7 @@ struct DeletionOptions {
   std::vector<StreamId> ids;
 };
 
-// IDS numids id ...; leaves `i` at the last id.
+// Parses "IDS numids id ..." and leaves `i` at the last id.
 bool read_ids(Context& context, std::size_t& i, std::vector<StreamId>& ids) {
   const auto count = integer_in_range(context, ++i, 1, kInt64Max, "ERR Number of IDs must be a positive integer");
   if (!count) return false;
@@ -118,7 +118,7 @@ std::optional<DeletionOptions> deletion_options(Context& context, std::size_t fi
   return options;
 }
 
-// Answers each id with what `remove` made of it.
+// Replies with an array that holds the result of `remove` for each id.
 template <class Remove>
 void answer_each(Context& context, const std::vector<StreamId>& ids, Remove remove) {
   context.reply.array(ids.size());
@@ -135,8 +135,8 @@ void answer_all_missing(Context& context, const std::vector<StreamId>& ids) {
 
 // ---- Trimming
 
-// The oldest entries that all groups have acknowledged, as many as may go. What one has not read is needed, too, so
-// nobody looks there.
+// Returns the oldest entries that all groups have acknowledged, up to the trim's limit. An entry that a group has not
+// read yet is still needed, so the scan stops at the smallest last-delivered id of the groups.
 std::vector<StreamId> acknowledged_entries(Context& context, const Stream& stream, const store::StreamTrim& trim) {
   const bool by_length = trim.by == store::StreamTrim::By::kLength;
   const std::uint64_t most = by_length ? stream.size() - std::min<std::uint64_t>(stream.size(), trim.length) : ~0ull;
@@ -153,7 +153,7 @@ std::vector<StreamId> acknowledged_entries(Context& context, const Stream& strea
   return found;
 }
 
-// References to everything before the first entry that is left: also to what was deleted earlier.
+// Removes all pending references to ids before the first remaining entry, including those of entries deleted earlier.
 void drop_references(Context& context, Deletion& deletion, const Stream& stream) {
   const StreamId first = stream.size() == 0 ? store::kStreamIdMax : stream.first_entry();
   Breaths breaths(context);

@@ -9,7 +9,8 @@
 
 namespace redraft::commands {
 
-// As XADD's and XTRIM's options say, and what they say of groups that refer to what goes. How many entries went.
+// Trims the stream according to the options of XADD or XTRIM, including the option for entries that consumer groups
+// still reference. Returns the number of deleted entries.
 [[nodiscard]] std::uint64_t trim_stream(Context& context, std::string_view key, store::Stream& stream,
                                         const EntryOptions& options);
 

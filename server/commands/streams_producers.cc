@@ -13,7 +13,8 @@ std::uint64_t wall_clock_ms(const Context& context) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(context.store.to_wall_ms(context.clock_ms), 0));
 }
 
-// IDMPAUTO goes by the fields, in whatever order.
+// Returns the hash that identifies a message. IDMPAUTO derives it from the fields and values, regardless of their
+// order.
 std::uint64_t hash_of_message(const Context& context, const store::Stream& stream, const EntryOptions& options) {
   const std::uint64_t producer = store::hash_of(stream.identity(), options.producer);
   if (!options.message.empty()) return store::hash_of(producer, options.message);
@@ -27,7 +28,7 @@ std::uint64_t hash_of_message(const Context& context, const store::Stream& strea
 }  // namespace
 
 bool answer_if_added(Context& context, const store::Stream& stream, const EntryOptions& options) {
-  // A Redis that is followed has judged already: it leaves "*" in what it did not add.
+  // The source of REPLICAOF has already detected duplicates: it leaves the id as "*" in an XADD that added nothing.
   if (context.store.follows()) {
     if (!options.id_given) context.reply.null();
     return !options.id_given;

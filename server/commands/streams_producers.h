@@ -5,10 +5,10 @@
 
 namespace redraft::commands {
 
-// XADD with IDMP or IDMPAUTO: an entry that its producer sends again is added once. What was added is known by the
-// table of CLIENT ONCE (store::Answers).
+// XADD with IDMP or IDMPAUTO adds an entry only once, even if its producer sends it again. Added entries are recorded
+// in the table of CLIENT ONCE (store::Answers).
 
-// True when it was added before, and is answered so.
+// If the entry was added before, writes the reply to the duplicate and returns true.
 [[nodiscard]] bool answer_if_added(Context& context, const store::Stream& stream, const EntryOptions& options);
 void remember_added(Context& context, store::Stream& stream, const EntryOptions& options, store::StreamId id);
 

@@ -20,8 +20,8 @@ bool is_digit(char c) {
   return (c >= '0' && c <= '9') || (to_lower(c) >= 'a' && to_lower(c) <= 'f');
 }
 
-// Calls visit(offset, piece) from the first byte on until it answers false. Nothing is copied, and peers are served
-// meanwhile.
+// Calls visit(offset, piece) for each piece of the string in order, until it returns false. Copies nothing, and yields
+// to Raft between pieces.
 template <class Visit>
 void for_each_piece(Context& context, StringText& text, Visit visit) {
   Breaths breaths(context);

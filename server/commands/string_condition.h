@@ -10,7 +10,8 @@
 
 namespace redraft::commands {
 
-// What a string must hold for SET and DELEX to change its key: a value or a digest, or neither (redis.io/commands/set).
+// The condition under which SET and DELEX change a key: the string's value or digest equals, or differs from, the
+// operand (redis.io/commands/set).
 struct StringCondition {
   enum class Kind : std::uint8_t { kNone, kEqual, kNotEqual, kDigestEqual, kDigestNotEqual };
   Kind kind = Kind::kNone;
@@ -19,15 +20,15 @@ struct StringCondition {
   [[nodiscard]] bool given() const { return kind != Kind::kNone; }
 };
 
-// IFEQ, IFNE, IFDEQ or IFDNE. Entries of before kSecondLevel know none of them.
+// Parses IFEQ, IFNE, IFDEQ or IFDNE. Entries below kSecondLevel recognize none of them.
 [[nodiscard]] StringCondition::Kind condition_kind(const Context& context, std::string_view option);
-// False when a digest is none, having answered so.
+// If the condition has a malformed digest, replies with an error and returns false.
 [[nodiscard]] bool check_digest(Context& context, const StringCondition& condition);
-// Of an absent key everything differs.
+// Evaluates the condition. A missing key differs from every value and every digest.
 [[nodiscard]] bool holds(Context& context, StringText& text, const StringCondition& condition);
 
 [[nodiscard]] bool equals(Context& context, StringText& text, std::string_view value);
-// XXH3 of 64 bits, in hexadecimal digits. The key is present.
+// Returns the value's 64-bit XXH3 hash in hexadecimal. The key must exist.
 [[nodiscard]] std::string digest_of(Context& context, StringText& text);
 
 }  // namespace redraft::commands

@@ -11,7 +11,8 @@
 
 namespace redraft::commands {
 
-// Copies of millions of texts, which stay where they are until `release`: one allocation for thousands of them.
+// An arena for copies of up to millions of strings, with one allocation for thousands of them. The copies keep their
+// addresses until `release`.
 class TextPool {
  public:
   [[nodiscard]] std::string_view keep(std::string_view text) {
@@ -35,7 +36,7 @@ class TextPool {
   }
 
   std::vector<std::unique_ptr<char[]>> blocks_;
-  char* next_ = nullptr;  // in the newest block
+  char* next_ = nullptr;  // the next free byte in the newest block
   std::size_t left_ = 0;
 };
 

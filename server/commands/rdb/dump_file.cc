@@ -48,7 +48,7 @@ void DumpFile::key(const store::Store& store, std::uint32_t db, const store::Key
     bytes_.push_back(kOpDeadline);
     append_little(bytes_, store.to_wall_ms(key.deadline_ms()));
   }
-  // The type's byte stands before the name, and the value behind it.
+  // save_value writes the type byte and then the value, but in the file the key's name comes between the two.
   std::string value;
   store::NoBreather nobody;
   std::ignore = save_value(store, key, value, nobody, version_);

@@ -11,31 +11,32 @@
 
 namespace redraft::rdb {
 
-// Writes an RDB file (redis/redis:src/rdb.c) in the order of its calls: version 10, which Redis 7.0 and all later ones
-// load, and which knows no deadlines of fields. Whoever calls takes the bytes away as they come.
+// Writes an RDB file (redis/redis:src/rdb.c) in the order of the calls. The default is version 10, which Redis 7.0 and
+// later can load and which has no TTLs on hash fields. The caller drains the output with `take` as it is produced.
 class DumpFile {
  public:
   DumpFile();
-  // Before all others: version 12, of Redis 7.4, or Valkey 9's own. Neither reads the other's.
+  // Selects a format with TTLs on hash fields: version 12 of Redis 7.4, or the format of Valkey 9. Neither server reads
+  // the other's format. Must be called before any other method.
   void keep_field_deadlines(bool for_valkey);
 
-  // A line about the file; those that a reader does not know it skips.
+  // Writes an auxiliary field. Readers skip the fields that they do not know.
   void note(std::string_view name, std::string_view value);
   void library(std::string_view code);
-  // `store` has the clock that deadlines are by, and not necessarily the key.
+  // Writes a key. `store` provides the clock for converting expiry times; it need not contain the key.
   void key(const store::Store& store, std::uint32_t db, const store::Key& key);
   void finish();
 
   [[nodiscard]] std::size_t size() const { return bytes_.size() - taken_; }
-  // The oldest bytes, so many at most.
+  // Removes and returns the oldest buffered bytes, at most `size_max` of them.
   [[nodiscard]] std::string take(std::size_t size_max);
 
  private:
   std::string bytes_;
-  std::size_t taken_ = 0;  // of those
+  std::size_t taken_ = 0;  // length of the prefix of bytes_ that `take` has returned
   std::uint16_t version_ = kVersionWritten;
-  std::uint64_t checksum_ = 0;       // of what was taken
-  std::optional<std::uint32_t> db_;  // of the key before
+  std::uint64_t checksum_ = 0;       // covers all bytes that `take` has returned
+  std::optional<std::uint32_t> db_;  // the database of the previous key
 };
 
 }  // namespace redraft::rdb

@@ -2,7 +2,7 @@
 
 #include "server/commands/record.h"
 
-// Users and what they may do.
+// Commands for users and their permissions.
 
 namespace redraft::replica::local {
 

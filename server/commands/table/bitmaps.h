@@ -2,7 +2,7 @@
 
 #include "server/commands/record.h"
 
-// Strings as arrays of bits, the highest of a byte first.
+// Commands that treat strings as arrays of bits, with the most significant bit of each byte first.
 
 namespace redraft::commands {
 

@@ -2,7 +2,7 @@
 
 #include "server/commands/record.h"
 
-// The cluster: who is in it and who has which slots. One group of nodes has them all.
+// Commands for cluster membership and slot ownership. A single Raft group owns all slots.
 
 namespace redraft::replica::local {
 

@@ -28,9 +28,10 @@
 
 namespace redraft::commands {
 
-// All records. For constant expressions only: a program that has no server/replica/local cannot link the handlers.
+// The records of all commands. Use them only in constant expressions, because a program without server/replica/local
+// cannot link the handlers.
 struct Family {
-  std::string_view group;  // as on redis.io
+  std::string_view group;  // the command group on redis.io
   std::span<const Record> records;
 };
 inline constexpr auto kFamilies = std::to_array<Family>({
@@ -61,7 +62,7 @@ consteval std::size_t count_records() {
   return count;
 }
 
-// Numbers begin here, and some are left out.
+// The ids of the table's commands start here. Some ids are unused.
 inline constexpr std::size_t kFirstNumber = 100;
 constexpr std::size_t index_of(CommandId id) {
   return static_cast<std::size_t>(id) - kFirstNumber;

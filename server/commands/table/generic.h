@@ -3,7 +3,7 @@
 #include "server/commands/key_positions.h"
 #include "server/commands/record.h"
 
-// Keys of any type.
+// Commands for keys of any type.
 
 namespace redraft::replica::local {
 

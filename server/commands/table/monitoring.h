@@ -4,7 +4,7 @@
 
 #include "server/commands/record.h"
 
-// What the server does and what it has done.
+// Commands that show the server's activity and statistics.
 
 namespace redraft::replica::local {
 

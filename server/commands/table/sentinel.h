@@ -4,7 +4,7 @@
 
 #include "server/commands/record.h"
 
-// What clients ask a Sentinel: each node is its own.
+// The Sentinel commands that clients use. Each node acts as its own Sentinel.
 
 namespace redraft::replica::local {
 

@@ -2,7 +2,7 @@
 
 #include "server/commands/record.h"
 
-// The server as a whole.
+// Commands for the server as a whole.
 
 namespace redraft::replica::local {
 

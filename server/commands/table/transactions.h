@@ -2,7 +2,7 @@
 
 #include "server/commands/record.h"
 
-// Transactions. The session carries them out.
+// Transaction commands, which the session handles itself.
 
 namespace redraft::commands {
 
