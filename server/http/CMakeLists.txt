@@ -1,4 +1,5 @@
-# What the HTTP port answers, out of what the node told; and the port itself. The page is a part of the program.
+# http_answers builds the HTTP responses from the node's replies, and http is the port itself. The status page is
+# compiled into the program.
 file(READ page.html PAGE)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS page.html)
 configure_file(page.cc.in page.cc @ONLY)

@@ -148,7 +148,7 @@ class Diagnosis {
   }
 
   void look_at_members() {
-    if (spare_ < 0) return;  // said already
+    if (spare_ < 0) return;  // the lost quorum is already reported
     for (const Member& member : members_) {
       if (!member.up) {
         add(member.votes ? Weight::kWarning : Weight::kNote, name_of(member) + " is down or cut off.",
@@ -312,8 +312,8 @@ class Diagnosis {
   const std::vector<Member> members_;
   std::chrono::milliseconds silence_;
   std::ptrdiff_t voters_ = 0;
-  std::ptrdiff_t up_ = 0;     // of those
-  std::ptrdiff_t spare_ = 0;  // how many of those may fail; negative: too many have
+  std::ptrdiff_t up_ = 0;     // voters that are up
+  std::ptrdiff_t spare_ = 0;  // how many more voters may fail; negative if quorum is lost
   std::vector<Problem> found_;
 };
 

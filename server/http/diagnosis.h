@@ -8,19 +8,19 @@
 
 namespace redraft::http {
 
-// What is wrong, in words, and what to do about it.
+// A description of a problem, and advice for the operator.
 struct Problem {
   enum class Weight : std::uint8_t {
-    kNote,     // it passes by itself
-    kWarning,  // clients are served; see to it soon
-    kSevere,   // clients are not served, or will not be for long
+    kNote,     // resolves by itself
+    kWarning,  // clients are served, but the operator should act soon
+    kSevere,   // clients are not served, or soon will not be
   };
   Weight weight = Weight::kWarning;
   std::string what;
   std::string advice;
 };
 
-// The gravest first.
+// Returns the current problems, the most severe first.
 [[nodiscard]] std::vector<Problem> diagnose(const History& history, History::Clock::time_point now);
 
 }  // namespace redraft::http

@@ -10,15 +10,16 @@
 
 namespace redraft::http {
 
-// Prometheus' text format, version 0.0.4. Label values may be any bytes (plain_text.h).
+// Writes Prometheus' text format, version 0.0.4. Label values may contain arbitrary bytes (plain_text.h).
 class Exposition {
  public:
   using Label = std::pair<std::string_view, std::string_view>;
   using Labels = std::initializer_list<Label>;
-  // Upper bounds and how many samples do not exceed them, ascending.
+  // Pairs of an upper bound and the number of samples that do not exceed it, in ascending order.
   using Buckets = std::vector<std::pair<double, double>>;
 
-  // What follows are samples of this metric, until the next `family`. One without samples is left out.
+  // Starts a metric family. The following samples belong to it, until the next call. A family without samples is
+  // omitted.
   void family(std::string_view name, std::string_view type, std::string_view help);
   void sample(Labels labels, double value) { add({}, labels, value); }
   void sample(double value) { add({}, {}, value); }
@@ -31,8 +32,8 @@ class Exposition {
   void add(std::string_view suffix, const std::vector<Label>& labels, double value);
 
   std::string name_;
-  std::string heading_;           // not written yet
-  std::set<std::string> series_;  // of this family: Prometheus refuses a page that has one twice
+  std::string heading_;           // the family's header, until its first sample is written
+  std::set<std::string> series_;  // the series of the current family; Prometheus rejects a page with a duplicate
   std::string result_;
 };
 

@@ -26,7 +26,7 @@ struct Check {
 // the result of a linearizable read, which a follower can serve too.
 [[nodiscard]] std::vector<Check> readiness(const Info& info, std::string read_error);
 [[nodiscard]] bool all_passed(const std::vector<Check>& checks);
-// The commands for that read; the last one reads.
+// Returns the commands for the readiness read. The last one is the read itself.
 [[nodiscard]] std::vector<Words> readiness_read();
 // Returns an empty string if the read has succeeded. `reply` is null if none came in time.
 [[nodiscard]] std::string read_error_of(const redisReply* reply);
@@ -34,9 +34,9 @@ struct Check {
 // Returns "has expired", "is not valid yet" or an empty string. `kind` is "server", "client" or "ca".
 [[nodiscard]] std::string_view certificate_error(const Info& info, const std::string& kind);
 
-// `probe` itself, or `probe` and the name of one check, as in "/livez/loop".
+// Returns whether `path` is `probe` itself, or `probe` followed by the name of one check, as in "/livez/loop".
 [[nodiscard]] bool is_check(std::string_view path, std::string_view probe);
-// In the form of etcd and Kubernetes, with `?verbose` and `?exclude=CHECK`.
+// Formats the checks as etcd and Kubernetes do, with support for `?verbose` and `?exclude=CHECK`.
 [[nodiscard]] Answer report(const std::string& probe, std::vector<Check> checks, const Request& request);
 
 }  // namespace redraft::http

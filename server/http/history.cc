@@ -6,10 +6,11 @@
 namespace redraft::http {
 namespace {
 
-constexpr std::size_t kSettledAfter = 3;          // points
-constexpr std::chrono::milliseconds kHaste{500};  // by which an answer may come earlier than the one before
+constexpr std::size_t kSettledAfter = 3;  // points
+// Tolerance for a reply that comes slightly before a full step has passed.
+constexpr std::chrono::milliseconds kHaste{500};
 
-// 0 where a counter has begun anew.
+// Returns the increase of a counter, or 0 if the counter was reset.
 double growth(const Info::Field* before, const Info::Field* after, std::string_view part) {
   if (before == nullptr || after == nullptr) return 0;
   const double grown = after->part_number(part) - before->part_number(part);
@@ -37,7 +38,7 @@ void History::add(std::vector<Reply> replies, Clock::time_point now) {
   add_point();
 }
 
-// The other nodes have said what they count at times of their own.
+// Each node reports its counters at its own times, so its rates use its own timestamps.
 void History::add_point() {
   Point point;
   double commits = 0;

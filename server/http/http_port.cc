@@ -26,9 +26,9 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr milliseconds kImpatience{250};  // to see a start or an election end
-constexpr seconds kFactsTime{10};         // that a node may take to say how it is
-constexpr milliseconds kReadTime{1000};   // and to read
+constexpr milliseconds kImpatience{250};  // short sampling interval, to notice the end of startup or of an election
+constexpr seconds kFactsTime{10};         // timeout for the node's status replies
+constexpr milliseconds kReadTime{1000};   // timeout for the readiness read
 constexpr int kAcceptedAtOnce = 64;
 
 bool is_missing(int error) {
@@ -54,7 +54,7 @@ class HttpPort::Thread {
   Thread(const Thread&) = delete;
   Thread& operator=(const Thread&) = delete;
 
-  // False when there is none to be had.
+  // Returns false if the thread cannot be started.
   [[nodiscard]] bool start() {
     if (stop_.fd() < 0 || !server_.ok()) return false;
     try {
@@ -94,7 +94,7 @@ void HttpPort::Thread::run() {
     std::vector<pollfd> polled{{stop_.fd(), POLLIN, 0}, {server_.poll_fd(), POLLIN, 0}};
     for (const NodeLink* link : {&facts_, &reads_}) polled.push_back({link->fd(), link->events(), 0});
     for (const Socket& door : doors_) polled.push_back({door.fd(), POLLIN, 0});
-    // Links give up what is late when they are looked at, so once in a while is enough.
+    // The links check their timeouts whenever they are served, so an occasional wake-up is enough.
     const milliseconds patience = std::min(
         server_.patience(), reads_.waits() || !history_.knows_leader() ? milliseconds(100) : milliseconds(1000));
     const int ready = poll(polled.data(), polled.size(), static_cast<int>(patience.count()));
@@ -120,8 +120,8 @@ void HttpPort::Thread::accept_from(int door) {
   }
 }
 
-// For the page, whether somebody looks at it or not: it shows the last minutes at once, and it can be asked when the
-// node does not answer any more.
+// Samples the node's status for the page, even if no client views it. The page can then show the last minutes at once,
+// and still works when the node no longer answers.
 void HttpPort::Thread::sample() {
   const bool serves = history_.knows_leader() && history_.read_error() == "";
   next_sample_ = now_ + (serves ? milliseconds(History::kStep) : kImpatience);

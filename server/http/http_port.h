@@ -10,16 +10,16 @@
 
 namespace redraft::http {
 
-// Where to listen. `optional`: it is no error when the machine has no such address.
+// An address to listen on. If it is `optional`, it is not an error when the machine does not have that address.
 struct Door {
   std::string text;  // as configured
   sockaddr_storage address{};
   bool optional = false;
 };
 
-// The HTTP port of a node: metrics, health and the status page (docs/operate/monitoring.md). It reads and changes
-// nothing. All of it runs on one thread of its own, which talks to the node as a client through `node_socket`, the name
-// of an abstract unix socket; no memory is shared, and neither side waits for the other.
+// A node's HTTP port, which serves metrics, health checks and the status page (docs/operate/monitoring.md). It is
+// read-only. It runs on its own thread, which talks to the node as a client through the abstract unix socket named
+// `node_socket`. The two share no memory, and neither waits for the other.
 class HttpPort {
  public:
   // Errors are sentences for the operator. `show_arguments` is the directive http-show-arguments.

@@ -8,9 +8,9 @@
 namespace redraft::http {
 namespace {
 
-constexpr std::size_t kVisitorsMax = 64;          // fits into the descriptors that server/net/process.cc reserves
-constexpr std::size_t kLeaving = 16;              // beside those: shut down, and the library has not noticed yet
-constexpr std::size_t kMemoryPerVisitor = 16384;  // request line, headers and what is about to be sent
+constexpr std::size_t kVisitorsMax = 64;  // fits into the file descriptors that server/net/process.cc reserves
+constexpr std::size_t kLeaving = 16;  // extra connections that are shut down but that the library has not closed yet
+constexpr std::size_t kMemoryPerVisitor = 16384;  // for the request line, the headers and pending output
 constexpr std::chrono::seconds kTimePerRequest{60};
 constexpr std::chrono::seconds kTimeToServe{2};  // a client that takes longer to read its answer may lose it
 constexpr std::chrono::seconds kLook{1};
@@ -20,7 +20,7 @@ constexpr std::chrono::seconds kLook{1};
 HttpServer::HttpServer(Asked asked) : asked_(std::move(asked)) {
   const auto handle = [](void* self, MHD_Connection* connection, const char* path, const char* method, const char*,
                          const char*, std::size_t* size, void** state) {
-    *size = 0;  // bodies mean nothing here
+    *size = 0;  // request bodies are ignored
     return static_cast<HttpServer*>(self)->request(connection, path, method, state);
   };
   const auto completed = [](void* self, MHD_Connection* connection, void** state, MHD_RequestTerminationCode) {
@@ -72,9 +72,9 @@ void HttpServer::add(int socket, const sockaddr_storage& address, socklen_t size
   MHD_add_connection(daemon_, socket, reinterpret_cast<const sockaddr*>(&address), size);
 }
 
-// The library sees a socket that was shut down as one that its client has closed.
+// Closes a connection by shutting down its socket, which the library treats as a close by the client.
 void HttpServer::make_room() {
-  MHD_run(daemon_);  // who has sent a request meanwhile is not idle
+  MHD_run(daemon_);  // first read new requests, so that their connections do not count as idle
   const auto is_older = [](const auto& one, const auto& other) {
     return std::pair(one.second.served, one.second.since) < std::pair(other.second.served, other.second.since);
   };
@@ -131,7 +131,7 @@ void HttpServer::answer(std::uint64_t number, Answer answer) {
   ensure(!exchange.answer, "a request is answered once");
   exchange.answer = std::move(answer);
   if (!std::exchange(exchange.suspended, false)) return;
-  MHD_resume_connection(exchange.connection);  // `request` is called again
+  MHD_resume_connection(exchange.connection);  // the library then calls `request` again
 }
 
 MHD_Result HttpServer::send(MHD_Connection* connection, const Answer& answer) {

@@ -16,16 +16,16 @@
 
 namespace redraft::http {
 
-// HTTP for few clients at a time, driven by the caller's thread. Nothing a client does or fails to do takes more than
-// its own connection: that has a minute for each request, of which libmicrohttpd holds some kilobytes, and where there
-// are too many the one that has been idle longest makes room.
+// An HTTP server for a few clients at a time, driven by the caller's thread. A misbehaving client affects only its own
+// connection: each request gets one minute and a few kilobytes of libmicrohttpd's memory, and if there are too many
+// connections, the one that has been idle longest is closed.
 //
-// libmicrohttpd, since it alone of Debian's HTTP servers bounds the memory of a connection and lets a request wait for
-// its answer without a thread.
+// It uses libmicrohttpd because that is the only HTTP server in Debian that bounds a connection's memory and lets a
+// request wait for its response without a thread.
 class HttpServer {
  public:
   using Clock = std::chrono::steady_clock;
-  // Is to `answer` the request, now or later.
+  // Called for each request. It must call `answer`, immediately or later.
   using Asked = std::function<void(const Request& request)>;
 
   explicit HttpServer(Asked asked);
@@ -33,17 +33,17 @@ class HttpServer {
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
-  // False: the library could not start.
+  // Returns false if the library could not start.
   [[nodiscard]] bool ok() const { return daemon_ != nullptr; }
-  // Takes the socket over.
+  // Takes ownership of the socket.
   void add(int socket, const sockaddr_storage& address, socklen_t size);
-  // One that is gone is ignored.
+  // Answers a request. Does nothing if its connection has been closed.
   void answer(std::uint64_t number, Answer answer);
-  // Whatever can be read, written or given up now.
+  // Does all pending reads and writes, and closes the connections that have timed out.
   void serve(Clock::time_point now);
 
-  [[nodiscard]] int poll_fd() const;                         // readable: `serve` has something to do
-  [[nodiscard]] std::chrono::milliseconds patience() const;  // and by then it has
+  [[nodiscard]] int poll_fd() const;                         // readable when `serve` has work to do
+  [[nodiscard]] std::chrono::milliseconds patience() const;  // the longest time to wait before calling `serve`
 
  private:
   struct Visitor {

@@ -21,7 +21,7 @@ Info::Info(std::string_view text) {
       section = line.substr(2);
       continue;
     }
-    // What a script made up stands in a field's name, and may hold a colon.
+    // The name of an errorstat field contains an error code, which a script can choose and which may contain a colon.
     const std::size_t colon = line.starts_with("errorstat_") ? line.rfind(':') : line.find(':');
     if (colon == std::string_view::npos) continue;
     fields_.push_back({section, std::string(line.substr(0, colon)), std::string(line.substr(colon + 1))});

@@ -15,7 +15,7 @@ class Info {
     std::string section;
     std::string name;
     std::string value;
-    // Of a value like "keys=1,expires=0".
+    // These extract one part of a value such as "keys=1,expires=0".
     [[nodiscard]] std::string_view part(std::string_view label) const;
     [[nodiscard]] double part_number(std::string_view label) const;
   };
@@ -25,15 +25,15 @@ class Info {
 
   [[nodiscard]] bool empty() const { return fields_.empty(); }
   [[nodiscard]] const std::vector<Field>& fields() const { return fields_; }
-  [[nodiscard]] std::string_view text(std::string_view name) const;  // empty: there is no such field
-  [[nodiscard]] double number(std::string_view name) const;          // 0 likewise
+  [[nodiscard]] std::string_view text(std::string_view name) const;  // empty if there is no such field
+  [[nodiscard]] double number(std::string_view name) const;          // 0 if there is no such field
   [[nodiscard]] const Field* find(std::string_view name) const;
 
  private:
   std::vector<Field> fields_;
 };
 
-// 0 for what is none.
+// Parses a number. Returns 0 if the text is not a number.
 [[nodiscard]] double to_number(std::string_view text);
 
 }  // namespace redraft::http

@@ -8,26 +8,26 @@
 
 namespace redraft::http {
 
-// A node of the cluster as the one that was asked sees it.
+// A member of the cluster, as seen by the node that was queried.
 struct Member {
   std::string id;
-  std::string address;  // of its clients
+  std::string address;  // the address for clients
   bool self = false;
   bool leads = false;
   bool votes = true;
   bool up = true;
   bool receives_snapshot = false;
   double missing = 0;  // entries that a learner lacks before it may vote
-  // What it said of itself last.
+  // The figures that the member last reported about itself.
   double applied_index = 0;
   double memory_bytes = 0;
   double disk_bytes = 0;
   double disk_free_bytes = 0;
   double round_trip_s = 0;
-  const Info::Field* said = nullptr;  // the rest; in the Info
+  const Info::Field* said = nullptr;  // the member's field in the Info, with its other figures
 };
 
-// `info` outlives the result.
+// `info` must outlive the result.
 [[nodiscard]] std::vector<Member> members_of(const Info& info);
 
 }  // namespace redraft::http

@@ -9,19 +9,19 @@
 
 namespace redraft::http {
 
-// What `metrics` needs to know of the node, in the order of its replies.
+// Returns the commands whose replies `metrics` takes, in order.
 [[nodiscard]] std::vector<Words> metrics_questions();
 // The page for Prometheus. Without replies it says that the node does not answer. `read_error` is the result of the
 // last readiness read. Error codes that look like data are shown only with `show_arguments` (http-show-arguments).
 [[nodiscard]] std::string metrics(const std::vector<Reply>& replies, const std::string& read_error,
                                   bool show_arguments);
 
-// Its parts. What oliver006/redis_exporter shows too has that exporter's names and labels, so that its dashboards
-// and alerts work here; the rest begins with `redraft_`.
+// The node's replies, as input for the functions below. Metrics that oliver006/redis_exporter also has use its names
+// and labels, so that its dashboards and alerts work here. All other names begin with `redraft_`.
 struct Facts {
   Info info;
   Info cluster;                        // CLUSTER INFO
-  const redisReply* config = nullptr;  // nullptr here and below: refused
+  const redisReply* config = nullptr;  // these pointers are nullptr if the node refused the command
   const redisReply* spikes = nullptr;
   const redisReply* commands = nullptr;
   const redisReply* stages = nullptr;
@@ -29,7 +29,7 @@ struct Facts {
   const redisReply* slow = nullptr;
   bool show_arguments = false;
 };
-// Out of what LATENCY HISTOGRAM says of one command; bounds in microseconds.
+// Extracts the buckets of one command from the reply of LATENCY HISTOGRAM. The bounds are in microseconds.
 [[nodiscard]] Exposition::Buckets buckets_of(const redisReply* details);
 void add_redis_metrics(const Facts& facts, Exposition& page);
 void add_raft_metrics(const Facts& facts, Exposition& page);

@@ -64,11 +64,11 @@ void NodeLink::serve(Clock::time_point now) {
   ensure(context_ != nullptr || questions_.empty(), "questions wait only on an open connection");
   if (context_ == nullptr) return;
   if (!exchange()) return drop();
-  // An answer that comes too late would be taken for the next question's.
+  // Drop the connection on a timeout, because a late reply would be mistaken for that of the next request.
   if (!questions_.empty() && questions_.front().until <= now) drop();
 }
 
-// False when the connection is of no more use.
+// Returns false if the connection has failed.
 bool NodeLink::exchange() {
   int done = 0;
   if (unsent_ && redisBufferWrite(context_.get(), &done) != REDIS_OK) return false;

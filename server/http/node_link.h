@@ -15,32 +15,32 @@ namespace redraft::http {
 
 using Clock = std::chrono::steady_clock;
 
-// A connection of this thread to the node's own door, which never blocks. It connects when there is something to ask,
-// and anew after it was closed.
+// A non-blocking connection from this thread to the node's internal socket. It connects on the first request, and again
+// after the connection was closed.
 class NodeLink {
  public:
-  // One reply for each command; none at all if the node did not answer in time.
+  // Receives one reply per command, or no replies if the node did not answer in time.
   using Answered = std::function<void(std::vector<Reply> replies)>;
 
-  // `name` is that of the node's abstract unix socket.
+  // `name` is the name of the node's abstract unix socket.
   explicit NodeLink(std::string name) : name_(std::move(name)) {}
   ~NodeLink();
   NodeLink(const NodeLink&) = delete;
   NodeLink& operator=(const NodeLink&) = delete;
 
-  // Calls `answered` once, from here or from `serve`.
+  // Sends the commands. `answered` is called exactly once, from this call or from `serve`.
   void ask(const std::vector<Words>& commands, Clock::time_point until, Answered answered);
-  // Whatever can be read, written or given up now.
+  // Does all pending reads and writes, and handles timeouts.
   void serve(Clock::time_point now);
 
-  // For poll(2); -1: not connected.
+  // Returns the file descriptor for poll(2), or -1 if there is no connection.
   [[nodiscard]] int fd() const { return context_ == nullptr ? -1 : context_->fd; }
   [[nodiscard]] short events() const;
   [[nodiscard]] bool waits() const { return !questions_.empty(); }
 
  private:
   struct Question {
-    std::size_t count = 0;  // of commands
+    std::size_t count = 0;  // number of commands
     Clock::time_point until;
     Answered answered;
     std::vector<Reply> replies;

@@ -4,7 +4,7 @@
 
 namespace redraft::http {
 
-// The status page: one document without references to anything but `status.json` beside it.
+// The status page: a single document that refers to nothing except `status.json` next to it.
 extern const std::string_view kPage;
 
 }  // namespace redraft::http

@@ -4,13 +4,13 @@
 #include "server/http/members.h"
 #include "server/http/metrics.h"
 
-// What a Redis does not have: consensus, the log and the comparison of the nodes' data.
+// The metrics that Redis does not have: consensus, the Raft log, and the consistency check of the nodes' data.
 
 namespace redraft::http {
 namespace {
 
 struct Name {
-  std::string_view field;  // of INFO
+  std::string_view field;  // the INFO field
   std::string_view metric;
   std::string_view type;
   std::string_view help;
@@ -59,7 +59,8 @@ constexpr auto kArchiveNames = std::to_array<Name>({
      "Log segments deleted before they were archived."},
 });
 
-// Without an archive all are 0. With one, those about ranges are absent while nothing can be restored.
+// Without an archive, all archive metrics are 0. With one, the metrics about ranges are absent while nothing can be
+// restored.
 void add_archive(const Info& info, Exposition& page) {
   const std::string_view status = info.text("archive_status");
   page.family("redraft_archive_enabled", "gauge", "Whether this node has an archive-dir.");
@@ -73,7 +74,7 @@ void add_archive(const Info& info, Exposition& page) {
   }
 }
 
-// The same bounds always: the node names only those between which there are samples.
+// Converts to a fixed set of bounds in seconds. The node itself lists only the buckets that have samples.
 Exposition::Buckets in_seconds(const Exposition::Buckets& counted) {
   constexpr double kFirst_us = 16;
   constexpr double kLast_us = 16777216;

@@ -4,7 +4,7 @@
 #include "server/http/metrics.h"
 #include "server/http/redis_names.h"
 
-// What oliver006/redis_exporter shows of a Redis, by its names and labels.
+// The metrics that oliver006/redis_exporter shows for a Redis, with its names and labels.
 
 namespace redraft::http {
 namespace {
@@ -69,7 +69,7 @@ void add_replication(const Info& info, Exposition& page) {
   followers("redis_connected_slave_lag_seconds", "lag", "Seconds since a follower was heard.");
 }
 
-// One metric of each field that begins with `prefix`; what is behind that is the label.
+// Adds one sample for each field whose name begins with `prefix`. The rest of the name is the label's value.
 void add_labelled(const Info& info, std::string_view prefix, std::string_view label, std::string_view part,
                   double factor, Exposition& page) {
   for (const Info::Field& field : info.fields()) {
@@ -116,14 +116,14 @@ void add_keyspace(const Info& info, Exposition& page) {
     for (const Info::Field& field : info.fields()) {
       if (field.section == "Keyspace") page.sample({{"db", field.name}}, field.part_number(part) * factor);
     }
-    page.sample({{"db", "db0"}}, 0);  // left out if it was there
+    page.sample({{"db", "db0"}}, 0);  // ignored as a duplicate if db0 was listed above
   };
   databases("redis_db_keys", "keys", 1, "Keys of a database.");
   databases("redis_db_keys_expiring", "expires", 1, "Keys of a database that expire.");
   databases("redis_db_avg_ttl_seconds", "avg_ttl", 1e-3, "Always 0.");
 }
 
-// CLUSTER INFO has its own names for what they are.
+// Adds the fields of CLUSTER INFO, whose names are used as the metric names.
 void add_cluster(const Info& cluster, Exposition& page) {
   for (const Info::Field& field : cluster.fields()) {
     if (!field.name.starts_with("cluster_")) continue;
@@ -148,7 +148,8 @@ void add_config(const redisReply* config, Exposition& page) {
     page.family("redis_config_" + name, "gauge", "Setting of that name.");
     page.sample(to_number(value));
   }
-  // Of each class of clients a hard limit, a soft one, and how long that may be passed.
+  // The setting has four words per client class: the class, a hard limit, a soft limit, and how long the soft limit may
+  // be exceeded.
   std::vector<std::string_view> words;
   while (!limits.empty()) {
     const std::size_t end = std::min(limits.find(' '), limits.size());

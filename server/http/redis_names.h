@@ -5,7 +5,7 @@
 
 namespace redraft::http {
 
-// A field of INFO, and what Prometheus is told of it.
+// An INFO field and the Prometheus metric that it maps to.
 struct RedisName {
   std::string_view field;
   std::string_view metric;
@@ -13,9 +13,9 @@ struct RedisName {
   std::string_view help;
 };
 
-// The names of oliver006/redis_exporter. `promtool check metrics` wants `_total` behind counters and only there, so
-// those that were named otherwise have no type. It also wants whole words for units: the fields whose names there end
-// in `_sec` or hold `_ms`, none of which says anything here, are left out.
+// Returns the metric names of oliver006/redis_exporter. `promtool check metrics` requires the suffix `_total` on
+// counters and only on them, so metrics whose names break that rule have no type. It also rejects abbreviated units, so
+// the metrics whose names end in `_sec` or contain `_ms` are left out; none of them is meaningful here.
 [[nodiscard]] std::span<const RedisName> redis_names();
 
 }  // namespace redraft::http

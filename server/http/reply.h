@@ -22,7 +22,7 @@ using Words = std::vector<std::string>;
   return is_text ? std::string_view(reply->str, static_cast<std::size_t>(reply->len)) : std::string_view();
 }
 
-// Its element, or nullptr.
+// Returns an element of an array reply, or nullptr if there is no such element.
 [[nodiscard]] inline const redisReply* element(const redisReply* reply, std::size_t place) {
   const bool has_it = reply != nullptr && reply->type == REDIS_REPLY_ARRAY && place < reply->elements;
   return has_it ? reply->element[place] : nullptr;

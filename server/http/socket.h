@@ -7,7 +7,7 @@
 
 namespace redraft::http {
 
-// Owns a descriptor; -1: none.
+// Owns a file descriptor, or none if it is -1.
 class Socket {
  public:
   explicit Socket(int fd) : fd_(fd) {}
@@ -22,7 +22,7 @@ class Socket {
   int fd_;
 };
 
-// Without a descriptor it failed, and errno says why.
+// Opens a listening socket. On failure the result has no file descriptor, and errno is set.
 [[nodiscard]] Socket listen_at(const sockaddr_storage& address);
 
 }  // namespace redraft::http
