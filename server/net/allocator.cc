@@ -9,7 +9,7 @@ namespace redraft::net {
 
 std::uint64_t allocated_bytes() {
   if (mallctl == nullptr) return 0;
-  std::uint64_t epoch = 1;  // jemalloc's statistics are those of the last epoch
+  std::uint64_t epoch = 1;  // advancing the epoch refreshes jemalloc's statistics
   std::size_t size = sizeof(epoch);
   mallctl("epoch", &epoch, &size, &epoch, size);
   std::size_t allocated = 0;

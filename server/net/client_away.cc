@@ -4,13 +4,14 @@
 #include "server/net/client.h"
 #include "server/net/clients.h"
 
-// A client whose socket another thread reads and writes. All rules stay here: what is held back, and for how long, is
-// decided as for the others, by what its thread has told.
+// A client whose socket is on an I/O thread. All policy stays on the main loop: flow control and its time limits are
+// decided as for other clients, based on the events from the I/O thread.
 
 namespace redraft::net {
 namespace {
 
-// So much may be on its way to its thread before the next reply waits in the session, where its limits count it.
+// Up to this many reply bytes may be in flight to the I/O thread. Further replies wait in the session, where the output
+// limits count them.
 constexpr std::size_t kOnTheWay = std::size_t{64} << 10;
 
 }  // namespace
@@ -65,7 +66,7 @@ void Client::take_news(const io::News& news, std::string_view bytes) {
       return come_home();
     case io::News::Kind::kStays:
       away_->asked_back = false;
-      reading_ = !wants_input();  // it was not told of a change meanwhile
+      reading_ = !wants_input();  // the I/O thread missed any change meanwhile, so force read_or_stop to tell it
       read_or_stop();
       return clients_.output_ready(*this);
     case io::News::Kind::kWritten:
@@ -74,11 +75,11 @@ void Client::take_news(const io::News& news, std::string_view bytes) {
   }
 }
 
-// All of it, also when the session has become full meanwhile: nobody else has these bytes.
+// Accepts all of the bytes, even if the session's buffer has filled up meanwhile, because they exist nowhere else.
 void Client::take_input(std::string_view bytes) {
   if (closing_) return;
   replica::Input& input = session_.input;
-  static_cast<void>(clients_.sink().input_space(session_, bytes.size()));  // grows as its request needs it
+  static_cast<void>(clients_.sink().input_space(session_, bytes.size()));  // grows the buffer as the request requires
   input.reserve(bytes.size());
   std::memcpy(input.space().data(), bytes.data(), bytes.size());
   clients_.sink().client_input(session_, bytes.size());

@@ -10,16 +10,17 @@
 #include "base/prefetch.h"
 #include "server/net/clients.h"
 
-// Clients whose sockets other threads have (io/threads.h).
+// Handles the clients whose sockets are on I/O threads (io/threads.h).
 
 namespace redraft::net {
 namespace {
 
-// So many clients' memory fits into the processor's nearest cache.
+// The state of this many clients fits into the L1 cache.
 constexpr std::size_t kPrefetchedAtOnce = 16;
 constexpr std::size_t kUsualRequest = 256;  // bytes
 
-// What is known of a client has left the cache since its last request, and each part tells where the next one lies.
+// A client's state has dropped out of the CPU cache since its last request. Prefetch it in stages, because each object
+// holds the address of the next.
 void prefetch_clients(const io::Threads& threads) {
   std::array<io::News, kPrefetchedAtOnce> space{};
   const std::span<const io::News> coming = threads.peek(space);
@@ -47,8 +48,8 @@ void Clients::start_threads(uv_loop_t* loop, std::size_t count, std::uint64_t cr
   threads_ = std::make_unique<io::Threads>(loop, count, [this] { sink_.begin_turn(); });
 }
 
-// Once a second: where the socket of whoever speaks next is better off. Not back at once when there are a few less, so
-// that sockets do not wander.
+// Decides once a second whether the sockets of active clients belong on I/O threads or on the main loop. Hysteresis
+// keeps sockets from moving back as soon as the load drops slightly.
 void Clients::choose_places() {
   const std::uint64_t served = std::exchange(served_, 0);
   const std::uint64_t turns = std::exchange(turns_, 0);
@@ -84,7 +85,7 @@ void Clients::hear(const io::News& news, std::string_view bytes) {
   }
 }
 
-// In their order, for the next turn.
+// Defers an event to the next event loop iteration, keeping the order of events.
 void Clients::put_off(const io::News& news, std::string_view bytes) {
   Client* client = news.socket->client;
   if (news.socket->put_off++ == 0 && client != nullptr) client->pause(Client::Pause::kScript);

@@ -15,7 +15,8 @@ namespace {
 
 constexpr std::uint64_t kInterval_us = 5'000'000;
 
-// What the files take, not how long they are: blocks may be missing in the middle of one, or made ready behind its end.
+// Counts allocated blocks instead of file lengths, because a file may have holes, or preallocated blocks beyond its
+// end.
 std::uint64_t blocks_below(const std::string& directory) {
   namespace fs = std::filesystem;
   std::uint64_t bytes = 0;
@@ -64,7 +65,7 @@ void DiskUse::look_again() const {
     shared->looking = false;
   };
   try {
-    std::thread(look).detach();  // nothing ends a call to a disk that hangs, so nobody waits for its end
+    std::thread(look).detach();  // never joined: a call to a hanging disk cannot be interrupted
   } catch (const std::system_error&) {
     shared_->looking = false;
   }

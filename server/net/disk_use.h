@@ -7,13 +7,13 @@
 
 namespace redraft::net {
 
-// How much of the disk a data directory takes and how much is free beside it, as they were some seconds ago. A thread
-// of its own looks, since a disk that hangs holds up whoever asks it; asking this object costs nothing.
+// Reports the size of a data directory and the free space in its file system, up to a few seconds old. A separate
+// thread measures them, because a hanging disk would block the caller; querying this object costs nothing.
 class DiskUse {
  public:
   explicit DiskUse(const std::string& directory);
 
-  // Its fields of the view; zeros before anything is known.
+  // Fills in the disk fields of `view`. They are zero until the first measurement.
   void show(replica::local::ProcessView& view) const;
 
  private:
@@ -21,7 +21,7 @@ class DiskUse {
 
   void look_again() const;
 
-  std::shared_ptr<Shared> shared_;  // with the thread
+  std::shared_ptr<Shared> shared_;  // shared with the measuring thread
 };
 
 }  // namespace redraft::net

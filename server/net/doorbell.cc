@@ -19,7 +19,7 @@ Doorbell::Doorbell(uv_loop_t* loop, std::function<void()> rung)
 }
 
 Doorbell::~Doorbell() {
-  uv_poll_stop(poll_.get());  // the descriptor leaves the loop before it is closed
+  uv_poll_stop(poll_.get());  // remove the file descriptor from the loop before closing it
   poll_.reset();
   close(fd_);
 }

@@ -8,17 +8,17 @@
 
 namespace redraft::net {
 
-// Wakes a loop from another thread. Before libuv 1.45 a loop that uv_async_t has woken spins until the sender is back
-// from its system call, and often it has just taken the sender's processor (libuv/libuv:src/unix/async.c).
+// Wakes an event loop from another thread. It replaces uv_async_t: before libuv 1.45, the woken loop spins until the
+// sender returns from its system call, and often it has just taken the sender's CPU (libuv/libuv:src/unix/async.c).
 class Doorbell {
  public:
-  // `rung` runs on the loop's thread, once for all rings so far. The loop listens from its next run on.
+  // `rung` runs on the loop's thread, once for all rings since its last call. The loop listens from its next run on.
   Doorbell(uv_loop_t* loop, std::function<void()> rung);
   ~Doorbell();
   Doorbell(const Doorbell&) = delete;
   Doorbell& operator=(const Doorbell&) = delete;
 
-  // From any thread; each ring is a system call.
+  // May be called from any thread. Each call is a system call.
   void ring() const;
 
  private:

@@ -12,7 +12,7 @@
 #include "server/net/server.h"
 #include "server/net/tls/directives.h"
 
-// Where a node can be reached: by clients, by its own threads and by its peers.
+// The node's listeners: for clients, for its own threads and for its peers.
 
 namespace redraft::net {
 
@@ -53,8 +53,8 @@ void Server::warn_of_certificate_users() const {
   say::warning("tls-auth-clients-user does not apply to proxied clients: they are the default user until they AUTH");
 }
 
-// Opens what `port` and `tls-port` name and is not open. Which of both a port is, each connection asks anew: so they
-// may change places.
+// Opens `port` and `tls-port` unless they are already open. Each new connection checks which of the two its port
+// currently is, so the two settings may be swapped at run time.
 Status Server::open_ports() {
   for (const std::uint16_t port : {settings_.values().port, settings_.values().tls_port}) {
     if (port == 0 || std::ranges::find(ports_, port, &OpenPort::port) != ports_.end()) continue;
@@ -75,8 +75,8 @@ void Server::close_ports_but(std::span<const std::uint16_t> wanted) {
   });
 }
 
-// CONFIG SET may have changed ports and certificates: what is new is open before anything closes. The peers' port stays
-// where it is, though it was counted from the old port.
+// Applies the ports and certificates that CONFIG SET may have changed. New ports are opened before old ones are closed.
+// The peer port does not move, even if it was derived from the old port.
 Status Server::try_settings(std::span<const std::string_view> changed) {
   const replica::Values& values = settings_.values();
   if (values.port == 0 && values.tls_port == 0 && values.unix_socket.empty()) {
@@ -147,8 +147,8 @@ Result<std::string> Server::listen_to_proxy() {
   return name;
 }
 
-// A node that is alone listens for nodes that want to join, if it can: most single nodes never have a peer, so that the
-// port is in use or the secret is missing is no reason not to serve.
+// A single node listens for nodes that want to join, if it can. Most single nodes never have a peer, so a peer port
+// that is in use or a missing secret does not prevent startup.
 Status Server::expect_newcomers() {
   const replica::Values& values = settings_.values();
   const unsigned port = values.peer_port != 0 ? values.peer_port : values.main_port() + 10000U;
@@ -162,7 +162,8 @@ Status Server::expect_newcomers() {
 Status Server::listen_to_peers() {
   if (peers_.listening()) return Done{};
   const replica::Values& values = settings_.values();
-  // Asked again here, since a directory may know of peers that no setting names (redis-semantics, "Access control").
+  // Check again here, because the data directory may list peers that no setting names (redis-semantics, "Access
+  // control").
   if (values.cluster_secret.empty() && !settings_.loopback_only()) {
     return Error{ErrorCode::kInvalid,
                  "cluster-secret must be set on all nodes, since the peer port is not bound to loopback only"};

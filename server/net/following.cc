@@ -4,7 +4,7 @@
 #include "server/net/say.h"
 #include "server/net/server.h"
 
-// The connection to the server whose data the cluster has (REPLICAOF), while this node leads.
+// Maintains the replication link to the source Redis (REPLICAOF) while this node is the leader.
 
 namespace redraft::net {
 

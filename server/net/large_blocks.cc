@@ -5,9 +5,10 @@
 #include <cstdlib>
 #include <new>
 
-// The first touch of each page costs a fault. With pages of 4 KiB those of a value of 100 MB take longer than copying
-// it, and nobody else is served meanwhile. So large blocks ask for pages of 2 MiB, where the kernel has them on demand
-// (/sys/kernel/mm/transparent_hugepage/enabled). Nothing here forks, which is why Redis does without them.
+// The first access to each page causes a page fault. With 4 KiB pages, the faults for a 100 MB value take longer than
+// copying it, and no other client is served meanwhile. So large blocks request 2 MiB huge pages, where the kernel
+// provides them on demand (/sys/kernel/mm/transparent_hugepage/enabled). Redis avoids huge pages because it forks; this
+// server does not fork.
 
 namespace {
 
@@ -17,7 +18,7 @@ void ask_for_large_pages(void* block, std::size_t size) noexcept {
   const auto begin = reinterpret_cast<std::uintptr_t>(block);
   const std::uintptr_t first = (begin + kLargePage - 1) & ~(kLargePage - 1);
   const std::uintptr_t end = (begin + size) & ~(kLargePage - 1);
-  if (first < end) madvise(reinterpret_cast<void*>(first), end - first, MADV_HUGEPAGE);  // a wish
+  if (first < end) madvise(reinterpret_cast<void*>(first), end - first, MADV_HUGEPAGE);  // only a hint
 }
 
 }  // namespace

@@ -43,7 +43,7 @@ std::string timestamp(std::int64_t unix_ms, LogForm::Time form) {
   return calendar("%Y-%m-%dT%H:%M:%S", local) + fraction.data() + calendar("%z", local).insert(3, 1, ':');
 }
 
-// In quotes. JSON's rules are logfmt's, too.
+// Quotes a message. logfmt uses the same escaping as JSON.
 std::string quoted(std::string_view message) {
   return Json().text(message).result();
 }

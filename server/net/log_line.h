@@ -6,11 +6,11 @@
 
 namespace redraft::net {
 
-// What a line of the log says about the node, as in Redis: X while it loads or has no term yet, S for a follower, M for
-// the leader.
+// The node's role in a line of the server log, as in Redis: X while it loads or has no term yet, S for a follower, M
+// for the leader.
 enum class LogRole : char { kStarting = 'X', kFollower = 'S', kLeader = 'M' };
 
-// By the marks of redis.conf's levels.
+// The character that marks each of redis.conf's log levels.
 enum class LogMark : char { kDebug = '.', kVerbose = '-', kNotice = '*', kWarning = '#' };
 
 struct LogLine {
@@ -21,8 +21,8 @@ struct LogLine {
   std::string_view message;
 };
 
-// By the directives log-format and log-timestamp-format.
-struct alignas(2) LogForm {  // so that an atomic one needs no lock
+// The format selected by the directives log-format and log-timestamp-format.
+struct alignas(2) LogForm {  // aligned so that std::atomic<LogForm> is lock-free
   enum class Line : std::uint8_t { kLegacy, kLogfmt, kJson };
   enum class Time : std::uint8_t { kLegacy, kIso8601, kMilliseconds };
   Line line = Line::kLegacy;
@@ -30,13 +30,13 @@ struct alignas(2) LogForm {  // so that an atomic one needs no lock
 };
 [[nodiscard]] LogForm log_form(std::string_view format, std::string_view timestamp_format);
 
-// One line with its end, whatever bytes the message has (base/plain_text.h):
+// Formats exactly one line, including its newline, whatever bytes the message contains (base/plain_text.h):
 //
 //     legacy   <pid>:<role> <time> <mark> <message>
 //     logfmt   pid=1 role=primary timestamp="..." level=notice message="..."
 //     json     {"pid":1,"role":"primary","timestamp":"...","level":"notice","message":"..."}
 //
-// Names and words are Valkey's.
+// The field names and values follow Valkey.
 [[nodiscard]] std::string format_line(const LogLine& line, LogForm form);
 
 }  // namespace redraft::net

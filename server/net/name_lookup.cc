@@ -12,7 +12,7 @@
 namespace redraft::net {
 namespace {
 
-// A name with more is a mistake, and nobody waits until they are all tried.
+// A name with more addresses is a misconfiguration, and trying them all would take too long.
 constexpr std::size_t kAddressesMax = 16;
 
 std::string look_up(const std::string& host, std::uint16_t port, Addresses& found) {
@@ -41,7 +41,7 @@ std::optional<sockaddr_storage> numeric_address(const std::string& host, std::ui
 
 struct NameLookup::Shared {
   std::mutex mutex;
-  uv_async_t* signal = nullptr;  // null: nobody waits any more
+  uv_async_t* signal = nullptr;  // null once the NameLookup is destroyed
   Addresses found;
   std::string error;
 };
@@ -63,7 +63,7 @@ NameLookup::NameLookup(uv_loop_t* loop, const std::string& host, std::uint16_t p
     if (shared->signal != nullptr) uv_async_send(shared->signal);
   };
   try {
-    std::thread(run).detach();  // nothing ends getaddrinfo, so nobody waits for its end
+    std::thread(run).detach();  // never joined: getaddrinfo cannot be interrupted
   } catch (const std::system_error& error) {
     shared_->error = error.what();
     uv_async_send(signal_.get());
@@ -85,7 +85,7 @@ void NameLookup::finish() {
     error = std::move(shared->error);
   }
   const Done done = std::move(done_);
-  done(std::move(found), error);  // `this` may be gone
+  done(std::move(found), error);  // may destroy `this`
 }
 
 }  // namespace redraft::net

@@ -16,15 +16,15 @@ namespace redraft::net {
 
 using Addresses = std::vector<sockaddr_storage>;
 
-// The address that `host` is, if it is one and no name.
+// Parses `host` as a numeric IP address. Returns nullopt for a hostname.
 [[nodiscard]] std::optional<sockaddr_storage> numeric_address(const std::string& host, std::uint16_t port);
 
-// One lookup of a name, on a thread of its own: a dead name server takes half a minute to be given up, and libuv's pool
-// would keep all other names waiting behind two such lookups.
+// One DNS lookup, on its own thread. A dead name server takes half a minute to time out, and in libuv's thread pool two
+// such lookups would block all others.
 class NameLookup {
  public:
-  // Called once, by the loop: all addresses of the name, or why there are none. May destroy the NameLookup. Not called
-  // any more once that is gone.
+  // Called once, on the loop's thread, with all addresses of the name or with an error. It may destroy the NameLookup,
+  // and is never called after the NameLookup is destroyed.
   using Done = std::function<void(Addresses found, const std::string& error)>;
 
   NameLookup(uv_loop_t* loop, const std::string& host, std::uint16_t port, Done done);
@@ -38,7 +38,7 @@ class NameLookup {
   void finish();
 
   Done done_;
-  std::shared_ptr<Shared> shared_;  // with the thread
+  std::shared_ptr<Shared> shared_;  // shared with the lookup thread
   UniqueHandle<uv_async_t> signal_;
 };
 

@@ -9,7 +9,8 @@
 
 namespace redraft::net {
 
-// A connection of the main port on its way to the proxy's thread (`redirect-mode proxy`). Nothing of it has run.
+// A connection that is being passed from the main port to the proxy thread (`redirect-mode proxy`). None of its
+// commands has run.
 struct PassedClient {
   PassedClient() = default;
   PassedClient(const PassedClient&) = delete;
@@ -18,9 +19,9 @@ struct PassedClient {
     if (fd >= 0) ::close(fd);
   }
 
-  int fd = -1;                      // whoever takes it leaves -1
+  int fd = -1;                      // the new owner sets this to -1
   std::unique_ptr<tls::Codec> tls;  // null on a plain connection
-  std::string input;                // all that it has sent
+  std::string input;                // everything that the client has sent so far
   bool local = false;
   bool hung_up = false;
 };

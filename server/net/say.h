@@ -4,8 +4,8 @@
 
 #include <cstdint>
 
-// Writes a line to the log (log.h), from any thread. The levels are redis.conf's. spdlog's own headers would cost each
-// file that logs some seconds of compiling.
+// Writes a line to the server log (log.h), from any thread. The levels are those of redis.conf. This wrapper avoids
+// spdlog's headers, which would add seconds of compile time to each file that logs.
 namespace redraft::say {
 
 enum class Level : std::uint8_t { kDebug, kVerbose, kNotice, kWarning, kFatal };
