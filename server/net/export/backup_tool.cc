@@ -20,7 +20,7 @@ using std::chrono::steady_clock;
 
 constexpr std::uint64_t kRateDefault_mb = 100;
 
-// Sleeps so that no more than so many bytes a second pass.
+// Limits the transfer rate by sleeping.
 class Pace {
  public:
   explicit Pace(std::uint64_t bytes_per_second) : bytes_per_second_(bytes_per_second) {}
@@ -45,7 +45,7 @@ Status ask_for_snapshot(BlockingClient& client, bool allow_stale) {
   return client.send(encode_request({"SYNC"}));
 }
 
-// Lines that say nothing come while the node makes its snapshot.
+// The node sends empty status replies as keepalives while it takes its snapshot.
 Status receive_snapshot(BlockingClient& client, Pace pace, OutputFile& output, snapshot::StreamCheck& check) {
   for (;;) {
     const Result<resp::Reply> reply = client.receive();

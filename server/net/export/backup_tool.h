@@ -6,10 +6,10 @@
 
 namespace redraft::net {
 
-// Runs the tool when the arguments ask for it: --backup HOST:PORT FILE, redis-cli's options for passwords and TLS, and
-// --rate with megabytes a second. Any node will do. The file is a snapshot as a data directory has it
-// (docs/internals/snapshot-format.md) with the name that is given here, and has it only when it is whole, was checked
-// on the way and is on the disk; "-" is standard output. Returns the exit status, 0 when all is there.
+// Runs the backup tool if the arguments ask for it: --backup HOST:PORT FILE, with redis-cli's options for passwords and
+// TLS, and --rate in megabytes per second. Any node can serve the backup. The output is a snapshot in the format of the
+// data directory (docs/internals/snapshot-format.md). It gets the name FILE only once it is complete, verified and
+// durable; "-" means standard output. Returns the exit status, which is 0 on success.
 [[nodiscard]] std::optional<int> run_backup_tool(std::span<const std::string> arguments);
 
 }  // namespace redraft::net

@@ -14,7 +14,7 @@
 namespace redraft::net {
 namespace {
 
-// The checksum at an RDB file's end, of all that comes before it.
+// Verifies the checksum at the end of an RDB file, which covers all preceding bytes.
 class Checked {
  public:
   void add(std::string_view bytes) {
@@ -31,7 +31,7 @@ class Checked {
   std::uint64_t crc_ = 0;
 };
 
-// Lines that say nothing come while the node makes its snapshot.
+// The node sends empty status replies as keepalives while it takes its snapshot.
 Status receive_dump(BlockingClient& client, std::string_view reader, bool allow_stale, OutputFile& target) {
   std::vector<std::string_view> wishes{"REPLCONF", "capa", "pieces", "rdb-only", "1"};
   if (!reader.empty()) wishes.insert(wishes.end(), {"rdb-for", reader});

@@ -6,9 +6,10 @@
 
 namespace redraft::net {
 
-// Runs the tool when the arguments ask for it: --export HOST:PORT FILE, and redis-cli's options for passwords and TLS.
-// Any node will do: its data at one moment become a file that Redis loads. The file has its name only when it is whole,
-// was checked and is on the disk; "-" is standard output. Returns the exit status, 0 when all is there.
+// Runs the export tool if the arguments ask for it: --export HOST:PORT FILE, with redis-cli's options for passwords and
+// TLS. Any node can serve the export, which writes its data at one point in time as an RDB file. The output gets the
+// name FILE only once it is complete, verified and durable; "-" means standard output. Returns the exit status, which
+// is 0 on success.
 [[nodiscard]] std::optional<int> run_export_tool(std::span<const std::string> arguments);
 
 }  // namespace redraft::net

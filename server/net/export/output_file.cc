@@ -76,7 +76,7 @@ Status OutputFile::finish() {
   ensure(is_open(), "an output file is finished once, after it was opened");
   ensure(file_ == nullptr || stream_ < 0, "the output goes to a temporary file or to a stream, never to both");
   if (file_ == nullptr) {
-    // Standard output may be a file, whose write errors show only now. Pipes and terminals cannot be synced.
+    // Standard output may be a file, whose write errors appear only at the sync. Pipes and terminals cannot be synced.
     const bool synced = fdatasync(stream_) == 0 || errno == EINVAL || errno == EROFS;
     return synced ? Status(Done{}) : stream_error();
   }
