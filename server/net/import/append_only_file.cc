@@ -52,7 +52,8 @@ Status check_torn_tail(std::string_view tail, const std::string& place) {
 
 AppendOnlyFile::AppendOnlyFile(std::uint32_t databases_max)
     : store_({.databases = databases_max}), clock_ms_(wall_ms()) {
-  // Nothing expires before the file says so: what counted for a later command has to be there.
+  // Disable expiry, so that keys expire only when the file says so. Later commands may depend on keys that have expired
+  // by now.
   store_.set_setting(store::Store::kSource, "file 0");
 }
 
@@ -103,7 +104,7 @@ Status AppendOnlyFile::replay(std::string_view commands, bool last) {
 
 void AppendOnlyFile::take(Words words, std::string_view request) {
   const auto is = [&](std::string_view name) { return commands::equals_ignoring_case(words[0], name); };
-  if (words[0].starts_with("#")) return;  // a time
+  if (words[0].starts_with("#")) return;  // a timestamp annotation
   if (is("multi")) {
     in_transaction_ = true;
   } else if (is("exec")) {

@@ -15,11 +15,12 @@
 
 namespace redraft::net {
 
-// What an append-only file leads to. Its commands run here, in this process's memory, as a Redis that starts runs them;
-// the keys that there are in the end are what is brought in. So each is sent once, and may be sent again.
+// The data that results from an append-only file. The commands are replayed in this process's memory, as a starting
+// Redis replays them, and only the resulting keys are imported. Each key is therefore sent once and can safely be
+// resent.
 class AppendOnlyFile final : public Items, private commands::Surroundings, private store::Breather {
  public:
-  // As many as a cluster may be bootstrapped with and still be of use; an empty one costs next to nothing.
+  // The largest practical number of databases for a cluster. An empty database costs almost nothing.
   static constexpr std::uint32_t kDatabasesMax = 1024;
 
   explicit AppendOnlyFile(std::uint32_t databases_max = kDatabasesMax);
@@ -28,7 +29,7 @@ class AppendOnlyFile final : public Items, private commands::Surroundings, priva
   void set_setting(std::string_view name, std::string_view value) { store_.set_setting(name, value); }
 
   [[nodiscard]] Status load(RdbFile& dump);
-  // The last file may end in a torn command or transaction, which is left out, as Redis does.
+  // Replays one file. As in Redis, the last file may end in a torn command or transaction, which is skipped.
   [[nodiscard]] Status replay(std::string_view commands, bool last);
   void replayed();
 
@@ -66,7 +67,7 @@ class AppendOnlyFile final : public Items, private commands::Surroundings, priva
   bool in_transaction_ = false;
   std::vector<std::string_view> queued_;
 
-  std::deque<Held> held_;  // to come next; the first is the newest that was given out
+  std::deque<Held> held_;  // items to be returned; if given_ is set, the first one was returned last
   bool given_ = false;
   std::uint32_t walked_db_ = 0;
   std::uint64_t cursor_ = 0;

@@ -19,7 +19,7 @@ std::string describe_failure(std::string_view request, std::string_view verb, co
   auto words = parser.arguments();
   if (words.size() > 3 && words[0] == "CLUSTER" && words[1] == "REPLICATED") {
     if (words[2] == kLeftOutWord) return std::string(words[3]);
-    words = words.subspan(2);  // a key of a dump
+    words = words.subspan(2);  // a key from an RDB file
   }
   const std::string key = words.size() > 1 ? " " + std::string(words[1].substr(0, kKeyShownMax)) : std::string();
   return std::string(words[0]) + key + " " + std::string(verb) + ": " + error;
@@ -65,7 +65,7 @@ Batch::Outcome Batch::judge(const std::vector<resp::Reply>& replies, std::vector
     }
     return Outcome::kCommitted;
   }
-  // A refused position means that the node refuses everything, and not this or that command.
+  // If the position command was refused, the node is refusing everything, not particular commands.
   if (replies[1].type == Type::kError) return Outcome::kUnknown;
   Outcome outcome = Outcome::kUnknown;
   for (std::size_t i = 0; i < requests_.size(); ++i) {

@@ -18,7 +18,7 @@ class Batch {
   // toward master_left_out like any other command that fails.
   [[nodiscard]] static std::string left_out(std::string_view reason);
 
-  // The first command runs in that database.
+  // Sets the database in which the first command runs.
   void begin(std::uint32_t db);
   void add(std::string request);
   void clear();

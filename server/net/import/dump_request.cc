@@ -16,7 +16,7 @@ std::string payload_of(const RdbItem& item) {
   const bool expires = item.type >= static_cast<std::uint8_t>(rdb::ValueType::kHashDeadlinesEarly);
   std::string payload(1, static_cast<char>(valkey ? rdb::kHashInValkey : item.type));
   payload += item.value;
-  // The oldest that will do: the server may be of an earlier release.
+  // Use the oldest sufficient RDB version, because the server may run an earlier release.
   rdb::seal_payload(payload, valkey    ? rdb::kVersionOfValkey
                              : expires ? rdb::kVersionOfDeadlines
                                        : rdb::kVersionOfActivity);

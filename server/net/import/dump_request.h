@@ -8,9 +8,9 @@
 
 namespace redraft::net {
 
-// The command that brings an item of a dump, as clients send it: RESTORE or FUNCTION LOAD. Sent again it does no harm.
+// Returns the client command that imports an item of an RDB file: RESTORE or FUNCTION LOAD. It is idempotent.
 [[nodiscard]] std::string request_for(const RdbItem& item);
-// A key's value as DUMP would give it.
+// Returns a key's value in the format of DUMP.
 [[nodiscard]] std::string payload_of(const RdbItem& item);
 // Whether a command of the source can be skipped. XIDMPRECORD restores the ids that XADD IDMP has seen recently, which
 // are not taken from a dump either.

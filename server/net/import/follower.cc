@@ -93,7 +93,7 @@ void Follower::replicate(const Replication::Options& options) {
   std::ignore = interrupted(kPause_ms);
 }
 
-// Of a connection that goes on for a moment after another order, nobody wants to hear.
+// A connection may keep running briefly after the options have changed. Its reports are ignored.
 void Follower::report(const Replication::Options& options, replica::local::SourceView view) {
   view.host = options.source.address.host;
   view.port = static_cast<std::uint16_t>(resp::parse_uint64(options.source.address.port).value_or(0));

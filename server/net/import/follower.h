@@ -11,8 +11,8 @@
 
 namespace redraft::net {
 
-// REPLICAOF's connection, on a thread of its own that speaks to the node as a client. It begins anew whenever it ends.
-// Nothing here waits for that thread but the end of the process.
+// Runs the replication link of REPLICAOF on its own thread, which talks to the node as a client. The link reconnects
+// whenever it ends. Only the shutdown of the process waits for that thread.
 class Follower {
  public:
   // `settings` outlives this object.
@@ -21,7 +21,7 @@ class Follower {
   Follower(const Follower&) = delete;
   Follower& operator=(const Follower&) = delete;
 
-  // Instead of whom it follows now; nothing: nobody.
+  // Replaces the current source. nullopt stops replicating.
   void follow(std::optional<Replication::Options> options);
   [[nodiscard]] replica::local::SourceView view() const;
 
@@ -33,11 +33,11 @@ class Follower {
   void report(const Replication::Options& options, replica::local::SourceView view);
 
   const SharedSettings& settings_;
-  int interrupt_;  // can be read when there is another order
+  int interrupt_;  // an eventfd that is readable when the options have changed
   std::thread thread_;
-  std::string last_trouble_;  // told once
+  std::string last_trouble_;  // the last error, which is logged only once
 
-  mutable std::mutex mutex_;  // guards the rest
+  mutable std::mutex mutex_;  // guards the members below
   std::optional<Replication::Options> options_;
   bool ends_ = false;
   replica::local::SourceView view_;

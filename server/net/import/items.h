@@ -9,22 +9,22 @@
 
 namespace redraft::net {
 
-// What there is to be brought in, one thing after the other.
+// An iterator over the items to be imported.
 class Items {
  public:
   virtual ~Items() = default;
-  // After kEnd nothing may be asked. Views are valid until the next call.
+  // Must not be called after it has returned kEnd. The item's views are valid until the next call.
   [[nodiscard]] virtual Result<RdbItem> next() = 0;
-  // How far that is, and how far it goes, in whatever unit.
+  // These return the progress so far and its total, in an arbitrary unit.
   [[nodiscard]] virtual std::uint64_t position() const = 0;
   [[nodiscard]] virtual std::uint64_t size() const = 0;
-  // What it needs: databases, and about so many bytes.
+  // These return the number of databases that the import needs, and its approximate size in bytes.
   [[nodiscard]] virtual std::uint64_t databases() const = 0;
   [[nodiscard]] virtual std::uint64_t bytes() const = 0;
 };
 
-// A dump, an append-only file with or without one in front, or a directory of those with its manifest. Everything is
-// looked through first; errors are sentences for the operator.
+// Opens an RDB file, an append-only file with or without an RDB preamble, or a directory of such files with a manifest.
+// The whole input is checked first. Errors are sentences for the operator.
 [[nodiscard]] Result<std::unique_ptr<Items>> open_items(const std::string& path);
 
 }  // namespace redraft::net

@@ -34,7 +34,8 @@ std::string temporary_directory() {
   return named != nullptr && *named != '\0' ? named : P_tmpdir;
 }
 
-// All that comes out of a pipe, in a file without a name; -1 and errno.
+// Copies everything from a pipe into an unnamed file and returns its file descriptor. On failure, returns -1 and sets
+// errno.
 int take_in(int pipe) {
   const int file = open_nameless_file(temporary_directory());
   if (file < 0) return -1;
@@ -52,7 +53,8 @@ int take_in(int pipe) {
   return -1;
 }
 
-// Goes on behind the end of a part: gzip's files may be put one behind the other. Empty when all went well.
+// Decompresses into `file`, continuing after the end of each gzip member, because gzip files may be concatenated.
+// Returns an error message, or an empty string on success.
 std::string unpack(std::string_view packed, int file) {
   z_stream stream{};
   if (inflateInit2(&stream, 15 + 16) != Z_OK) return "no memory to unpack it";

@@ -8,11 +8,12 @@
 
 namespace redraft::net {
 
-// A file mapped into memory for reading: what came out of a pipe as well, and what gzip had packed as it was before.
+// A file mapped into memory for reading. Input from a pipe is copied to a temporary file first, and gzip files are
+// decompressed.
 class MappedFile {
  public:
   [[nodiscard]] static Result<MappedFile> open(const std::string& path);
-  // Takes the descriptor.
+  // Takes ownership of the file descriptor.
   [[nodiscard]] static Result<MappedFile> of(int file, const std::string& name);
   MappedFile(MappedFile&& other) noexcept : data_(other.data_), size_(other.size_) { other.data_ = nullptr; }
   MappedFile& operator=(MappedFile&&) = delete;

@@ -58,7 +58,7 @@ Result<std::vector<resp::Reply>> NodeDoor::ask(std::string_view request, std::si
   return read;
 }
 
-// What can be sent and read now.
+// Sends and receives as much as is possible without blocking.
 Status NodeDoor::exchange(std::string_view& request, std::size_t count, std::vector<resp::Reply>& replies) {
   if (!request.empty()) {
     const ssize_t sent = send(socket_, request.data(), request.size(), MSG_NOSIGNAL | MSG_DONTWAIT);

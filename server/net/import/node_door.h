@@ -12,22 +12,22 @@
 
 namespace redraft::net {
 
-// A connection of a thread of this process to its own node (Server::listen_to_own_threads).
+// A connection from a thread of this process to the node's internal socket (Server::listen_to_own_threads).
 class NodeDoor {
  public:
-  // What is to be looked at while the node takes its time: once a second, and whenever its socket can be read.
+  // Other work to do while waiting for the node. `look` is called once a second, and whenever `fd` is readable.
   struct Beside {
     std::function<int()> fd = {};
     std::function<void()> look = {};
   };
 
-  // `name`: of the abstract unix socket. Once `interrupt` can be read, nothing waits any more.
+  // `name` is the name of the abstract unix socket. All waiting ends once `interrupt` is readable.
   NodeDoor(std::string name, int interrupt) : name_(std::move(name)), interrupt_(interrupt) {}
   NodeDoor(const NodeDoor&) = delete;
   NodeDoor& operator=(const NodeDoor&) = delete;
   ~NodeDoor() { close(); }
 
-  // Sends commands and waits for so many replies. An error leaves open what has become of them.
+  // Sends commands and waits for the given number of replies. After an error, it is unknown whether the commands ran.
   [[nodiscard]] Result<std::vector<resp::Reply>> ask(std::string_view request, std::size_t replies,
                                                      const Beside& beside);
 

@@ -19,10 +19,10 @@ namespace {
 
 constexpr std::size_t kTakenAtOnce = std::size_t{1} << 20;
 constexpr std::chrono::milliseconds kMoment{100};
-constexpr std::chrono::seconds kLogInterval{60};  // of a position that only pings have moved
+constexpr std::chrono::seconds kLogInterval{60};  // how often to log a position that only pings have advanced
 constexpr std::uint64_t kToldMax = 100;           // the log names this many left-out keys and commands per connection
 
-// A cluster that follows itself stays read-only, and replaces its data by an older copy again and again.
+// A cluster that replicated from itself would stay read-only, and keep replacing its data with an older copy.
 Status check_other_cluster(std::string_view own_id, std::string_view source_id) {
   const std::string_view own_digits = own_id.substr(0, replica::local::kClusterDigitsInStreamId);
   if (own_digits.empty() || !source_id.starts_with(own_digits)) return Done{};
@@ -101,7 +101,7 @@ Result<bool> Replication::detach_if_idle() {
   return info_field(*before, kWrites) == info_field(*after, kWrites) ? source_.request_dump_only() : false;
 }
 
-// By the log, so that whatever was under way before is in it or never will be.
+// The query goes through the Raft log, so that any batch that was in flight has either been applied or never will be.
 Result<std::string> Replication::ask_position() {
   for (;;) {
     const auto replies = node_.ask(encode_request({"CLUSTER", "REPLICATED"}), 1, beside_);
@@ -115,7 +115,7 @@ bool Replication::pause(int fd, std::chrono::milliseconds time) const {
   return poll(polled.data(), polled.size(), static_cast<int>(time.count())) <= 0 || polled[0].revents == 0;
 }
 
-// ---- The dump
+// ---- Full resync
 
 Status Replication::load() {
   view_.syncing = true;
@@ -126,7 +126,7 @@ Status Replication::load() {
     report();
   });
   if (!dump) return dump.error();
-  look();  // from now on the server has a replica that reads
+  look();  // from now on the source sees a replica that reads its stream
   Result<RdbFile> file = RdbFile::check(dump->bytes());
   if (!file) return file.error();
   const std::uint64_t databases = std::max(file->databases(), file->stream_db() + 1);
@@ -144,7 +144,8 @@ Status Replication::load() {
 }
 
 Status Replication::load_items(RdbFile& file) {
-  // No position in any stream: who finds this begins anew. And nobody else's.
+  // During the load, the logged position is not a stream position, so a leader that finds it starts a full resync. It
+  // is also unique to this load.
   const std::string mine = "load " + std::to_string(Clock::now().time_since_epoch().count()) + " ";
   std::uint32_t db = 0;
   batch_.begin(db);
@@ -178,7 +179,7 @@ Status Replication::load_items(RdbFile& file) {
   }
 }
 
-// Keys and functions change in one transaction.
+// The keys and the functions are replaced in one transaction.
 Status Replication::end_dump(std::span<const RdbItem> libraries) {
   batch_.add(encode_request({"CLUSTER", "REPLICATED", "END"}));
   batch_.add(encode_request({"FUNCTION", "FLUSH"}));
@@ -256,7 +257,7 @@ Status Replication::take_command(std::span<const std::string_view> words, std::s
   return Done{};
 }
 
-// ---- The log
+// ---- Writing to the Raft log
 
 Status Replication::log_batch(const std::string& to) {
   ensure(!in_transaction_, "a transaction of the source stays in one batch");

@@ -22,22 +22,22 @@ namespace redraft::net {
 // The replica's clock (CLOCK_BOOTTIME).
 [[nodiscard]] std::uint64_t monotonic_s();
 
-// One connection to the server whose data the cluster has (REPLICAOF), and what comes on it on its way into the log.
-// Where the log is in that server's stream stands in the log with the commands themselves, so that whoever leads next
-// goes on from there: nothing is missing, and nothing comes twice.
+// One connection to the source Redis (REPLICAOF), whose data it writes to the Raft log. The position in the source's
+// stream is logged together with the commands, so the next leader continues from there, and no command is lost or
+// applied twice.
 class Replication {
  public:
   struct Options {
     Source::Options source;
-    std::string node_door;  // Server::listen_to_own_threads
+    std::string node_door;  // the socket name from Server::listen_to_own_threads
     std::uint32_t databases = 0;
   };
   using Report = std::function<void(const replica::local::SourceView& view)>;
 
-  // Once `interrupt` can be read, nothing waits any more.
+  // All waiting ends once `interrupt` is readable.
   Replication(const Options& options, int interrupt, Report report);
 
-  // Comes back with the reason why it ended.
+  // Replicates until the connection ends, and returns the reason.
   [[nodiscard]] Error run();
 
  private:
@@ -56,7 +56,7 @@ class Replication {
   [[nodiscard]] Status log_batch(const std::string& to);
   void look();
   void report();
-  // False when it was interrupted.
+  // Waits for `fd` or the timeout. Returns false if it was interrupted.
   [[nodiscard]] bool pause(int fd, std::chrono::milliseconds time) const;
 
   Options options_;
@@ -66,13 +66,13 @@ class Replication {
   NodeDoor node_;
   NodeDoor::Beside beside_;
   std::string own_id_;                      // this cluster's master_replid
-  std::string logged_;                      // the position that the log has, as its text
-  std::optional<StreamPosition> position_;  // of what was read
+  std::string logged_;                      // the position that the Raft log has, as text
+  std::optional<StreamPosition> position_;  // the position up to which the stream was read
   Batch batch_;
   resp::RequestParser parser_ = resp::RequestParser::without_limits();
   std::string input_;
-  bool in_transaction_ = false;  // the other server's, which stays whole
-  bool asked_ = false;           // it wants to know how far we are
+  bool in_transaction_ = false;  // inside a transaction of the source, which must stay in one batch
+  bool asked_ = false;           // the source has asked for an acknowledgement
   Clock::time_point last_logged_;
   replica::local::SourceView view_;
 };

@@ -18,8 +18,8 @@ namespace {
 
 constexpr std::size_t kReceiveSize = std::size_t{1} << 20;
 constexpr std::size_t kLineMax = 4096;
-constexpr std::size_t kMarkSize = 40;         // of random bytes, behind a dump whose size was not known
-constexpr std::chrono::seconds kSilence{60};  // repl-timeout; a Redis says something every ten seconds
+constexpr std::size_t kMarkSize = 40;         // the random marker that ends an RDB file of unknown size
+constexpr std::chrono::seconds kSilence{60};  // repl-timeout; a Redis sends a ping every ten seconds
 constexpr std::chrono::seconds kTellInterval{1};
 
 std::vector<std::string_view> split(std::string_view line) {
@@ -56,7 +56,7 @@ Status Source::read_more() {
   return got ? Status(Done{}) : Status(got.error());
 }
 
-// While the server makes a dump it sends empty lines, so that nobody takes it for dead.
+// Skips empty lines, which the source sends as keepalives while it creates the RDB file.
 Result<std::string> Source::read_line() {
   for (;;) {
     const std::size_t end = input_.find('\n');
@@ -145,8 +145,8 @@ Result<bool> Source::begin(std::optional<StreamPosition>& position) {
   return full;
 }
 
-// "$<size>", or "$EOF:<mark>" and the mark again behind the last byte. In that case nothing follows before the server
-// has heard of us.
+// The RDB file starts with "$<size>", or with "$EOF:<mark>" and then has the mark again after its last byte. In the
+// second case, the source sends nothing more until it gets an acknowledgement.
 Result<MappedFile> Source::receive_dump(const Progress& progress) {
   progress(0, 0);
   const Result<std::string> line = read_line();
@@ -195,7 +195,7 @@ void Source::look() {
     spool_.emplace(std::move(*spool));
   }
   std::array<char, std::size_t{64} << 10> buffer;
-  // As much as may come in between: the socket is looked at again soon.
+  // Read a bounded amount, since this function is called again soon.
   for (std::size_t left = kReceiveSize; left > buffer.size(); left -= buffer.size()) {
     if (!input_.empty()) {
       const Status kept = spool_->append(input_);

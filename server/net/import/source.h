@@ -15,8 +15,8 @@
 
 namespace redraft::net {
 
-// Where in a Redis's stream somebody is: the stream's name, bytes of it, and the database that is selected there. The
-// cluster's own is replicated as this text.
+// A position in a Redis's replication stream: the replication id, the offset, and the database selected there. The
+// cluster's position is replicated in the form that `text` returns.
 struct StreamPosition {
   std::string stream;
   std::uint64_t offset = 0;
@@ -25,8 +25,8 @@ struct StreamPosition {
   [[nodiscard]] static std::optional<StreamPosition> parse(std::string_view text);
 };
 
-// A running Redis or Valkey to which this process speaks as a replica (redis/redis:src/replication.c): a dump, or the
-// rest of a stream, and then every write.
+// A connection to a running Redis or Valkey, with this process as its replica (redis/redis:src/replication.c). It
+// receives a full or a partial resync, and then every write.
 class Source {
  public:
   struct Options {
@@ -35,10 +35,10 @@ class Source {
     std::string password;
     bool by_tls = false;
     std::shared_ptr<const tls::Context> tls;  // with `by_tls`, Follower sets it for each connection
-    std::string directory;                    // for what comes faster than it is used
+    std::string directory;                    // for temporary files that buffer input
   };
 
-  // Once `interrupt` can be read, nothing waits any more.
+  // All waiting ends once `interrupt` is readable.
   Source(const Options& options, int interrupt) : options_(options), client_(options.tls.get(), interrupt) {}
 
   [[nodiscard]] Status connect();
@@ -46,22 +46,23 @@ class Source {
   [[nodiscard]] Result<std::string> info(std::string_view section);
   // Asks the source to close the connection after the dump. False if it is older than Redis 6.2 and cannot.
   [[nodiscard]] Result<bool> request_dump_only();
-  // Goes on there if the server still can. True: a dump comes first, and `position` is now the one behind it.
+  // Requests a partial resync from `position`. Returns true if the source starts a full resync instead; `position` is
+  // then the one after the RDB file.
   [[nodiscard]] Result<bool> begin(std::optional<StreamPosition>& position);
   // The size is 0 until it is known.
   using Progress = std::function<void(std::uint64_t received, std::uint64_t size)>;
   [[nodiscard]] Result<MappedFile> receive_dump(const Progress& progress);
 
-  // The stream. `look` takes in what has come and never waits; what it had to say is in `trouble`.
+  // Receives the available bytes of the stream without blocking. Errors are reported through `trouble`.
   void look();
   [[nodiscard]] int fd() const { return client_.fd(); }
-  // Appends what has come to `to`, at most so many bytes.
+  // Appends up to `size_max` received bytes to `to`.
   [[nodiscard]] Status take(std::string& to, std::size_t size_max);
-  // Why nothing more will come; empty while it may.
+  // Returns the reason why the stream has ended, or an empty string while it continues.
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
   // Everything up to `offset` is committed. The source is told once a second, or at once with `now`.
   void acknowledge(std::uint64_t offset, bool now);
-  [[nodiscard]] std::uint64_t received() const { return received_; }  // of the stream
+  [[nodiscard]] std::uint64_t received() const { return received_; }  // the stream offset received so far
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -73,7 +74,7 @@ class Source {
 
   Options options_;
   BlockingClient client_;
-  std::string input_;  // read and not used yet, before the stream
+  std::string input_;  // unconsumed input from before the stream starts
   std::optional<Spool> spool_;
   std::string trouble_;
   std::uint64_t received_ = 0;

@@ -9,8 +9,8 @@
 
 namespace redraft::net {
 
-// Bytes that come faster than they are used, in a file without a name: what a Redis writes while its dump is still on
-// its way into the log may be more than memory has room for, and it forgets a replica that does not read.
+// Buffers bytes that arrive faster than they are consumed, in an unnamed file. The writes of a Redis while its RDB file
+// is still being logged may not fit into memory, and it disconnects a replica that does not read.
 class Spool {
  public:
   [[nodiscard]] static Result<Spool> open(const std::string& directory);
@@ -19,7 +19,7 @@ class Spool {
   ~Spool();
 
   [[nodiscard]] Status append(std::span<const char> bytes);
-  // Appends the oldest of them to `to`, at most so many.
+  // Moves up to `size_max` of the oldest bytes to the end of `to`.
   [[nodiscard]] Status take(std::string& to, std::size_t size_max);
   [[nodiscard]] std::uint64_t size() const { return end_ - begin_; }
 
@@ -31,9 +31,9 @@ class Spool {
   std::uint64_t end_ = 0;
 };
 
-// A new file that goes with its last descriptor; -1 and errno where there can be none.
+// Creates a file that is deleted when its last file descriptor is closed. On failure, returns -1 and sets errno.
 [[nodiscard]] int open_nameless_file(const std::string& directory);
-// All of it, at that place; false and errno when it cannot be.
+// Writes all of `bytes` at `offset`. On failure, returns false and sets errno.
 [[nodiscard]] bool write_at(int file, std::span<const char> bytes, std::uint64_t offset);
 
 }  // namespace redraft::net

@@ -12,19 +12,21 @@
 
 namespace redraft::net {
 
-// How a tool reaches a server, by redis-cli's options: --user NAME, --pass PASSWORD, --tls, --cacert FILE,
-// --cacertdir DIR, --cert FILE, --key FILE. The password may also be in the environment, as redis-cli's REDISCLI_AUTH.
+// The options with which a tool connects to a server, as in redis-cli: --user NAME, --pass PASSWORD, --tls, --cacert
+// FILE, --cacertdir DIR, --cert FILE, --key FILE. The password may also come from the environment variable
+// REDISCLI_AUTH.
 struct ToolOptions {
   std::string user;
   std::string password;
-  std::unique_ptr<const tls::Context> tls;  // null: without TLS
+  std::unique_ptr<const tls::Context> tls;  // null without TLS
 
-  // `texts` and `flags`: the tool's own options with and without a value, and where they go. kInvalid for any other.
+  // `texts` and `flags` map the tool's own options, with and without a value, to their destinations. `read` returns
+  // kInvalid for any other option.
   using Texts = std::map<std::string_view, std::string*>;
   using Flags = std::map<std::string_view, bool*>;
   [[nodiscard]] static Result<ToolOptions> read(std::span<const std::string> arguments, Texts texts = {},
                                                 Flags flags = {});
-  // Connects and logs in. kInvalid: the server refuses.
+  // Connects and logs in. Returns kInvalid if the server refuses.
   [[nodiscard]] Status log_in(BlockingClient& client, const ServerAddress& address) const;
 };
 
