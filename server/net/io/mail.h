@@ -21,9 +21,9 @@
 
 namespace redraft::net::io {
 
-// What one thread has to tell another in a turn: records, each with its bytes behind it, back to back in memory that is
-// kept, so that nothing is allocated for any of them. First in, first out. `Record` is plain data whose `size` says how
-// many bytes it has.
+// A FIFO queue of the messages that one thread sends to another in an event loop iteration. Each record is followed by
+// its payload, back to back in a reused buffer, so no message needs an allocation. `Record` is plain data whose `size`
+// is the length of its payload.
 template <class Record>
 class Mail {
  public:
@@ -32,7 +32,8 @@ class Mail {
   [[nodiscard]] bool empty() const { return bytes_->empty(); }
   [[nodiscard]] std::size_t size() const { return bytes_->size() + text_bytes_; }
 
-  // Where the next record's bytes may be put before it is added. Valid until any other change.
+  // Returns the space in which the next record's payload may be written before `add`. Valid until the queue is next
+  // modified.
   [[nodiscard]] std::span<char> space(std::size_t size) {
     make_room(sizeof(Record) + size);
     return bytes_->space().subspan(sizeof(Record), size);
@@ -46,20 +47,20 @@ class Mail {
     bytes.copy(space(record.size).data(), record.size);
     add(record);
   }
-  // A long text travels beside the records; they say when `take_text` is due.
+  // Adds a long string, which is kept outside the buffer. A record tells the receiver when to call `take_text`.
   void add_text(std::string text) {
     text_bytes_ += text.size();
     texts_.push_back(std::move(text));
   }
 
-  // The first record, and its bytes, which are valid until any other change.
+  // Removes the first record and returns its payload, which is valid until the queue is next modified.
   std::string_view take(Record& record) {
     const std::string_view all = bytes_->unparsed();
     std::memcpy(&record, all.data(), sizeof(Record));
     bytes_->consume(sizeof(Record) + record.size);
     return all.substr(sizeof(Record), record.size);
   }
-  // Copies the first records, as many as fit, and leaves them here. Returns how many.
+  // Copies as many leading records as fit into `into`, without removing them. Returns their number.
   [[nodiscard]] std::size_t peek(std::span<Record> into) const {
     std::size_t count = 0;
     for (std::string_view rest = bytes_->unparsed(); !rest.empty() && count < into.size(); ++count) {
@@ -74,7 +75,7 @@ class Mail {
     return text;
   }
 
-  // All of `other`, behind what is here; it is left empty.
+  // Moves the content of `other` to the end of this queue, leaving `other` empty.
   void append(Mail& other) {
     if (empty()) return std::swap(*this, other);
     const std::string_view more = other.bytes_->unparsed();
@@ -84,7 +85,7 @@ class Mail {
     for (std::string& text : other.texts_) add_text(std::move(text));
     other.clear();
   }
-  // Ready for the next turn, with its memory unless that is large.
+  // Empties the queue for the next event loop iteration. The memory is kept unless it is large.
   void clear() {
     bytes_->consume(bytes_->size());
     if (bytes_->capacity() > kKept) bytes_->reset();
@@ -105,17 +106,17 @@ class Mail {
   std::size_t text_bytes_ = 0;
 };
 
-// Where a loop finds what one other thread has for it. A turn's mail is handed over under one short lock, and the loop
-// is woken only if it sleeps.
+// Passes messages from one other thread to an event loop. The messages of one iteration are handed over under one short
+// lock, and the loop is woken only if it is sleeping.
 template <class Record>
 class Mailbox {
  public:
   // `woken` runs on the loop's thread.
   Mailbox(uv_loop_t* loop, std::function<void()> woken) : bell_(loop, std::move(woken)) {}
 
-  // ---- Of the thread that has the loop
+  // ---- Called on the loop's thread
 
-  // False: there is none. `into` is empty.
+  // Replaces `into` with the waiting messages. Returns false, leaving `into` empty, if there are none.
   bool take(Mail<Record>& into) {
     into.clear();
     {
@@ -127,16 +128,16 @@ class Mailbox {
     taken_.notify_one();
     return true;
   }
-  // True: there is none, and the next that comes wakes the loop.
+  // Returns true if no messages are waiting. The next message then wakes the loop.
   [[nodiscard]] bool fall_asleep() {
     const std::lock_guard lock(mutex_);
     asleep_ = mail_.empty() && !closed_;
     return asleep_;
   }
 
-  // ---- Of the other thread
+  // ---- Called on the sending thread
 
-  // Leaves `mail` empty, with memory for the next turn. Returns how many bytes lie here now.
+  // Posts `mail` and leaves it empty, with memory for the next iteration. Returns the number of bytes now waiting.
   std::size_t post(Mail<Record>& mail) {
     bool wake = false;
     std::size_t size = 0;
@@ -149,15 +150,15 @@ class Mailbox {
     if (wake) bell_.ring();
     return size;
   }
-  // Until no more than so many bytes lie here, or the box is closed.
+  // Blocks until at most `bytes_max` bytes are waiting, or the mailbox is closed.
   void wait_for_room(std::size_t bytes_max) {
     std::unique_lock lock(mutex_);
     taken_.wait(lock, [&] { return closed_ || mail_.size() <= bytes_max; });
   }
 
-  // ---- Of either
+  // ---- Called on either thread
 
-  // Nobody waits or sleeps any more.
+  // Wakes both threads. Neither waits or sleeps afterwards.
   void close() {
     {
       const std::lock_guard lock(mutex_);
@@ -174,7 +175,7 @@ class Mailbox {
  private:
   Doorbell bell_;
 
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::condition_variable taken_;
   Mail<Record> mail_;
   bool asleep_ = false;

@@ -20,24 +20,25 @@ namespace redraft::net::io {
 
 class Thread;
 
-// A client's socket while another thread reads and writes it. Each of the two threads touches its own half only.
+// A client's socket while an I/O thread reads and writes it. The main loop and the I/O thread each access only their
+// own half of the members.
 class Socket {
  public:
-  // `fd` stays open as long as this lives.
+  // `fd` must stay open for the lifetime of this object.
   Socket(Client& its_client, int fd, std::unique_ptr<tls::Codec> tls)
       : client(&its_client), fd_(fd), tls_(std::move(tls)) {}
   Socket(const Socket&) = delete;
   Socket& operator=(const Socket&) = delete;
 
-  // ---- Of the main loop's thread
+  // ---- Used by the main loop
 
-  Client* client;             // nullptr: it has left, and its thread is still to be done with the socket
-  UniqueStream handle = {};   // then: what closes it
-  std::size_t thread = 0;     // whose it is
-  std::uint32_t put_off = 0;  // so many news of it wait until a script is over
-  bool asked_back = false;    // and the thread has not answered: nothing more can be asked of it
+  Client* client;             // nullptr if the client is gone but the I/O thread still uses the socket
+  UniqueStream handle = {};   // in that case, the handle that closes the socket later
+  std::size_t thread = 0;     // index of the I/O thread
+  std::uint32_t put_off = 0;  // number of this socket's events that are deferred until a script ends
+  bool asked_back = false;    // kGiveBack was sent and is unanswered; no other request may be sent
 
-  // Once the thread has given it back.
+  // Call this only after the I/O thread has given the socket back.
   [[nodiscard]] std::unique_ptr<tls::Codec> take_tls() { return std::move(tls_); }
 
  private:
@@ -46,24 +47,24 @@ class Socket {
   [[nodiscard]] std::string_view unsent() const { return std::string_view(output_).substr(sent_); }
   [[nodiscard]] bool has_output() const { return sent_ < output_.size() || !sealed_.empty(); }
 
-  // ---- Of its thread, on memory that the other one leaves alone
+  // ---- Used by the I/O thread, on cache lines that the main loop does not touch
 
   alignas(64) int fd_;
-  int watched_ = 0;  // for these events
+  int watched_ = 0;  // the poll events being watched
   UniqueHandle<uv_poll_t> poll_;
   std::unique_ptr<tls::Codec> tls_;
-  std::string output_;  // what the kernel has not taken yet, from `sent_` on
+  std::string output_;  // replies; the kernel has not accepted the bytes from `sent_` on
   std::size_t sent_ = 0;
-  std::string sealed_;  // by TLS: what the next `sealing_` of them are on the wire
+  std::string sealed_;  // TLS ciphertext of the next `sealing_` bytes of output_
   std::size_t sealed_sent_ = 0;
   std::size_t sealing_ = 0;
-  std::size_t written_ = 0;       // since the main loop was told
-  bool in_debt_ = false;          // it is still to be told...
-  bool asked_ = false;            // ...as soon as all is written
-  std::size_t read_size_ = 1024;  // so much is read at once, which follows what came of late
-  bool wanted_ = false;           // the client's input
-  bool ended_ = false;            // there will be no more
-  bool deaf_ = false;             // nobody reads what is written
+  std::size_t written_ = 0;       // bytes written since the last report to the main loop
+  bool in_debt_ = false;          // the socket is listed as having unreported writes
+  bool asked_ = false;            // the main loop wants a report as soon as everything is written
+  std::size_t read_size_ = 1024;  // size of the next read, adapted to recent input
+  bool wanted_ = false;           // the main loop wants the client's input
+  bool ended_ = false;            // the client will send no more input
+  bool deaf_ = false;             // the socket cannot be written to any more
 };
 
 }  // namespace redraft::net::io

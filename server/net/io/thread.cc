@@ -11,18 +11,18 @@
 namespace redraft::net::io {
 namespace {
 
-// Of one client in a turn, so that it does not keep the others waiting.
+// Limits on the bytes transferred for one client per event loop iteration, so that it does not delay the others.
 constexpr std::size_t kReadMin = 1024;
 constexpr std::size_t kReadMax = std::size_t{256} << 10;
 constexpr std::size_t kWriteMax = std::size_t{1} << 20;
-// Past so much that the main loop has not taken, nothing more is read.
+// Stop reading sockets while this many bytes are queued for the main loop.
 constexpr std::size_t kNewsMax = std::size_t{1} << 20;
-// The main loop holds a client back while so much of its replies is unwritten, so it hears at once that they are.
+// The main loop pauses a client that has this many reply bytes unwritten, so writes of this size are reported at once.
 constexpr std::size_t kLargeWrite = std::size_t{16} << 10;
-// That small replies are written is told with the client's next request, or after a while.
+// Small writes are reported together with the client's next request, or after this delay.
 constexpr std::uint64_t kDebtsDue_ms = 10;
 constexpr std::size_t kOutputKept = 16384;
-// What TLS answers by itself, such as new keys, to a client that reads none of it.
+// The limit on output that TLS generates itself, such as key updates, for a client that does not read it.
 constexpr std::size_t kTlsAnswersMax = std::size_t{64} << 10;
 
 }  // namespace
@@ -44,7 +44,7 @@ Thread::~Thread() {
 void Thread::run() {
   while (!orders_.closed()) {
     uv_run(loop_.get(), orders_.fall_asleep() ? UV_RUN_ONCE : UV_RUN_NOWAIT);
-    if (urgent_) send_news();  // before anything is written: the main loop may begin with it
+    if (urgent_) send_news();  // before writing, so that the main loop can start on the input
     carry_out_orders();
     if (urgent_) send_news();
     if (debts_.empty() || uv_is_active(reinterpret_cast<uv_handle_t*>(debts_due_.get())) != 0) continue;
@@ -54,7 +54,7 @@ void Thread::run() {
   }
 }
 
-// ---- Orders
+// ---- Requests from the main loop
 
 void Thread::carry_out_orders() {
   if (!orders_.take(taken_)) return;
@@ -65,7 +65,7 @@ void Thread::carry_out_orders() {
   }
 }
 
-// Without memory for a client, that client goes: as one who is gone already.
+// If an allocation for a client fails, the client is treated as disconnected.
 template <class Work>
 void Thread::guard(Socket& socket, Work work) noexcept {
   try {
@@ -111,7 +111,7 @@ void Thread::adopt(Socket& socket) {
 }
 
 void Thread::leave(Socket& socket, News::Kind how) {
-  uv_poll_stop(socket.poll_.get());  // the descriptor leaves this loop before it is closed or watched by another
+  uv_poll_stop(socket.poll_.get());  // remove the file descriptor before it is closed or watched by another loop
   socket.poll_.reset();
   if (how == News::Kind::kClosed) {
     if (socket.tls_ != nullptr && !socket.has_output() && !socket.deaf_) {
@@ -124,7 +124,7 @@ void Thread::leave(Socket& socket, News::Kind how) {
   mine_.erase(&socket);
 }
 
-// ---- What clients send
+// ---- Reading
 
 void Thread::watch(Socket& socket) {
   const int events = (socket.wanted_ && !socket.ended_ ? UV_READABLE : 0) | (socket.has_output() ? UV_WRITABLE : 0);
@@ -141,7 +141,7 @@ void Thread::watch(Socket& socket) {
   ensure(result == 0, "a connected socket can be watched");
 }
 
-// After a failure libuv watches it no more; reading and writing say what it was.
+// After a failure libuv stops watching the socket. The following read or write reveals the error.
 void Thread::ready(Socket& socket, bool failed, int events) {
   if (failed) events = std::exchange(socket.watched_, 0);
   guard(socket, [&] {
@@ -167,7 +167,7 @@ void Thread::read(Socket& socket) {
     unseal(socket);
   }
   if (static_cast<std::size_t>(size) == wanted) {
-    // The main loop decides first whether there is room for more (client-memory-max).
+    // Stop reading until the main loop has checked that there is memory for more input (client-memory-max).
     socket.read_size_ = std::min(wanted * 4, kReadMax);
     socket.wanted_ = false;
     tell(socket, News::Kind::kMore);
@@ -195,7 +195,7 @@ void Thread::end(Socket& socket) {
   tell(socket, News::Kind::kEnd);
 }
 
-// ---- What they are answered
+// ---- Writing
 
 void Thread::lose_reader(Socket& socket) {
   if (std::exchange(socket.deaf_, true)) return;
@@ -232,7 +232,7 @@ void Thread::write_more(Socket& socket) {
   wrote(socket, size);
 }
 
-// Bytes count as written when their records are.
+// Plaintext counts as written once its TLS records are completely sent.
 void Thread::write_sealed(Socket& socket) {
   tls::Codec& tls = *socket.tls_;
   if (socket.sealed_.empty()) {
@@ -273,7 +273,7 @@ void Thread::wrote(Socket& socket, std::size_t size) {
   }
 }
 
-// ---- News
+// ---- Events for the main loop
 
 void Thread::tell(Socket& socket, News::Kind kind, std::size_t size) {
   news_.add({.socket = &socket,

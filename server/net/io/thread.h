@@ -16,17 +16,17 @@
 
 namespace redraft::net::io {
 
-// What the main loop wants of a socket's thread.
+// A request from the main loop to a socket's I/O thread.
 struct Order {
   enum class Kind : std::uint8_t {
-    kAdopt,      // it is yours
-    kRead,       // from now on
-    kStop,       // reading
-    kWrite,      // the bytes
-    kWriteText,  // the mail's next text
-    kTell,       // when all is written
-    kRest,       // give back what an idle connection does not need
-    kGiveBack,   // if all is written
+    kAdopt,      // take over the socket
+    kRead,       // start reading
+    kStop,       // stop reading
+    kWrite,      // write the payload
+    kWriteText,  // write the queue's next long string
+    kTell,       // report when everything is written
+    kRest,       // free the buffers that an idle connection does not need
+    kGiveBack,   // return the socket to the main loop, if everything is written
     kClose,
   };
   Socket* socket;
@@ -34,31 +34,31 @@ struct Order {
   std::uint32_t size = 0;
 };
 
-// What it hears from there.
+// An event that an I/O thread reports to the main loop.
 struct News {
   enum class Kind : std::uint8_t {
-    kInput,    // the bytes
-    kMore,     // there is more to read, and kRead is waited for
-    kWritten,  // so much, and no more than that has happened
-    kEnd,      // it sends no more
-    kDeaf,     // it reads no more, and nothing counts as unwritten
+    kInput,    // the payload was read from the client
+    kMore,     // there is more to read, and the thread waits for kRead
+    kWritten,  // only reports `written`
+    kEnd,      // the client will send no more input
+    kDeaf,     // the socket cannot be written to; unwritten output is discarded
     kGivenBack,
-    kStays,   // something is still to be written
-    kClosed,  // the socket is not used any more
+    kStays,   // kGiveBack was declined because output remains to be written
+    kClosed,  // the thread no longer uses the socket
   };
   Socket* socket;
   Kind kind;
   std::uint32_t size = 0;
-  std::uint64_t written = 0;  // bytes of replies that the kernel has taken since the last news
+  std::uint64_t written = 0;  // reply bytes that the kernel has accepted since the previous event
 };
 
-// A thread that reads and writes the sockets of many clients for the main loop, and does their TLS. It understands
-// nothing of what it moves (docs/internals/decisions/0015-io-threads.md).
+// An I/O thread, which reads and writes the sockets of many clients for the main loop and handles their TLS. It does
+// not interpret the data (docs/internals/decisions/0015-io-threads.md).
 class Thread {
  public:
-  // `news` outlives it. `name` is shown by ps -T.
+  // `news` must outlive the thread. `name` is shown by ps -T.
   Thread(const std::string& name, Mailbox<News>& news);
-  // Its sockets are watched no more; their owner closes them.
+  // Stops watching the sockets. Their owner closes them.
   ~Thread();
   Thread(const Thread&) = delete;
   Thread& operator=(const Thread&) = delete;
@@ -98,10 +98,10 @@ class Thread {
   Mailbox<News>& news_box_;
   Mail<Order> taken_;
   Mail<News> news_;
-  bool urgent_ = false;               // there is something to do for the main loop
-  std::vector<Socket*> debts_;        // may have written something that no news has told
-  std::vector<char> sealed_input_;    // empty before the first client with TLS
-  std::unordered_set<Socket*> mine_;  // all that are here
+  bool urgent_ = false;               // there are events to send to the main loop
+  std::vector<Socket*> debts_;        // sockets that may have unreported writes
+  std::vector<char> sealed_input_;    // buffer for ciphertext; empty until the first TLS client
+  std::unordered_set<Socket*> mine_;  // all sockets on this thread
   std::thread thread_;
 };
 

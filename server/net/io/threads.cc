@@ -6,7 +6,7 @@
 namespace redraft::net::io {
 namespace {
 
-// Longer replies are handed over as they are: to copy them would cost more than the memory for the next.
+// Longer replies are moved instead of copied, because copying would cost more than allocating a new buffer.
 constexpr std::size_t kCopiedMax = std::size_t{64} << 10;
 
 }  // namespace

@@ -18,35 +18,36 @@
 
 namespace redraft::net::io {
 
-// The main loop's end of all threads that have sockets of its clients: what it tells them in a turn leaves in one piece
-// for each, and so comes what they tell. Lives on the main loop's thread.
+// The main loop's interface to all I/O threads. The requests of one event loop iteration are sent to each thread as one
+// batch, and events arrive in batches too. Use it only on the main loop's thread.
 class Threads {
  public:
-  // `woken` runs when there are news while the loop sleeps.
+  // `woken` runs when events arrive while the loop sleeps.
   Threads(uv_loop_t* loop, std::size_t count, const std::function<void()>& woken);
 
-  // The thread with the fewest sockets gets this one. It is not read before `read`. The client says when it goes.
+  // Assigns the socket to the thread with the fewest sockets. It is not read until kRead is sent. The client must call
+  // `close` when it disconnects.
   [[nodiscard]] std::unique_ptr<Socket> adopt(Client& client, int fd, std::unique_ptr<tls::Codec> tls);
-  // Takes the reply's bytes, and leaves the string empty. News::written says when the kernel has them.
+  // Takes the reply's bytes and leaves the string empty. News::written reports when the kernel has accepted them.
   void write(Socket& socket, std::string& reply);
-  // One of those without bytes. Forgotten after kGiveBack, until that is answered.
+  // Sends a request without payload. After kGiveBack, requests are dropped until the thread has answered it.
   void order(Socket& socket, Order::Kind kind);
-  // Closes `handle` when the thread is done with it.
+  // Closes `handle` when the I/O thread has released the socket.
   void close(std::unique_ptr<Socket> socket, UniqueStream handle);
-  // After News::Kind::kGivenBack: what is left of it.
+  // Completes the return of a socket, after News::Kind::kGivenBack.
   void returned(const Socket& socket) { --lines_[socket.thread]->sockets; }
 
-  // The end of a turn.
+  // Sends the queued requests. Call it at the end of an event loop iteration.
   void send();
-  // The beginning of one: fetches what there is. Then `next` has it, piece by piece, until it says false. The bytes are
-  // valid until any other call.
+  // Fetches the waiting events at the start of an event loop iteration. `next` then returns them one at a time, until
+  // it returns false. The bytes are valid until the next call of any method.
   void fetch();
   [[nodiscard]] bool next(News& news, std::string_view& bytes);
-  // What `next` will say, as far as `space` has room.
+  // Returns the events that `next` will return, as many as fit into `space`.
   [[nodiscard]] std::span<const News> peek(std::span<News> space) const;
-  // For news of a client that has left.
+  // Handles an event for a client that has disconnected.
   void finish(const News& news);
-  // True: there are no news, and the next will wake the loop.
+  // Returns true if no events are waiting. The next event then wakes the loop.
   [[nodiscard]] bool fall_asleep();
 
  private:
@@ -60,7 +61,8 @@ class Threads {
     Thread thread;
   };
 
-  std::unordered_map<const Socket*, std::unique_ptr<Socket>> closing_;  // until their threads are done with them
+  // Sockets that their threads have not released yet.
+  std::unordered_map<const Socket*, std::unique_ptr<Socket>> closing_;
   std::vector<std::unique_ptr<Line>> lines_;
 };
 
