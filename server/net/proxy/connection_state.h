@@ -152,7 +152,7 @@ class ConnectionState {
   std::vector<std::string> tracking_;  // CLIENT TRACKING ON requests; their prefixes add up
   std::string caching_;                // a CLIENT CACHING request that applies to the next command
   bool redirects_tracking_ = false;
-  bool receives_invalidations_ = false;  // of another connection
+  bool receives_invalidations_ = false;  // the connection receives the invalidations of another connection
 
   bool has_id_ = false;
   std::string once_;  // the last request, if it was CLIENT ONCE outside a transaction; also if it was refused

@@ -53,8 +53,8 @@ class Conversation {
   [[nodiscard]] bool over() const { return over_; }
 
   // ---- The leader's side
-  // The client does not read its replies, so reading from the leader has to pause. This is false for a client that has
-  // sent as much as it is answered, since libraries write a whole pipeline before they read.
+  // Returns true if the client does not read its replies, so that reading from the leader has to pause. This is false
+  // for a client that has sent as much as it is answered, since libraries write a whole pipeline before they read.
   [[nodiscard]] bool unread() const;
   // A connection to the presumed leader was made.
   void connected();
@@ -67,7 +67,7 @@ class Conversation {
   // The connection has to be replaced by one to `leader`, or to the proxy's own node if that is empty.
   [[nodiscard]] bool wants_another() const { return wants_another_; }
   [[nodiscard]] const std::string& leader() const { return leader_; }
-  // The node has accepted the greeting, as the leader of `term`. The term is 0 if it is not known.
+  // The node has accepted the handshake, as the leader of `term`. The term is 0 if it is not known.
   [[nodiscard]] bool open() const { return open_; }
   [[nodiscard]] std::uint64_t term() const { return open_ ? term_ : 0; }
   // The node has said that it no longer leads, and has yet to answer some requests.
@@ -109,14 +109,14 @@ class Conversation {
   // One request of the client that was sent to the leader.
   struct Request {
     const commands::Command* command = nullptr;
-    std::size_t size = 0;  // in requests_
+    std::size_t size = 0;  // its size in requests_
     Fate fate = Fate::kOpen;
     bool quick_read = false;  // any connection of its user and database could answer it
     bool queued = false;      // it is expected to be queued in a transaction
     bool discards = false;    // an EXEC whose watch is broken; DISCARD was sent in its place
     bool has_parts = false;   // its reply may have several parts (ReplyMatcher)
     bool has_id = false;      // CLIENT ONCE allows it to be sent again
-    bool in_doubt = true;     // without a reply, nobody knows whether it has changed something
+    bool in_doubt = true;     // without a reply, it is unknown whether the request has changed something
     std::string reply = {};   // kept while an earlier request's fate is kRefused
   };
   // The oldest unanswered request, as far as the next leader needs to know it.
@@ -167,7 +167,7 @@ class Conversation {
   std::uint64_t now_ms_ = 0;
   std::uint64_t input_ms_ = 0;  // when the client last sent something
   bool hung_up_ = false;
-  bool gave_up_ = false;  // it waited before it hung up
+  bool gave_up_ = false;  // the client waited for a reply before it half-closed
   bool over_ = false;
   bool raw_ = false;      // the client's bytes are passed on unparsed: after a protocol error, and for a replica
   bool streams_ = false;  // so are the node's
@@ -175,7 +175,7 @@ class Conversation {
   // The connection to a node.
   bool greeting_ = false;  // the greeting is unanswered
   bool open_ = false;
-  std::deque<Step> steps_;  // of the rebuild, sent and unanswered
+  std::deque<Step> steps_;  // the rebuild's steps that are sent and unanswered
   bool sends_notes_ = false;
   bool knows_no_ids_ = false;  // the node is of the first release
   bool transferring_ = false;
@@ -209,7 +209,7 @@ class Conversation {
   bool sent_is_stale_ = false;  // a request has failed, so nothing is sent until all are answered
   bool awaits_stream_ = false;  // the newest request is SYNC or PSYNC
 
-  SharedReads* borrower_ = nullptr;  // has all requests of queue_
+  SharedReads* borrower_ = nullptr;  // the shared connection that currently has all requests of queue_
   bool proven_ = false;              // see note_own_answer
   Step opening_;
 

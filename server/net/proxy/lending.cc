@@ -5,8 +5,8 @@
 #include "server/net/proxy/conversation.h"
 #include "server/net/proxy/shared_reads.h"
 
-// A conversation whose reads go by a shared connection. Its own one has nothing under way meanwhile, so the order of
-// its requests stays.
+// The part of Conversation that multiplexes reads over a shared connection. The client's own connection has nothing in
+// flight meanwhile, so its requests stay in order.
 
 namespace redraft::proxy {
 namespace {
@@ -16,7 +16,7 @@ constexpr std::size_t kLentBytesMax = std::size_t{8} << 10;
 
 }  // namespace
 
-// A short answer on its own connection shows that the leader knows this client and lets it read.
+// A short reply on the client's own connection proves that the leader accepts this client and permits its reads.
 void Conversation::note_own_answer(const Request& request, std::string_view reply) {
   if (!request.quick_read) return;
   proven_ = reply.front() != '-' && reply.size() <= kShortReplyMax && answered_.reads_plainly();

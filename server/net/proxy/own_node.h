@@ -13,10 +13,10 @@
 
 namespace redraft::proxy {
 
-// A connection to this process's node by the name that net::Listener::own_threads gave; null if it cannot be had now.
+// Connects to this process's node at the name that net::Listener::own_threads returned. Returns null if that fails.
 [[nodiscard]] net::UniqueStream connect_to_node(uv_loop_t* loop, const std::string& name);
 
-// Asks this node again and again who leads.
+// Repeatedly asks this process's node which node is the leader.
 class OwnNode final : public Stream::Owner {
  public:
   // Called with each answer; without a value if the node knows no leader.
@@ -25,7 +25,7 @@ class OwnNode final : public Stream::Owner {
   OwnNode(uv_loop_t* loop, std::string name, std::span<char> scratch, Found found)
       : loop_(loop), name_(std::move(name)), scratch_(scratch), found_(std::move(found)) {}
 
-  // Asks, unless the last question is not answered yet.
+  // Sends the query, unless the previous one is still unanswered.
   void ask();
   // Makes the next `ask` use a new connection.
   void reconnect() { lost_ = true; }

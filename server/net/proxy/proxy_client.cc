@@ -10,8 +10,8 @@
 namespace redraft::proxy {
 namespace {
 
-// Clients write pipelines of any length, and what a client sent before it went is to run. Past the sum of all, each has
-// little.
+// Limits on buffered requests. They are generous, because clients write pipelines of any length, and requests sent
+// before a disconnect must still run. Once all clients together hold more than kHeldMax, each gets only kUnansweredMin.
 constexpr std::size_t kHeldMax = std::size_t{64} << 20;
 constexpr std::size_t kUnansweredMax = std::size_t{16} << 20;
 constexpr std::size_t kUnansweredMin = std::size_t{1} << 20;
@@ -23,7 +23,7 @@ constexpr std::uint64_t kLeaderlessMax_ms = 5000;
 // announced a transfer or has begun to refuse requests.
 constexpr std::uint64_t kSilenceOfHung_ms = 500;
 constexpr std::uint64_t kSilenceOfLive_ms = 5000;
-constexpr std::uint32_t kHopsMax = 3;  // nodes may take each other for the leader for a while
+constexpr std::uint32_t kHopsMax = 3;  // nodes may redirect to each other for a while
 
 }  // namespace
 
@@ -43,7 +43,7 @@ void ProxyClient::begin_with(std::string_view input, bool hung_up) {
   if (hung_up) ended(client_);
 }
 
-// ---- What happens on the sockets
+// ---- Socket events
 
 void ProxyClient::came(Stream& stream, std::string_view bytes) {
   unsettle();
@@ -81,13 +81,13 @@ void ProxyClient::unsettle() {
   if (!std::exchange(unsettled_, true)) upstream_.unsettled.push_back(this);
 }
 
-// What goes wrong with one client's bytes is that client's end, not the process's.
+// An exception while handling one client's data closes that client and does not end the process.
 void ProxyClient::give_up(std::string_view why) {
   say::warning("Closing a client of the proxy port: {}", why);
   done_ = true;
 }
 
-// ---- What follows from it
+// ---- Acting on the events
 
 void ProxyClient::settle() noexcept {
   unsettled_ = false;
@@ -126,7 +126,7 @@ void ProxyClient::exchange() {
   held_ = conversation_.held();
 }
 
-// What came whole from a client that is gone runs all the same, as at the main port.
+// Complete requests from a client that has disconnected still run, as they do on the main port.
 void ProxyClient::exchange_with_client() {
   if (client_gone_) return conversation_.to_client().clear();
   client_.write(conversation_.to_client());

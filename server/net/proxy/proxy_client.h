@@ -11,7 +11,7 @@
 
 namespace redraft::proxy {
 
-// One client of a proxy port with the sockets of its conversation.
+// One client of the proxy port: its Conversation and the sockets for it.
 class ProxyClient final : public Stream::Owner {
  public:
   ProxyClient(net::UniqueStream socket, bool local, Upstream& upstream, ReadPool& pool,
@@ -20,13 +20,13 @@ class ProxyClient final : public Stream::Owner {
   ProxyClient(const ProxyClient&) = delete;
   ProxyClient& operator=(const ProxyClient&) = delete;
 
-  // What it has sent before it came here.
+  // Supplies the input that the client sent before it was passed to the proxy.
   void begin_with(std::string_view input, bool hung_up);
-  // Ten times a second: whoever is silent for too long is given up.
+  // Handles timeouts and retries. Called ten times a second.
   void advance(std::uint64_t now_ms);
-  // Does what follows from all that happened to it, once in a turn and outside of its sockets' callbacks.
+  // Acts on all events since the last call. Called once per event loop iteration, outside the sockets' callbacks.
   void settle() noexcept;
-  // It may be destroyed now.
+  // Returns true if this object may be destroyed.
   [[nodiscard]] bool done() const { return done_ && !unsettled_; }
 
  private:
@@ -52,18 +52,18 @@ class ProxyClient final : public Stream::Owner {
   Stream client_;
   std::unique_ptr<Stream> leader_;
   Dial dial_{upstream_, *this, [this](std::unique_ptr<Stream> stream) { connected(std::move(stream)); }};
-  std::size_t held_ = 0;  // its share of upstream_.held
+  std::size_t held_ = 0;  // this client's share of upstream_.held
   std::uint64_t now_ms_ = 0;
   std::uint64_t began_ms_ = 0;
-  std::uint64_t attempt_ms_ = 0;     // when the last one began
-  std::uint64_t leaderless_ms_ = 0;  // since then nobody answers as the leader
+  std::uint64_t attempt_ms_ = 0;     // when the last connection attempt began
+  std::uint64_t leaderless_ms_ = 0;  // since when no node has answered as the leader
   std::uint64_t trusted_ms_ = 0;     // when the connected node last sent something, or was last taken for the leader
-  std::uint32_t hops_ = 0;           // redirects in a row
+  std::uint32_t hops_ = 0;           // consecutive redirects
   bool unsettled_ = false;
-  bool reads_returned_ = false;  // from the pool
+  bool reads_returned_ = false;  // the read pool has answered or returned this client's reads
   bool leader_gone_ = false;
-  bool client_ended_ = false;  // it sends no more
-  bool client_gone_ = false;   // and reads no more
+  bool client_ended_ = false;  // the client will send no more input
+  bool client_gone_ = false;   // the client cannot be written to either
   bool done_ = false;
 };
 

@@ -22,7 +22,7 @@ namespace {
 
 constexpr std::size_t kScratchBytes = std::size_t{256} << 10;
 constexpr std::uint64_t kTick_ms = 100;
-constexpr std::uint64_t kDescriptorsPerClient = 3;  // its own, and both ends of a connection to this node
+constexpr std::uint64_t kDescriptorsPerClient = 3;  // the client's socket, and both ends of a connection to this node
 
 }  // namespace
 
@@ -193,11 +193,11 @@ ProxyClient& ProxyPort::Thread::add(net::UniqueStream socket, bool local, std::u
 void ProxyPort::Thread::settle() {
   do {
     settle_clients();
-    pool_.flush();  // gives reads back where it fails
+    pool_.flush();  // on failure, this returns reads to their clients
   } while (!upstream_.unsettled.empty());
 }
 
-// The list grows meanwhile, by those whose writes fail.
+// The list can grow during the loop, when a client's write fails.
 void ProxyPort::Thread::settle_clients() {
   for (std::size_t i = 0; i < upstream_.unsettled.size(); ++i) {
     ProxyClient* const client = upstream_.unsettled[i];

@@ -12,19 +12,19 @@
 
 namespace redraft::proxy {
 
-// The port at which a node looks like one plain Redis, whoever leads (docs/develop/connect.md): each client gets a
-// connection of its own to the leader. All of it runs on one thread, which talks to the nodes as a client and shares
-// only SharedSettings with its own node.
+// The port on which a node looks like a single plain Redis, whichever node is the leader (docs/develop/connect.md).
+// Each client gets its own connection to the leader. The port runs on one thread, which talks to the nodes as a client
+// and shares only SharedSettings with its own node.
 class ProxyPort {
  public:
   struct Options {
     std::vector<net::ListenAddress> addresses;
     std::vector<net::ListenAddress> tls_addresses;
-    std::string unix_socket;  // a path; empty: none
+    std::string unix_socket;  // a path; empty for no unix socket
     std::uint32_t unix_socket_permissions = 0;
     std::uint32_t backlog = 511;
-    bool probes_leader = false;  // for `error`
-    std::string node;            // what net::Server::listen_to_proxy gave
+    bool probes_leader = false;  // probe the leader, so that `error` can report a failure
+    std::string node;            // the socket name that net::Server::listen_to_proxy returned
   };
   // Errors are sentences for the operator. `settings` outlives the port.
   [[nodiscard]] static Result<std::unique_ptr<ProxyPort>> open(const Options& options,
@@ -33,9 +33,10 @@ class ProxyPort {
   ProxyPort(const ProxyPort&) = delete;
   ProxyPort& operator=(const ProxyPort&) = delete;
 
-  // From any thread.
+  // Takes over a client of the main port. May be called from any thread.
   void take(std::unique_ptr<net::PassedClient> client);
-  // Why a new client would not be served, to follow "the proxy port", or an empty string. From any thread.
+  // Returns why a new client would not be served, as a phrase to follow "the proxy port", or an empty string. May be
+  // called from any thread.
   [[nodiscard]] std::string error() const;
 
  private:

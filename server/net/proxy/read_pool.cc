@@ -9,7 +9,7 @@
 namespace redraft::proxy {
 namespace {
 
-constexpr std::size_t kCrowd = 8;  // clients in one turn
+constexpr std::size_t kCrowd = 8;  // clients that must read in one event loop iteration before reads are multiplexed
 constexpr std::size_t kConnectionsMax = 8;
 constexpr std::uint64_t kSilenceMax_ms = 500;
 
@@ -43,7 +43,7 @@ class ReadPool::Connection final : public Stream::Owner {
     heard_ms_ = uv_now(loop_);
     try {
       reads_.from_leader(bytes);
-    } catch (const std::exception&) {  // no memory: each client meets that on its own connection
+    } catch (const std::exception&) {  // out of memory; each client retries on its own connection
       reads_.end();
     }
   }

@@ -10,17 +10,20 @@
 
 namespace redraft::proxy {
 
-// The sockets of a port's SharedReads: one for each leader, user and database, made when many clients read at once.
+// Owns the sockets of the port's SharedReads. There is one per leader, user and database, opened when many clients read
+// at the same time.
 class ReadPool {
  public:
   explicit ReadPool(const Upstream& upstream);
   ~ReadPool();
 
-  // Takes the reads of a conversation with that leader, if that pays. `done` as in SharedReads::borrow.
+  // Takes over the reads of a conversation with this leader, if multiplexing them is worthwhile. `done` is as in
+  // SharedReads::borrow.
   void offer(Conversation& conversation, const std::string& leader, std::function<void()> done);
-  // The end of a turn.
+  // Sends the collected reads. Call it at the end of each event loop iteration.
   void flush();
-  // Ten times a second: closes those that have heard nothing for a while, whether they are idle, stuck or over.
+  // Closes the connections that have received nothing for a while, whether idle, stuck or failed. Call it ten times a
+  // second.
   void advance();
 
  private:

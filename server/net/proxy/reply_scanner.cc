@@ -35,7 +35,7 @@ std::size_t ReplyScanner::scan(std::string_view bytes) {
   return position;
 }
 
-// What follows the line, by the type in front of it. A negative length is a null, and nothing follows.
+// Determines from the line's type what follows it. A negative length is a null, and nothing follows.
 void ReplyScanner::end_line() {
   at_ = At::kType;
   const bool header_only = std::exchange(splits_, false) && type_ == '*';
@@ -58,7 +58,7 @@ void ReplyScanner::end_line() {
       break;
     case '|':
       values_left_ += 2 * count;
-      return;  // the value that it is about comes behind it
+      return;  // an attribute is followed by the value that it describes
     default:
       break;
   }

@@ -6,11 +6,11 @@
 
 namespace redraft::proxy {
 
-// Finds where replies end in a stream of RESP2 or RESP3 that may be cut anywhere. It keeps nothing of them.
+// Finds the ends of replies in a RESP2 or RESP3 stream that may be split anywhere. It does not buffer the replies.
 class ReplyScanner {
  public:
-  // How many bytes at the front belong to the reply that is scanned: all of them, unless it has `ended`. The next call
-  // is about the next reply then.
+  // Returns how many leading bytes belong to the current reply, which is all of them unless the reply has `ended`. In
+  // that case the next call starts the next reply.
   [[nodiscard]] std::size_t scan(std::string_view bytes);
   // Call between two replies. If the next reply is an array, its header and each element count as separate replies.
   void split_next_array() { splits_ = true; }
@@ -25,9 +25,9 @@ class ReplyScanner {
   char type_ = 0;
   bool splits_ = false;
   bool negative_ = false;
-  std::uint64_t number_ = 0;       // of the line that is being read
-  std::uint64_t body_left_ = 0;    // of a bulk, with its line end
-  std::uint64_t values_left_ = 0;  // at all depths together
+  std::uint64_t number_ = 0;       // the number in the current line
+  std::uint64_t body_left_ = 0;    // remaining bytes of a bulk string, including its line ending
+  std::uint64_t values_left_ = 0;  // values still expected, over all nesting levels
 };
 
 }  // namespace redraft::proxy

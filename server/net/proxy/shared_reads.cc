@@ -13,7 +13,7 @@ void SharedReads::borrow(Conversation& conversation, std::function<void()> done)
   ensure(has_room(), "a shared connection takes reads only after its login has succeeded");
   to_leader_.reserve(to_leader_.size() + conversation.to_leader().size());
   Loan& loan = loans_.emplace_back(Loan{&conversation, 0, std::move(done)});
-  // Nothing fails from here on, so requests and loans stay in step.
+  // Nothing can fail from here on, so the requests and the loans stay consistent.
   to_leader_.append(conversation.to_leader());
   loan.replies = conversation.lend(*this);
 }
@@ -40,7 +40,7 @@ void SharedReads::from_leader(std::string_view bytes) {
 }
 
 void SharedReads::take(std::string_view reply) {
-  // Any other error may be about this connection and not about the command.
+  // Any error other than WRONGTYPE may be caused by this connection instead of the command.
   if (reply.front() == '-' && !reply.starts_with("-WRONGTYPE ")) return end();
   if (opening_ > 0) {
     --opening_;

@@ -11,36 +11,37 @@
 
 namespace redraft::proxy {
 
-// One connection to the leader that carries the short reads of many clients, so that all of a turn cost one write and
-// one read (docs/internals/decisions/0018-proxy-connections.md). Bytes in and bytes out, as a Conversation. It copes
-// with no trouble: it ends, and the reads go by their clients' own connections.
+// One connection to the leader that multiplexes the short reads of many clients, so that all reads of an event loop
+// iteration cost one write and one read system call (docs/internals/decisions/0018-proxy-connections.md). Like a
+// Conversation, it only consumes and produces bytes. It recovers from no error: it ends, and the reads use their
+// clients' own connections.
 class SharedReads {
  public:
-  // For conversations with the same `opening` as this one.
+  // Serves the conversations that have the same `opening` as `first`.
   explicit SharedReads(const Conversation& first);
   ~SharedReads() { end(); }
   SharedReads(const SharedReads&) = delete;
   SharedReads& operator=(const SharedReads&) = delete;
 
-  // It is logged in, and not too much is under way.
+  // Returns true if the connection has logged in and does not have too many reads in flight.
   [[nodiscard]] bool has_room() const { return !over_ && opening_ == 0 && loans_.size() < kLoansMax; }
   // Sends the reads of a conversation that `may_lend`. `done` is called when they are answered or given back.
   void borrow(Conversation& conversation, std::function<void()> done);
-  // Its replies are not wanted any more.
+  // Discards the outstanding replies for this conversation.
   void forget(const Conversation& conversation);
 
   void from_leader(std::string_view bytes);
   [[nodiscard]] std::string& to_leader() { return to_leader_; }
   [[nodiscard]] bool busy() const { return !loans_.empty(); }
 
-  // Gives back what is not answered.
+  // Ends the connection and returns the unanswered reads to their conversations.
   void end();
   [[nodiscard]] bool over() const { return over_; }
 
  private:
   struct Loan {
-    Conversation* conversation;  // nullptr: forgotten
-    std::size_t replies;         // that are still to come
+    Conversation* conversation;  // nullptr after `forget`
+    std::size_t replies;         // replies still expected
     std::function<void()> done;
   };
 
@@ -48,7 +49,7 @@ class SharedReads {
 
   void take(std::string_view reply);
 
-  std::size_t opening_;  // replies that are still to come before anything is sent
+  std::size_t opening_;  // replies to the login that must arrive before any read is sent
   std::deque<Loan> loans_;
   ReplyScanner scanner_;
   std::string partial_;

@@ -6,7 +6,7 @@
 
 namespace redraft::proxy {
 
-// Freed in its callback, which may come after the stream is gone.
+// A write request. It is freed in its callback, which may run after the stream was destroyed.
 struct Stream::Write {
   uv_write_t request{};
   std::string bytes;
@@ -15,11 +15,11 @@ struct Stream::Write {
 Stream::Stream(net::UniqueStream socket, Owner& owner, std::span<char> scratch, std::unique_ptr<net::tls::Codec> codec)
     : socket_(std::move(socket)), owner_(owner), scratch_(scratch), codec_(std::move(codec)) {
   socket_->handle.data = this;
-  // Who connects speaks first; what is sent when nobody listens yet goes with the next bytes.
+  // The connecting side starts the handshake. Its first message is sent with the next write.
   if (codec_ != nullptr) codec_->shake_hands();
 }
 
-// TLS clients take an end that was not announced for an attack.
+// Send close_notify, because TLS clients treat an unannounced close as a truncation attack.
 Stream::~Stream() {
   if (codec_ == nullptr || writing_) return;
   codec_->end();
@@ -72,7 +72,7 @@ void Stream::decrypt(std::string_view bytes) {
     read(false);
     owner_.ended(*this);
   } else if (shakes && codec_->open()) {
-    owner_.written(*this);  // what had to wait may follow
+    owner_.written(*this);  // writes that waited for the handshake may proceed
   }
 }
 

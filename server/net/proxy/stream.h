@@ -13,20 +13,20 @@
 
 namespace redraft::proxy {
 
-// One connected socket of a proxy port, encrypted or not.
+// One connected socket of the proxy port, with or without TLS.
 class Stream {
  public:
   class Owner {
    public:
     virtual ~Owner() = default;
-    // None of them may destroy the stream before it returns.
+    // None of these callbacks may destroy the stream.
     virtual void came(Stream& stream, std::string_view bytes) = 0;
-    virtual void ended(Stream& stream) = 0;  // nothing more will come
+    virtual void ended(Stream& stream) = 0;  // no more input will arrive
     virtual void failed(Stream& stream) = 0;
-    virtual void written(Stream& stream) = 0;  // what had to wait for the kernel
+    virtual void written(Stream& stream) = 0;  // a write that had to wait for the kernel has completed
   };
 
-  // `scratch` is shared by all streams of the loop. With `codec` it speaks TLS.
+  // `scratch` is a buffer shared by all streams of the loop. With a `codec`, the stream uses TLS.
   Stream(net::UniqueStream socket, Owner& owner, std::span<char> scratch,
          std::unique_ptr<net::tls::Codec> codec = nullptr);
   ~Stream();
@@ -34,7 +34,7 @@ class Stream {
   Stream& operator=(const Stream&) = delete;
 
   void read(bool wanted);
-  // Takes what it can: all, unless something still waits for the kernel, or for the end of the handshake.
+  // Takes all of `bytes`, unless an earlier write or the handshake is still pending, in which case it takes none.
   void write(std::string& bytes);
   [[nodiscard]] bool writing() const { return writing_; }
   [[nodiscard]] bool shaking_hands() const {
@@ -42,7 +42,7 @@ class Stream {
   }
   // Why TLS has failed; empty if it has not.
   [[nodiscard]] std::string tls_error() const { return codec_ != nullptr ? codec_->trouble() : std::string(); }
-  // Tells the other end that nothing more will come, behind all that was written. Reading goes on.
+  // Half-closes the socket after all pending writes. Reading continues.
   void finish();
 
  private:

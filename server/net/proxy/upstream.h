@@ -28,30 +28,30 @@ struct KnownLeader {
   }
 };
 
-// Where connections to leaders begin. Shared by all clients of a port, and outlives them.
+// The state needed to connect to leaders. It is shared by all clients of a port and outlives them.
 struct Upstream {
   uv_loop_t* loop;
   std::span<char> scratch;
   std::string node;                   // this node's own socket for proxied clients (net::Listener::own_threads)
-  std::size_t held = 0;               // bytes, by all clients
+  std::size_t held = 0;               // bytes buffered by all clients
   std::optional<KnownLeader> leader;  // unset while this node knows no leader
   const net::SharedSettings& settings;
-  std::vector<ProxyClient*> unsettled = {};  // something happened to them in this turn
+  std::vector<ProxyClient*> unsettled = {};  // clients that had events in this event loop iteration
 };
 
 // Makes connections to a leader, one at a time.
 class Dial {
  public:
-  // Not called when an attempt fails. May be called before `start` returns.
+  // Called when a connection is established, possibly before `start` returns. It is not called when an attempt fails.
   using Connected = std::function<void(std::unique_ptr<Stream>)>;
 
   Dial(const Upstream& upstream, Stream::Owner& owner, Connected connected)
       : upstream_(upstream), owner_(owner), connected_(std::move(connected)) {}
 
-  // host:port, or empty for this node. Gives up the last attempt.
+  // Connects to host:port, or to this node if `leader` is empty. Cancels the previous attempt.
   void start(const std::string& leader);
   [[nodiscard]] bool under_way() const { return attempt_.has_value(); }
-  // Of the last attempt.
+  // Returns the address of the last attempt.
   [[nodiscard]] const std::string& leader() const { return leader_; }
 
  private:
