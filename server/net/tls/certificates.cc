@@ -47,7 +47,7 @@ bool names_files(std::span<const std::string_view> directives) {
 }  // namespace
 
 Certificates::Found Certificates::read_files(const Options& options) {
-  std::string files = state_of_files(options);  // first: what is written meanwhile is read again
+  std::string files = state_of_files(options);  // first, so that a file that changes during the read is reloaded later
   return {options, std::move(files), Context::read(options)};
 }
 

@@ -12,8 +12,8 @@
 
 namespace redraft::net::tls {
 
-// What OpenSSL takes for the connection (openssl.org/docs/man3.0/man3/BIO_meth_new.html): reads what the codec was fed
-// with, writes into what it has to send.
+// The BIO that OpenSSL uses as its connection (openssl.org/docs/man3.0/man3/BIO_meth_new.html). It reads from the
+// codec's input and writes to its `unsent` buffer.
 struct Wire {
   static Codec& of(BIO* bio) { return *static_cast<Codec*>(BIO_get_data(bio)); }
 
@@ -30,7 +30,7 @@ struct Wire {
     BIO_clear_retry_flags(bio);
     try {
       of(bio).unsent_.append(bytes, size);
-    } catch (const std::exception&) {  // no memory; C is in between
+    } catch (const std::exception&) {  // out of memory; an exception must not pass through OpenSSL's C code
       return 0;
     }
     *written = size;
@@ -56,7 +56,8 @@ namespace {
 
 constexpr std::size_t kUnsentKept = std::size_t{64} << 10;
 
-// SSL_get_error would take an old one for the call's. To look costs little, to clear as much as to encrypt.
+// SSL_get_error also reports stale errors from OpenSSL's queue. Peek first: clearing the queue costs as much as
+// encrypting.
 void forget_old_errors() {
   if (ERR_peek_error() != 0) ERR_clear_error();
 }
@@ -123,7 +124,7 @@ void Codec::shake_hands() {
   const int result = SSL_do_handshake(ssl_.get());
   if (result == 1) {
     state_ = State::kOpen;
-    SSL_clear_mode(ssl_.get(), SSL_MODE_RELEASE_BUFFERS);  // from now on `rest` does that
+    SSL_clear_mode(ssl_.get(), SSL_MODE_RELEASE_BUFFERS);  // from now on `rest` releases the buffers
   } else {
     take_result(result);
   }
@@ -140,7 +141,7 @@ std::size_t Codec::read(std::span<char> into) {
       break;
     }
     total += got;
-    if (!has_input()) break;  // without asking OpenSSL for nothing
+    if (!has_input()) break;  // avoids a useless call to OpenSSL
   }
   return total;
 }

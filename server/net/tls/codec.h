@@ -11,18 +11,18 @@
 
 namespace redraft::net::tls {
 
-// One end of a TLS connection, without its socket: turns the bytes that come into plain ones, and plain ones into those
-// that are to be sent. Whoever has the socket moves both.
+// One end of a TLS connection, without a socket. It decrypts incoming bytes and encrypts outgoing ones. The owner of
+// the socket transfers the ciphertext in both directions.
 class Codec {
  public:
   enum class State : std::uint8_t {
     kShakingHands,
     kOpen,
-    kEnded,   // the other end has said that it sends no more
-    kFailed,  // `trouble` says why; what `unsent` has may tell the other end
+    kEnded,   // the other end has announced that it will send no more
+    kFailed,  // `trouble` has the reason; `unsent` may hold an alert for the other end
   };
 
-  // `ssl` is not null.
+  // `ssl` must not be null.
   explicit Codec(UniqueSsl ssl);
   ~Codec();
   Codec(const Codec&) = delete;
@@ -32,30 +32,31 @@ class Codec {
   [[nodiscard]] bool open() const { return state_ == State::kOpen || state_ == State::kEnded; }
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
 
-  // Bytes from the socket, which must stay where they are until they are read or `keep_input` is called.
+  // Supplies ciphertext from the socket. The bytes must stay valid until they are consumed or `keep_input` is called.
   void feed(std::string_view bytes);
   void keep_input();
-  // Goes as far with the handshake as what came allows. An end that connects begins with it.
+  // Advances the handshake as far as the input allows. The connecting end calls this first, to start the handshake.
   void shake_hands();
-  // Plain bytes: as many as there are, and room for. Only when `open`.
+  // Decrypts as many bytes as are available and fit into `into`. Requires `open`.
   [[nodiscard]] std::size_t read(std::span<char> into);
-  // More can be read without more from the socket.
+  // Returns true if `read` has more to process without further input from the socket.
   [[nodiscard]] bool has_input() const;
-  // How much of what came is still to be read, before it is made plain.
+  // Returns the number of ciphertext bytes that have not been consumed yet.
   [[nodiscard]] std::size_t input_size() const { return input_.size(); }
 
-  // Only when `open`. False: the connection has failed.
+  // Encrypts `plain` into `unsent`. Requires `open`. Returns false if the connection has failed.
   [[nodiscard]] bool write(std::string_view plain);
-  // Says that nothing more follows.
+  // Queues a close_notify alert, which tells the other end that no more data follows.
   void end();
-  // What is to be sent next, in order, `write` or not: TLS answers some things by itself. Whoever sends it clears it.
+  // The ciphertext to be sent next. It can grow without `write`, because TLS answers some messages by itself. The
+  // caller removes the bytes that it has sent.
   [[nodiscard]] std::string& unsent() { return unsent_; }
-  void sent_all();  // instead of clearing: a large buffer goes
-  // Now and then: a connection that is idle at the moment gives back its buffers, some 35 KB.
+  void sent_all();  // use instead of clearing `unsent`; also frees a large buffer
+  // Frees the buffers, about 35 KB, if the connection is idle. Call it periodically.
   void rest();
 
-  // What that field of the other end's certificate says, if it was verified. Left out is what has a NUL byte, by which
-  // it would look like another (CVE-2009-2408).
+  // `certified` returns the values of this field in the other end's certificate, if that was verified. Values with a
+  // NUL byte are left out, because they could pass for a different name (CVE-2009-2408).
   enum class Field : std::uint8_t { kCommonName, kUri };
   [[nodiscard]] std::vector<std::string> certified(Field field) const;
 
@@ -67,7 +68,7 @@ class Codec {
   UniqueSsl ssl_;
   State state_ = State::kShakingHands;
   std::string_view input_;
-  std::string kept_;  // what `input_` is a part of, if it is not the caller's
+  std::string kept_;  // backs `input_` when that no longer points into the caller's buffer
   std::string unsent_;
   std::string trouble_;
 };

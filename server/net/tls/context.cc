@@ -32,7 +32,8 @@ bool same_word(std::string_view one, std::string_view other) {
       one, other, {}, [](unsigned char c) { return std::tolower(c); }, [](unsigned char c) { return std::tolower(c); });
 }
 
-// The SSL_OP_NO_... of all protocols that `words` does not name; TLS 1.2 and 1.3 without any.
+// Returns the SSL_OP_NO_... flags of all protocols that `words` does not name. If `words` is empty, TLS 1.2 and 1.3 are
+// allowed.
 Result<std::uint64_t> unwanted_protocols(std::string_view words) {
   struct Protocol {
     std::string_view name;
@@ -60,7 +61,7 @@ Result<std::uint64_t> unwanted_protocols(std::string_view words) {
   return unwanted;
 }
 
-// Never asks at a terminal, as OpenSSL would by itself.
+// Supplies the key's password. Unlike OpenSSL's default callback, it never prompts on a terminal.
 int give_password(char* into, int size, int, void* password) {
   const auto* text = static_cast<const std::string*>(password);
   if (text->size() > static_cast<std::size_t>(size)) return -1;
@@ -89,7 +90,7 @@ std::optional<Certificate> first_to_end(const SSL_CTX* context) {
   const STACK_OF(X509_OBJECT)* all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
   for (int i = 0; i < sk_X509_OBJECT_num(all); ++i) {
     X509* certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
-    if (certificate == nullptr) continue;  // a list of revoked ones
+    if (certificate == nullptr) continue;  // a certificate revocation list
     Certificate shown = describe(certificate);
     if (!first || shown.ends_s < first->ends_s) first = std::move(shown);
   }
@@ -102,7 +103,7 @@ Status read_dh_params(SSL_CTX* context, const std::string& path) {
   const std::unique_ptr<OSSL_DECODER_CTX, FreeBy<OSSL_DECODER_CTX_free>> decoder(OSSL_DECODER_CTX_new_for_pkey(
       &params, "PEM", nullptr, "DH", OSSL_KEYMGMT_SELECT_DOMAIN_PARAMETERS, nullptr, nullptr));
   const bool read = file != nullptr && decoder != nullptr && OSSL_DECODER_from_bio(decoder.get(), file.get()) == 1;
-  if (read && SSL_CTX_set0_tmp_dh_pkey(context, params) == 1) return Done{};  // that owns them now
+  if (read && SSL_CTX_set0_tmp_dh_pkey(context, params) == 1) return Done{};  // the context now owns `params`
   EVP_PKEY_free(params);
   return refuse("Failed to load DH params file: " + path + ": " + last_error());
 }
@@ -113,12 +114,12 @@ struct Pair {
   const std::string& password;
 };
 
-// What connections in both directions have in common.
+// Applies the settings that are common to incoming and outgoing connections.
 Status fill(SSL_CTX* context, const Options& options, const Pair& pair) {
   const Result<std::uint64_t> unwanted = unwanted_protocols(options.protocols);
   if (!unwanted) return unwanted.error();
   SSL_CTX_set_options(context, SSL_OP_NO_SSLv3 | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION | *unwanted);
-  SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // thousands may wait in mid-handshake
+  SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // saves memory when thousands of handshakes are waiting
   SSL_CTX_set_default_passwd_cb(context, give_password);
   SSL_CTX_set_default_passwd_cb_userdata(context, const_cast<std::string*>(&pair.password));
   if (!pair.cert_file.empty() && SSL_CTX_use_certificate_chain_file(context, pair.cert_file.c_str()) != 1) {

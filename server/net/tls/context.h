@@ -20,18 +20,19 @@ struct FreeBy {
 };
 using UniqueSsl = std::unique_ptr<SSL, FreeBy<SSL_free>>;
 
-// Whether the other end of an accepted connection must show a certificate of ours (tls-auth-clients).
+// Whether the other end of an accepted connection must present a certificate from our CA (tls-auth-clients).
 enum class Proof : std::uint8_t { kNone, kOptional, kRequired };
 
 // The kind of port that accepted a connection.
 enum class Port : std::uint8_t { kClient, kProxy, kPeer };
 
-// The directives tls-* of redis.conf that make a context; empty is "not given".
+// The tls-* directives of redis.conf from which a context is built. An empty string means that the directive is not
+// set.
 struct Options {
   std::string cert_file = {};
   std::string key_file = {};
   std::string key_file_pass = {};
-  // For connections that this process opens; without them it shows the certificate above.
+  // The certificate for outgoing connections. If these are not set, the certificate above is used.
   std::string client_cert_file = {};
   std::string client_key_file = {};
   std::string client_key_file_pass = {};
@@ -45,24 +46,24 @@ struct Options {
   bool session_caching = true;
   std::uint32_t session_cache_size = 20480;
   std::uint32_t session_cache_timeout_s = 300;
-  bool needs_ca = true;  // somebody is to be verified
+  bool needs_ca = true;  // peers or clients will be verified
 
   friend bool operator==(const Options&, const Options&) = default;
 };
 
-// What INFO tls shows of a certificate, and when it counts, in Unix seconds.
+// A certificate's serial number and validity period in Unix seconds, for INFO tls.
 struct Certificate {
   std::string serial = {};  // hexadecimal
   std::int64_t begins_s = 0;
   std::int64_t ends_s = 0;
 };
 
-// Certificates, keys and rules as they were read from their files. Never changes: new files make a new one, and
-// connections keep what they began with.
+// Certificates, keys and TLS settings as loaded from their files. A context is immutable: reloading creates a new one,
+// and existing connections keep the one that they started with.
 class Context {
  public:
-  // Errors are sentences for the operator. A key that does not match its certificate is one; whether a certificate has
-  // expired is the caller's to judge.
+  // Loads a context. Errors are sentences for the operator. A key that does not match its certificate is an error, but
+  // the caller decides what to do about an expired certificate.
   [[nodiscard]] static Result<std::unique_ptr<const Context>> read(const Options& options);
   // For a tool that only opens connections, and may have no certificate. Without a CA it trusts the system's CAs, and
   // then also checks the server's host name: those CAs sign certificates for anybody.
@@ -79,11 +80,11 @@ class Context {
   [[nodiscard]] std::uint64_t id() const { return id_; }
 
   [[nodiscard]] const Certificate& server_certificate() const { return server_certificate_; }
-  // Of tls-client-cert-file, if that is given.
+  // Describes the certificate of tls-client-cert-file, if that is set.
   [[nodiscard]] const std::optional<Certificate>& client_certificate() const { return client_certificate_; }
-  // The one of tls-ca-cert-file that ends first.
+  // Describes the certificate in tls-ca-cert-file that expires first.
   [[nodiscard]] const std::optional<Certificate>& ca_certificate() const { return ca_certificate_; }
-  // Which certificate does not count at that time, as a sentence; empty when all do.
+  // Returns a sentence that names a certificate that is not valid at `now_s`, or an empty string if all are valid.
   [[nodiscard]] std::string expired(std::int64_t now_s) const;
 
  private:
@@ -94,13 +95,13 @@ class Context {
   std::uint64_t id_;
   bool checks_host_name_ = false;
   UniqueContext server_;
-  UniqueContext client_;  // null: `server_` serves both
+  UniqueContext client_;  // null if `server_` is used for both directions
   Certificate server_certificate_;
   std::optional<Certificate> client_certificate_;
   std::optional<Certificate> ca_certificate_;
 };
 
-// What OpenSSL says of the last failure on this thread; forgets it.
+// Returns OpenSSL's message for the last error on this thread, and clears the error.
 [[nodiscard]] std::string last_error();
 
 }  // namespace redraft::net::tls

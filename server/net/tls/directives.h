@@ -9,12 +9,12 @@
 
 namespace redraft::net::tls {
 
-// The directives tls-* as they are now.
+// Returns the current values of the tls-* directives.
 [[nodiscard]] Options options_of(const replica::Settings& settings);
 [[nodiscard]] Proof proof_of_clients(const replica::Settings& settings);
-// Which field of a client's certificate names its user; nothing: none does.
+// Returns the field of a client's certificate that names its user, or nullopt if certificates do not identify users.
 [[nodiscard]] std::optional<Codec::Field> user_field(const replica::Settings& settings);
-// tls-auto-reload-interval; 0: never.
+// Returns tls-auto-reload-interval. 0 disables reloading.
 [[nodiscard]] std::uint32_t reload_interval_s(const replica::Settings& settings);
 // Whether the nodes use TLS with each other. Replication shares their links, so tls-replication implies tls-cluster.
 [[nodiscard]] bool peers_by_tls(const replica::Settings& settings);
@@ -22,7 +22,7 @@ namespace redraft::net::tls {
 [[nodiscard]] bool leaders_by_tls(const replica::Settings& settings);
 // Whether tls-port or tls-proxy-port is set.
 [[nodiscard]] bool has_client_port(const replica::Settings& settings);
-// Something is to be encrypted, so certificates are needed.
+// Returns whether any connection uses TLS, so that certificates are needed.
 [[nodiscard]] bool wanted(const replica::Settings& settings);
 
 }  // namespace redraft::net::tls

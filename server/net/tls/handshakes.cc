@@ -16,7 +16,7 @@
 namespace redraft::net::tls {
 namespace {
 
-// Of one turn. Peers miss nothing in so short a time, and clients hardly anything.
+// The time for handshakes in one event loop iteration. It is too short to affect peers, and hardly affects clients.
 constexpr std::uint64_t kTurn_ns = 2'000'000;
 constexpr std::uint32_t kPatience_s = 30;
 constexpr std::size_t kPastMaxclients = 16;
@@ -26,7 +26,7 @@ int descriptor_of(const UniqueStream& socket) {
   return uv_fileno(&socket->handle, &fd) == 0 ? fd : -1;
 }
 
-// It has waited for its turn and has lost patience meanwhile: nobody would read our answer.
+// Returns true if the client has disconnected while it was queued, so that a handshake would be wasted.
 bool has_left(int fd) {
   pollfd polled{.fd = fd, .events = POLLRDHUP, .revents = 0};
   return poll(&polled, 1, 0) > 0;
@@ -37,7 +37,7 @@ struct Flight {
   std::string bytes;
 };
 
-// In full: what the kernel does not take at once is libuv's to send, before anything that follows.
+// Sends all of the codec's output. libuv sends whatever the kernel does not accept at once, before any later data.
 void send(const UniqueStream& socket, Codec& codec) {
   std::string& bytes = codec.unsent();
   if (bytes.empty()) return;
@@ -52,13 +52,13 @@ void send(const UniqueStream& socket, Codec& codec) {
   const int result = uv_write(&flight->request, &socket->stream, &rest, 1, [](uv_write_t* request, int) {
     const std::unique_ptr<Flight> done(static_cast<Flight*>(request->data));
   });
-  if (result == 0) static_cast<void>(flight.release());  // else reading will tell
+  if (result == 0) static_cast<void>(flight.release());  // a failure shows up in the next read
 }
 
 }  // namespace
 
-// Nobody can be told anything before a handshake. So past the few whom `Clients` may let in after all, or refuse in
-// words, who comes past maxclients is closed.
+// No error can be sent before the handshake. A few connections beyond maxclients are accepted, so that `Clients` can
+// admit them or refuse them with an error; any further ones are closed.
 void Handshakes::accept(UniqueStream socket) {
   if (clients_.count() + all_.size() >= settings_.values().maxclients + kPastMaxclients) {
     return clients_.sink().count_rejected();
@@ -70,7 +70,7 @@ void Handshakes::accept(UniqueStream socket) {
   watch(handshake);
 }
 
-// The loop only says that there is something: it is read when its turn comes.
+// The event loop only reports that the socket is readable. The data is read when the handshake is dequeued.
 void Handshakes::watch(Handshake& handshake) {
   handshake.socket->handle.data = &handshake;
   const int result = uv_read_start(

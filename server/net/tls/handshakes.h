@@ -16,24 +16,26 @@
 
 namespace redraft::net::tls {
 
-// Clients that are on their way in by TLS. A handshake costs as much as a hundred commands or more, and thousands may
-// want one at once: each turn of the loop does a few milliseconds of them, in the order in which they came, and those
-// that are half done go first. Lives on the main loop's thread.
+// Runs the TLS handshakes of new clients. A handshake costs as much as a hundred commands or more, and thousands of
+// clients may connect at once. So each event loop iteration spends a few milliseconds on handshakes, in order of
+// arrival, with half-finished ones first. Use it only on the main loop's thread.
 class Handshakes {
  public:
-  // All outlive it. `clients` gets every connection that is open, and says whose turn it is.
+  // All arguments must outlive this object. `clients` receives each established connection and starts event loop
+  // iterations.
   Handshakes(const replica::Settings& settings, const Certificates& certificates, Clients& clients)
       : settings_(settings), certificates_(certificates), clients_(clients) {}
   Handshakes(const Handshakes&) = delete;
   Handshakes& operator=(const Handshakes&) = delete;
 
   void accept(UniqueStream socket);
-  // In every turn that `ClientSink::begin_turn` has begun: what there is to do, for a while.
+  // Advances the pending handshakes for a limited time. Call it in every iteration that `ClientSink::begin_turn` has
+  // begun.
   void go_on() noexcept;
   [[nodiscard]] bool has_work() const { return !begun_.empty() || !new_.empty(); }
-  // Outside the loop's run (busy_clients.h): looks who has sent something, and goes on.
+  // Polls the sockets and advances the handshakes from outside the event loop (busy_clients.h).
   void serve_now() noexcept;
-  // Once a second: whoever takes too long leaves.
+  // Closes the connections whose handshake takes too long. Call it once a second.
   void sweep();
   void close_all();
 
@@ -42,8 +44,8 @@ class Handshakes {
     Handshakes* owner = nullptr;
     UniqueStream socket = {};
     std::list<Handshake>::iterator place = {};
-    std::unique_ptr<Codec> codec = {};  // once it has said something
-    bool due = false;                   // in one of the queues, and not watched
+    std::unique_ptr<Codec> codec = {};  // created when the client first sends data
+    bool due = false;                   // the handshake is in one of the queues, and its socket is not being watched
     std::uint32_t quiet_s = 0;
   };
 
@@ -58,7 +60,7 @@ class Handshakes {
   const Certificates& certificates_;
   Clients& clients_;
   std::list<Handshake> all_;
-  std::deque<Handshake*> begun_;  // have more to read
+  std::deque<Handshake*> begun_;  // started handshakes that have more input
   std::deque<Handshake*> new_;
   std::array<char, 16384> input_{};
 };
