@@ -14,7 +14,7 @@ struct RestorableRange {
   std::uint64_t last_ms = 0;
 };
 
-// The archive of this node's log and snapshots (archive-dir), for INFO.
+// The state of this node's archive of the log and snapshots (archive-dir), for INFO.
 struct ArchiveView {
   bool enabled = false;
   bool starting = true;  // the archive has not been compared with the log yet
@@ -23,11 +23,11 @@ struct ArchiveView {
   std::uint64_t timeline = 0;
   std::vector<RestorableRange> ranges;  // oldest first
   std::uint64_t interval_s = 0;
-  std::uint64_t lag_ms = 0;         // since the end of the newest range
-  std::uint64_t behind_bytes = 0;   // of the log that are durable here and cannot be restored yet
-  std::uint64_t files = 0;          // written since the start
-  std::uint64_t lost_files = 0;     // found missing or corrupt since the start
-  std::uint64_t lost_segments = 0;  // deleted from the log before they were archived
+  std::uint64_t lag_ms = 0;         // time since the end of the newest range
+  std::uint64_t behind_bytes = 0;   // bytes of the log that are durable here but cannot be restored yet
+  std::uint64_t files = 0;          // files written since startup
+  std::uint64_t lost_files = 0;     // files found missing or corrupt since startup
+  std::uint64_t lost_segments = 0;  // segments deleted from the log before they were archived
 };
 
 }  // namespace redraft::replica::local

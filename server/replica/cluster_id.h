@@ -7,6 +7,6 @@
 
 namespace redraft::replica {
 
-using ClusterId = std::array<std::uint8_t, 20>;  // all zero: this node has none yet; `to_hex` shows it
+using ClusterId = std::array<std::uint8_t, 20>;  // all zeros if this node has no cluster yet; print it with `to_hex`
 
 }  // namespace redraft::replica

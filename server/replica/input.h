@@ -11,8 +11,9 @@
 
 namespace redraft::replica {
 
-// What a client has sent and nobody has taken yet, in one piece, and free space behind it that its host reads into. The
-// space belongs to nobody until `received` says what is in it: who asks and reads nothing has nothing to give back.
+// A client's input buffer: the unparsed bytes in one contiguous block, followed by free space into which the host
+// reads. The free space is not claimed until `received` is called, so a caller that asks for space and reads nothing
+// has nothing to release.
 class Input {
  public:
   [[nodiscard]] std::string_view unparsed() const { return {bytes_.get() + begin_, size()}; }
@@ -20,12 +21,13 @@ class Input {
   [[nodiscard]] bool empty() const { return begin_ == end_; }
   [[nodiscard]] std::size_t capacity() const { return capacity_; }
 
-  // Valid until any other change.
+  // Returns the free space, which stays valid until the buffer is next modified.
   [[nodiscard]] std::span<char> space() { return {bytes_.get() + end_, capacity_ - end_}; }
-  // Makes `space` at least so long.
+  // Makes `space` at least `more` bytes long.
   void reserve(std::size_t more) {
     if (capacity_ - end_ >= more) return;
-    // Bytes are moved only where more than that were consumed, so that each is moved a few times at most.
+    // Compact in place only if at least as many bytes were consumed as must be moved, so that each byte moves a few
+    // times at most.
     if (begin_ >= size() && capacity_ - size() >= more) {
       std::memmove(bytes_.get(), bytes_.get() + begin_, size());
     } else {
@@ -38,20 +40,21 @@ class Input {
     begin_ = 0;
   }
 
-  // So many bytes were put at the front of `space`. False, and nothing is done, when it is not that long.
+  // Records that `size` bytes were written to the front of `space`. Returns false, and does nothing, if `space` is
+  // shorter.
   [[nodiscard]] bool received(std::size_t size) {
     if (size > capacity_ - end_) return false;
     end_ += size;
     return true;
   }
-  // So many bytes at the front are done with; there are as many.
+  // Discards the first `size` unparsed bytes, which must exist.
   void consume(std::size_t size) {
     ensure(size <= this->size(), "only what has come can be consumed");
     begin_ += size;
     if (empty()) begin_ = end_ = 0;
   }
 
-  // Forgets everything and gives the memory back.
+  // Discards all content and frees the memory.
   void reset() { *this = Input(); }
 
   Input() = default;

@@ -5,14 +5,14 @@
 
 namespace redraft::replica::local {
 
-// Of TLS, for INFO.
+// Describes a TLS certificate, for INFO.
 struct CertificateView {
   std::string serial = "none";
-  std::uint64_t begins_s = 0;  // Unix time
+  std::uint64_t begins_s = 0;  // expiry, as Unix time
   std::uint64_t ends_s = 0;
 };
 
-// What the operating system says about the process. The host reads it, at most once a second; zeros where it did not.
+// The operating system's figures for this process. The host reads them at most once a second; unread values are zero.
 struct ProcessView {
   std::uint64_t process_id = 0;
   std::string executable;   // absolute path
@@ -24,9 +24,9 @@ struct ProcessView {
   std::uint64_t allocator_allocated_bytes = 0;
   std::uint64_t user_cpu_us = 0;
   std::uint64_t system_cpu_us = 0;
-  std::uint64_t kept_sockets = 0;    // to other servers, for the next MIGRATE
-  std::uint64_t disk_bytes = 0;      // of the data directory, as of some seconds ago
-  std::uint64_t snapshot_bytes = 0;  // of those
+  std::uint64_t kept_sockets = 0;    // cached connections to other servers, for the next MIGRATE
+  std::uint64_t disk_bytes = 0;      // size of the data directory, up to a few seconds old
+  std::uint64_t snapshot_bytes = 0;  // the part of disk_bytes that snapshots use
   std::uint64_t disk_free_bytes = 0;
   CertificateView server_certificate;
   CertificateView client_certificate;

@@ -5,7 +5,8 @@
 
 namespace redraft::replica {
 
-// Long work on data serves heartbeats, votes and the disk meanwhile (architecture, section 7).
+// Lets long operations on data yield to Raft, so that heartbeats, votes and disk writes continue (architecture, section
+// 7).
 class Pump final : public store::Breather {
  public:
   explicit Pump(Host& host) : host_(host) {}

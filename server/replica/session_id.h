@@ -4,7 +4,8 @@
 
 namespace redraft::replica {
 
-// CLIENT ID. A group knows the clients that wait for it by this number alone, so a client may leave at any time.
+// The value of CLIENT ID. A group refers to waiting clients only by this number, so a client may disconnect at any
+// time.
 using SessionId = std::uint64_t;
 inline constexpr SessionId kNoSession = 0;
 

@@ -6,8 +6,9 @@
 
 namespace redraft::replica {
 
-// The share of a turn that one kind of work gets. What a client can make long looks at it between its pieces, stops
-// when it is over, and goes on in the next turn: meanwhile everybody else had theirs.
+// The time that one kind of work may use in an event loop iteration. Work that a client can make arbitrarily long
+// checks the slice between steps, stops when it is over, and continues in the next iteration, after all other work has
+// had its share.
 class Slice {
  public:
   explicit Slice(const Host& host) : host_(host), end_us_(host.monotonic_us() + kLength_us) {}

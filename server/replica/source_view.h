@@ -13,11 +13,11 @@ inline constexpr std::size_t kClusterDigitsInStreamId = 16;
 
 // The leader's replication link to the source (REPLICAOF), for INFO. Offsets are those of the source's stream.
 struct SourceView {
-  std::string host;  // empty: the data are the cluster's own, or another node leads
+  std::string host;  // empty if the cluster has no source, or this node is not the leader
   std::uint16_t port = 0;
   bool up = false;                      // the stream is being read
-  std::uint64_t read_offset = 0;        // received
-  std::optional<std::uint64_t> offset;  // committed; none until a whole dump is
+  std::uint64_t read_offset = 0;        // end of the stream received so far
+  std::optional<std::uint64_t> offset;  // end of the committed stream; unset until a whole dump is committed
   std::uint64_t heard_monotonic_s = 0;  // when the last bytes arrived
   std::uint64_t down_monotonic_s = 0;   // when the link went down
   bool syncing = false;                 // a dump is being received or loaded
