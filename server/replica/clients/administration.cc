@@ -19,7 +19,7 @@ constexpr auto kChanges = std::to_array<std::string_view>(
     {"acl|deluser", "acl|load", "acl|save", "acl|setuser", "cluster|demote", "cluster|failover", "cluster|forget",
      "cluster|meet", "cluster|promote", "config|resetstat", "config|rewrite", "config|set", "shutdown"});
 
-// A rule of ACL SETUSER that gives or takes rights, by its first letter or as a whole.
+// Returns whether an ACL SETUSER rule grants or revokes permissions, judging by its first character or the whole word.
 bool is_right(std::string_view rule) {
   constexpr std::string_view kMarks = "+-~%&(";
   constexpr auto kWords =

@@ -9,8 +9,9 @@
 
 namespace redraft::replica {
 
-// Of a command that changes settings, users or members, or ends the node, the log says who asks, from where, and for
-// what, but no password and nothing that could be a misspelt one. Of others it says nothing.
+// Writes a line to the server log for a command that changes settings, users or members, or shuts the node down. The
+// line names the user, the client's address and the request, but omits passwords and anything that could be a mistyped
+// password. Other commands are not logged.
 void log_administration(Host& host, const Session& session, const commands::Command& command,
                         std::span<const std::string_view> arguments);
 

@@ -67,14 +67,14 @@ void BlockedClients::answered(Session& session, std::uint64_t index) {
   clients_.answered_write(session, index);
 }
 
-// ---- Its end through the log
+// ---- Unblocking through the log
 
 void BlockedClients::unblock(Session& session, commands::UnblockReason reason) {
   propose({self_.node, clients_.connection_of(session), session.pending.back().number}, reason);
 }
 
-// Nobody is there to be served any more: behind its own entry, which may not be applied yet, and before whatever is
-// pushed from now on.
+// Unblocks a client that has disconnected. The unblock command is logged after the client's blocking command, which may
+// not be applied yet, and before any later push.
 void BlockedClients::withdraw(Session& session) {
   if (session.pending.empty() || !group_.leading()) return;
   if (may_wait(session.pending.back())) unblock(session, commands::UnblockReason::kClosed);
@@ -99,7 +99,7 @@ void BlockedClients::propose(const commands::Origin& origin, commands::UnblockRe
   group_.log({.id = commands::CommandId::kUnblockWaiter}, arguments);
 }
 
-// ---- Time
+// ---- Timeouts
 
 void BlockedClients::time_out() {
   if (!group_.leading()) return;

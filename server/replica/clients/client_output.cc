@@ -10,7 +10,8 @@ using commands::Command;
 
 namespace {
 
-constexpr std::uint64_t kShownMax = std::uint64_t{4} << 20;  // MONITOR has only the name of what would hold up the loop
+// MONITOR shows only the name of a larger request, which would stall the event loop.
+constexpr std::uint64_t kShownMax = std::uint64_t{4} << 20;
 
 }  // namespace
 
@@ -27,7 +28,8 @@ void ClientOutput::end_reply(Session& session, bool silent, std::size_t begin) {
   report(session);
 }
 
-// What this process asks itself is no load that a user looks for, here and below, nor is a proxy port's greeting.
+// Commands from this process itself, and the proxy port's handshake, are not user load and are left out of all
+// statistics.
 bool ClientOutput::is_own(const Session& session, const Command& command) {
   return session.address().own_process || command.id == commands::CommandId::kClientProxied;
 }
@@ -57,7 +59,7 @@ std::uint64_t ClientOutput::executed(const Session& session, const Command& comm
   const std::uint64_t taken_ns = host_.measure_ns() - begin_ns;
   if (is_own(session, command)) return taken_ns;
   const Cost cost{taken_ns / 1000, size_of_request(arguments), reply.size()};
-  // One that waited was shown when it began to.
+  // A blocked command was already sent to MONITOR when it blocked.
   const bool shown = session.blocked_command == &command;
   if (monitors_.any() && !shown) {
     const std::size_t count = cost.request_bytes > kShownMax ? 1 : arguments.size();

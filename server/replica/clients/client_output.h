@@ -16,12 +16,12 @@
 
 namespace redraft::replica {
 
-// Replies on their way out, and what INFO, COMMANDLOG, LATENCY and MONITOR have of the commands that they answer.
+// Delivers replies to sessions, and records the commands that they answer for INFO, COMMANDLOG, LATENCY and MONITOR.
 class ClientOutput {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  // All outlive this.
+  // All arguments must outlive this object.
   ClientOutput(Host& host, Group& group, Sessions& sessions, Monitors& monitors, Statistics& statistics,
                Timings& timings, const Self& self, const Time& now)
       : host_(host),
@@ -33,10 +33,10 @@ class ClientOutput {
         self_(self),
         now_(now) {}
 
-  // The session has got output: the host writes it at the end of the turn.
+  // Tells the host that the session has output, which it writes at the end of the event loop iteration.
   void report(Session& session);
 
-  // Around everything that writes a reply to a session's output.
+  // A scope guard to be placed around all code that writes a reply to a session's output.
   class Reply {
    public:
     Reply(ClientOutput& output, Session& session, bool silent)
@@ -51,30 +51,30 @@ class ClientOutput {
     bool silent_;
     std::size_t begin_;
   };
-  // The reply from `begin` on is whole. It is dropped where CLIENT REPLY wants none.
+  // Completes the reply that starts at offset `begin`. It is discarded if CLIENT REPLY suppresses it.
   void end_reply(Session& session, bool silent, std::size_t begin);
 
-  // A command was taken.
+  // Counts a command that was accepted.
   void count(Session& session, const commands::Command& command);
   [[nodiscard]] static bool is_own(const Session& session, const commands::Command& command);
-  // A reply was written from `begin` on: INFO's errorstats.
+  // Updates INFO's errorstats for the reply that starts at offset `begin`.
   void count_errors(const Session& session, std::size_t begin);
-  // A command that had waited was answered an error: INFO's commandstats.
+  // Updates INFO's commandstats for a blocked command that ended with an error.
   void count_failed(const commands::Command& command);
-  // A command ran for a client of this node: commandstats, COMMANDLOG, LATENCY. Execution only (redis-semantics,
-  // "Node-local things"). The reply tells whether it failed, or was refused by rights that went since it came. Returns
-  // how long it took, in nanoseconds.
+  // Records a command that ran for a client of this node in commandstats, COMMANDLOG and LATENCY. Only the execution is
+  // timed (redis-semantics, "Node-local things"). `reply` shows whether the command failed, or was refused because of
+  // permissions revoked since it arrived. Returns the duration in nanoseconds.
   std::uint64_t executed(const Session& session, const commands::Command& command, Arguments arguments,
                          std::uint64_t begin_ns, std::string_view reply);
-  // One that had waited is served: that takes no time of its own.
+  // Like `executed`, for a blocked command that is now served. No execution time is charged to it.
   void executed_later(const Session& session, const commands::Command& command, Arguments arguments,
                       std::string_view reply) {
     executed(session, command, arguments, host_.measure_ns(), reply);
   }
-  // The same for one inside a transaction or a script.
+  // Like `executed`, for a command inside a transaction or a script.
   void executed_inside(std::uint64_t session, const commands::Command& command, Arguments arguments,
                        std::uint64_t begin_ns, std::string_view reply);
-  // MONITOR's line. `session` is null where the client is another node's.
+  // Sends the command to MONITOR clients. `session` is null if the client is connected to another node.
   void show(const Session* session, std::uint64_t node, std::uint32_t db, const commands::Command& command,
             Arguments arguments);
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-// What the node's turns and its own commands ask of the clients as a whole.
+// Operations on all clients together, called by the node's event loop and by node-local commands.
 
 namespace redraft::replica {
 
@@ -35,7 +35,7 @@ Clients::Clients(Settings& settings, Host& host, Group& group, Peers& peers, loc
   state_.scripts().set_watcher(this);
 }
 
-// ---- Turns
+// ---- Called in each event loop iteration
 
 void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) {
   events_.attach_store();
@@ -92,8 +92,9 @@ void Clients::follow(bool led) {
   if (!led) return;
   unpause();
   if (cluster_enabled()) return;
-  // A plain or Sentinel client is told to look for the master anew by losing its connection, after its answers. One
-  // that gets notices, or listens to this node as its Sentinel, is told where that is.
+  // Closing the connection, after its pending replies, makes a plain or Sentinel client look for the master again. A
+  // client that receives maintenance notifications, or subscribes to this node as its Sentinel, is told the new address
+  // instead.
   sessions_.for_each([&](Session& session) {
     const bool asks_sentinel = session.subscribed() && session.subscriptions->channels.contains("+switch-master");
     const bool is_told = session.proxied || session.notices != Notices::kNone || asks_sentinel;
@@ -103,8 +104,8 @@ void Clients::follow(bool led) {
 
 void Clients::lead() {
   proxied_.term_began();
-  cancel_reads();      // follower rounds of before
-  cancel_fragments();  // of an earlier term, when one turn saw the loss of leadership and its return
+  cancel_reads();      // ReadIndex rounds begun as a follower
+  cancel_fragments();  // left from an earlier term, if leadership was lost and regained in one iteration
 }
 
 // Only an entry of this node's own term can serve its blocked clients. If it has applied its whole log, none has.
@@ -132,7 +133,8 @@ void Clients::answer_later(std::uint64_t session_id, const std::function<void(re
   resume(*session, Hold::kBlocked);
 }
 
-// What is in its output still goes out; what it waits for is withdrawn when the host has closed it.
+// Buffered output is still sent. A blocked command is withdrawn, and the remaining state is released when the host has
+// closed the connection.
 void Clients::kill(Session& session) {
   session.closing = true;
   blocked_.withdraw(session);
@@ -144,7 +146,8 @@ bool Clients::unblock(Session& session, bool with_error) {
     finish_read_wait(session, with_error);
     return true;
   }
-  // A blocking command whose entry is on its way will wait by the time this one's is applied, or have its element.
+  // A blocking command may still be in flight. By the time the unblock is applied, it has either blocked or been
+  // served.
   if (session.pending.empty() || !group_.leading()) return false;
   const Pending& last = session.pending.back();
   if (last.kind != Pending::Kind::kWrite || !last.may_wait) {

@@ -40,18 +40,20 @@
 
 namespace redraft::replica {
 
-// The clients that are connected to this node: from their bytes to permitted requests, to the group or to the node's
-// own commands, and back in the order of the requests. MULTI's queue, subscriptions, MONITOR and all waiting ends here.
-// Knows the group by its public functions, and neither the log nor disks.
+// The clients connected to this node. This class parses their input, checks permissions, passes each request to the
+// group or to a node-local handler, and returns the replies in request order. It also handles MULTI's queue,
+// subscriptions, MONITOR and every kind of waiting. It uses only the group's public functions and knows nothing of the
+// log or disks.
 class Clients final : public GroupClients, public commands::ScriptHost::Watcher {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  // All outlive this. `actions` is what node-local commands may ask for, `trouble` says why there is no leader.
+  // All references must outlive this object. `actions` is the interface for node-local commands, and `trouble` returns
+  // the reason why there is no leader.
   Clients(Settings& settings, Host& host, Group& group, Peers& peers, local::Actions& actions, Statistics& statistics,
           Timings& timings, const Self& self, const Time& now, std::function<std::string()> trouble);
 
-  // ---- For the host, requests.cc
+  // ---- Called by the host; in requests.cc
   [[nodiscard]] Session& connected(ClientAddress address);
   [[nodiscard]] std::span<char> input_space(Session& session, std::size_t suggested);
   void input(Session& session, std::size_t size);
@@ -60,36 +62,36 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   [[nodiscard]] bool admit_admin(const ClientAddress& address) const;
   void call_done(const ServerCallDone& done) { migrations_.call_done(done); }
 
-  // ---- For the node's turns, clients.cc
-  // The directory is loaded.
+  // ---- Called by the node in each event loop iteration; in clients.cc
+  // Called once the data directory is loaded.
   void start(std::span<const UserChange> user_changes, bool has_cluster);
-  // This node belongs to a cluster that others founded.
+  // Called when this node joins a cluster that another node bootstrapped.
   void join_cluster() { users_.join_cluster(); }
   [[nodiscard]] const local::Actions& actions() const { return actions_; }
-  // What was committed is applied: reads whose barrier that was.
+  // Called after committed entries were applied. Runs the reads whose barrier has now passed.
   void run_reads();
-  // Clients that waited for a leader go on, or are told that there is none.
+  // Resumes the clients that wait for a leader, or refuses their requests if they have waited too long.
   void release_parked(bool leader_is_known);
   void end_waits();
-  // All that a turn has to do while the directory loads.
+  // The only work of an event loop iteration while the data directory is loading.
   void serve_early();
-  // Large commands go on, as far as there is room.
+  // Proposes further fragments of large commands, as far as backpressure allows.
   void propose_fragments();
   void push_events();
-  // Another node leads, or none. `led`: this one did until now.
+  // Called when another node or no node is the leader. `led` is true if this node was the leader until now.
   void follow(bool led);
   void lead();
-  // This node was removed from its cluster.
+  // Called when this node has been removed from its cluster.
   void leave();
   void close_all();
-  // Monotonic; and whether something is to be done now.
+  // These return the monotonic time at which there is work next, and whether there is work now.
   [[nodiscard]] std::uint64_t next_step_us() const;
   [[nodiscard]] bool work_is_left() const {
     return !resumed_.empty() || events_.work_is_left() || config_sync_.work_is_left();
   }
 
-  // ---- For node-local commands, clients.cc
-  // Exactly one reply to a session that was held with Hold::kBlocked, which goes on.
+  // ---- Called by node-local commands; in clients.cc
+  // Writes exactly one reply to a session that was held with Hold::kBlocked, and resumes the session.
   void answer_later(std::uint64_t session, const std::function<void(resp::Writer&)>& write);
   void kill(Session& session);
   [[nodiscard]] bool unblock(Session& session, bool with_error);
@@ -102,29 +104,30 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   [[nodiscard]] bool awaits_snapshot() const {
     return !waiting_for_snapshot_.empty() || redis_replicas_.awaits_snapshot();
   }
-  // By the leader's log; answered when the entry is applied here, or in doubt when that takes too long.
+  // Logs a cluster-wide change, forwarding it to the leader if necessary. The client is answered when the entry is
+  // applied on this node, or gets -INDOUBT if that takes too long.
   void propose_or_forward(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] bool busy() const { return busy_; }
   [[nodiscard]] bool cluster_enabled() const;
   // On the leader: the replicas that count for min-replicas-to-write.
   [[nodiscard]] std::uint64_t good_replicas() const;
-  // This client's reads are answered by this node, whoever leads, at the leader's read index: after READONLY, and where
-  // no redirect tells plain clients of the leader.
+  // Returns true if this node serves the client's reads even as a follower, at the leader's read index. That is so
+  // after READONLY, and when cluster mode is off, because no redirect then tells clients where the leader is.
   [[nodiscard]] bool reads_here(const Session& session) const {
     return (session.readonly || (!session.proxied && !cluster_enabled())) && !group_.halted();
   }
 
-  // ---- For its parts: the requests of a connection
+  // ---- Called by the components of this class, to handle a connection's requests
   bool take_elsewhere(Session& session, const commands::Command& command, Arguments arguments);
   void redirect(Session& session, const commands::Command& command, Arguments arguments, resp::Writer& reply);
   void redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply);
   bool refuse_write(Session& session, const commands::Command& command);
   void take_read(Session& session, const commands::Command& command, Arguments arguments, bool tries = false);
-  // An entry of the node itself on behalf of a session, whose newest request it is.
+  // Logs an internal command on behalf of a session. It becomes the session's newest pending request.
   void propose_for(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments);
   void log_again(Session& session, const CommandHeader& header, Arguments arguments);
-  // The reply to the write at the session's front is written. `index`: where the newest one that is applied took
-  // effect.
+  // Called after the reply to the session's oldest pending write was written. `index` is the log index at which the
+  // session's newest applied write took effect.
   void answered_write(Session& session, std::uint64_t index);
   // Writes the replies that are due at the front of the session, in the order of its requests.
   void drain(Session& session);
@@ -133,7 +136,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   void close_after_replies(Session& session);
   void close_now(Session& session);
   [[nodiscard]] std::uint64_t connection_of(const Session& session) const;
-  // The client that the log names so, if it is connected here.
+  // Returns the session with this identity in the log, or null if the client is not connected to this node.
   [[nodiscard]] Session* find(const Caller& caller);
 
   [[nodiscard]] Sessions& sessions() { return sessions_; }
@@ -216,7 +219,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
     Pieces pieces;
     commands::MemoryDemand demand = {};
   };
-  // Sent to the leader, since this node was none.
+  // A change that was forwarded to the leader because this node is a follower.
   struct Forwarded {
     std::uint64_t session = 0;
     std::uint64_t number = 0;
@@ -225,28 +228,29 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   struct Pause {
     local::PauseMode mode = local::PauseMode::kNone;
     std::uint64_t until_ms = 0;
-    std::set<SessionId> sessions;  // whom it holds
+    std::set<SessionId> sessions;  // the sessions that the pause holds
   };
-  // The command that is applied, from `open` to `close`.
+  // The state of the command being applied, from `open` to `close`.
   struct Serving {
-    std::span<const SessionId> writers;  // of it and those behind it in its entry, where that is this node's own
-    Session* session = nullptr;          // who gets the reply
-    bool gone = false;                   // the connection is closed
-    std::size_t begin = 0;               // of the reply in its output
+    // The clients of the entry's remaining commands, if the entry is this node's own.
+    std::span<const SessionId> writers;
+    Session* session = nullptr;  // the session that gets the reply
+    bool gone = false;           // the client's connection is closed
+    std::size_t begin = 0;       // offset of the reply in the session's output
     std::uint64_t began_ns = 0;
-    std::string unread;  // replies for nobody
+    std::string unread;  // buffer for replies that no client reads
     resp::Writer nobody{unread, resp::Writer::Protocol::kResp2};
   };
 
-  // The command that runs for a client here, applied or read.
+  // The command that is running for a client of this node, either at apply or as a read.
   struct Running {
-    std::uint64_t session = 0;          // 0: none, or another node's
-    bool caching = false;               // CLIENT CACHING came before it
-    std::uint64_t queued_began_ns = 0;  // the one of a transaction that runs
-    std::uint64_t called_began_ns = 0;  // the one that a script has called
+    std::uint64_t session = 0;          // 0 if no command runs, or its client is on another node
+    bool caching = false;               // CLIENT CACHING preceded the command
+    std::uint64_t queued_began_ns = 0;  // start time of the transaction's running command
+    std::uint64_t called_began_ns = 0;  // start time of the command that a script has called
   };
 
-  // In place of an id that was not taken: what it was for must not run without it.
+  // Stands in for a CLIENT ONCE id that was rejected, so that the command it was meant for does not run without it.
   static constexpr std::string_view kIdRefused = "refused";
   static constexpr std::string_view kUnderNoId = "ERR The id before this command was not taken, so it has not run";
   static constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset in memory";
@@ -295,12 +299,12 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   [[nodiscard]] bool too_few_replicas(const Session& session) const;
 
   // memory_admission.cc
-  // The error for a write that no amount of eviction would make fit; empty for any other.
+  // Returns the error for a write that no amount of eviction would make fit, and otherwise an empty string.
   [[nodiscard]] std::string_view size_error(const commands::MemoryDemand& demand, std::size_t encoded_bytes) const;
   // Holds the session if the write must wait, and answers it if it is refused.
   [[nodiscard]] Group::Admission admit_write(Session& session, const commands::Command& command, Arguments arguments,
                                              const commands::MemoryDemand& demand);
-  // For the session's write that was logged last.
+  // Reserves memory for the session's most recently logged write.
   void reserve_memory(const Session& session, const commands::MemoryDemand& demand);
   void release_awaiting_memory();
 
@@ -315,7 +319,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   // For a read with an id whose barrier has passed. Returns false if no earlier attempt decides the reply.
   [[nodiscard]] bool answer_as_retry(Session& session, const Pending& head, std::string_view id_text);
   void note_proposed(std::string_view id_text);
-  // The arguments with the session's id behind them, in `with_id`.
+  // Returns the arguments with the session's id appended. They are stored in `with_id`.
   static Arguments add_id(const Session& session, Pending& pending, CommandHeader& header, Arguments arguments,
                           std::vector<std::string_view>& with_id);
 
@@ -328,13 +332,14 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   bool queue(Session& session, const commands::Command& command, Arguments arguments);
   bool take_exec(Session& session, const commands::Command& command);
   void forget_transaction(Session& session);
-  // What is to be queued in the command's place; empty when it stays as it is, and answers in its turn on this node.
+  // Returns the cluster-wide change to queue in place of the command. The result is empty if the command is queued
+  // unchanged and runs on this node when EXEC reaches it.
   [[nodiscard]] std::vector<std::string> change_for_all(Session& session, const commands::Command& command,
                                                         Arguments arguments);
 
   // writing.cc
   std::uint64_t log(const CommandHeader& header, Arguments arguments, Session* writer);
-  // A client's, of any size, which is its newest request from now on.
+  // Logs a client's write of any size. It becomes the session's newest pending request.
   void log_for(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments);
   void add_write(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments) noexcept;
   void keep_arguments(Session& session, Pending& pending, const CommandHeader& header, Arguments arguments);
@@ -377,7 +382,7 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
                                   std::vector<std::string_view>& replaced);
   void tell_script_log();
   bool move_to_log(Session& session, Pending& head, Arguments arguments, const Once& once);
-  // Why the command may not run beside the script under way, as an error line; empty when it may.
+  // Returns the error if the command may not run while a script is busy, and otherwise an empty string.
   [[nodiscard]] std::string_view busy_error(const Session& session, const commands::Command& command) const;
 
   // replying.cc
@@ -421,22 +426,23 @@ class Clients final : public GroupClients, public commands::ScriptHost::Watcher 
   DumpFile dump_file_;
   ProposedIds proposed_ids_;
 
-  // Sessions that wait for something other than their own log entries.
-  std::multimap<std::uint64_t, SessionId> parked_;  // waiting for a leader, by when they are refused
-  std::optional<std::uint64_t> leader_lost_us_;     // since when this node has known no leader
+  // The following queues hold sessions that wait for something other than their own log entries.
+  // The sessions in parked_ wait for a leader, and are keyed by the time at which they are refused.
+  std::multimap<std::uint64_t, SessionId> parked_;
+  std::optional<std::uint64_t> leader_lost_us_;  // since when this node has known no leader
   std::deque<Parked> early_;
   std::deque<std::uint64_t> back_pressured_;
   std::deque<SessionId> awaiting_memory_;
   std::deque<std::uint64_t> resumed_;
   std::deque<InPieces> fragmenting_;
-  std::deque<Forwarded> forwarded_;  // the oldest first
+  std::deque<Forwarded> forwarded_;  // oldest first
   std::vector<std::uint64_t> waiting_for_snapshot_;
   Pause pause_;
 
   Serving serving_;
   Running running_;
-  std::vector<std::pair<LogLevel, std::string>> script_log_;  // what the script that runs as a read has to say
-  bool leaving_ = false;                                      // this node ends, and with it all connections
+  std::vector<std::pair<LogLevel, std::string>> script_log_;  // log lines of the script that is running as a read
+  bool leaving_ = false;                                      // this node is shutting down and closing all connections
   bool busy_ = false;                                         // inside Host::serve_busy_clients
   std::vector<std::string_view> lookahead_arguments_;
   std::deque<std::vector<std::string_view>> read_commands_;

@@ -52,7 +52,7 @@ std::string CommandNames::unknown(Arguments arguments) const {
     commands::Unknown::append_error(arguments, line);
     return line;
   }
-  // A name that was taken away is that of a command elsewhere, perhaps with subcommands: its text must not tell so.
+  // A removed name is still in the command table, perhaps with subcommands. The error must not reveal that.
   std::vector<std::string_view> nameless(arguments.begin(), arguments.end());
   nameless.front() = {};
   commands::Unknown::append_error(nameless, line);

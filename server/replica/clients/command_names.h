@@ -13,30 +13,33 @@
 
 namespace redraft::replica {
 
-// By which names this node's clients call commands: redis.conf's rename-command. Log, scripts and ACL rules know them
-// by their own names.
+// Maps the command names that this node's clients use to the real ones, following rename-command in redis.conf. The
+// log, scripts and ACL rules always use the real names.
 class CommandNames {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  // The lines of a file, in order: a new name, or none, takes the place of a name. Errors are Redis's words.
+  // Builds the mapping from the rename-command lines, in order. Each line replaces a name with a new one, or removes
+  // it. Errors use Redis's wording.
   [[nodiscard]] static Result<CommandNames> of(std::span<const std::pair<std::string, std::string>> renamed);
 
-  // The command that a client means, or nullptr. `arguments` begin with its own name then; `storage` may hold them.
+  // Returns the command that a client means, or nullptr. On success `arguments` start with the command's real name, and
+  // may point into `storage`.
   [[nodiscard]] const commands::Command* find(Arguments& arguments, std::vector<std::string_view>& storage) const {
     return renamed_.empty() ? commands::find_command(arguments) : find_renamed(arguments, storage);
   }
-  // What a client is told whose command was not found, or lacks its subcommand.
+  // Returns the error for a command that was not found or lacks its subcommand.
   [[nodiscard]] std::string unknown(Arguments arguments) const;
 
  private:
   [[nodiscard]] Status rename(const std::string& name, const std::string& new_name);
   [[nodiscard]] const commands::Command* find_renamed(Arguments& arguments,
                                                       std::vector<std::string_view>& storage) const;
-  // Empty: no command has that name here.
+  // Returns the real name for `name`, or an empty string if no command has that name on this node.
   [[nodiscard]] std::string own_name(const std::string& name) const;
 
-  std::map<std::string, std::string, std::less<>> renamed_;  // in lower case: what clients say, what it means
+  // From the client's name to the real name, both in lower case.
+  std::map<std::string, std::string, std::less<>> renamed_;
 };
 
 }  // namespace redraft::replica

@@ -10,7 +10,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kPieceSize = std::uint64_t{4} << 20;
-constexpr std::uint64_t kRetry_s = 5;  // as Redis's CONFIG_BGSAVE_RETRY_DELAY
+constexpr std::uint64_t kRetry_s = 5;  // the same as Redis's CONFIG_BGSAVE_RETRY_DELAY
 
 }  // namespace
 

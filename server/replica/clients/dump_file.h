@@ -11,17 +11,18 @@ namespace redraft::replica {
 class Group;
 struct BulkDone;
 
-// The RDB file that Redis's `save` asks for, made of each snapshot where somebody has set that directive: `dbfilename`
-// in `dir`. It is for other programs; this node never reads it.
+// Writes the RDB file that Redis's `save` directive asks for. If that directive is set, each snapshot is converted to
+// `dbfilename` in `dir`. The file is for other programs; this node never reads it.
 class DumpFile {
  public:
-  // All outlive this.
+  // All arguments must outlive this object.
   DumpFile(Group& group, Host& host, const Settings& settings, Statistics& statistics, const Time& now)
       : group_(group), host_(host), settings_(settings), statistics_(statistics), now_(now) {}
 
   // Takes a snapshot when a save point is due.
   void turn();
-  // A snapshot is there. False if no file is wanted; else `Group::saved` follows.
+  // Called when a snapshot is complete. Returns false if no RDB file is wanted; otherwise a call of `Group::saved`
+  // follows.
   [[nodiscard]] bool begin();
   void written(const BulkDone& done);
 
@@ -34,8 +35,8 @@ class DumpFile {
   const Settings& settings_;
   Statistics& statistics_;
   const Time& now_;
-  std::uint64_t snapshot_ = 0;  // that is being written down; 0: none
-  std::uint64_t next_ = 0;      // was taken meanwhile
+  std::uint64_t snapshot_ = 0;  // index of the snapshot being converted; 0 if none
+  std::uint64_t next_ = 0;      // index of a snapshot that was taken during the conversion
   std::uint64_t tried_s_ = 0;
 };
 

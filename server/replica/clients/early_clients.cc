@@ -3,13 +3,15 @@
 #include "server/commands/letter_case.h"
 #include "server/replica/clients/clients.h"
 
-// Clients that come before this node knows its users. Redis serves what sets a connection up while it loads, and
-// libraries fail all that they have queued when that is refused. So such a command waits a moment, once a connection.
+// Handles clients that connect before this node knows its users. Redis serves connection setup commands while it loads,
+// and client libraries fail all their queued commands if one of these is refused. So such a command waits briefly, once
+// per connection.
 
 namespace redraft::replica {
 namespace {
 
-// It tells a stranger no more than the error would. Libraries ask again until it says otherwise.
+// This reply reveals no more to an unauthenticated client than the LOADING error would. Libraries poll until it
+// changes.
 constexpr std::string_view kLoadingInfo = "# Persistence\r\nloading:1\r\n";
 
 bool asks_whether_loading(const commands::Command& command, Clients::Arguments arguments) {
@@ -27,7 +29,7 @@ bool Clients::take_early(Session& session, const commands::Command& command, Arg
     return true;
   }
   refuse(session, &command, kLoadingError);
-  // Some libraries overlook the error, and would go on in database 0.
+  // Close the connection, because some libraries ignore the error and would continue in database 0.
   if (command.id == commands::CommandId::kSelect) close_after_replies(session);
   return true;
 }

@@ -8,11 +8,12 @@
 namespace redraft::replica {
 namespace {
 
-// Every node says once a second that it is there.
+// Every node sends its status once a second.
 constexpr std::uint64_t kHeardWithin_us = 3'000'000;
-// Past so many bytes on their way to a node a message is not sent there; that node notices by its number.
+// A published message is not relayed to a node that has more than this many bytes unsent. That node detects the gap
+// from the sequence numbers.
 constexpr std::size_t kRelayUnsentMax = std::size_t{64} << 20;
-// Past so many that have come and wait, this node cannot keep up with the one that publishes.
+// If more than this many relayed bytes are waiting, this node cannot keep up with the publishing node.
 constexpr std::size_t kRelayedMax = std::size_t{64} << 20;
 
 }  // namespace
@@ -96,8 +97,8 @@ void Events::heard(std::uint64_t node) {
   peers_heard_us_[node] = now_.monotonic_us;
 }
 
-// A majority was heard of late, this node included: then nothing happens that it will not hear of, for whoever is not
-// heard now is asked what was missed when the link is back.
+// Returns true if a majority, including this node, was heard from recently. No message is then lost unnoticed, because
+// each unreachable node is asked what was missed when its link comes back.
 bool Events::in_touch() const {
   if (group_.raft() == nullptr) return true;
   std::size_t heard = 1;
@@ -124,7 +125,7 @@ void Events::notice_lost_touch() {
 
 // ---- Keyspace events
 
-// The store tells of keys that go and, only where somebody wants to know, of those that change or are missed.
+// The store always reports expired keys. It reports changes and misses only while a client or setting needs them.
 void Events::attach_store() {
   group_.state().store()->on_expired([this](std::uint32_t db, std::string_view name) {
     ++statistics_.expired_keys;
@@ -174,7 +175,7 @@ void Events::key_changed(std::uint32_t, std::string_view name) {
   clients_.tracking().changed(name, clients_.executing());
 }
 
-// FLUSHALL says it once for every database.
+// FLUSHALL calls this once per database, but clients need only one invalidation.
 void Events::database_changed(std::uint32_t) {
   if (told_to_forget_) return;
   told_to_forget_ = true;
@@ -188,7 +189,7 @@ void Events::forget_tracked() {
 void Events::remember_read(Session& session, const commands::Command& command,
                            std::span<const std::string_view> arguments, bool caching) {
   const TrackingState& state = *session.tracking;
-  // Of a script what it reads counts, not what it was given.
+  // For a script, the keys that it actually reads are tracked, not the keys that it declares.
   if (state.broadcast || !command.is(commands::kReadonly) || commands::is_script_call(command)) return;
   if ((state.opt_in && !caching) || (state.opt_out && caching)) return;
   std::vector<std::uint32_t> positions;

@@ -22,7 +22,7 @@ bool Clients::take_once(Session& session, const Command& command, Arguments argu
     if (!queue(session, command, arguments)) return false;
     if (session.transaction.aborted && !group_.leading()) return true;
   } else {
-    // A cluster client follows this redirect and that of the next command together.
+    // A cluster client follows this redirect together with that of the next command.
     if (!group_.leading()) {
       const bool taken = take_elsewhere(session, command, arguments);
       if (taken) set_id(session, kIdRefused);

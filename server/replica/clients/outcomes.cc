@@ -5,15 +5,15 @@
 #include "server/replica/slice.h"
 #include "server/store/slot.h"
 
-// What a client is told when its command did not simply run here: redirects, the park time without a leader, writes
-// whose entry was lost or is uncertain, waits that end (redis-semantics, "Who answers what" and "Outcomes").
+// The replies for commands that did not simply run on this node: redirects, waiting for a leader, writes whose entry
+// was lost or is in doubt, and blocked commands that end (redis-semantics, "Who answers what" and "Outcomes").
 
 namespace redraft::replica {
 
 using commands::Command;
 
-// Not the leader. True when answered; false when the request stays in the buffer until there is a leader or the park
-// time is over.
+// Handles a request on a node that is not the leader. Returns true if the request was answered, and false if it stays
+// in the input buffer until there is a leader or leaderless-wait has passed.
 bool Clients::take_elsewhere(Session& session, const Command& command, Arguments arguments) {
   const bool nobody_serves = (!group_.leader_known() && !group_.leading()) || config_sync_.withholds_data();
   if (!group_.removed() && nobody_serves && !session.redirected && wait_for_leader(session)) return false;
@@ -25,7 +25,7 @@ bool Clients::take_elsewhere(Session& session, const Command& command, Arguments
   return true;
 }
 
-// Only for a command that certainly did not run and will not: clients send it again when they read this.
+// Use this only for a command that definitely did not run and never will, because clients resend a redirected command.
 void Clients::redirect(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
   if (session.proxied && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
   if (group_.removed())
@@ -47,7 +47,7 @@ void Clients::redirect(Session& session, const Command& command, Arguments argum
     const std::string& type = *settings_.find("cluster-preferred-endpoint-type");
     if (type == "ip" || session.proxied) return address.host;
     const raft::Member* member = group_.raft()->configuration().find(group_.raft()->leader());
-    if (type != "hostname") return {};  // the client is to use the host that it asked
+    if (type != "hostname") return {};  // an empty host tells the client to use the host it is connected to
     return member == nullptr || member->hostname.empty() ? "?" : member->hostname;
   };
   const std::optional<MemberAddress> leader = group_.leader_address();
@@ -63,7 +63,7 @@ void Clients::redirect(Session& session, const Command& command, Arguments argum
   reply.error("MOVED " + std::to_string(slot) + " " + endpoint(*leader) + ":" + std::to_string(port));
 }
 
-// Every writer gets its answer in its turn.
+// Each writer gets its reply in the order of its requests.
 void Clients::batch_lost(const Batch& batch, Outcome outcome) {
   Result<Payload> payload = read_payload(batch.payload.view());
   ensure(payload.ok(), "a batch of this node has a payload");
@@ -76,14 +76,14 @@ void Clients::batch_lost(const Batch& batch, Outcome outcome) {
   for (const SessionId id : batch.readers) {
     Session* session = sessions_.find(id);
     if (session == nullptr) continue;
-    // Only at the front a read finds that it needs an entry.
+    // A read only discovers that it needs an entry once it is at the front of the queue.
     const bool waits = !session->pending.empty() && session->pending.front().kind == Pending::Kind::kRead;
     if (waits && session->pending.front().batch == batch.number) session->pending.front().cancelled = true;
     drain(*session);
   }
 }
 
-// A connection's requests are pending in the order of their numbers.
+// Uses binary search: a connection's pending requests are sorted by number.
 std::size_t Clients::place_of(const Session& session, std::uint64_t number) {
   std::size_t begin = 0;
   std::size_t end = session.pending.size();
@@ -95,7 +95,7 @@ std::size_t Clients::place_of(const Session& session, std::uint64_t number) {
 }
 
 void Clients::lose_write(Session& session, const CommandHeader& header, Arguments arguments, Outcome outcome) {
-  // Reads that came before it were not answered either, unless their round was passed already.
+  // Earlier reads are cancelled too. Any read whose ReadIndex round had passed has been answered already.
   while (!session.pending.empty() && session.pending.front().kind != Pending::Kind::kWrite) {
     session.pending.front().cancelled = true;
     if (read_awaits_write(session)) break;
@@ -104,7 +104,8 @@ void Clients::lose_write(Session& session, const CommandHeader& header, Argument
   const std::size_t place = place_of(session, header.number);
   if (place == session.pending.size()) return;
   Pending* const lost = &session.pending[place];
-  if (lost->kind != Pending::Kind::kWrite || lost->number != header.number) return;  // a fragment, answered once
+  // A fragmented command is answered only once.
+  if (lost->kind != Pending::Kind::kWrite || lost->number != header.number) return;
   cancel_readers(session, place);
   ++statistics_.lost_writes;
   const bool whole = header.id != commands::CommandId::kTransaction && header.id != commands::CommandId::kFragment;
@@ -125,7 +126,7 @@ void Clients::lose_write(Session& session, const CommandHeader& header, Argument
     answered_write(session, session.last_write_index);
     return;
   }
-  // Older writes of the connection are still in flight: the answer waits for its turn (pitfall H1).
+  // Older writes of the connection are still in flight, so this reply is queued after theirs (pitfall H1).
   lost->offset = session.arena.size();
   resp::Writer writer(session.arena, session.writer().protocol());
   say(writer);
@@ -135,7 +136,8 @@ void Clients::lose_write(Session& session, const CommandHeader& header, Argument
   if (session.proxied) drain(session);
 }
 
-// The reads whose barrier was the batch of this write. They come right behind it, or behind a later one of the batch.
+// Cancels the reads whose barrier was this write's batch. They directly follow this write or a later write of that
+// batch.
 void Clients::cancel_readers(Session& session, std::size_t write) {
   const std::uint64_t batch = session.pending[write].batch;
   for (std::size_t place = write + 1; place < session.pending.size(); ++place) {

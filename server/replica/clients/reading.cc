@@ -9,23 +9,23 @@
 #include "server/replica/slice.h"
 #include "server/replica/state/lookahead.h"
 
-// Reads behind their barrier (ReadIndex, thesis 6.4, or a lease, 6.4.1), and the order of a connection's replies.
+// Runs reads after their barrier (ReadIndex, thesis 6.4, or a lease, 6.4.1), and keeps a connection's replies in order.
 
 namespace redraft::replica {
 
 namespace {
 
-// A megabyte of input asks for tens of thousands of values at once; so many replies are written between two pumps.
+// A megabyte of input can request tens of thousands of values. Yield to Raft after this many replies or bytes.
 constexpr std::size_t kReadsPerPump = 128;
 constexpr std::size_t kBytesPerPump = std::size_t{1} << 20;
 
-// What a connection keeps of its largest pipeline.
+// The most buffer capacity that a connection keeps after a large pipeline.
 constexpr std::size_t kArenaKept = std::size_t{64} << 10;
 constexpr std::size_t kPendingKept = 1024;  // requests
 
 }  // namespace
 
-// As many as the turn has time for.
+// Serves the reads whose round has passed, until the time slice is over.
 void Clients::pass_read_rounds() {
   const Slice slice(host_);
   std::size_t prefetched = 0;
@@ -42,12 +42,12 @@ void Clients::pass_read_rounds() {
   }
 }
 
-// For the reads that the first of these sessions wait for; returns for how many sessions.
+// Prefetches the keys of the pending reads of the first few sessions. Returns the number of sessions covered.
 std::size_t Clients::prefetch_reads(std::span<const SessionId> sessions) {
   KeyGroup group;
   CommandHeader header;
   std::size_t seen = 0;
-  std::size_t looked_at = 0;  // many name no key
+  std::size_t looked_at = 0;  // bounds the scan, since many reads have no key
   for (; seen < sessions.size() && !group.full() && looked_at < kReadsPerPump; ++seen) {
     Session* const session = sessions_.find(sessions[seen]);
     if (session == nullptr) continue;
@@ -63,8 +63,8 @@ std::size_t Clients::prefetch_reads(std::span<const SessionId> sessions) {
   return seen;
 }
 
-// Leadership is gone: what waited for a round certainly has not been answered, so it is redirected in its turn. A
-// session is listed once for each of its reads, and looked through once.
+// Called when leadership changes. Reads that waited for a ReadIndex round have not been answered, so each is redirected
+// in request order. A session is listed once per read but scanned only once.
 void Clients::cancel_reads() {
   const std::uint64_t passed = group_.reads().passed();
   std::set<SessionId> cancelled;
@@ -117,14 +117,17 @@ bool Clients::read_awaits_write(const Session& session) {
   return session.proxied && session.writes_pending > 0 && session.pending.front().kind == Pending::Kind::kRead;
 }
 
-// Runs the read at the session's front. False when it waits: for a stream to change (waiting_reads.cc), or because it
-// met a key whose deadline lies between the last applied clock and the leader's. An expiry that a client saw must be
-// committed, so such a read waits for an entry that carries that clock.
+// Runs the read at the front of the session's queue. Returns false if the read has to wait, either for a stream to
+// change (waiting_reads.cc) or because it met a key whose expiry time lies between the last applied clock and the
+// leader's. An expiry that a client has seen must be committed, so such a read waits for an entry that carries the
+// leader's clock.
 bool Clients::run_read(Session& session) {
   Pending& head = session.pending.front();
-  // What only reads is left out for a client that is gone; WATCH and MIGRATE do more.
+  // Skip pure reads for a client that can no longer be written to. WATCH and MIGRATE have side effects, so they still
+  // run.
   if (session.deaf && head.command->is(commands::kReadonly)) return true;
-  // A pump inside a long read never runs another one, but a read inside apply may: one vector for each depth, kept.
+  // A yield inside a long read never runs another read, but a read inside apply may. Reuse one vector per nesting
+  // depth.
   if (read_depth_ == read_commands_.size()) read_commands_.emplace_back();
   std::vector<std::string_view>& arguments = read_commands_[read_depth_++];
   CommandReader reader(std::string_view(session.arena).substr(head.offset, head.size));
@@ -191,14 +194,14 @@ bool Clients::execute_read(Session& session, Pending& head, Arguments arguments,
   state_.store()->access_clock().set_touching(!session.no_touch);
   Monitors::Held lines(monitors_);
   try {
-    const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);  // also between two commands of an entry
+    const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);  // also applies between two commands of an entry
     if (head.command->id == commands::CommandId::kExec) {
       state_.run_transaction(context);
       if (!state_.scripts().wants_log()) session.db = context.db;
     } else if (!refuse_read(session, head, arguments)) {
       commands::execute(context);
     }
-  } catch (const std::exception& error) {  // nothing has changed but this reply
+  } catch (const std::exception& error) {  // a read has changed nothing except this reply
     session.writer().rollback(start);
     session.writer().error(std::string("ERR ") + error.what());
   }
@@ -234,7 +237,7 @@ bool Clients::execute_read(Session& session, Pending& head, Arguments arguments,
   return true;
 }
 
-// Check the lease again after the read ran (pitfall C4). If it has ended, a quorum is asked.
+// Checks the lease again after the read has run (pitfall C4). If it has expired, the caller asks a quorum instead.
 bool Clients::still_leads(const Pending& read) const {
   if (read.batch != 0 || read.round <= group_.reads().passed_by_quorum()) return true;
   return group_.raft()->lease_holds(host_.monotonic_us());

@@ -14,7 +14,8 @@
 namespace redraft::replica {
 namespace {
 
-constexpr std::size_t kUnreadMax = std::size_t{512} << 10;  // of a replica, before it gets more
+// Pause the stream to a replica while this many bytes are unsent.
+constexpr std::size_t kUnreadMax = std::size_t{512} << 10;
 constexpr std::size_t kPieceOfDump = std::size_t{256} << 10;
 constexpr std::uint64_t kRejoinRound_us = 100'000;
 constexpr std::uint64_t kConfirmWaitMin_us = 5'000'000;
@@ -22,7 +23,7 @@ constexpr std::uint64_t kSecond_us = 1'000'000;
 
 }  // namespace
 
-// ---- What they say
+// ---- Commands from replicas
 
 void RedisReplicas::configure(Session& session, std::span<const std::string_view> options, resp::Writer& reply) {
   if (options.size() % 2 != 0) return reply.error("ERR syntax error");
@@ -66,9 +67,9 @@ void RedisReplicas::configure(Session& session, std::span<const std::string_view
 
 void RedisReplicas::sync(Session& session, std::optional<local::StreamPosition> has, resp::Writer& reply) {
   Replica& replica = replicas_[session.id()];
-  if (replica.stage != Stage::kGreeting) return;  // as Redis: it is one already
+  if (replica.stage != Stage::kGreeting) return;  // as in Redis, ignore SYNC from a client that is already a replica
   if (group_.raft() == nullptr) return reply.error("NOMASTERLINK Can't SYNC while this node has no cluster");
-  // It stays whoever leads, and however much it has not read.
+  // The connection survives leader changes, and is not evicted however much output it has not read.
   session.readonly = session.no_evict = true;
   replica.session = &session;
   replica.resumes = has.has_value();
@@ -95,7 +96,7 @@ void RedisReplicas::closed(const Session& session) {
   replicas_.erase(found);
 }
 
-// ---- The dump
+// ---- The RDB file
 
 // A dump is a linearizable read of everything, in every read-mode: it replaces a backup, or all data of a replica. The
 // request waits for as long as this node is catching up, and is refused when the node makes no progress.
@@ -129,7 +130,7 @@ bool RedisReplicas::awaits_snapshot() const {
   });
 }
 
-// One for all who wait. What is applied from here on is in the stream.
+// Starts one snapshot for all waiting replicas. Entries applied from now on go into the stream.
 void RedisReplicas::begin_snapshot() {
   const bool wanted =
       std::ranges::any_of(replicas_, [](const auto& one) { return one.second.stage == Stage::kWaiting; });
@@ -189,7 +190,7 @@ void RedisReplicas::dumped(const BulkDone& done) {
   if (done.last) end_dump(replica);
 }
 
-// Behind a mark nothing may follow until the other has found it.
+// After an end marker, nothing more may be sent until the replica has acknowledged the file.
 void RedisReplicas::end_dump(Replica& replica) {
   if (replica.takes_pieces) {
     replica.stage = Stage::kGreeting;
@@ -216,7 +217,7 @@ void RedisReplicas::turn() {
   if (now_.monotonic_us >= last_second_us_ + kSecond_us) each_second();
   for (auto& [id, replica] : replicas_) {
     go_on(replica);
-    // Checked in every turn: within one second, clients can write many times the limit.
+    // Checked in every event loop iteration: within one second, clients can write many times the limit.
     if (too_slow(replica)) cut_off(replica, "it is behind by more than client-output-buffer-limit allows");
   }
 }
@@ -251,7 +252,7 @@ void RedisReplicas::write(Replica& replica, std::string_view bytes) {
   clients_.output().report(*replica.session);
 }
 
-// Pings, who is silent, and how much stays of the stream.
+// Sends pings, disconnects silent replicas, and trims the backlog.
 void RedisReplicas::each_second() {
   last_second_us_ = now_.monotonic_us;
   if (effects_.watching() && now_.monotonic_us >= last_ping_us_ + number("repl-ping-replica-period") * kSecond_us) {
@@ -260,7 +261,7 @@ void RedisReplicas::each_second() {
   }
   for (auto& [id, replica] : replicas_) {
     const bool waits = replica.stage >= Stage::kConfirming && replica.stage <= Stage::kMeasured;
-    if (waits) write(replica, replica.takes_pieces ? "+\r\n" : "\n");  // it is not forgotten
+    if (waits) write(replica, replica.takes_pieces ? "+\r\n" : "\n");  // keepalive
     const bool silent =
         replica.stage == Stage::kOnline && now_.monotonic_us > replica.heard_us + number("repl-timeout") * kSecond_us;
     if (silent) cut_off(replica, "it says nothing any more");
@@ -289,14 +290,14 @@ void RedisReplicas::cut_off(const Replica& replica, std::string_view why) {
   if (replica.takes_pieces) {
     replica.session->writer().error("ERR " + std::string(why));
   } else {
-    replica.session->deaf = true;  // it may never read what is on its way
+    replica.session->deaf = true;  // discard its output, since it may never read it
   }
   clients_.output().report(*replica.session);
   clients_.kill(*replica.session);
 }
 
-// As much as its slowest reader needs, and `repl-backlog-size` for those that come back. Without any for so long, or if
-// there never was one that could come back, the stream ends.
+// Keeps as much backlog as the slowest replica needs, and `repl-backlog-size` for replicas that reconnect. The stream
+// ends after `repl-backlog-ttl` without a replica, or at once if no replica that could reconnect was ever online.
 void RedisReplicas::shorten_backlog() {
   std::uint64_t needed = backlog_.end();
   bool read = false;
@@ -314,14 +315,14 @@ void RedisReplicas::shorten_backlog() {
   backlog_ = {};
 }
 
-// A dump has taken the place of the data (REPLICAOF).
+// Called when a full resync from the source of REPLICAOF has replaced the data.
 void RedisReplicas::end_stream() {
   for (const auto& [id, replica] : replicas_) {
     if (replica.stage > Stage::kWaiting && !replica.dump_only) cut_off(replica, "this node has taken over a dump");
   }
 }
 
-// The next full copy begins another stream.
+// The next full resync starts a stream with a new replication id.
 void RedisReplicas::state_replaced() {
   for (const auto& [id, replica] : replicas_) {
     if (replica.stage > Stage::kWaiting) cut_off(replica, "this node has taken over a snapshot");
@@ -334,7 +335,7 @@ std::uint64_t RedisReplicas::number(std::string_view setting) const {
   return resp::parse_uint64(*settings_.find(setting)).value_or(0);
 }
 
-// 40 hex digits.
+// Returns 40 random hexadecimal digits.
 std::string RedisReplicas::random_name() {
   std::array<char, 20> bytes{};
   host_.random_bytes(bytes);

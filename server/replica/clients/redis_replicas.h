@@ -22,19 +22,19 @@ class Clients;
 class Group;
 struct BulkDone;
 
-// Redis servers that copy this node by Redis's own protocol (redis.io/docs/management/replication), and whoever wants a
-// dump alone, as `redis-cli --rdb`. Each gets the state at one index as an RDB file, made of a snapshot while it is
-// read, then what every later entry does. One that is too slow is cut off: nobody waits for it, and nothing but the
-// stream's newest bytes is kept for it.
+// Serves Redis servers that replicate from this node with Redis's own protocol (redis.io/docs/management/replication),
+// and clients that only want an RDB file, such as `redis-cli --rdb`. Each gets the state at one index as an RDB file,
+// which is converted from a snapshot while it is sent, and then the effects of every later entry. A replica that is too
+// slow is disconnected: the node never waits for it, and keeps only the newest bytes of the stream for it.
 class RedisReplicas {
  public:
-  // All outlive this.
+  // All arguments must outlive this object.
   RedisReplicas(Clients& clients, Group& group, Host& host, const Settings& settings, const Time& now)
       : clients_(clients), group_(group), host_(host), settings_(settings), now_(now) {}
 
-  // REPLCONF's names and values. No answer to an ACK.
+  // Handles REPLCONF; `options` holds its names and values. An ACK gets no reply.
   void configure(Session& session, std::span<const std::string_view> options, resp::Writer& reply);
-  // SYNC; PSYNC with the stream and the offset that the other has.
+  // Handles SYNC and PSYNC. For PSYNC, `has` is the replication id and offset that the replica has reached.
   void sync(Session& session, std::optional<local::StreamPosition> has, resp::Writer& reply);
   void closed(const Session& session);
 
@@ -43,7 +43,7 @@ class RedisReplicas {
   [[nodiscard]] bool busy() const;
   void snapshot_over(bool failed);
   void dumped(const BulkDone& done);
-  // By a snapshot from a leader: the stream has a gap.
+  // Called when a snapshot from the leader has replaced the state, which leaves a gap in the stream.
   void state_replaced();
 
   [[nodiscard]] commands::Effects* effects() { return effects_.watching() ? &effects_ : nullptr; }
@@ -53,33 +53,35 @@ class RedisReplicas {
   enum class Stage : std::uint8_t {
     kGreeting,    // has sent REPLCONF
     kConfirming,  // waits until this node has applied everything that was acknowledged before the request
-    kWaiting,     // for a snapshot to begin
-    kSnapshot,    // which is being taken
-    kMeasured,    // the dump's size has to be known first
+    kWaiting,     // waits for a snapshot to begin
+    kSnapshot,    // waits for the snapshot that is being taken
+    kMeasured,    // the size of the RDB file is being computed, because it must be sent first
     kDump,
-    kLoading,  // has all of it, and has not said so
+    kLoading,  // has received the whole RDB file but has not acknowledged it yet
     kOnline,
   };
   struct Replica {
     Session* session = nullptr;
     Stage stage = Stage::kGreeting;
-    bool takes_mark = false;    // capa eof: the dump may end with a mark instead of having a size
-    bool takes_pieces = false;  // capa pieces, which is ours: bulk strings, an empty one at the end, errors at any time
-    bool takes_stale = false;   // capa stale, which is ours: whatever this node has will do
-    bool resumes = false;       // PSYNC, not SYNC
+    bool takes_mark = false;  // capa eof: the RDB file may end with a marker instead of starting with its size
+    // "capa pieces", our extension: the file is sent as bulk strings and ends with an empty one, and errors may come at
+    // any time.
+    bool takes_pieces = false;
+    bool takes_stale = false;  // capa stale, our extension: this node's state is acceptable even if it is out of date
+    bool resumes = false;      // the replica sent PSYNC, not SYNC
     bool dump_only = false;
     bool functions_only = false;  // rdb-filter-only functions
     SnapshotDump::Form form = SnapshotDump::Form::kRdb;
     std::string port;
     std::string address;
-    std::uint64_t offset = 0;  // of the stream, from where on it has nothing
+    std::uint64_t offset = 0;  // the stream offset of the next byte to send
     std::uint64_t acknowledged = 0;
     std::uint64_t heard_us = 0;
-    std::uint64_t behind_since_us = 0;  // past the soft limit
+    std::uint64_t behind_since_us = 0;  // since when the replica's lag has exceeded the soft limit
     std::uint64_t snapshot = 0;
     std::uint64_t size = 0;
     std::string mark;
-    bool asked = false;  // for the dump's next piece
+    bool asked = false;  // the next piece of the RDB file has been requested
     // With Stage::kConfirming: the first ReadIndex round after the request, when a round was last joined, and this
     // node's progress.
     std::uint64_t round = 0;
@@ -107,13 +109,14 @@ class RedisReplicas {
   Host& host_;
   const Settings& settings_;
   const Time& now_;
-  std::map<std::uint64_t, Replica> replicas_;  // by session
-  std::string stream_;                         // its name; another one after each gap
+  std::map<std::uint64_t, Replica> replicas_;  // by session id
+  std::string stream_;                         // the replication id; it changes after each gap
   ReplicationBacklog backlog_;
   commands::Effects effects_{[this](std::string_view bytes) { backlog_.append(bytes); }};
   std::uint64_t last_second_us_ = 0;
   std::uint64_t last_ping_us_ = 0;
-  std::uint64_t left_us_ = 0;  // when the last replica that had been online went; 0: there is one, or never was
+  // When the last online replica disconnected; 0 if one is connected or there never was one.
+  std::uint64_t left_us_ = 0;
 };
 
 }  // namespace redraft::replica

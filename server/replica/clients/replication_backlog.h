@@ -7,7 +7,8 @@
 
 namespace redraft::replica {
 
-// The newest bytes of a stream that several read, each at its own pace; a byte's offset is how many came before it.
+// The newest bytes of a stream that several readers consume at their own pace. A byte's offset is the number of bytes
+// before it in the stream.
 class ReplicationBacklog {
  public:
   void append(std::string_view bytes) {
@@ -18,7 +19,8 @@ class ReplicationBacklog {
   [[nodiscard]] std::uint64_t begin() const { return begin_; }
   [[nodiscard]] std::uint64_t end() const { return end_; }
   [[nodiscard]] bool has(std::uint64_t offset) const { return offset >= begin_ && offset <= end_; }
-  // What lies in one piece from there on, which it has; empty only at the end.
+  // Returns the contiguous bytes from `offset` to the end of its piece. Requires has(offset). The result is empty only
+  // at the end of the stream.
   [[nodiscard]] std::string_view from(std::uint64_t offset) const {
     std::uint64_t at = offset - begin_;
     for (const std::string& piece : pieces_) {
@@ -27,7 +29,7 @@ class ReplicationBacklog {
     }
     return {};
   }
-  // Whole pieces before that offset go.
+  // Drops the pieces that lie entirely before `offset`.
   void drop_before(std::uint64_t offset) {
     while (!pieces_.empty() && begin_ + pieces_.front().size() <= offset) {
       begin_ += pieces_.front().size();

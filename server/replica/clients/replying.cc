@@ -4,7 +4,7 @@
 #include "server/replica/clients/prefetching.h"
 #include "server/replica/state/debug_poison.h"
 
-// What the state machine answers, as it comes to those who wait for it here.
+// Delivers the state machine's replies to the clients that wait for them on this node.
 
 namespace redraft::replica {
 
@@ -15,7 +15,8 @@ namespace {
 
 constexpr std::size_t kUnreadKept = std::size_t{4} << 20;  // the capacity kept for replies that no client here reads
 
-// What the client sent, or the name alone where the node logged something else for it. `words` holds what is made here.
+// Returns the arguments that the client sent, or only the command name if the node logged a different command for it.
+// `words` stores any result that is built here.
 std::span<const std::string_view> sent(const Command& command, const Applied& applied, const Ran& ran,
                                        std::vector<std::string_view>& words) {
   const auto same = [&](CommandId id) { return id == CommandId::kTransaction || id == command.id; };
@@ -30,7 +31,7 @@ std::span<const std::string_view> sent(const Command& command, const Applied& ap
 
 void Clients::batch_begins(const Batch& batch) {
   serving_.writers = batch.writers;
-  // The rest are whole groups, which `open` prefetches as it comes to them.
+  // Prefetch the first, partial group. The rest are whole groups, which `open` prefetches as it reaches them.
   prefetch_for_replies(sessions_, serving_.writers.first(batch.writers.size() % kSessionsPrefetched));
 }
 
@@ -45,7 +46,8 @@ void Clients::drain_all(std::span<const SessionId> sessions) {
   }
 }
 
-// The writer of an own batch's command gets the reply. For another node's client, or one that is gone, nobody reads it.
+// For a command of this node's own batch, the reply goes to the client that sent it. If that client is on another node
+// or has disconnected, the reply is discarded.
 resp::Writer& Clients::open(const Applied& command) {
   events_.command_begins();
   SessionId writer = kNoSession;
@@ -83,7 +85,8 @@ void Clients::close(const Applied& command, const Ran& ran) {
   if (ran.id) proposed_ids_.applied(*ran.id);
   if (serving_.session == nullptr) {
     blocked_.finish_served();
-    // A client that is gone waits for nothing: its waiter is withdrawn by an entry, so that every node does the same.
+    // A disconnected client must not stay blocked. It is unblocked through a log entry, so that every node does the
+    // same.
     if (serving_.gone && ran.waits) blocked_.withdraw(command.caller());
     pushes_.end_command();
     return;
@@ -91,7 +94,7 @@ void Clients::close(const Applied& command, const Ran& ran) {
   Session& session = *serving_.session;
   if (ran.selected) session.db = *ran.selected;
   const Pending& head = session.pending.front();
-  if (ran.waits) {  // counted when the wait ends
+  if (ran.waits) {  // the command is counted when it is unblocked
     if (monitors_.any() && session.blocked_command == nullptr) {
       output_.show(&session, self_.node, command.header.db, *head.command, command.arguments);
     }
@@ -108,7 +111,8 @@ void Clients::close(const Applied& command, const Ran& ran) {
   blocked_.finish_served();
 }
 
-// Reads that came before this write on its connection: the write was proposed after them and is their barrier.
+// Answers the reads that precede this write on its connection. The write was proposed after them, so it is their
+// barrier.
 void Clients::answer_overtaken(Session& session) {
   while (!session.pending.empty() && session.pending.front().kind != Pending::Kind::kWrite) {
     Pending& head = session.pending.front();
@@ -141,16 +145,16 @@ void Clients::queued_ran(const commands::Context& transaction, const Command& co
   }
 }
 
-// Only where the client is connected do the node's own commands run, at their place.
+// Node-local commands of a transaction run only on the client's own node, at their position in the transaction.
 void Clients::run_on_node(const Command& command, Arguments arguments, resp::Writer& reply) {
   Session* const session = sessions_.find(running_.session);
-  if (session == nullptr) return reply.null();  // nobody reads it on this node
+  if (session == nullptr) return reply.null();  // the reply is discarded on this node
   if (command.id == CommandId::kUnwatch) return reply.ok();
   answer_local(*session, command, arguments, reply, true);
-  host_.pump();  // such commands do not breathe, and some look at every client
+  host_.pump();  // these commands do not yield, and some of them scan every client
 }
 
-// The reply to the write at the session's front is written.
+// Called after the reply to the session's oldest pending write was written.
 void Clients::answered_write(Session& session, std::uint64_t index) {
   const Pending done = session.pending.front();
   session.pending.pop_front();
@@ -165,7 +169,7 @@ void Clients::settled_write(Session& session, bool might_wait) {
   if (session.held(Hold::kFragments)) resume(session, Hold::kFragments);
 }
 
-// The first argument names the node whose client asked, if that was not the leader itself.
+// The first argument is the node whose client requested the change. Only a forwarded change is answered here.
 void Clients::change_came(const commands::Context& context, std::string_view reply) {
   if (context.arguments[0] != std::to_string(self_.node)) return;
   config_sync_.applied(context.origin, reply);

@@ -12,8 +12,8 @@
 #include "server/replica/local/local.h"
 #include "server/replica/slice.h"
 
-// From a client's bytes to a pending request: parse, look up, check, and send it down its path (architecture, section
-// 1).
+// Turns a client's input into pending requests: parses each request, looks up its command, checks it and dispatches it
+// (architecture, section 1).
 
 namespace redraft::replica {
 namespace {
@@ -22,19 +22,22 @@ constexpr std::size_t kInputSpaceMin = std::size_t{8} << 10;
 constexpr std::size_t kInputKept = std::size_t{64} << 10;
 constexpr std::size_t kLargeInput = std::size_t{16} << 20;
 constexpr std::size_t kAdminClients = 4;
-// Of the requests of one connection in one turn.
+// The most bytes of requests that one connection may have dispatched in one event loop iteration.
 constexpr std::size_t kTakenPerTurn = std::size_t{256} << 10;
-// Unsent replies past which a client's next request waits, however few all clients have; one may be of any length.
+// A client's next request waits while it has more unsent reply bytes than this, regardless of the total over all
+// clients. A single reply may be of any length.
 constexpr std::size_t kUnsentMax = std::size_t{4} << 20;
-// Unsent replies beyond client-output-buffer-limit: more than the kernel takes, so that the host sees the limit passed.
+// How far unsent replies may exceed client-output-buffer-limit. This is more than the kernel buffers, so that the host
+// sees that the limit was passed.
 constexpr std::size_t kPastLimitMax = std::size_t{16} << 20;
-// Unanswered requests past which a client's next write waits: their queue grows by moving all of them.
+// A client's next write waits while it has this many unanswered requests, because growing their queue moves all of
+// them.
 constexpr std::size_t kPendingMax = 32768;
-// After one of the node's own commands that took longer, peers are served: thousands of clients may send it at once.
+// Yield to Raft after a node-local command that took longer than this. Thousands of clients may send it at once.
 constexpr std::uint64_t kQuickLocal_ns = 10'000;
 
-// A browser that was made to send a form here (cross-protocol scripting): its request's lines begin like this, and what
-// follows them must not be run. As Redis does.
+// Detects cross-protocol scripting, as Redis does. A browser that was tricked into posting a form to this port sends
+// lines that begin with these words, and the lines after them must not be run.
 bool speaks_http(std::string_view first_word) {
   return commands::equals_ignoring_case(first_word, "post") || commands::equals_ignoring_case(first_word, "host:");
 }
@@ -45,9 +48,9 @@ bool is_proxy_greeting(const commands::Command& command, Clients::Arguments argu
           commands::equals_ignoring_case(arguments[2], "remote"));
 }
 
-// An applied write is answered, and so are the reads before it, whether or not anybody reads that. So it stays behind
-// while the many requests before it may bring much: of a connection's first ones nobody knows it, and later its newest
-// replies tell.
+// Returns true if the pending requests may produce a large volume of replies, in which case the next write must wait.
+// Once a write is applied, it and all reads before it are answered, whether or not the client is reading. A
+// connection's first requests are assumed to have large replies; later, its most recent replies provide the estimate.
 bool may_be_answered_much(const Session& session) {
   constexpr std::size_t kFew = 16;
   constexpr std::size_t kSmall = 64;  // bytes
@@ -78,13 +81,14 @@ Session& Clients::connected(ClientAddress address) {
   return session;
 }
 
-// The free tail of the input buffer, where a bulk is read into its place.
+// Returns the free end of the input buffer, so that a bulk string is read directly into place.
 std::span<char> Clients::input_space(Session& session, std::size_t suggested) {
   const std::size_t missing = session.parser.needed();
   const std::size_t wanted = std::min(std::max(missing, kInputSpaceMin), suggested);
   if (session.input.space().size() < wanted) {
-    // In steps by what has come, up to what the parser knows to be missing and the arguments behind it: who announces
-    // 512 MiB and sends nothing costs nothing, and no more than the first megabytes of a large value are copied.
+    // Grow in proportion to the data received, up to what the parser knows to be missing plus space for later
+    // arguments. A client that announces 512 MiB and sends nothing then costs nothing, and only the first megabytes of
+    // a large value are ever copied.
     const std::size_t used = session.input.size();
     const std::size_t step = used < kLargeInput ? std::min(missing, used * 3) : missing;
     session.input.reserve(std::max(wanted, missing > suggested ? step + kInputKept : used));
@@ -98,20 +102,20 @@ void Clients::input(Session& session, std::size_t size) {
   session.bytes_in += size;
   statistics_.bytes_in.total += size;
   session.active_ms = now_.monotonic_us / 1000;
-  // Hundreds of megabytes may come in one turn, and peers wait no longer for that than for other long work.
+  // Hundreds of megabytes may arrive in one event loop iteration, so yield to Raft as other long work does.
   if (session.input.size() > kInputKept) host_.pump();
   if (group_.applying() && !busy_) return;
   process(session);
 }
 
-// Past maxclients: a few connections from this machine, so that an operator always gets in.
+// Admits a few local connections beyond maxclients, so that an operator can always connect.
 bool Clients::admit_admin(const ClientAddress& address) const {
   return (address.loopback || address.unix_socket) && sessions_.count() < settings_.values().maxclients + kAdminClients;
 }
 
-// What goes wrong with one client's requests is that client's end, not the process's: a length that no memory has room
-// for, or a parser that lost its place. Raft, the log and the data have no such client; half a step of theirs is worse
-// than none.
+// An exception while handling one client's requests, such as a length that cannot be allocated or a parser in a bad
+// state, closes that client and does not end the process. An exception inside Raft or apply is fatal, because a
+// half-finished step would leave the log or the data inconsistent.
 void Clients::process(Session& session) {
   try {
     take_requests(session);
@@ -140,7 +144,8 @@ void Clients::take_requests(Session& session) {
     session.taken_all = outcome == resp::RequestParser::Outcome::kIncomplete;
     if (session.taken_all) break;
     taken += consumed;
-    // What was answered at once has run here, and may have taken any time. Beside a busy script no next turn comes.
+    // Requests that were answered immediately ran in this loop and may have taken any amount of time. While a script is
+    // busy there is no next event loop iteration to defer to.
     const auto has_spent_its_slice = [&] { return session.pending.empty() && !busy_ && slice.over(); };
     if (!session.input.empty() && (taken >= kTakenPerTurn || has_spent_its_slice())) {
       resumed_.push_back(session.id());
@@ -155,7 +160,7 @@ void Clients::drop_consumed_input(Session& session) {
   if (session.input.empty() && session.input.capacity() > kInputKept) session.input.reset();
 }
 
-// False when it has to wait: it is parsed again when the hold is over.
+// Returns false if the request has to wait. It is then parsed again when the hold is released.
 bool Clients::take_parsed(Session& session) {
   session.silent = session.reply_mode != Session::ReplyMode::kOn;
   const bool skip_once = session.reply_mode == Session::ReplyMode::kSkip;
@@ -165,14 +170,15 @@ bool Clients::take_parsed(Session& session) {
     return false;
   }
   if (!session.once.empty()) spend_id(session);
-  // CLIENT REPLY SKIP is about the one command after it, unless that one was CLIENT REPLY again.
+  // CLIENT REPLY SKIP applies only to the next command, unless that command is CLIENT REPLY again.
   if (skip_once && session.silent) session.reply_mode = Session::ReplyMode::kOn;
   return true;
 }
 
-// A client that asks for more than it reads has to wait, so that it cannot fill this node's memory with replies. One
-// that has sent as much as it is answered does not: libraries write a whole pipeline before they read. Where the
-// operator has set an output limit, such a client gets enough to pass it, and is closed.
+// A client that requests more than it reads has to wait, so that it cannot fill this node's memory with replies. A
+// client that has sent at least as many bytes as its unsent replies does not wait, because libraries write a whole
+// pipeline before they read. If the operator has set an output limit, the client is allowed to exceed it and is then
+// closed.
 bool Clients::waits_for_reader(Session& session) {
   const std::size_t unsent = session.unsent();
   if (unsent <= Session::kUnsentMin) {
@@ -216,7 +222,7 @@ void Clients::drop_http(Session& session) {
   close_now(session);
 }
 
-// Why this command may not run at all, whatever the session's transaction; empty if it may.
+// Returns the error if this command may not run at all, inside or outside a transaction, and otherwise an empty string.
 std::string Clients::objection(Session& session, const Command* command, Arguments arguments) {
   if (command == nullptr || command->is_container) return command_names_.unknown(arguments);
   if (command->level > commands::kFirstLevel && command->level > group_.feature_level()) {
@@ -225,7 +231,7 @@ std::string Clients::objection(Session& session, const Command* command, Argumen
   if (!commands::arity_fits(*command, arguments.size())) {
     return "ERR wrong number of arguments for '" + std::string(command->name) + "' command";
   }
-  // MULTI is let through, so that what comes behind it is refused as a whole and not by halves.
+  // MULTI is accepted, so that the commands after it are refused as one transaction instead of partly running.
   const bool harmless =
       command->id == CommandId::kQuit || command->id == CommandId::kMulti || command->id == CommandId::kDiscard;
   if (!users_.known() && !session.address().own_process) return harmless ? std::string() : std::string(kLoadingError);
@@ -251,7 +257,7 @@ std::string Clients::objection(Session& session, const Command* command, Argumen
 
 bool Clients::take(Session& session, Arguments arguments) {
   std::vector<std::string_view> renamed;
-  const bool by_own_name = session.address().own_process;  // what another server sends knows no renamed commands
+  const bool by_own_name = session.address().own_process;  // the source of REPLICAOF uses the real command names
   const Command* command = by_own_name ? commands::find_command(arguments) : command_names_.find(arguments, renamed);
   session.active_ms = now_.monotonic_us / 1000;
   if (command != nullptr) session.last_command = command->name;
@@ -312,7 +318,7 @@ bool Clients::take(Session& session, Arguments arguments) {
   return take_data(session, *command, arguments);
 }
 
-// Redis refuses what needs memory, and whatever would be queued, when there is nothing to evict.
+// When nothing can be evicted, Redis refuses commands that need memory and all commands that would be queued.
 bool Clients::out_of_memory(const Session& session, const Command& command) {
   if (!group_.limits_memory()) return false;
   bool needs_memory = command.is(commands::kDenyOom);
@@ -326,7 +332,7 @@ bool Clients::out_of_memory(const Session& session, const Command& command) {
   return group_.lacks_memory();
 }
 
-// A refused command spoils the transaction that it was meant for.
+// A refused command aborts the transaction that it would have been queued in.
 bool Clients::refuse(Session& session, const Command* command, std::string_view why) {
   if (command != nullptr) ++statistics_.per_command[static_cast<std::size_t>(command->id)].rejected;
   if (command != nullptr && command->id == CommandId::kExec) return refuse_exec(session, *command, why);
@@ -342,7 +348,7 @@ bool Clients::refuse(Session& session, const Command* command, std::string_view 
   return true;
 }
 
-// An EXEC that may not run discards its transaction, and says why.
+// An EXEC that may not run discards its transaction and replies with the reason.
 bool Clients::refuse_exec(Session& session, const Command& command, std::string_view why) {
   forget_transaction(session);
   if (why.starts_with("ERR ")) why.remove_prefix(4);
@@ -360,13 +366,13 @@ bool Clients::take_local(Session& session, const Command& command, Arguments arg
   session.waits_for_copies = command.id == CommandId::kWait || command.id == CommandId::kWaitaof;
   run_local(session, command, arguments, session.writer());
   output_.count(session,
-                command);  // now, so that INFO does not count itself and RESETSTAT is the first of the new count
+                command);  // counted afterwards, so that INFO omits itself and RESETSTAT is the first of the new count
   if (!session.pending.empty() && !follows) session.hold(Hold::kOrder);
   if (session.hung_up && session.waits()) close_now(session);
   return true;
 }
 
-// CLIENT CACHING is about the one command after it, or the transaction.
+// CLIENT CACHING applies only to the next command or transaction.
 bool Clients::take_caching(Session& session) {
   return session.tracking != nullptr && std::exchange(session.tracking->caching, false);
 }
@@ -393,7 +399,7 @@ void Clients::answer_local(Session& session, const Command& command, Arguments a
 }
 
 bool Clients::take_data(Session& session, const Command& command, Arguments arguments) {
-  // A plain client's replica also takes a script to run it there.
+  // Without cluster mode, a follower accepts SCRIPT LOAD as a Redis replica does, so that the script can run there.
   const bool loads_here = command.id == CommandId::kScriptLoad && !cluster_enabled() && !group_.leading();
   const auto answered_here = [&] {
     const bool may_only_read = loads_here || (commands::is_script_call(command) && !cluster_enabled());
@@ -407,13 +413,14 @@ bool Clients::take_data(Session& session, const Command& command, Arguments argu
   if (commands::is_script_call(command) && !command.is(commands::kReadonly)) {
     return take_script(session, command, arguments);
   }
-  // What comes behind a read that may wait stays unparsed until that is answered.
+  // Requests after a read that may block stay unparsed until that read is answered.
   if (command.id == CommandId::kXread && commands::xread_blocks(arguments)) session.hold(Hold::kOrder);
   take_read(session, command, arguments);
   return true;
 }
 
-// PFCOUNT remembers the count that it had to make. A write before it on the connection may be what makes it stale.
+// Returns true if PFCOUNT must be logged because it will update the key's cached cardinality. A pending write on the
+// same connection may be what makes the cache stale.
 bool Clients::changes_count(const Session& session, const Command& command, Arguments arguments) const {
   if (command.id != CommandId::kPfcount || arguments.size() != 2 || !group_.leading()) return false;
   if (state_.store()->follows()) return false;
@@ -437,7 +444,8 @@ void Clients::take_read(Session& session, const Command& command, Arguments argu
   place_read(session, pending);
 }
 
-// A read between writes of its own connection delays nothing: the entry proposed after it arrived is its barrier.
+// A read between writes of its own connection needs no ReadIndex round: the entry proposed after it arrived is its
+// barrier.
 void Clients::place_read(Session& session, Pending pending) {
   if (session.writes_pending > 0 && session.last_write_batch == group_.open_batch()) {
     pending.batch = session.last_write_batch;
@@ -450,7 +458,8 @@ void Clients::place_read(Session& session, Pending pending) {
   if (settings_.values().read_mode == ReadMode::kStale) drain(session);
 }
 
-// Definite: nothing of it was proposed. Reads go on, and writes too as soon as there is room (storage-faults row 7).
+// The error is definite, because nothing was proposed. Reads continue, and writes resume as soon as there is free space
+// (storage-faults row 7).
 bool Clients::refuse_write(Session& session, const Command& command) {
   answer_error(session, command,
                group_.disk_full()
@@ -460,7 +469,8 @@ bool Clients::refuse_write(Session& session, const Command& command) {
 }
 
 bool Clients::propose(Session& session, CommandId id, const Command& command, Arguments arguments) {
-  // A script before it may still become a write, or what is under way may bring more than anybody reads.
+  // Wait if an earlier script may still turn into a write, or the pending requests are too many or may have large
+  // replies.
   if (session.tries != 0 || may_be_answered_much(session) || session.pending.size() >= kPendingMax) {
     session.hold(Hold::kOrder);
     return false;
@@ -494,7 +504,7 @@ bool Clients::propose(Session& session, CommandId id, const Command& command, Ar
   pending.may_wait =
       command.is(commands::kBlocking) && (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));
   if (pending.may_wait) {
-    // Kept so that the wait can begin anew if its entry's term ends.
+    // Keep the arguments, so that the command can be logged again and block again if its entry's term ends.
     keep_arguments(session, pending, header, arguments);
     session.hold(Hold::kBlocked);
   }
@@ -535,13 +545,14 @@ bool Clients::debug_allowed(const Session& session) const {
   return setting == "yes" || (setting == "local" && (session.address().loopback || session.address().unix_socket));
 }
 
-// Its user is gone: what it waits for will not come.
+// The session's user was deleted, so a blocked command will never be served.
 void Clients::close_deleted(Session& session) {
   close_after_replies(session);
   if (!session.pending.empty() && session.pending.front().blocked) close_now(session);
 }
 
-// A proxy port takes a client to the next leader when this node ends, but not when this node ends the client.
+// The proxy port moves a client to the next leader when this node shuts down. kDismissed tells it that this node closed
+// the client deliberately, so that it does not.
 void Clients::close_now(Session& session) {
   if (session.proxied && !leaving_ && !session.is_proxied_replica()) session.writer().error(kDismissed);
   host_.close_client(session);

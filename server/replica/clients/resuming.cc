@@ -5,8 +5,8 @@
 #include "server/replica/clients/clients.h"
 #include "server/replica/slice.h"
 
-// Sessions whose next request waited, and goes on: for room in the log, for a leader, for
-// the end of CLIENT PAUSE, or only for their next turn.
+// Holds and resumes sessions whose next request has to wait: because of backpressure, for a leader, for the end of
+// CLIENT PAUSE, or just for the next event loop iteration.
 
 namespace redraft::replica {
 
@@ -65,7 +65,7 @@ void Clients::process_resumed() {
   }
 }
 
-// One after the other, until the room is taken again.
+// Resumes the waiting sessions one at a time, until backpressure applies again.
 void Clients::release_back_pressured() {
   const Slice slice(host_);
   while (!back_pressured_.empty() && (group_.room_for(0) || !group_.leading())) {
@@ -82,7 +82,7 @@ void Clients::release_back_pressured() {
 // ---- CLIENT PAUSE
 
 void Clients::pause(local::PauseMode mode, std::uint64_t until_monotonic_ms) {
-  // The stronger of two pauses counts, and the later end (redis.io/commands/client-pause).
+  // Of two overlapping pauses, the stricter mode and the later end apply (redis.io/commands/client-pause).
   pause_.mode = std::max(pause_.mode, mode);
   pause_.until_ms = std::max(pause_.until_ms, until_monotonic_ms);
   group_.pause_writes(true);

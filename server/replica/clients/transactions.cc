@@ -11,8 +11,8 @@
 #include "server/replica/local/local.h"
 #include "server/replica/state/queued_changes.h"
 
-// MULTI, EXEC, DISCARD, WATCH and UNWATCH (redis-semantics, "Transactions"). A transaction is one entry: what WATCH
-// saw, then the queued commands, each encoded as it would be alone.
+// MULTI, EXEC, DISCARD, WATCH and UNWATCH (redis-semantics, "Transactions"). A transaction is logged as one entry: the
+// state of the watched keys, then the queued commands, each encoded as it would be on its own.
 
 namespace redraft::replica {
 
@@ -60,7 +60,8 @@ bool Clients::take_transaction_control(Session& session, const Command& command,
   }
 }
 
-// Waits for its barrier alone on the connection, so that an EXEC that follows knows what was seen.
+// WATCH waits for its read barrier as the connection's only pending request, so that a following EXEC knows what it
+// saw.
 bool Clients::take_watch(Session& session, const Command& command, Arguments arguments) {
   if (!session.pending.empty()) {
     session.hold(Hold::kOrder);
@@ -73,7 +74,7 @@ bool Clients::take_watch(Session& session, const Command& command, Arguments arg
 }
 
 void Clients::run_watch(Session& session, Arguments arguments) {
-  // What has expired by now is absent, though no entry may say so yet.
+  // A key that has expired by now counts as absent, even if no entry carries that time yet.
   const std::uint64_t clock_ms = group_.clock_ms();
   store::Steps steps(state_.breather());
   for (const std::string_view key : arguments.subspan(1)) {
@@ -124,7 +125,7 @@ bool Clients::queue(Session& session, const Command& command, Arguments argument
     transaction.data = true;
   }
   ++transaction.count;
-  // PUBLISH too: as a part of the entry it reaches the subscribers of every node at its place.
+  // PUBLISH counts as a write too. As part of the entry, it reaches the subscribers of every node in log order.
   const bool publishes = command.where == commands::Where::kForward;
   transaction.writes =
       transaction.writes || command.is(commands::kWrite) || publishes || commands::changes_scripts(command);

@@ -48,7 +48,7 @@ AclVerdict verdict_of(const commands::AclUsers& users, std::uint32_t user_id, co
                          : commands::check_acl(*user, command, arguments, &breather);
 }
 
-// What let a client in as `before` does so as `now`, too.
+// Returns true if the credentials that authenticated a client as `before` are also valid for `now`.
 bool lets_in(const AclUser& before, const AclUser& now) {
   return now.enabled && (now.no_password || (!before.no_password && before.passwords == now.passwords));
 }
@@ -101,7 +101,7 @@ void Users::log_in(Session& session, std::string_view name) {
   session.user_id = user->id;
   session.restricted = !user->unrestricted();
   session.authenticated = true;
-  session.parser.set_authenticated(true);  // lifts the small limits for strangers
+  session.parser.set_authenticated(true);  // lifts the low request limits for unauthenticated connections
 }
 
 void Users::forget(const Session& session) {
@@ -116,14 +116,14 @@ void Users::log_out(Session& session) {
     session.authenticated = true;
     return session.parser.set_authenticated(true);
   }
-  // The certificate of a proxied client's connection is a node's.
+  // Ignore the certificate of a proxied connection: it belongs to a node, not to the client.
   for (const std::string& name : session.proxied ? std::vector<std::string>() : session.address().certified_users) {
     const AclUser* user = known() ? present().find(name) : nullptr;
     if (user != nullptr && user->enabled) return log_in(session, name);
   }
   session.restricted = !present().unrestricted(0);
   session.authenticated = known() && present().open_to_strangers();
-  // A client that may yet be let in is not cut off for a long request: it is told that the node is loading.
+  // While the users are unknown, do not disconnect a client for a long request. It is told that the node is loading.
   session.parser.set_authenticated(session.authenticated || !known());
 }
 
@@ -131,7 +131,7 @@ void Users::log_out(Session& session) {
 
 void Users::changed(std::string_view name) {
   if (name == "default") return all_changed({});
-  if (!settled()) return;  // clients are judged by what is expected
+  if (!settled()) return;  // clients are still checked against the expected users
   std::vector<SessionId> ids;
   for (auto one = logged_in_.lower_bound({std::string(name), 0}); one != logged_in_.end() && one->first == name;
        ++one) {
@@ -148,7 +148,7 @@ void Users::all_changed(const std::set<std::string>& replaced) {
   });
 }
 
-// The connection of a user that is gone is closed; of one that lost a channel too, if it listens to that.
+// Closes the connection if its user was deleted, or has lost access to a channel to which the session is subscribed.
 void Users::follow_change(Session& session) {
   if (session.address().own_process) return;
   const AclUser* user = users_.find(session.user_id);
@@ -161,7 +161,8 @@ void Users::follow_change(Session& session) {
 bool Users::may_listen(const Session& session) const {
   const AclUser* user = present().find(session.user_id);
   const auto all = [&](std::string_view command_name, CommandId id, const Subscriptions::Names& names) {
-    const Command command{.name = command_name, .id = id, .flags = commands::kNoAuth};  // the channels alone count
+    // Only channel permissions are checked.
+    const Command command{.name = command_name, .id = id, .flags = commands::kNoAuth};
     std::vector<std::string_view> arguments{command_name};
     arguments.insert(arguments.end(), names.begin(), names.end());
     return commands::check_acl(*user, command, arguments, &breather_).ok();
@@ -171,7 +172,7 @@ bool Users::may_listen(const Session& session) const {
          all("ssubscribe", CommandId::kSsubscribe, PubSub::names_of(session, PubSub::Kind::kShardChannel));
 }
 
-// ---- Who the users are
+// ---- Determining the users
 
 void Users::start(const store::Store& store, std::span<const UserChange> log, bool has_cluster) {
   if (!has_cluster) {
@@ -193,7 +194,7 @@ void Users::start(const store::Store& store, std::span<const UserChange> log, bo
 void Users::join_cluster() {
   if (state_ != State::kExpected) return;
   state_ = State::kUnknown;
-  // A subscriber would hear what the cluster may forbid.
+  // Close subscribers and monitors, which could otherwise receive messages that the cluster's users do not permit.
   sessions_.for_each([this](Session& session) {
     if ((session.monitor || session.subscribed()) && !session.closing) close_(session);
   });
@@ -221,7 +222,7 @@ void Users::become(State state) {
   });
 }
 
-// Somebody who came while nobody could be let in.
+// Handles a client that connected while the users were unknown.
 void Users::admit(Session& session) {
   log_out(session);
   const bool local = session.address().loopback || session.address().unix_socket;

@@ -22,60 +22,62 @@
 
 namespace redraft::replica {
 
-// Who is connected and what they may do. Users are replicated state: an entry changes them on every node at once, and
-// every command is checked twice, before it is proposed and when it is applied, so that none runs after the change that
-// forbids it. ACL LOG is the node's own.
+// Authenticates clients and checks their permissions. Users are replicated state: an entry changes them on every node
+// at the same point. Every command is checked twice, before it is proposed and when it is applied, so that none runs
+// after a change that forbids it. ACL LOG is local to the node.
 //
-// Nobody does anything before this node knows who the users are. While it loads a directory it cannot know, since the
-// log may have changed every password that a file names. Then clients are judged by users that are `expected`: those
-// at the end of the log that is still to be applied, or, where no cluster is known yet, those of the node's own files.
+// No client may do anything before this node knows the users. It cannot know them while it loads its data directory,
+// because the log may have changed any password in a configuration file. After loading, clients are checked against the
+// `expected` users: those at the end of the log that is still to be applied or, if the node has no cluster yet, those
+// of its own files.
 class Users {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  // All outlive this. `applied`: those of the state. `close` ends a connection after its replies.
+  // All references must outlive this object. `applied` holds the users of the applied state. `close` closes a
+  // connection after its pending replies.
   Users(const Settings& settings, const commands::AclUsers& applied, Sessions& sessions, store::Breather& breather,
         std::function<void(Session&)> close)
       : settings_(settings), users_(applied), sessions_(sessions), breather_(breather), close_(std::move(close)) {}
 
-  // By whom clients are judged.
+  // Returns the users against which clients are currently checked.
   [[nodiscard]] const commands::AclUsers& present() const { return state_ == State::kExpected ? expected_ : users_; }
   [[nodiscard]] bool known() const { return state_ != State::kUnknown; }
   [[nodiscard]] local::AclLog& log() { return log_; }
 
-  // The password was found right, or none is needed.
+  // Logs the session in. The caller has verified the password, or none is needed.
   void log_in(Session& session, std::string_view name);
-  // As a new connection: "default", whom a password may protect.
+  // Resets the session to the state of a new connection: the user "default", which may require a password.
   void log_out(Session& session);
-  // It has left.
+  // Called when the session has disconnected.
   void forget(const Session& session);
 
-  // Why this session may not have that command, as a whole error line; empty when it may. Only asked for the few
-  // sessions that are limited somehow.
+  // Returns the complete error text if this session may not run the command, and otherwise an empty string. It is
+  // called only for the few sessions that are restricted in some way.
   [[nodiscard]] std::string objection(const Session& session, const commands::Command& command, Arguments arguments,
                                       Time now);
-  // A line in ACL LOG, if that session's user may not have the command: where the client is connected, so `session` is
-  // null on the other nodes and when the log is replayed.
+  // Adds an entry to ACL LOG if the session's user may not run the command. Only the client's own node does that, so
+  // `session` is null on other nodes and during log replay.
   void note_denial(const Session* session, const commands::Command& command, Arguments arguments,
                    std::string_view context, Time now);
 
-  // One of the applied ones is new, different or gone.
+  // Called when an applied entry has created, modified or deleted this user.
   void changed(std::string_view name);
-  // Any of them. `replaced`: those that ACL LOAD has made anew under the same name.
+  // Called when any user may have changed. `replaced` names the users that ACL LOAD has recreated under the same name.
   void all_changed(const std::set<std::string>& replaced);
 
-  // The directory is loaded. `log` is what its entries will change; they are not applied yet.
+  // Called once the data directory is loaded. `log` holds the changes to users in the entries that are not applied yet.
   void start(const store::Store& store, std::span<const UserChange> log, bool has_cluster);
-  // This node belongs to a cluster that others founded, and has nothing of its state.
+  // Called when this node joins a cluster that another node bootstrapped, and has none of its state yet.
   void join_cluster();
-  // Between two entries: everything that was in the log is applied now.
+  // Called between two entries, once all entries that were in the log at startup are applied.
   void settle(const store::Store& store);
   // Between these two calls, `settle` and `adopt` do nothing: this node's configuration is yet to change the applied
   // users, or to be compared with them (ConfigSync). Call the first before `start`.
   void keep_provisional() { provisional_ = true; }
   void end_provisional(const store::Store& store);
   [[nodiscard]] bool settled() const { return state_ == State::kApplied; }
-  // The state came as a snapshot.
+  // Called when a snapshot has replaced the state.
   void adopt();
 
  private:
@@ -94,9 +96,9 @@ class Users {
   std::function<void(Session&)> close_;
   State state_ = State::kUnknown;
   bool provisional_ = false;
-  commands::AclUsers expected_;  // in that state
+  commands::AclUsers expected_;  // used in State::kExpected
   local::AclLog log_;
-  std::set<std::pair<std::string, SessionId>> logged_in_;  // as whom, unless that is "default"
+  std::set<std::pair<std::string, SessionId>> logged_in_;  // the user name of each session, except for "default"
 };
 
 }  // namespace redraft::replica

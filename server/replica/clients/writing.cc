@@ -4,11 +4,11 @@
 #include "server/replica/clients/clients.h"
 #include "server/replica/state/connection_id.h"
 
-// Clients' writes on their way into the log.
+// Passes clients' writes to the log.
 
 namespace redraft::replica {
 
-// The last of a command's entries brings `writer` the reply.
+// If a command spans several entries, `writer` gets the reply from the last one.
 std::uint64_t Clients::log(const CommandHeader& header, Arguments arguments, Session* writer) {
   if (writer == nullptr) return group_.log(header, arguments);
   return writer->last_write_batch = group_.log(header, arguments, writer->id());
@@ -25,7 +25,7 @@ void Clients::log_for(Session& session, const Pending& pending, const CommandHea
   }
 }
 
-// What the batch has, the session has: nothing may come between.
+// The session's queue and the batch must always agree, so no exception may come between the two updates.
 void Clients::add_write(Session& session, const Pending& pending, const CommandHeader& header,
                         Arguments arguments) noexcept {
   session.pending.push_back(pending);
@@ -33,7 +33,7 @@ void Clients::add_write(Session& session, const Pending& pending, const CommandH
   session.pending.back().batch = log(header, arguments, &session);
 }
 
-// Its only request waited under an earlier leader, and begins to wait anew.
+// Logs the session's only request again. It was blocked under an earlier leader and has to block again.
 void Clients::log_again(Session& session, const CommandHeader& header, Arguments arguments) {
   if (Pipeline::fits(encoded_size(header, arguments))) {
     session.pending.back().batch = log(header, arguments, &session);
@@ -42,7 +42,7 @@ void Clients::log_again(Session& session, const CommandHeader& header, Arguments
   }
 }
 
-// An entry of the node itself on behalf of a session: CONFIG SET of cluster-wide settings, or MIGRATE's last step.
+// Logs an internal command on behalf of a session: CONFIG SET of cluster-wide settings, or the last step of MIGRATE.
 void Clients::propose_for(Session& session, commands::CommandId id, const commands::Command& command,
                           Arguments arguments) {
   CommandHeader header{.id = id, .connection = connection_of(session), .number = session.command_number};
@@ -62,16 +62,16 @@ Session* Clients::find(const Caller& caller) {
   return ours ? sessions_.find_numbered(id.number) : nullptr;
 }
 
-// ---- Those larger than an entry, as the pipeline has room
+// ---- Commands larger than an entry, which are sent in fragments as backpressure allows
 
-// Until the request has run.
+// Copies the arguments into the session's arena, where they stay until the request has run.
 void Clients::keep_arguments(Session& session, Pending& pending, const CommandHeader& header, Arguments arguments) {
   pending.offset = session.arena.size();
   append_in_pieces(host_, session.arena, header, arguments);
   pending.size = session.arena.size() - pending.offset;
 }
 
-// The session's newest request, as there is room.
+// Starts proposing the session's newest request in fragments, as backpressure allows.
 void Clients::send_in_pieces(Session& session, Pieces pieces) {
   fragmenting_.push_back({session.id(), std::move(pieces)});
   session.last_write_batch = 0;
@@ -105,10 +105,11 @@ void Clients::cancel_fragments() {
   }
 }
 
-// ---- Changes of the whole cluster, from a node that does not lead
+// ---- Cluster-wide changes, which a follower forwards to the leader
 
-// One such change after the other goes into the log, as writes do, and is judged when it is applied. Not so if it may
-// take the client's own rights, or looks for a password that is to be removed.
+// Returns true for a change to other users. Such changes can be pipelined into the log like writes, and are checked
+// when they are applied. That excludes a change that may affect the client's own permissions, or that must look up a
+// password to remove.
 bool Clients::changes_other_users(const Session& session, const commands::Command& command, Arguments arguments) {
   const auto none = [](Arguments words, auto matches) { return std::ranges::none_of(words, matches); };
   if (command.id == commands::CommandId::kAclSetuser) {
@@ -118,19 +119,19 @@ bool Clients::changes_other_users(const Session& session, const commands::Comman
          none(arguments.subspan(2), [&](auto name) { return name == session.user; });
 }
 
-// All that is pending is such changes then.
+// If the newest pending request is such a change, then all pending requests are.
 bool Clients::may_follow_change(const Session& session, Arguments arguments) const {
   const commands::Command* const last = session.pending.back().command;
   return last != nullptr && last->id == commands::CommandId::kChangeUsers && group_.takes_writes() &&
          group_.room_for(std::min(encoded_size({}, arguments), kPayloadMax));
 }
 
-// By the leader's log; answered when the entry is applied here, or in doubt when that takes too long.
+// The client is answered when the entry is applied on this node, or gets -INDOUBT if that takes too long.
 void Clients::propose_or_forward(Session& session, const commands::Command& command,
                                  std::span<const std::string_view> arguments) {
   if (group_.leading()) return propose_for(session, command.id, command, arguments);
   const CommandHeader header{.id = command.id, .connection = connection_of(session), .number = session.command_number};
-  if (!Pipeline::fits(encoded_size(header, arguments))) {  // nor into a frame
+  if (!Pipeline::fits(encoded_size(header, arguments))) {  // then it does not fit into a peer frame either
     session.writer().error("ERR A change of more than 1 MB must be sent to the leader");
     return output_.report(session);
   }
