@@ -14,7 +14,8 @@
 // Finds, restores and checks an archive (docs/operate/backup.md).
 namespace redraft::replica {
 
-// Restore up to and including that entry, or the last entry whose clock is not later. Neither: everything.
+// The point up to which to restore: the entry at `index`, or the last entry whose clock is not after `time_ms`. If
+// neither is set, everything is restored.
 struct RestoreTarget {
   std::optional<raft::LogIndex> index;
   std::optional<std::uint64_t> time_ms;  // by the log's clock

@@ -56,9 +56,9 @@ class ArchiveFeed {
   // ---- The archive thread
 
   struct Offer {
-    std::string name;                // of the node and its incarnation; empty until it has a cluster
+    std::string name;                // identifies the node and its incarnation; empty until it has a cluster
     std::vector<wal::Piece> pieces;  // the durable part of the log; all but the last are full
-    wal::Sequence next_sequence;     // of the record after them
+    wal::Sequence next_sequence;     // the sequence number of the record after the pieces
     EntryId committed;
     Confirmation confirmed;
   };
@@ -77,7 +77,7 @@ class ArchiveFeed {
 
   const std::uint64_t backlog_max_;
   Offer offer_;
-  std::uint64_t first_segment_ = 0;  // of the log when `offer_.pieces` was listed
+  std::uint64_t first_segment_ = 0;  // the log's first segment when `offer_.pieces` was listed
   std::uint64_t first_needed_ = 0;
   std::uint64_t lost_segments_ = 0;
 

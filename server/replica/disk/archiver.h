@@ -91,18 +91,18 @@ class Archiver {
   std::atomic<bool> stopping_ = false;
 
   std::uint64_t now_us_ = 0;  // the start of this step
-  ArchiveFeed::Offer offer_;  // likewise
+  ArchiveFeed::Offer offer_;  // the feed's offer at the start of this step
   ArchiveFolder folder_;
   std::optional<Session> session_;  // empty: the folder has to be opened
   std::uint64_t retry_us_ = 0;      // no pass before this time
   std::uint64_t next_interval_us_ = 0;
   std::uint64_t next_survey_us_ = 0;
-  std::uint64_t next_recheck_us_ = 0;  // of the snapshots in `corrupt_`
+  std::uint64_t next_recheck_us_ = 0;  // applies to the snapshots in `corrupt_`
   std::set<std::string> corrupt_;      // paths of the node's snapshots that could not be copied
 
   local::ArchiveView view_;
   wal::Position restorable_;        // the node's log before this position can be restored
-  bool failed_ = false;             // of the problem that was logged last
+  bool failed_ = false;             // the `failed` flag of the problem that was logged last
   std::uint64_t reported_gap_ = 0;  // the first index after the newest gap that was logged
   std::uint64_t reported_lost_segments_ = 0;
 };

@@ -12,7 +12,7 @@ void EntrySieve::add(const wal::RecordView& record) {
     case kEntryRecord:
       return add_entry(record);
     case kRestartRecord:
-      // The last byte says whether the entries behind the snapshot stay.
+      // The last byte says whether the entries after the snapshot are kept.
       if (record.payload.size() != 0 && record.payload.view().back() == 0) waiting_.clear();
       return;
     case kRepairRecord:

@@ -11,19 +11,19 @@
 
 namespace redraft::replica {
 
-// The entries that count out of all that a node's log has had, in order and once: what a later record overrode is left
-// out. Holds only those of which the log does not say yet that they are committed.
+// Filters the records of a node's log down to the committed entries, in order and once each. Entries that a later
+// record overwrote are dropped. Only entries that are not yet known to be committed are buffered.
 class EntrySieve {
  public:
-  // What lies behind entry `after` is wanted.
+  // Only entries after index `after` are returned.
   explicit EntrySieve(raft::LogIndex after) : taken_(after) {}
 
   void add(const wal::RecordView& record);
-  // The next entry, if it is known to be committed; nothing once there is trouble.
+  // Returns the next entry if it is known to be committed. Returns nothing after an error.
   [[nodiscard]] std::optional<raft::Entry> next();
-  // The same at the log's end, where nothing says so any more.
+  // Like `next`, but for the end of the log, where no later record confirms that the entry was committed.
   [[nodiscard]] std::optional<raft::Entry> next_uncertain();
-  // Why nothing more comes: entries are missing.
+  // Returns the reason why no more entries come, such as missing entries, or an empty string.
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
 
  private:

@@ -8,10 +8,11 @@ namespace {
 constexpr std::uint64_t kMiB = std::uint64_t{1} << 20;
 constexpr std::uint64_t kSegments = 16;
 constexpr std::uint64_t kSegmentMin = 2 * kMiB;
-// Of the file system: the rest is for snapshots, of which there are three while one is taken, and for others.
+// The log may use 1/kShare of the file system. The rest is for snapshots, of which there are three while one is being
+// taken, and for other files.
 constexpr std::uint64_t kShare = 3;
 
-// What the files in there occupy; a directory that does not exist has none.
+// Returns the total size of the files in the directory, or 0 if it does not exist.
 std::uint64_t size_of_files(FileSystem& files, const std::string& directory) {
   std::uint64_t total = 0;
   const auto names = files.list(directory);

@@ -1,4 +1,5 @@
-// Storage's part about the log's length: what has to stay, what should, and what goes for want of room.
+// The part of Storage that compacts the log: which segments must be kept, which should be, and which are deleted when
+// space is short.
 
 #include <algorithm>
 
@@ -9,11 +10,12 @@
 namespace redraft::replica {
 namespace {
 
-constexpr std::uint64_t kSegmentsToCome = 2;  // that the log must have room for
+constexpr std::uint64_t kSegmentsToCome = 2;  // the log must leave space for this many new segments
 
 }  // namespace
 
-// What lies behind it has to stay, and what the one before needs should, in case the newest turns out damaged (row 9).
+// The log after the newest snapshot must be kept. The log after the previous one should be kept too, in case the newest
+// turns out to be corrupt (row 9).
 Status Storage::note_snapshot(raft::LogIndex index) {
   if (index <= snapshot_) return Done{};
   Result<std::vector<snapshot::SnapshotFile>> files = snapshot::list_snapshots(files_, snapshot_directory_);
@@ -26,8 +28,8 @@ Status Storage::note_snapshot(raft::LogIndex index) {
   return Done{};
 }
 
-// As much in front of the snapshot as nodes may ask for that were away briefly, that catch up, or as the older snapshot
-// needs.
+// Returns the first record worth keeping before the snapshot: for nodes that were down briefly, for nodes that are
+// catching up, and for the previous snapshot.
 wal::Sequence Storage::first_to_keep() const {
   const auto place = [this](raft::LogIndex index) { return places_.first_from(index).value_or(log_->next_sequence()); };
   const wal::Sequence behind_snapshot = place(snapshot_ + 1);
@@ -48,7 +50,7 @@ Status Storage::shorten_log(bool room_is_wanted) {
   return done ? dropped : done;
 }
 
-// What the archive lacks stays, until the log is larger by archive-backlog than it may be, or the disk is full.
+// Segments that are not archived yet are kept, until the log exceeds its bound by archive-backlog or the disk is full.
 wal::Sequence Storage::first_to_archive(bool room_is_wanted) const {
   const ArchiveFeed* const archive = options_.archive;
   const bool waits =
@@ -63,7 +65,7 @@ void Storage::tell_archive() {
 Status Storage::give_up_before(wal::Sequence keep, std::uint64_t size_wanted) {
   keep = std::min(keep, first_to_archive(ballast_.spent()));
   if (log_->size_in_use() <= size_wanted || !log_->can_release_before(keep)) return Done{};
-  // Term and vote stay in the log too: written again before the segment with their newest record goes.
+  // The log also holds the term and vote. Write them again before the segment with their newest record is deleted.
   if (hard_state_record_ < keep) {
     const std::string header = raft::encode_hard_state(hard_state_);
     const wal::Record record{kHardStateRecord, header, {}, 0};
@@ -78,7 +80,7 @@ Status Storage::give_up_before(wal::Sequence keep, std::uint64_t size_wanted) {
   return released;
 }
 
-// Between two snapshots the log grows into what it kept of its own accord.
+// Between two snapshots, the growing log reclaims the space of segments that were kept only optionally.
 Status Storage::keep_within_bounds() {
   if (log_->newest_segment() == bounded_segment_) return Done{};
   bounded_segment_ = log_->newest_segment();

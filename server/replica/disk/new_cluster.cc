@@ -23,14 +23,14 @@ constexpr std::uint64_t kSegmentSize = std::uint64_t{4} << 20;
 
 void name_anew(wal::Identity& identity, const NewNames& random) {
   std::copy_n(random.begin(), identity.cluster_id.size(), identity.cluster_id.begin());
-  identity.cluster_id[0] |= 1;  // never the id that means none
+  identity.cluster_id[0] |= 1;  // the all-zero id means "no cluster"
   std::memcpy(&identity.incarnation, random.data() + identity.cluster_id.size(), sizeof identity.incarnation);
 }
 
 NewCluster::NewCluster(FileSystem& files, wal::DataDirectory data, const NewNames& random, raft::NodeId node)
     : files_(files), data_(std::move(data)) {
   identity_.node_id = node.value;
-  identity_.boot = 1;  // this making counts as a start: the next one finds data
+  identity_.boot = 1;  // creating the directory counts as a boot, so the first start expects data
   name_anew(identity_, random);
 }
 
@@ -114,7 +114,7 @@ Status NewCluster::add(snapshot::SnapshotReader& snapshot) {
   last_index_ = raft::LogIndex{metadata.index};
   last_term_ = raft::Term{metadata.term};
   std::string behind = raft::encode_snapshot_metadata({last_index_, last_term_, alone});
-  behind.push_back(0);  // nothing in front of it stays
+  behind.push_back(0);  // no earlier entries are kept
   const wal::Record record{kRestartRecord, {}, SharedBytes::copy_of(behind), crc32c(behind)};
   const auto written = log_->append(std::span(&record, 1));
   return written ? Status(Done{}) : written.error();

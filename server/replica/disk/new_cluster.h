@@ -17,7 +17,7 @@
 
 namespace redraft::replica {
 
-// Names a cluster and an incarnation.
+// Random bytes for a new cluster id and a new incarnation.
 using NewNames = std::array<std::uint8_t, 28>;
 void name_anew(wal::Identity& identity, const NewNames& random);
 
@@ -30,15 +30,15 @@ class NewCluster {
   NewCluster(const NewCluster&) = delete;
   NewCluster& operator=(const NewCluster&) = delete;
 
-  // kInvalid when a node's data are there already, kInUse when a process has the directory.
+  // Returns kInvalid if the directory already has a node's data, and kInUse if another process has locked it.
   [[nodiscard]] static Result<std::unique_ptr<NewCluster>> begin(FileSystem& files, const std::string& directory,
                                                                  const NewNames& random, raft::NodeId node = {1});
 
-  // The state to begin with, verified while it is copied. Without it the first entry's index is 1.
+  // Adds the initial snapshot, which is verified while it is copied. Without one, the first entry has index 1.
   [[nodiscard]] Status add(snapshot::SnapshotReader& snapshot);
-  // The entry behind what is there.
+  // Appends the next entry.
   [[nodiscard]] Status add(const raft::Entry& entry);
-  // Returns the new cluster's id in hex. Everything is durable.
+  // Makes everything durable, and returns the new cluster's id in hex.
   [[nodiscard]] Result<std::string> finish();
 
   [[nodiscard]] raft::LogIndex last_index() const { return last_index_; }
@@ -55,7 +55,7 @@ class NewCluster {
   wal::Identity identity_;
   std::unique_ptr<wal::Log> log_;
   std::vector<raft::Entry> entries_;  // not written yet
-  std::size_t bytes_ = 0;             // of their payloads
+  std::size_t bytes_ = 0;             // total size of their payloads
   raft::LogIndex last_index_;
   raft::Term last_term_;
   bool finished_ = false;

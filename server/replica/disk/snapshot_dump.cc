@@ -33,7 +33,7 @@ SnapshotDump::SnapshotDump(std::unique_ptr<snapshot::SnapshotReader> reader, For
         if (form_ != Form::kFunctions && !keys_.store()->has_expired(key)) file_.key(*keys_.store(), db, key);
       }) {}
 
-// What stands before the first key.
+// Writes the part of the RDB file before the first key.
 void SnapshotDump::begin() {
   if (std::exchange(begun_, true)) return;
   const store::Store& store = *keys_.store();
@@ -43,7 +43,7 @@ void SnapshotDump::begin() {
   for (const auto& [name, library] : store.scripts().libraries()) file_.library(library.code);
 }
 
-// Whoever takes them checks them.
+// The bytes are not verified here; the receiver does that.
 Result<std::string> SnapshotDump::next_as_is(std::size_t size) {
   const std::uint64_t left = reader_->key().size - offset_;
   std::string bytes(static_cast<std::size_t>(std::min<std::uint64_t>(size, left)), '\0');
@@ -64,7 +64,7 @@ Result<std::string> SnapshotDump::next(std::size_t size) {
   return surveyed_ ? file_.take(size) : std::string();
 }
 
-// nullptr: that was the last.
+// A null `chunk` marks the end of the snapshot.
 Status SnapshotDump::survey(const snapshot::Chunk* chunk) {
   if (chunk != nullptr) return chunk->kind == kStoreChunk ? keys_.survey(chunk->bytes) : Status(Done{});
   surveyed_ = true;

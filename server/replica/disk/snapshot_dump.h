@@ -13,24 +13,24 @@
 
 namespace redraft::replica {
 
-// A snapshot of this node as an RDB file, made piece by piece while somebody takes it, or as the file it is. The
-// snapshot may lose its name meanwhile. The same one always gives the same bytes.
+// Streams a snapshot of this node, either unchanged or converted to an RDB file piece by piece as the caller consumes
+// it. The snapshot's file may be deleted meanwhile. The same snapshot always gives the same bytes.
 class SnapshotDump {
  public:
   enum class Form : std::uint8_t {
-    kRdb,        // a stream of changes follows, which ends the fields of hashes whose time is over
-    kRdbAlone,   // their deadlines are in it, if there are any, and Redis before 7.4 refuses it
-    kValkey,     // the same for Valkey 9
+    kRdb,        // no TTLs on hash fields; the replication stream that follows deletes them when they expire
+    kRdbAlone,   // includes any TTLs on hash fields, in which case Redis before 7.4 refuses the file
+    kValkey,     // like kRdbAlone, in the format of Valkey 9
     kFunctions,  // an RDB file with the function libraries and no keys
-    kOwn         // the snapshot as it is
+    kOwn         // the unchanged snapshot
   };
   [[nodiscard]] static Result<std::unique_ptr<SnapshotDump>> open(FileSystem& files, const std::string& directory,
                                                                   std::uint64_t index, Form form);
 
-  // The next bytes, `size` of them at most, but none while the file is looked through for the first time. Each
-  // call reads a few megabytes at most.
+  // Returns up to `size` more bytes. The result is empty during the first pass over the snapshot. Each call reads at
+  // most a few megabytes.
   [[nodiscard]] Result<std::string> next(std::size_t size);
-  // There are no more.
+  // Returns true when all bytes have been returned.
   [[nodiscard]] bool ended() const { return ended_ && (form_ == Form::kOwn || file_.size() == 0); }
 
  private:
@@ -42,7 +42,7 @@ class SnapshotDump {
 
   std::unique_ptr<snapshot::SnapshotReader> reader_;
   const Form form_;
-  std::uint64_t offset_ = 0;  // in its own form
+  std::uint64_t offset_ = 0;  // the read position for Form::kOwn
   rdb::DumpFile file_;
   store::WalkedKeys keys_;
   bool surveyed_ = false;

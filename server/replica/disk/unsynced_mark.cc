@@ -8,7 +8,7 @@ namespace {
 
 constexpr const char* kBootId = "/proc/sys/kernel/random/boot_id";
 
-// Where the kernel does not tell, each process takes the machine for another one.
+// Without a kernel boot id, assume that the machine has rebooted.
 std::string machine_boot(FileSystem& files) {
   std::array<char, 64> text{};
   Result<std::unique_ptr<File>> file = files.open(kBootId, OpenMode::kRead);

@@ -8,14 +8,14 @@
 
 namespace redraft::replica {
 
-// The file D/unsynced: which boot of the machine has writes in its memory that were reported before their sync. They
-// outlive this process, not the machine. Not thread-safe.
+// The file D/unsynced, which records the boot of the machine whose page cache has writes that were acknowledged before
+// they were synced. Such writes survive the end of this process but not a reboot. Not thread-safe.
 class UnsyncedMark {
  public:
   [[nodiscard]] static Result<UnsyncedMark> open(FileSystem& files, const std::string& directory);
-  // The machine went down since: the end of the log may be missing.
+  // Returns true if the machine has rebooted since the mark was set, so that the end of the log may be missing.
   [[nodiscard]] bool lost() const { return lost_; }
-  // Durable when they return; no work if it is so already.
+  // The change is durable when these return. They do nothing if the mark already has that value.
   [[nodiscard]] Status set() { return write(boot_); }
   [[nodiscard]] Status clear() { return write(""); }
 
