@@ -5,16 +5,16 @@
 #include "server/replica/group/group.h"
 #include "server/replica/slice.h"
 
-// Committed entries, in log order, go to the state machine. What only this node knows of its own batches (whose
-// commands they hold) decides where replies go and nothing else.
+// Passes committed entries to the state machine in log order. This node's private knowledge of its own batches (which
+// clients sent the commands) only decides where the replies go.
 //
-// A turn applies as much as its slice allows. So between two turns there may be entries that are committed and not
-// applied yet: nothing but `StateMachine::applied` tells what the store has.
+// An event loop iteration applies entries until its time slice is used up. Committed entries may therefore remain
+// unapplied between iterations, and only `StateMachine::applied` tells which entries the store reflects.
 
 namespace redraft::replica {
 
 void Group::apply_committed() {
-  if (applying_) return;  // a pump inside apply: the outer call goes on with what it queues
+  if (applying_) return;  // re-entered from a yield inside apply: the outer call applies the new entries
   applying_ = true;
   const Slice slice(host_);
   while (!condemned_ && (installing_ || may_apply())) {
@@ -43,7 +43,7 @@ void Group::recover_from_poison() {
   if (actions.transfer_to != 0) feed(raft::TransferLeadership{raft::NodeId{actions.transfer_to}});
 }
 
-// If Raft refuses the proposal, the next turn decides again.
+// If Raft refuses the proposal, the next event loop iteration decides again.
 void Group::propose_skip(const SkipDecision& decision) {
   raft::Entry entry;
   entry.type = raft::EntryType::kCommand;
@@ -75,7 +75,7 @@ void Group::apply(const raft::Entry& entry) {
   if (own) clients_.batch_begins(mine);
   if (entry.type == raft::EntryType::kConfiguration) {
     state_.apply(entry, nullptr);
-    // Committed here: peers of removed members are told, clients of the change answered (membership.cc).
+    // The change is committed. membership.cc now notifies removed members and replies to the client that requested it.
     news_.configuration = true;
   } else {
     apply_commands(entry);
@@ -108,8 +108,9 @@ void Group::apply_commands(const raft::Entry& entry) {
   if (entry.type == raft::EntryType::kTermStart) begin_term(entry);
 }
 
-// The oldest batch of this node, if this entry is it. An entry of another term at its index, committed, proves that it
-// was never executed and never will be (architecture, "Outcome of a proposed write"; pitfall B10).
+// If `entry` is this node's oldest in-flight batch, moves that batch to `mine` and returns true. A committed entry of
+// another term at the batch's index proves that the batch was never executed and never will be (architecture, "Outcome
+// of a proposed write"; pitfall B10).
 bool Group::take_own_batch(const raft::Entry& entry, Batch& mine) {
   while (!pipeline_.in_flight().empty() && pipeline_.in_flight().front().index <= entry.index) {
     Batch batch = pipeline_.take_oldest();
@@ -122,8 +123,8 @@ bool Group::take_own_batch(const raft::Entry& entry, Batch& mine) {
   return false;
 }
 
-// Between two entries: the received state takes the place of the live one. What this node had proposed up to there is
-// covered, but the snapshot does not say whose commands it holds.
+// Replaces the live state with the received snapshot, between two entries. This node's proposals up to the snapshot's
+// index have an unknown outcome, because the snapshot does not say whose commands it contains.
 void Group::swap_in_snapshot() {
   installing_ = false;
   std::unique_ptr<LoadedSnapshot> loaded = snapshots_.take_installed();
@@ -133,14 +134,14 @@ void Group::swap_in_snapshot() {
   while (!pipeline_.in_flight().empty() && pipeline_.in_flight().front().index <= loaded->metadata.index) {
     lose_batch(pipeline_.take_oldest(), Outcome::kUnknown);
   }
-  // Freeing the old state can take seconds; the bulk thread has them.
+  // Freeing the old state can take seconds, so the bulk thread does it.
   BulkRequest discard{.kind = BulkRequest::Kind::kFreeStore};
   discard.old_store = state_.become(std::move(loaded->store), std::move(loaded->fragments), loaded->metadata.index,
                                     loaded->metadata.term);
   host_.submit(std::move(discard));
   snapshots_.swapped_in(loaded->metadata);
   audit_.forget_digests();
-  note_clock(state_.store()->clock_ms());  // of some time ago
+  note_clock(state_.store()->clock_ms());  // the snapshot's clock may be old
   log_.committed().drop_up_to(state_.applied());
   adopt_settings();
   clients_.state_replaced();

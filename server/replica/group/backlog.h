@@ -22,7 +22,7 @@ class Backlog {
     bytes_ -= entry.payload.size();
     return entry;
   }
-  // A snapshot has them.
+  // Drops the entries up to `index`, because an installed snapshot covers them.
   void drop_up_to(raft::LogIndex index) {
     while (!entries_.empty() && entries_.front().index <= index) static_cast<void>(take());
   }

@@ -9,11 +9,13 @@
 
 namespace redraft::replica {
 
-// A leader goes no faster than its followers apply. One that has too much left to apply acknowledges nothing new beyond
-// what is committed, which closes its leader's window; the newest acknowledgement waits here until it has caught up.
+// Flow control that limits a leader to the speed at which its followers apply. A follower with too large a backlog
+// acknowledges nothing new beyond the commit index, which closes the leader's send window. Its newest acknowledgement
+// is held here until it has caught up.
 class Brake {
  public:
-  // What to send in the place of an AppendEntriesReply; while `slow`, it may say less.
+  // Returns the AppendEntriesReply to send in place of `envelope`. While `slow` is true, its match index may be
+  // lowered.
   [[nodiscard]] raft::Envelope pass(raft::Envelope envelope, raft::LogIndex commit_index, bool slow) {
     auto& reply = std::get<raft::AppendEntriesReply>(envelope.message);
     if (reply.term != term_) told_ = raft::LogIndex{};
@@ -26,7 +28,7 @@ class Brake {
     told_ = std::max(told_, reply.match_index);
     return envelope;
   }
-  // The one that waited, if the term is still its own.
+  // Returns the acknowledgement that was held back, unless the term has changed since.
   [[nodiscard]] std::optional<raft::Envelope> release(raft::Term term) {
     std::optional<raft::Envelope> envelope = std::exchange(held_back_, std::nullopt);
     return term == term_ ? envelope : std::nullopt;
@@ -35,7 +37,7 @@ class Brake {
  private:
   std::optional<raft::Envelope> held_back_;
   raft::Term term_;
-  raft::LogIndex told_;  // in that term
+  raft::LogIndex told_;  // the highest match index sent in term_
 };
 
 }  // namespace redraft::replica

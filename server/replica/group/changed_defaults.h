@@ -9,12 +9,14 @@
 
 namespace redraft::replica {
 
-// The settings of a cluster begin with the defaults of the release that founded it. Where a later release has another
-// default, the cluster takes it over once, when its level rises to that release's, unless somebody had set something
-// else. A setting under this name, which is no directive, says up to which level that is done.
+// A cluster's settings start with the defaults of the release that bootstrapped it. If a later release changes a
+// default, the cluster adopts the new value once, when its feature level rises to that release's, unless the setting
+// was changed from the old default. This internal setting, which is not a directive, records the level up to which that
+// has been done.
 inline constexpr std::string_view kDefaultsLevel = "defaults-level";
 
-// What kSetSetting is to say when all members know `level`; empty if nothing.
+// Returns the arguments of the kSetSetting entry to log when all members support `level`, or nothing if no entry is
+// needed.
 [[nodiscard]] std::vector<std::string> renewed_defaults(const store::Store& store, std::uint8_t level);
 
 }  // namespace redraft::replica

@@ -8,8 +8,9 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kLeastOfScripts_ns = 50'000;
-constexpr std::uint64_t kUnknownScript_ns = 1'000'000;  // until some have run: hundreds may come at once
-constexpr std::uint64_t kMemory = 8;                    // so slowly a cheap one makes an expensive one forgotten
+// The estimate until some scripts have run; hundreds may arrive at once.
+constexpr std::uint64_t kUnknownScript_ns = 1'000'000;
+constexpr std::uint64_t kMemory = 8;  // each cheap run lowers the estimate by at most 1/kMemory
 constexpr std::uint64_t kMemoryOfSlowest = 64;
 
 }  // namespace

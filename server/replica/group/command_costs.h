@@ -7,9 +7,9 @@
 
 namespace redraft::replica {
 
-// What a command takes to apply, judged by the last ones of its kind. A script may take anything, so it is never
-// expected to be as fast as the fastest. One slow command alone is not believed: the time is the wall's, and the thread
-// may have been off its processor.
+// Estimates how long a command takes to apply, from recent runs of the same command. A script can take any amount of
+// time, so its estimate has a lower bound. A single slow run is ignored, because the measurement is elapsed time and
+// the thread may have been descheduled.
 class CommandCosts {
  public:
   CommandCosts();
@@ -21,7 +21,7 @@ class CommandCosts {
   struct Cost {
     std::uint64_t least_ns = 0;
     std::uint64_t expected_ns = 0;
-    std::uint64_t slowest_ns = 0;  // lately, believed or not
+    std::uint64_t slowest_ns = 0;  // the slowest recent run, including ignored outliers
   };
 
   [[nodiscard]] std::size_t number_of(commands::CommandId id) const {
@@ -29,7 +29,7 @@ class CommandCosts {
     return number < costs_.size() ? number : 0;
   }
 
-  std::vector<Cost> costs_;  // by the command's number
+  std::vector<Cost> costs_;  // indexed by CommandId
 };
 
 }  // namespace redraft::replica

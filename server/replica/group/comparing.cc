@@ -3,13 +3,13 @@
 #include "base/planted.h"
 #include "server/replica/group/group.h"
 
-// The audit: the leader logs which part of the state is compared, every node says what it has there at that entry, the
-// collected digests are logged, and whoever is not in the majority stops serving and fetches the state from a peer
-// (architecture, section 6; docs/internals/decisions/0009-audit.md).
+// The audit is a consistency check. The leader logs which part of the state to compare, every node reports its digest
+// of that part at that entry, and the leader logs the collected digests. A node that disagrees with the majority stops
+// serving and fetches the state from a peer (architecture, section 6; docs/internals/decisions/0009-audit.md).
 
 namespace redraft::replica {
 
-// The leader's part, each turn.
+// The leader's side of the audit. Runs in every event loop iteration.
 void Group::audit() {
   const bool able = leading() && log_.takes_writes() && raft()->configuration().members().size() > 1;
   if (!able) {
@@ -77,7 +77,8 @@ void Group::follow_verdict(const StateMachine::Effects::Verdict& decided) {
     host_.log(LogLevel::kWarning, "Audit: node " + std::to_string(report.node) + " differs from the majority in " +
                                       verdict.range.describe() + " at index " + std::to_string(verdict.index));
   }
-  // By what this process found itself: the report of a state that was replaced since says nothing about this one.
+  // Compare the digest that this process computed, not the logged report, which may describe a state that has since
+  // been replaced.
   const std::string* own = audit_.digest_at(verdict.index);
   if (own != nullptr && *own != *truth) {
     start_anew("Audit: this node's state is not the majority's (index " + std::to_string(verdict.index) + ", " +
@@ -85,9 +86,10 @@ void Group::follow_verdict(const StateMachine::Effects::Verdict& decided) {
   }
 }
 
-// ---- The node that differs
+// ---- A node that has diverged
 
-// From here on nothing is applied and nobody is served; the log and the vote are as good as ever.
+// Marks the state as diverged. From now on this node applies nothing and serves no clients; its log and vote stay
+// valid.
 void Group::start_anew(const std::string& why) {
   if (condemned_) return;
   condemned_ = true;

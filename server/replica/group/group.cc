@@ -47,7 +47,7 @@ void Group::start(const wal::Identity& identity) {
   log_.start(identity, random_.next(), now_);
 }
 
-// ---- Raft's word
+// ---- Raft's input and output
 
 void Group::feed(raft::Input input) {
   ensure(!feeding_, "a step of Raft does not lead to another one before its output is carried out");
@@ -78,7 +78,7 @@ void Group::feed_later() {
   }
 }
 
-// A vote goes with this node's status, so that the winner knows the wall clocks of a majority.
+// A granted vote is preceded by this node's status, so that the winner knows the wall clocks of a majority.
 void Group::send(const raft::Envelope& envelope) {
   const auto* vote = std::get_if<raft::RequestVoteReply>(&envelope.message);
   if (vote != nullptr && vote->granted && !vote->pre_vote) peers_.send_status_to(envelope.to.value, status());
@@ -86,10 +86,10 @@ void Group::send(const raft::Envelope& envelope) {
   if (peers_.send(envelope) && append != nullptr) poison_.sent(envelope.to, *append);
 }
 
-// What a follower lacks was read from the disk.
+// Handles entries that were read from disk for a follower that lacks them.
 void Group::loaded(DiskDone done) {
   if (done.unreadable) {
-    // Our own state has that entry applied: with a snapshot of it the damaged part of the log is not needed.
+    // This node has already applied the unreadable entry, so a snapshot makes the corrupt part of the log unnecessary.
     host_.log(LogLevel::kWarning, "The log cannot be read: " + *done.unreadable);
     snapshots_.want_soon();
   }
@@ -100,7 +100,8 @@ void Group::loaded(DiskDone done) {
   }
 }
 
-// A member that this node has not heard since its own start knows what the log has used before. The level never falls.
+// A member that this node has not heard from since startup is assumed to support the level that the log already uses.
+// The level never decreases.
 std::uint8_t Group::feature_level() const {
   const std::uint32_t held = settings_.values().feature_level_max;
   const std::uint32_t wanted =
@@ -109,8 +110,8 @@ std::uint8_t Group::feature_level() const {
       std::min({wanted, std::uint32_t{commands::kNewestLevel}, peers_.features(state_.applied_level())}));
 }
 
-// Memory of keys whose deadline an applied clock has passed, and of detached values: in slices, on every node by
-// itself. The leader proposes an entry for its clock when keys are due and nothing else carries it.
+// Every node independently frees, in slices, the keys that have expired by the applied clock and the detached values.
+// When keys are due and no other entry would carry its clock, the leader proposes an entry for that purpose.
 void Group::expire() {
   more_is_due_ = active_expire_ && state_.store()->expire_due(kExpireSlice) == kExpireSlice;
   if (expiry_is_quiet_ && !state_.replaying() && !more_is_due_) expiry_is_quiet_ = false;
@@ -185,8 +186,8 @@ void Group::saved(const std::optional<Error>& error) {
 // ---- The other members
 
 void Group::receive(raft::Envelope envelope) {
-  // A new leader's clock goes on from the newest in its log, so entries are looked at as they come. The last one may be
-  // a configuration, which has no clock.
+  // A new leader's clock continues from the newest clock in its log, so note the clocks of entries as they arrive.
+  // Check them all, because the last one may be a configuration entry, which has no clock.
   if (const auto* append = std::get_if<raft::AppendEntries>(&envelope.message)) {
     for (const raft::Entry& entry : append->entries) note_clock(entry);
     poison_.received(*append);
@@ -197,7 +198,7 @@ void Group::receive(raft::Envelope envelope) {
   feed(raft::Receive{std::move(envelope)});
 }
 
-// What another leader's entries take the place of was not executed so far. It may be yet (planted).
+// Planted bug: reports batches that another leader's entries overwrite as not executed, although they may still commit.
 void Group::refuse_overwritten(const raft::Envelope& envelope) {
   const auto* append = std::get_if<raft::AppendEntries>(&envelope.message);
   if (append == nullptr || append->entries.empty() || raft_leads()) return;
@@ -208,7 +209,7 @@ void Group::refuse_overwritten(const raft::Envelope& envelope) {
   }
 }
 
-// ---- Time and turns
+// ---- Time and scheduling
 
 void Group::advance() {
   if (raft() == nullptr || removed_) return;
@@ -218,7 +219,7 @@ void Group::advance() {
 
 void Group::sleep(std::uint64_t microseconds) {
   const std::uint64_t until_us = now_.monotonic_us + microseconds;
-  const bool applying = std::exchange(applying_, true);  // or it is, where EXEC sleeps
+  const bool applying = std::exchange(applying_, true);  // already true if the sleep is inside EXEC
   while (now_.monotonic_us < until_us) host_.pump();
   applying_ = applying;
 }
@@ -251,7 +252,7 @@ bool Group::settled() const {
   return pipeline_.in_flight().empty() && pipeline_.empty() && log_.committed().empty();
 }
 
-// This turn had no time for all of it.
+// Returns true if this event loop iteration ran out of time with work remaining.
 bool Group::work_is_left() {
   if (!reads_.ready(state_.applied()).empty()) return true;
   const bool applies = installing_ || may_apply();

@@ -30,39 +30,40 @@
 
 namespace redraft::replica {
 
-// How this node is called in the log. 0 while it loads, and while it has no cluster.
+// This node's identity in the Raft log. Both fields are 0 while the node loads and while it has no cluster.
 struct Self {
   std::uint64_t node = 0;
   std::uint64_t boot = 0;
 };
 
-// What a group tells those on this node for whom it works. All but what is about snapshots comes between two commands,
-// from inside `Group::apply_committed` or whatever proposes.
+// The callbacks through which a group reports to this node's client layer. Except for those about snapshots, they are
+// called between two commands, from `Group::apply_committed` or from code that proposes.
 class GroupClients : public Replies {
  public:
   enum class Outcome : std::uint8_t { kNotExecuted, kUnknown };
 
-  // The entry that is applied next is this batch: `open` comes for each of its commands.
+  // The next entry to be applied is this batch. `open` is then called for each of its commands.
   virtual void batch_begins(const Batch& batch) = 0;
   virtual void batch_applied(const Batch& batch) = 0;
-  // It will not be applied as this node's own.
+  // The batch will not be applied as this node's own; `outcome` says whether it may still be executed.
   virtual void batch_lost(const Batch& batch, Outcome outcome) = 0;
-  // Another term's first entry was applied: nobody waits in the state any more.
+  // The first entry of a new term was applied, which removed all blocked clients from the state.
   virtual void term_began() = 0;
   virtual void settings_changed() = 0;
-  // What the log had when this node started is applied. Said again at each entry.
+  // All entries that were in the log when this node started are applied. Called again after each later entry.
   virtual void caught_up() = 0;
-  // By a snapshot. What happened up to there was told to nobody.
+  // A snapshot has replaced the state. No replies or events were produced for the entries that it covers.
   virtual void state_replaced() = 0;
-  // True if more is to be saved than the snapshot: then `Group::saved` follows.
+  // Returns true if more than the snapshot has to be saved, in which case a call of `Group::saved` follows.
   [[nodiscard]] virtual bool snapshot_taken(const std::optional<Error>& error) = 0;
   virtual void saved(const std::optional<Error>& error) = 0;
-  // A piece of an RDB file is made.
+  // A piece of an RDB file is ready.
   virtual void dumped(const BulkDone& done) = 0;
 };
 
-// One Raft group on this node: the log, the state, and what joins them: group commit, read rounds, the clock that
-// decides expiry, snapshots, the audit, eviction. It knows its clients by GroupClients only.
+// One Raft group on this node: the Raft log, the state machine, and the mechanisms between them, which are group
+// commit, ReadIndex rounds, the expiry clock, snapshots, the audit and eviction. It sees its clients only through
+// GroupClients.
 class Group final : public Snapshots::Node {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -70,114 +71,117 @@ class Group final : public Snapshots::Node {
 
   static constexpr std::uint64_t kDoubtAfter_us = 2'000'000;
 
-  // All outlive this. `now` is set by whoever drives the node.
+  // All references must outlive the group. The node's driver keeps `now` up to date.
   Group(const Settings& settings, Host& host, Peers& peers, GroupClients& clients, Statistics& statistics,
         Timings& timings, const Self& self, Time& now, std::uint64_t seed);
 
   // group.cc
-  // What the directory had; then, once the cluster is known, Raft.
+  // `restore` takes the state recovered from the data directory. `start` creates Raft, once the cluster is known.
   void restore(Recovered& recovered);
   void start(const wal::Identity& identity);
-  // An input for Raft, and at once all that follows from it but what has to wait for the end of a command. For what
-  // comes up while that is done there is `tell_raft`, and `feed_later` in the same turn.
+  // Passes an input to Raft and acts on the output at once, except for work that must wait until the running command
+  // ends. It is not reentrant: inputs that arise meanwhile are queued with `tell_raft`, and `feed_later` passes them on
+  // in the same event loop iteration.
   void feed(raft::Input input);
   void feed_later();
   void advance();
   void disk_done(DiskDone done);
   void bulk_done(BulkDone done);
   void bulk_frame(std::uint64_t from, const SharedBytes& frame);
-  // What SAVE promises is on the disk, or failed.
+  // Reports that everything SAVE has to write is on disk, or that saving failed.
   void saved(const std::optional<Error>& error);
   void receive(raft::Envelope envelope);
-  // Memory of expired keys and detached values, in slices.
+  // Frees expired keys and detached values, one slice per call.
   void expire();
   void take_snapshots(bool hurry);
   void serve_archive();
-  // What every member understands, for the next entry.
+  // Returns the feature level for the next entry: the highest one that every member supports.
   [[nodiscard]] std::uint8_t feature_level() const;
-  // What this node tells the others of itself; of its memory and disk, as they were when they were looked at last.
+  // Returns the status that this node sends to its peers. Memory and disk usage are from the last `look_at_process`.
   [[nodiscard]] PeerStatus status();
   void look_at_process() { process_ = host_.process(); }
-  // Serves peers and the disk for so long, and applies nothing.
+  // Serves peers and the disk for the given time, without applying any entries.
   void sleep(std::uint64_t microseconds);
-  // When there is something to do again, and whether there is now.
+  // These return the time at which the group next has work, and whether it has work now.
   [[nodiscard]] std::uint64_t next_step_us() const;
   [[nodiscard]] bool work_is_left();
-  // Everything that was proposed here is applied.
+  // Returns true if everything that this node proposed has been applied.
   [[nodiscard]] bool settled() const;
 
   // leading.cc
-  // What Raft said about roles since then, for whoever drives the node to act upon between two entries.
+  // Changes of role and configuration that Raft has reported. The node's driver acts on them between two entries.
   struct News {
     bool role = false;
     bool leads = false;
     bool configuration = false;
   };
   [[nodiscard]] News& news() { return news_; }
-  // Another node leads, or none. True if this one did until now.
+  // Called when another node or no node is the leader. Returns true if this node was the leader until now.
   bool follow();
-  // The first entry of this node's term.
+  // Called when this node becomes the leader. Proposes the first entry of its term.
   void lead();
-  // This node founds the cluster: its settings and users are the first.
+  // Marks this node as the one that bootstraps the cluster. Its settings and users become the cluster's initial ones.
   void found() { founding_ = true; }
   [[nodiscard]] bool founding() const { return founding_; }
   void seed_if_founding();
   // This node has proposed the cluster's first settings and users, in the last term in which it led.
   [[nodiscard]] bool seeded() const { return seeding_; }
-  // This node was removed, and only says so from now on.
+  // Marks this node as removed from the cluster. From now on it only reports that fact.
   void leave() { removed_ = true; }
   [[nodiscard]] bool removed() const { return removed_; }
   [[nodiscard]] bool raft_leads() const;
-  // Raft leads and the term's first entry is on its way: commands may be proposed.
+  // Returns true if commands may be proposed: this node is the Raft leader and has proposed its term's first entry.
   [[nodiscard]] bool leading() const;
-  // Another node leads.
+  // Returns true if another node is known to be the leader.
   [[nodiscard]] bool leader_known() const;
   [[nodiscard]] std::optional<MemberAddress> leader_address() const;
   [[nodiscard]] std::uint64_t stepped_down_us() const { return stepped_down_us_; }
 
   // proposing.cc
-  // The one way into the log. The command joins the open batch, whose number is returned; a larger one of the node's
-  // own goes in pieces. With a `writer` it fits into an entry, and that client gets the reply.
+  // The only way for a command to enter the log. Adds it to the open batch and returns that batch's number. An internal
+  // command that is too large for one entry is split into fragments. A command with a `writer` must fit into one entry,
+  // and that client gets the reply.
   std::uint64_t log(const CommandHeader& header, Arguments arguments, SessionId writer = kNoSession);
   std::uint64_t log(commands::CommandId id, const std::vector<std::string>& words);
-  // For how many of its kind fit into an entry.
+  // Records how long a command took to apply, which determines how many commands of its kind fit into an entry.
   void command_took(commands::CommandId id, std::uint64_t ns) { pipeline_.applied(id, ns); }
   [[nodiscard]] std::uint64_t open_batch() const { return pipeline_.open_number(); }
-  // An entry for its clock alone, for which this client's read waits.
+  // Requests an entry that is needed only for its clock, because this client's read waits for it.
   std::uint64_t want_entry(SessionId reader) { return pipeline_.want_entry(reader); }
-  // Own batches up to this one are applied or lost.
+  // This node's batches up to the returned number are applied or lost.
   [[nodiscard]] std::uint64_t resolved_batch() const { return resolved_batch_; }
   [[nodiscard]] bool room_for(std::size_t size) const;
   [[nodiscard]] bool may_close() const;
   [[nodiscard]] bool takes_writes() const { return log_.takes_writes(); }
   [[nodiscard]] bool disk_full() const { return log_.disk_full(); }
-  // Closes what is due, and asks Raft for the next round of reads.
+  // Proposes the batches that are due, and asks Raft for the next ReadIndex round.
   void close_due_batches();
   void refuse_batches();
   void doubt_old_batches();
 
   // applying.cc
   void apply_committed();
-  // Tells Raft and the leader how far this node has come.
+  // Reports the applied index to Raft. If this follower has caught up, also sends the acknowledgement that flow control
+  // held back.
   void acknowledge();
   [[nodiscard]] bool applying() const { return applying_; }
-  // Gets this node past a command that crashes it. Call it once in each turn.
+  // Gets this node past a command that crashes it. Call it once per event loop iteration.
   void recover_from_poison();
   [[nodiscard]] PoisonRecovery& poison() { return poison_; }
   [[nodiscard]] const PoisonRecovery& poison() const { return poison_; }
   // This node applies nothing further and serves no data, because the next entry crashes it.
   [[nodiscard]] bool halted() const { return poison_.halted(); }
-  // Inside a step of Raft.
+  // Returns true while a Raft step is in progress.
   [[nodiscard]] bool feeding() const { return feeding_; }
 
   // Reads
   [[nodiscard]] ReadRounds& reads() { return reads_; }
   [[nodiscard]] const ReadRounds& reads() const { return reads_; }
-  // Of the leader's clock where this node leads, else of the newest entry.
+  // Returns the leader's clock if this node is the leader, and otherwise the clock of the newest applied entry.
   [[nodiscard]] std::uint64_t clock_ms() { return leading() ? clock_.read_ms(now_) : state_.store()->clock_ms(); }
   [[nodiscard]] std::uint64_t next_seed() { return random_.next(); }
 
-  // What follows from the settings that the state has.
+  // Makes the replicated settings in the state take effect on this node.
   void adopt_settings();
 
   // memory_limit.cc
@@ -201,9 +205,10 @@ class Group final : public Snapshots::Node {
   void audit();
   void audit_reported(std::uint64_t node, std::uint64_t index, std::string digest);
   [[nodiscard]] Audit& audits() { return audit_; }
-  // This node's state is not the majority's: nothing is applied and nobody served any more.
+  // Returns true if this node's state has diverged from the majority's. It then applies nothing and serves no clients.
   [[nodiscard]] bool condemned() const { return condemned_; }
-  [[nodiscard]] bool condemned_durably() const { return condemned_durably_; }  // and its next start knows
+  // Returns true once the divergence is also recorded on disk, so that the next start knows about it.
+  [[nodiscard]] bool condemned_durably() const { return condemned_durably_; }
 
   // timekeeping.cc, changed_defaults.cc
   void heard(std::uint64_t node, const PeerStatus& status);
@@ -211,13 +216,13 @@ class Group final : public Snapshots::Node {
   void follow_wall_clocks();
   void renew_defaults();
 
-  [[nodiscard]] const raft::Raft* raft() const { return log_.raft(); }  // none before the cluster is formed
+  [[nodiscard]] const raft::Raft* raft() const { return log_.raft(); }  // null until the cluster is bootstrapped
   [[nodiscard]] StateMachine& state() { return state_; }
   [[nodiscard]] ReplicatedLog& replicated_log() { return log_; }
   [[nodiscard]] const ReplicatedLog& replicated_log() const { return log_; }
   [[nodiscard]] Snapshots& snapshots() { return snapshots_; }
   void set_active_expire(bool on) { active_expire_ = on; }
-  // What was due when this node started is not freed yet: nobody is told of it.
+  // Returns true until the keys that had already expired at startup are freed. Their expiry sends no notifications.
   [[nodiscard]] bool expires_quietly() const { return expiry_is_quiet_; }
 
   // Snapshots::Node
@@ -281,7 +286,8 @@ class Group final : public Snapshots::Node {
   Random random_;
   Pump pump_;
   StateMachine state_;
-  ReplicatedLog log_;  // a pump inside a long command adds to what is committed; only apply_committed takes from it
+  // A yield inside a long command may add committed entries to log_; only apply_committed removes them.
+  ReplicatedLog log_;
   Pipeline pipeline_;
   ReadRounds reads_;
   LogicalClock clock_;
@@ -289,30 +295,30 @@ class Group final : public Snapshots::Node {
   ArchiveLink archive_link_{reads_, snapshots_};
   Eviction eviction_;
   Reservations reservations_;
-  std::optional<std::int64_t> granted_ceiling_;  // of the memory budget, as this leader logged it last
+  std::optional<std::int64_t> granted_ceiling_;  // the last ceiling of the memory budget that this leader logged
   bool writes_paused_ = false;
   Audit audit_;
   PoisonRecovery poison_{host_, peers_, state_, log_};
-  local::ProcessView process_;  // as it was looked at last
+  local::ProcessView process_;  // as of the last look_at_process
 
   bool feeding_ = false;
-  std::vector<raft::Input> later_;  // what came up while an output was carried out
+  std::vector<raft::Input> later_;  // inputs that arose while Raft's output was being handled
   News news_;
-  bool serving_leader_ = false;  // leads as far as clients are concerned
+  bool serving_leader_ = false;  // this node is the leader as far as clients are concerned
   std::uint64_t stepped_down_us_ = 0;
-  bool founding_ = false;  // this node founds the cluster and has not led yet
-  bool seeding_ = false;   // leading, it has proposed the settings and users that the cluster begins with
-  bool removed_ = false;   // from its cluster
+  bool founding_ = false;  // this node bootstraps the cluster and has not been the leader yet
+  bool seeding_ = false;   // this leader has proposed the cluster's initial settings and users
+  bool removed_ = false;   // this node was removed from its cluster
   bool condemned_ = false;
   bool condemned_durably_ = false;
 
   bool applying_ = false;
   bool installing_ = false;           // a received snapshot is to be swapped in between two entries
-  std::uint64_t resolved_batch_ = 0;  // own batches up to this one are applied or lost
-  std::uint64_t last_clock_ms_ = 0;   // newest clock in an entry that was proposed here or applied
+  std::uint64_t resolved_batch_ = 0;  // this node's batches up to this number are applied or lost
+  std::uint64_t last_clock_ms_ = 0;   // the newest clock in any entry that this node proposed, received or applied
   bool active_expire_ = true;
   bool expiry_is_quiet_ = true;
-  bool more_is_due_ = false;  // keys whose deadline has passed are left for the next turn
+  bool more_is_due_ = false;  // more expired keys remain to be freed in the next event loop iteration
   std::uint64_t last_expiry_entry_us_ = 0;
   std::uint64_t wall_clocks_asked_us_ = 0;
   std::uint64_t defaults_seen_us_ = 0;

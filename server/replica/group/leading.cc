@@ -7,12 +7,12 @@
 #include "server/replica/slice.h"
 #include "server/replica/state/own_users.h"
 
-// Who leads, and what a change of that means: reads that were lost, clients that are told, the first entry of a term.
+// Leadership, and the handling of its changes: lost reads, notifying the client layer, and the first entry of a term.
 
 namespace redraft::replica {
 
 bool Group::follow() {
-  if (raft()->leader().value != 0) founding_ = false;  // that node sees to it
+  if (raft()->leader().value != 0) founding_ = false;  // the other leader will seed the settings and users
   const bool led = std::exchange(serving_leader_, false);
   if (led) stepped_down_us_ = now_.monotonic_us;
   return led;
@@ -39,8 +39,8 @@ void Group::lead() {
   seeding_ = false;
 }
 
-// The settings that decide state begin as the founder's file has them; from then on the log does (redis-semantics, "One
-// configuration for what decides state").
+// The settings that determine state start with the values in the bootstrapping node's configuration file. From then on
+// the log holds them (redis-semantics, "One configuration for what decides state").
 void Group::seed_if_founding() {
   if (!founding_ || !leading()) return;
   founding_ = false;
@@ -59,7 +59,7 @@ void Group::seed_if_founding() {
   seed_users();
 }
 
-// The founder's own users begin the cluster's; from then on the log has them.
+// Logs the bootstrapping node's users as the cluster's initial users. From then on the log holds them.
 void Group::seed_users() {
   for (const std::vector<std::string>& change : own_user_changes(settings_.values())) {
     std::vector<std::string_view> arguments{"0"};
@@ -70,13 +70,14 @@ void Group::seed_users() {
 
 void Group::begin_term(const raft::Entry& entry) {
   eviction_.forget();
-  // The founder ended before it had said who the users are. All earlier entries are applied when a term's first one is.
+  // If there are no users, the bootstrapping node stopped before it logged them, so this leader does it. The check is
+  // safe here because all earlier entries are applied before a term's first entry.
   const bool own_term = entry.term == raft()->term();
   if (own_term && leading() && !seeding_ && state_.store()->users().empty()) founding_ = true;
   clients_.term_began();
 }
 
-// ---- Who leads
+// ---- The current leader
 
 bool Group::raft_leads() const {
   return raft() != nullptr && raft()->role() == raft::Role::kLeader && !removed_;

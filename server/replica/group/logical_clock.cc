@@ -6,11 +6,12 @@
 namespace redraft::replica {
 namespace {
 
-// The wall clocks of one network agree within it.
+// Wall clocks count as agreeing if they are this close, as those on one network normally are.
 constexpr std::int64_t kAgreement_ms = 2'000;
-// More than clocks that agree can seem to move when another one of them is the earliest.
+// The tolerated error of the offset. It exceeds the apparent jump when another of the agreeing clocks becomes the
+// earliest.
 constexpr std::int64_t kOffsetMax_ms = 3'000;
-// A wall clock that is wrong for a moment changes nothing.
+// A disagreement must last this long, so that a wall clock that is briefly wrong changes nothing.
 constexpr std::uint64_t kBelievedAfter_us = 4'000'000;
 
 std::int64_t offset_ms(std::uint64_t wall_ms, Time now) {
@@ -19,7 +20,8 @@ std::int64_t offset_ms(std::uint64_t wall_ms, Time now) {
 
 }  // namespace
 
-// The leader's monotonic clock, its slewing and this node's monotonic clock may each be wrong by the drift.
+// Subtract the maximum drift three times: for the leader's monotonic clock, its slewing, and this node's monotonic
+// clock.
 std::uint64_t LogicalClock::known_us(Time now) const {
   if (clock_us_ == 0) return 0;
   const std::uint64_t age_us = now.monotonic_us - std::min(monotonic_us_, now.monotonic_us);
@@ -72,11 +74,12 @@ std::uint64_t LogicalClock::read_ms(Time now) {
   clock_us_ += elapsed_us;
   const std::int64_t lag_us =
       (static_cast<std::int64_t>(now.wall_ms) - wall_offset_ms_) * 1000 - static_cast<std::int64_t>(clock_us_);
-  // The share of the elapsed time that may be added or left out, kept from one short interval to the next.
+  // Compute how much of the elapsed time may be added or dropped. The remainder carries over to the next short
+  // interval.
   slew_ppm_us_ += elapsed_us * drift_max_ppm_;
   const auto slew_max_us = static_cast<std::int64_t>(slew_ppm_us_ / 1'000'000);
   slew_ppm_us_ %= 1'000'000;
-  // A wall clock that is far off says nothing.
+  // Do not slew towards a wall clock that is far off.
   if (std::abs(lag_us) <= kOffsetMax_ms * 1000) {
     clock_us_ += static_cast<std::uint64_t>(std::clamp(lag_us, -slew_max_us, slew_max_us));
   }

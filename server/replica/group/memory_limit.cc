@@ -4,16 +4,17 @@
 #include "server/replica/group/group.h"
 #include "server/replica/slice.h"
 
-// maxmemory on the leader, which decides by its own count of the data set: it evicts, delays or refuses writes before
-// they are proposed, and grants the budget that open-ended writes are charged at apply (redis-semantics, "Memory").
+// Enforces maxmemory on the leader, using the leader's own count of the data set's size. The leader evicts keys, delays
+// or refuses writes before proposing them, and grants the budget that open-ended writes are charged at apply
+// (redis-semantics, "Memory").
 
 namespace redraft::replica {
 
 namespace {
 
-constexpr std::size_t kFreeBeforeEvicting = 4096;  // elements: a slice of about a millisecond
+constexpr std::size_t kFreeBeforeEvicting = 4096;  // elements per slice, which takes about a millisecond
 constexpr int kFreeSlicesMax = 8;
-// Of databases without a key: below it there is no room for any.
+// An upper bound on the memory that empty databases use. A limit below it leaves no space for any key.
 constexpr std::uint64_t kEmptyBytes = 1024;
 
 // How far the data and the writes in flight may exceed the limit before further writes wait. It is half of the margin,
@@ -37,8 +38,9 @@ void Group::forget_memory_plans() {
   granted_ceiling_.reset();
 }
 
-// Proposes deletions until the data and `wanted` more bytes will fit the limit. Deleted values that are not freed yet
-// go first, on followers too: under a stream of large overwrites the usual slice per turn does not keep up.
+// Proposes evictions until the data and `wanted` more bytes will fit the limit. Deleted values that are not freed yet
+// are freed first, also on followers: under a stream of large overwrites, the usual one slice per event loop iteration
+// does not keep up.
 void Group::make_room(std::uint64_t wanted) {
   store::Store& store = *state_.store();
   if (!eviction_.limits()) return;
@@ -58,9 +60,10 @@ void Group::make_room(std::uint64_t wanted) {
   } while (!slice.over());
 }
 
-// Of scripts nobody knows beforehand whether they need memory. So when there is none each is tried as a read, and its
-// first write is refused if it needs some; one that comes through to another write goes into the log, where only the
-// memory budget bounds it. Those in a transaction are told by its entry.
+// It is not known in advance whether a script needs memory. While memory is full, each script is therefore first tried
+// as a read, and its first write is refused if that write needs memory. A script that reaches another kind of write is
+// logged, and then only the memory budget bounds it. For scripts in a transaction, the transaction's entry carries a
+// flag that memory is full.
 bool Group::lacks_memory() const {
   const store::Store& store = *state_.store();
   if (!eviction_.limits() || !leading() || store.garbage() != 0 || eviction_.under_way()) return false;

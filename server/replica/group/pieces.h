@@ -12,33 +12,32 @@
 
 namespace redraft::replica {
 
-// append_command for any size. Copying hundreds of megabytes takes longer than an election timeout on a busy machine,
-// so peers are served on the way.
+// Like append_command, but yields to Raft while it copies. Copying hundreds of megabytes can take longer than an
+// election timeout on a busy machine.
 void append_in_pieces(Host& host, std::string& to, const CommandHeader& header,
                       std::span<const std::string_view> arguments);
 
-// A command that is larger than an entry, as the commands by which it travels. The state machine puts it together
-// again.
+// Splits a command that is too large for one entry into fragment commands, which the state machine reassembles.
 class Pieces {
  public:
-  // `connection` and `number` name it until then: no two on their way may have the same.
+  // `connection` and `number` identify the command until it is reassembled, and must be unique among those in flight.
   Pieces(Host& host, std::uint64_t connection, std::uint64_t number, const CommandHeader& header,
          std::span<const std::string_view> arguments);
 
   struct Piece {
     CommandHeader header;
-    std::array<std::string_view, 3> arguments;  // valid as long as the Pieces
+    std::array<std::string_view, 3> arguments;  // valid for the lifetime of the Pieces object
   };
-  static constexpr std::size_t kSizeMax = kPayloadMax - 4096;  // leaves room for its header and the rest of the batch
+  static constexpr std::size_t kSizeMax = kPayloadMax - 4096;  // leaves space for the header and the rest of the batch
   [[nodiscard]] Piece take();
-  [[nodiscard]] bool empty() const { return offset_ == encoded_.size(); }  // the last one was taken
+  [[nodiscard]] bool empty() const { return offset_ == encoded_.size(); }  // all pieces have been taken
   [[nodiscard]] std::uint64_t number() const { return number_; }
 
  private:
   std::uint64_t connection_;
   std::uint64_t number_;
   std::string encoded_;
-  std::size_t offset_ = 0;  // of what is not taken yet
+  std::size_t offset_ = 0;  // start of the next piece in encoded_
 };
 
 }  // namespace redraft::replica

@@ -7,8 +7,8 @@
 #include "server/replica/slice.h"
 #include "server/replica/state/connection_id.h"
 
-// From commands to entries: everything that a node wants in the log comes through `log`, gathers in the open batch, and
-// leaves when that is closed.
+// Turns commands into entries. Every command that a node wants to log passes through `log`, joins the open batch, and
+// is proposed when that batch is closed.
 
 namespace redraft::replica {
 namespace {
@@ -21,7 +21,8 @@ std::uint64_t Group::log(const CommandHeader& header, Arguments arguments, Sessi
   if (writer != kNoSession || Pipeline::fits(encoded_size(header, arguments))) {
     return pipeline_.add(writer, header, arguments);
   }
-  // Nobody could hold it back, so all of it joins the batches at once; no two such commands begin in the same one.
+  // An internal command has no client to apply backpressure to, so all of its fragments are added at once. The batch
+  // number identifies it, because no two such commands begin in the same batch.
   const std::uint64_t connection = ConnectionId{static_cast<std::uint32_t>(self_.boot), 0}.in_log();
   Pieces pieces(host_, connection, pipeline_.open_number(), header, arguments);
   std::uint64_t batch = 0;
@@ -37,13 +38,13 @@ std::uint64_t Group::log(commands::CommandId id, const std::vector<std::string>&
   return log({.id = id}, arguments);
 }
 
-// A snapshot whose disk lags must not pile up copies of what changes: nothing is changed meanwhile.
+// Returns true if a snapshot's disk is too slow and copy-on-write data has piled up. No changes are applied meanwhile.
 bool Group::walk_lags() const {
   return state_.store() != nullptr && state_.store()->walked_ahead() > kWalkedAheadMax;
 }
 
-// The first is admitted whatever its size (pitfall B8). What earlier leaders left uncommitted counts too: within this
-// bound Raft never refuses a batch for its own.
+// The first write is admitted regardless of its size (pitfall B8). Uncommitted entries of earlier leaders count too, so
+// within this bound Raft never refuses a batch because of its own limit.
 bool Group::room_for(std::size_t size) const {
   if (walk_lags()) return false;
   const std::size_t raft_bytes = raft() == nullptr ? 0 : raft()->uncommitted_bytes();
@@ -52,19 +53,19 @@ bool Group::room_for(std::size_t size) const {
   return pipeline_.open_size() + uncommitted + size <= settings_.values().client_memory_max;
 }
 
-// While leadership is being handed over Raft takes no proposals: the open batch waits until that has succeeded, and its
-// commands are redirected, or has failed, and it goes on.
+// Raft accepts no proposals during a leadership transfer, so the open batch waits. If the transfer succeeds, its
+// commands are redirected; if the transfer fails, it is proposed.
 bool Group::may_close() const {
   return leading() && raft()->transfer_target().value == 0;
 }
 
-// Within the bound that clients keep (room_for) it always has. What nobody could hold back waits for it here.
+// Raft always has capacity for client writes, which room_for bounds. Internal commands bypass that bound and wait here.
 bool Group::raft_has_room() const {
   const std::size_t uncommitted = raft()->uncommitted_bytes();
   return uncommitted == 0 || uncommitted + pipeline_.next_bytes() <= raft()->config().uncommitted_bytes_max;
 }
 
-// The full ones, or else the open one.
+// Closes the full batches or, if there are none, the open one.
 void Group::close_batches() {
   close_batch();
   while (pipeline_.any_full() && may_close() && raft_has_room()) {
@@ -74,7 +75,8 @@ void Group::close_batches() {
 }
 
 void Group::close_batch() {
-  // Commands that were read after this process had been stopped in mid-turn live from now on.
+  // Refresh the time. If this process was paused within the iteration, the TTLs of commands read since must count from
+  // now.
   now_.monotonic_us = std::max(now_.monotonic_us, host_.monotonic_us());
   PayloadHeader header;
   header.feature_level = feature_level();
@@ -86,7 +88,7 @@ void Group::close_batch() {
   feed(raft::Propose{raft::EntryType::kCommand, crc, batch.payload});
   ensure(log_.said().proposal.has_value(), "a proposal is answered in its own step");
   if (log_.said().proposal->status != raft::ProposalStatus::kAccepted) {
-    // Never in any log: a definite answer.
+    // The batch never entered any log, so it was definitely not executed.
     lose_batch(std::move(batch), Outcome::kNotExecuted);
     return;
   }
@@ -95,8 +97,8 @@ void Group::close_batch() {
   note_clock(header.clock_ms);
   batch.index = log_.said().proposal->index;
   batch.term = log_.said().proposal->term;
-  // What this node proposed in an earlier term, and another leader's log cut off again since: this batch takes its
-  // place here, but another node may still have it and lead with it.
+  // In-flight batches at or after this index are from an earlier term and were truncated by another leader. Their
+  // outcome is unknown: this batch replaces them here, but another node may still have them and become the leader.
   while (!pipeline_.in_flight().empty() && pipeline_.in_flight().back().index >= batch.index) {
     lose_batch(pipeline_.take_newest(), Outcome::kUnknown);
   }
@@ -104,7 +106,7 @@ void Group::close_batch() {
 }
 
 void Group::close_due_batches() {
-  // A read round rides on the append that leaves anyway, else it goes alone.
+  // A ReadIndex round piggybacks on the AppendEntries if one is about to be sent; otherwise it is sent alone.
   const bool closing = may_close() && raft_has_room() && pipeline_.should_close(now_.monotonic_us);
   const bool round = begin_read_round(closing);
   if (closing) close_batches();
@@ -115,7 +117,8 @@ bool Group::begin_read_round(bool hold) {
   if (raft() == nullptr) return false;
   const std::uint64_t round = reads_.begin();
   if (round == 0) return false;
-  // All its requests have come, so the clock is read now and not taken from the turn's begin (pitfall C4).
+  // Read the clock now, after all of the round's requests have arrived, instead of using the time at which the
+  // iteration began (pitfall C4).
   const bool leases = raft()->config().lease_us != 0 && settings_.values().read_mode == ReadMode::kLease;
   feed(raft::ReadIndex{.id = raft::ReadId{round}, .hold = hold, .now_us = leases ? host_.monotonic_us() : 0});
   if (!log_.said().reads.empty() && log_.said().reads.front().by_lease) return false;
@@ -123,8 +126,9 @@ bool Group::begin_read_round(bool hold) {
   return true;
 }
 
-// What gathered while this node led. Its clients are told who leads now, so it waits for that as long as new commands
-// do: after a hand-over it is a moment.
+// Returns true if the batches collected while this node was the leader should be refused now. Their clients are
+// redirected to the new leader, so the batches wait for one to be known, for as long as new commands would. After a
+// leadership transfer that takes only a moment.
 bool Group::batches_are_refused() const {
   if (raft_leads() || pipeline_.empty()) return false;
   const bool may_follow = raft() != nullptr && !removed_ && !condemned_;
@@ -135,25 +139,27 @@ bool Group::batches_are_refused() const {
 void Group::refuse_batches() {
   const Slice slice(host_);
   while (batches_are_refused() && !slice.over()) {
-    close_batch();  // Raft refuses it
+    close_batch();  // Raft refuses the proposal, so the batch is reported as not executed
     host_.pump();
   }
 }
 
-// The batch will not be applied here as this node's own. Every writer gets its answer in its turn.
+// Gives up a batch that will not be applied as this node's own. Each writer gets its reply in the order of its
+// commands.
 void Group::lose_batch(Batch batch, Outcome outcome) {
-  // One that Raft refused may have older ones in flight, which are not resolved by this.
+  // A batch that Raft refused may be newer than others still in flight, which must not be marked as resolved.
   const bool oldest = pipeline_.in_flight().empty() || pipeline_.in_flight().front().number > batch.number;
   if (oldest) resolved_batch_ = batch.number;
   clients_.batch_lost(batch, outcome);
   pipeline_.recycle(std::move(batch));
 }
 
-// After a step-down: what is not resolved within the bound is in doubt. Its batch is forgotten; should the entry commit
-// after all, it is applied like anybody's.
+// After a step-down, batches that are not resolved within kDoubtAfter_us are reported as in doubt and forgotten. If
+// such an entry commits after all, it is applied like an entry from another node.
 void Group::doubt_old_batches() {
   log_.watch_progress(leading(), now_);
-  // A leader whose disk is full goes on answering reads, and cannot say either when what it proposed will commit.
+  // The same applies to a leader whose disk is full: it still serves reads, but cannot tell when its proposals will
+  // commit.
   if (leading() && log_.takes_writes()) return;
   const std::uint64_t since_us = leading() ? log_.refuses_since_us() : stepped_down_us_;
   if (now_.monotonic_us < since_us + kDoubtAfter_us) return;

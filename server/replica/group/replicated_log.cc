@@ -78,7 +78,7 @@ raft::Config ReplicatedLog::configure(const wal::Identity& identity) const {
   return config;
 }
 
-// ---- Raft's wishes
+// ---- Handling Raft's output
 
 const raft::Output& ReplicatedLog::step(raft::Input input, Time now) {
   // A busy follower will acknowledge its entries when it is done, so waiting for it does not count as a stall.
@@ -204,7 +204,7 @@ void ReplicatedLog::give_up_unsynced(Time now) {
   host_.submit(std::move(request));
 }
 
-// The links are up, or this node would not lead, and yet nothing commits: the disks of a majority are full or stuck.
+// The links are up, or this node would not be the leader. So if nothing commits, a majority's disks are full or stuck.
 void ReplicatedLog::watch_progress(bool leads, Time now) {
   const bool waiting = leads && raft_->commit_index() < raft_->last_index();
   if (!waiting) {
@@ -221,13 +221,13 @@ void ReplicatedLog::watch_progress(bool leads, Time now) {
 
 // ---- Time
 
-// Late ticks after a pause are one tick: a timer is believed only after the frames that wait (pitfall A11).
+// The ticks missed during a pause are coalesced, so that waiting frames are read before a timer can fire (pitfall A11).
 std::uint64_t ReplicatedLog::take_ticks(Time now) {
   if (now.monotonic_us < last_tick_us_ + kTick_us) return 0;
   const std::uint64_t late = (now.monotonic_us - last_tick_us_) / kTick_us;
   const std::uint64_t ticks = std::min<std::uint64_t>(late, 3);
   last_tick_us_ = late > ticks ? now.monotonic_us : last_tick_us_ + ticks * kTick_us;
-  if (late > ticks) progress_us_ = now.monotonic_us;  // this process was away, not the others' disks
+  if (late > ticks) progress_us_ = now.monotonic_us;  // this process was paused; the disks did not stall
   return ticks;
 }
 
@@ -237,7 +237,7 @@ bool ReplicatedLog::take_spread(Time now) {
   return true;
 }
 
-// Long enough for a sync or two, short beside what an outage costs (raft/thrift.cc).
+// The delay is long enough for one or two syncs, and short compared with the cost of an outage (raft/thrift.cc).
 void ReplicatedLog::plan_spread(Time now) {
   const raft::LogIndex from = raft_ != nullptr ? raft_->held_back_from() : raft::LogIndex{};
   if (from == held_back_from_ && (from.value == 0 || spread_at_us_ != 0)) return;

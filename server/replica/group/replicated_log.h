@@ -16,11 +16,12 @@
 
 namespace redraft::replica {
 
-// Raft, this node's disk and the promises between them, as one thing: a payload goes in and comes out committed, in
-// order and once, or it is known that it never will. Payloads are bytes: no command, key or client is known here.
+// Combines Raft, this node's disk, and the messages that must wait until a write is durable. A proposed payload either
+// comes out committed, in order and exactly once, or is known never to commit. Payloads are opaque bytes: this class
+// knows nothing of commands, keys or clients.
 //
-// Nothing is called back but `send`, by which messages leave for the other members. Whoever owns the log gives it
-// inputs, one step after the other, and acts upon the rest of what Raft says to each.
+// The only callback is `send`, which sends messages to the other members. The owner supplies inputs one step at a time
+// and acts on the rest of Raft's output for each step.
 class ReplicatedLog {
  public:
   using Send = std::function<void(const raft::Envelope&)>;
@@ -28,51 +29,53 @@ class ReplicatedLog {
   ReplicatedLog(Host& host, const Settings& settings, Timings& timings, Send send)
       : host_(host), settings_(settings), timings_(timings), send_(std::move(send)) {}
 
-  // What the directory had. `unsynced`: the last of it may be lost, as appendfsync allows.
+  // Takes the state recovered from the data directory. `unsynced` means that the end of the log may have been lost, as
+  // appendfsync allows.
   void restore(raft::Restored restored, bool unsynced, Time now);
   [[nodiscard]] const raft::Restored& restored() const { return restored_; }
-  // With it. The cluster is known from now on.
+  // Creates Raft from the restored state, once the cluster's identity is known.
   void start(const wal::Identity& identity, std::uint64_t seed, Time now);
-  [[nodiscard]] const raft::Raft* raft() const { return raft_.get(); }  // none before `start`
+  [[nodiscard]] const raft::Raft* raft() const { return raft_.get(); }  // null before `start`
 
-  // Messages are sent and the disk is asked before this returns. Valid until the next step.
+  // Runs one Raft step, sends its messages and submits its disk requests. The result is valid until the next step.
   const raft::Output& step(raft::Input input, Time now);
   [[nodiscard]] const raft::Output& said() const { return output_; }
-  // Committed and not applied yet; whoever applies takes from it.
+  // The entries that are committed but not applied yet. The caller removes them as it applies them.
   [[nodiscard]] Backlog& committed() { return committed_; }
   [[nodiscard]] const Backlog& committed() const { return committed_; }
 
   // ---- The disk
-  // Everything up to the ticket is durable. A `Persisted` step has to follow.
+  // Reports that everything up to `ticket` is durable. A `Persisted` step must follow.
   void synced(raft::Ticket ticket, Time now);
-  // True when the disk has just filled up, or has room again.
+  // Returns true if the disk has just filled up or has just regained free space.
   [[nodiscard]] bool note_room(const DiskDone& done, Time now);
-  // Where a majority of the machines went down together nobody is left to bring back what they had not synced.
+  // Stops waiting for the repair of unsynced entries if no leader appears in time. When a majority of the machines went
+  // down together, no node can restore what they had not synced.
   void give_up_unsynced(Time now);
 
-  // Writes are refused from the first sign of a full disk until there is room for the reserve again; what was proposed
-  // before goes on, on the reserve, and a snapshot shortens the log (storage-faults row 7).
+  // Writes are refused from the first sign of a full disk until there is space for the disk reserve again. Earlier
+  // proposals continue, using the reserve, and a snapshot compacts the log (storage-faults row 7).
   [[nodiscard]] bool disk_full() const { return disk_full_; }
   // How long the oldest entry that is not durable yet has waited for this node's disk; 0 if there is none.
   [[nodiscard]] std::uint64_t sync_wait_us(Time now) const {
     return syncing_.empty() ? 0 : now.monotonic_us - syncing_.front().since_us;
   }
-  // What is proposed now would be committed soon.
+  // Returns true if a new proposal can be expected to commit soon.
   [[nodiscard]] bool takes_writes() const { return !disk_full_ && !stalled_; }
-  // Since when it does not.
+  // Returns the time since which `takes_writes` has been false.
   [[nodiscard]] std::uint64_t refuses_since_us() const { return disk_full_ ? disk_full_since_us_ : progress_us_; }
-  // Once a turn: whether what this leader has proposed is committed at all.
+  // Checks whether this leader's proposals are being committed at all. Call it once per event loop iteration.
   void watch_progress(bool leads, Time now);
 
   // ---- Time
-  // How many `Tick` steps are due.
+  // Returns the number of `Tick` steps that are due.
   [[nodiscard]] std::uint64_t take_ticks(Time now);
-  // A `Spread` step is.
+  // Returns true if a `Spread` step is due.
   [[nodiscard]] bool take_spread(Time now);
-  // Once a turn, after its last step.
+  // Schedules the next `Spread` step. Call it once per event loop iteration, after the last step.
   void plan_spread(Time now);
   [[nodiscard]] std::uint64_t next_step_us() const;
-  // The follower has caught up: says what it held back.
+  // Sends the acknowledgement that flow control held back, if this follower has caught up.
   void release_brake();
   // While applying waits for a decision in the log, the follower acknowledges entries however large its backlog is.
   void set_awaits_decision(bool awaits) { awaits_decision_ = awaits; }
@@ -105,23 +108,23 @@ class ReplicatedLog {
   std::unique_ptr<raft::Raft> raft_;
   raft::Restored restored_;
   raft::Output output_;            // reused by every step
-  std::deque<Promises> promises_;  // wait for their ticket
+  std::deque<Promises> promises_;  // messages that wait until their ticket is durable
   raft::Ticket durable_;
-  std::deque<Syncing> syncing_;  // entries on their way to this node's disk
+  std::deque<Syncing> syncing_;  // writes of entries that are not durable on this node yet
   Backlog committed_;
   Brake brake_;
   bool awaits_decision_ = false;
   raft::NodeId last_leader_;
-  bool unsynced_lost_ = false;  // and nobody was waited for in vain yet
+  bool unsynced_lost_ = false;  // unsynced entries may be lost, and the wait for their repair has not timed out
   std::uint64_t restored_us_ = 0;
   bool disk_full_ = false;
   std::uint64_t disk_full_since_us_ = 0;
-  bool stalled_ = false;  // leading, and a majority's disks take nothing
+  bool stalled_ = false;  // this node is the leader, and a majority's disks make no progress
   std::uint64_t progress_us_ = 0;
-  std::size_t awaited_bytes_ = 0;  // uncommitted just after `progress_us_`
+  std::size_t awaited_bytes_ = 0;  // the uncommitted bytes just after `progress_us_`
   std::uint64_t last_tick_us_ = 0;
-  raft::LogIndex held_back_from_;   // as the core told; 0: nothing is
-  std::uint64_t spread_at_us_ = 0;  // 0: nothing to spread
+  raft::LogIndex held_back_from_;   // the first index that thrifty replication holds back; 0 if none
+  std::uint64_t spread_at_us_ = 0;  // when the next `Spread` step is due; 0 if none is needed
 };
 
 }  // namespace redraft::replica

@@ -3,15 +3,14 @@
 #include "resp/number.h"
 #include "server/replica/group/group.h"
 
-// What the log has of the leader's clock, and of its difference to wall time
-// (docs/internals/decisions/0012-clock-lag.md).
+// Tracks the leader's clock in the log, and its offset from wall time (docs/internals/decisions/0012-clock-lag.md).
 
 namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kAskInterval_us = 1'000'000;
 
-// An entry of its own says it, so that a start finds it without reading all commands.
+// The offset is always logged in an entry of its own, so that startup can find it without decoding every command.
 std::optional<std::int64_t> wall_offset_in(const Payload& payload) {
   CommandReader reader(payload.commands);
   CommandHeader header;
@@ -48,14 +47,15 @@ PeerStatus Group::status() {
           .blank = raft()->may_vote() && raft()->last_index().value == 0 ? 1U : 0U};
 }
 
-// The newest clock in the log, whether applied or not: a new leader goes on from there.
+// Tracks the newest clock in the log, whether applied or not. A new leader continues from that value.
 void Group::note_clock(const raft::Entry& entry) {
   if (entry.type == raft::EntryType::kConfiguration) return;
   const Result<Payload> payload = read_payload(entry.payload.view());
   if (payload) note_clock(payload->header.clock_ms);
 }
 
-// At the start: who leads next may have to go by wall clocks, before any of this is applied.
+// Recovers the clock and its offset from the log at startup. The next leader may need both to interpret wall clocks
+// before these entries are applied.
 void Group::recall_clocks(const std::vector<raft::Entry>& entries) {
   last_clock_ms_ = state_.store()->clock_ms();
   std::int64_t offset_ms = state_.store()->wall_offset_ms();
@@ -69,10 +69,10 @@ void Group::recall_clocks(const std::vector<raft::Entry>& entries) {
   clock_.set_wall_offset(offset_ms);
 }
 
-// The leader's part, once a second. A node of the first release knows of no offset and would keep other deadlines than
-// the rest, so none is proposed while a member is one.
+// Once a second, the leader checks the offset and logs a new one if needed. A node of the first release knows no offset
+// and would compute different expiry times, so none is proposed while such a node is a member.
 void Group::follow_wall_clocks() {
-  // What is replayed may have an older offset than `recall_clocks` found.
+  // During replay the store may have an older offset than the one that `recall_clocks` found.
   if (!leading() || state_.replaying() || now_.monotonic_us < wall_clocks_asked_us_ + kAskInterval_us) return;
   wall_clocks_asked_us_ = now_.monotonic_us;
   clock_.set_wall_offset(state_.store()->wall_offset_ms());
