@@ -5,7 +5,7 @@
 namespace redraft::replica {
 
 void MasterNews::asked_for(std::string_view name) {
-  constexpr std::size_t kNamesMax = 64;  // anybody may ask for anything
+  constexpr std::size_t kNamesMax = 64;  // clients can ask for arbitrary names
   if (names_.size() < kNamesMax) names_.emplace(name);
 }
 

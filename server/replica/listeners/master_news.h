@@ -9,8 +9,8 @@
 
 namespace redraft::replica {
 
-// Sentinel's event +switch-master, for clients that listen on this node: the master has another address. It comes under
-// each name that somebody asked for the master by.
+// Publishes Sentinel's +switch-master event to this node's subscribers when the master's address changes. The event is
+// published once for each master name that a client has asked for.
 class MasterNews {
  public:
   void asked_for(std::string_view name);

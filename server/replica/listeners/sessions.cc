@@ -12,7 +12,7 @@ constexpr std::uint64_t kNumbers = std::uint64_t{1} << 32;
 
 }  // namespace
 
-// None whose number is 0, which the node itself has, or that of one who is still here.
+// Skips ids whose low 32 bits are 0, which stands for the node itself, or equal those of an open session.
 SessionId Sessions::take_id() {
   while (next_id_ % kNumbers == 0 || (next_id_ > kNumbers && find_numbered(static_cast<std::uint32_t>(next_id_)))) {
     ++next_id_;

@@ -10,28 +10,29 @@
 
 namespace redraft::replica {
 
-// Owns all client connections of this node, in the order of their ids. Anything that outlasts a turn keeps the id and
-// not the session.
+// Owns all client sessions of this node, ordered by id. Code that needs a session beyond one event loop iteration must
+// keep its id, not a pointer.
 class Sessions {
  public:
   Session& open(ClientAddress address);
-  // Destroys it.
+  // Destroys the session.
   void close(Session& session);
 
-  // nullptr: it has left.
+  // Returns nullptr if the client has disconnected.
   [[nodiscard]] Session* find(SessionId id) {
     const Recent& recent = recent_[id % recent_.size()];
     return recent.id == id ? recent.session : search(id);
   }
-  // By the id that clients see (Session::client_id).
+  // Finds a session by the id that clients see (Session::client_id).
   [[nodiscard]] Session* find_client(std::uint64_t client_id);
   // Needs a session without a link, and a client id that is not in use.
   void link(Session& session, const ProxyLink& link);
   // The sessions that have a link, by client id.
   [[nodiscard]] const std::map<std::uint64_t, Session*>& linked() const { return linked_; }
-  // By the low half of its id, which is its name in the log (connection_id.h) and no other living one's.
+  // Finds a session by the low 32 bits of its id, which identify it in the log (connection_id.h) and are unique among
+  // open sessions.
   [[nodiscard]] Session* find_numbered(std::uint32_t number);
-  // As if so many had been connected before.
+  // Sets the next id, as if that many clients had connected before.
   void skip_to(SessionId id) { next_id_ = id; }
   [[nodiscard]] std::size_t count() const { return by_id_.size(); }
   [[nodiscard]] std::size_t of_own_process() const { return of_own_process_; }
@@ -55,7 +56,7 @@ class Sessions {
 
   std::map<SessionId, std::unique_ptr<Session>> by_id_;
   std::map<std::uint64_t, Session*> linked_;
-  std::array<Recent, 1024> recent_;  // every reply looks its session up
+  std::array<Recent, 1024> recent_;  // a cache, because every reply looks up its session
   SessionId next_id_ = 1;
   std::size_t of_own_process_ = 0;
 };
