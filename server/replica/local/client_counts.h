@@ -8,11 +8,11 @@
 
 namespace redraft::replica::local {
 
-// What INFO says of all clients together.
+// The totals over all clients that INFO reports.
 struct ClientCounts {
   std::uint64_t connected = 0;
   std::uint64_t blocked = 0;
-  std::uint64_t timed = 0;  // blocked until some time
+  std::uint64_t timed = 0;  // blocked with a timeout
   std::uint64_t subscribed = 0;
   std::uint64_t watching = 0;
   std::uint64_t watched_keys = 0;

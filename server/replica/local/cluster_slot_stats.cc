@@ -7,8 +7,8 @@
 #include "server/replica/local/handlers.h"
 #include "server/store/slot.h"
 
-// CLUSTER SLOT-STATS (redis.io/commands/cluster-slot-stats), as Redis answers it with cluster-slot-stats-enabled no:
-// how many keys a slot holds, and nothing else.
+// CLUSTER SLOT-STATS (redis.io/commands/cluster-slot-stats). Like Redis with cluster-slot-stats-enabled no, it reports
+// only the number of keys in each slot.
 
 namespace redraft::replica::local {
 

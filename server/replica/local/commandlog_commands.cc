@@ -6,7 +6,7 @@
 #include "server/replica/local/handlers.h"
 #include "server/replica/metrics/command_log.h"
 
-// COMMANDLOG, and SLOWLOG, which is one part of it.
+// The COMMANDLOG and SLOWLOG commands. SLOWLOG shows one of COMMANDLOG's logs.
 
 namespace redraft::replica::local {
 
@@ -22,7 +22,7 @@ std::optional<LogKind> kind_argument(LocalContext& context, std::size_t i) {
   return std::nullopt;
 }
 
-// -1: all.
+// Parses a count, where -1 means all entries.
 std::optional<std::int64_t> count_argument(LocalContext& context, std::size_t i) {
   const std::optional<std::int64_t> count = resp::parse_int64(context.arguments[i]);
   if (count && *count >= -1) return count;

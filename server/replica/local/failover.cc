@@ -15,7 +15,7 @@ struct Target {
   }
 };
 
-// The one that lacks the least.
+// Returns the connected voter, matching `target` if one is given, whose log is most up to date.
 const MemberView* best_follower(const NodeView& view, const Target& target) {
   const MemberView* best = nullptr;
   for (const MemberView& member : view.members) {
@@ -31,7 +31,7 @@ struct Wish {
   bool timeout = false;
 };
 
-// Answers what is wrong and returns nothing, or what is wanted.
+// Parses the options of FAILOVER. On an error, replies and returns nullopt.
 std::optional<Wish> read_wish(LocalContext& context) {
   Wish wish;
   const std::size_t count = context.arguments.size();
@@ -57,8 +57,8 @@ std::optional<Wish> read_wish(LocalContext& context) {
 
 }  // namespace
 
-// redis.io/commands/failover. The leader hands over to a follower that has everything, or stays: nothing is lost, so
-// there is nothing to force and, a moment later, nothing to abort.
+// FAILOVER (redis.io/commands/failover). The leader either transfers leadership to a follower that has all entries, or
+// remains the leader. No data can be lost, so FORCE has nothing to force, and the transfer is too brief for ABORT.
 void failover(LocalContext& context) {
   const NodeView view = view_for(context);
   if (view.cluster_enabled) {

@@ -18,7 +18,8 @@ using Wanted = HotKeys::Wanted;
 constexpr std::uint64_t kCountMax = 64;
 constexpr std::uint64_t kNumberMax = 1'000'000'000;
 
-// Reads the options of HOTKEYS START; each reader leaves `at_` at its last argument and answers its error.
+// Parses the options of HOTKEYS START. Each read method leaves `at_` at its last argument and replies with its own
+// errors.
 class StartReader {
  public:
   explicit StartReader(LocalContext& context) : context_(context) {}
@@ -95,7 +96,7 @@ class StartReader {
   std::size_t at_ = 0;
 };
 
-// The fields of HOTKEYS GET, whose number is known at the end.
+// Writes the map of HOTKEYS GET, whose number of fields is known only at the end.
 class Fields {
  public:
   explicit Fields(resp::Writer& reply) : reply_(reply), whole_(reply.defer()) {}
@@ -122,7 +123,7 @@ class Fields {
   std::size_t count_ = 0;
 };
 
-// Runs of slots that follow each other: one number, or the first and the last.
+// Replies with the runs of consecutive slots, each as a single number or as its first and last slot.
 void answer_slots(resp::Writer& reply, const std::vector<std::uint32_t>& slots) {
   if (slots.empty()) {
     reply.array(1);

@@ -5,7 +5,7 @@
 #include "server/replica/local/info_page.h"
 #include "server/replica/metrics/latency_monitor.h"
 
-// The sections of INFO that Redis has no like of, and those about certificates.
+// The sections of INFO that Redis does not have, and the section about certificates.
 
 namespace redraft::replica::local {
 
@@ -82,8 +82,8 @@ void Info::raft() {
   number("raft_disk_free_bytes", view_.process.disk_free_bytes);
 }
 
-// What the nodes say of themselves once a second, so that one of them can be asked for all. One that is down shows what
-// it said last.
+// Shows the status that each node reports once a second, so that one node can be queried for all. A node that is down
+// shows its last report.
 void Info::nodes() {
   section("Nodes");
   for (const MemberView& member : view_.members) {
@@ -106,7 +106,7 @@ void Info::nodes() {
   }
 }
 
-// Sums of the times whose distribution LATENCY HISTOGRAM shows by the same names.
+// Shows the totals of the latencies whose distributions LATENCY HISTOGRAM shows under the same names.
 void Info::stages() {
   section("Stages");
   for (const std::string_view name : LatencyMonitor::kStages) {

@@ -13,7 +13,7 @@ namespace redraft::replica::local {
 
 [[nodiscard]] std::string fixed(double value, int decimals);
 
-// The text that INFO answers: one function for each section.
+// Builds the reply of INFO, with one function per section.
 class Info {
  public:
   explicit Info(LocalContext& context)

@@ -11,7 +11,7 @@
 
 namespace redraft::replica::local {
 
-// redis.io/commands/replicaof, for the cluster as a whole: which server's data it has is a setting in the log.
+// REPLICAOF (redis.io/commands/replicaof) applies to the whole cluster: the source is a replicated setting in the log.
 void replicaof(LocalContext& context) {
   const std::string_view host = context.arguments[1];
   const std::string_view port = context.arguments[2];
