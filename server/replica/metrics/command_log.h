@@ -10,8 +10,9 @@
 
 namespace redraft::replica::local {
 
-// One of the logs that COMMANDLOG shows (valkey.io/commands/commandlog-get); SLOWLOG is the first. Newest entries
-// first. Node-local; the caller measures execution only (redis-semantics, "Node-local things").
+// One of the logs that COMMANDLOG shows (valkey.io/commands/commandlog-get); the first kind is SLOWLOG. The newest
+// entries come first. The log is node-local, and the caller measures only execution time (redis-semantics, "Node-local
+// things").
 class CommandLog {
  public:
   enum class Kind : std::uint8_t { kSlow, kLargeRequest, kLargeReply };
@@ -21,13 +22,13 @@ class CommandLog {
     std::uint64_t id = 0;
     std::uint64_t time_s = 0;            // Unix time
     std::uint64_t cost = 0;              // microseconds, or bytes
-    std::vector<std::string> arguments;  // shortened as Redis does: 32 of at most 128 bytes
+    std::vector<std::string> arguments;  // truncated as in Redis, to 32 arguments of at most 128 bytes
     std::string peer;
     std::string client_name;
   };
 
   [[nodiscard]] static std::vector<std::string> shorten(std::span<const std::string_view> arguments);
-  // Of shortened arguments. The caller compares with the threshold first.
+  // Adds an entry. The caller has already shortened the arguments and compared the cost with the threshold.
   void add(std::uint64_t time_s, std::uint64_t cost, std::vector<std::string> arguments, std::string_view peer,
            std::string_view client_name, std::uint64_t length_max);
   [[nodiscard]] const std::deque<Entry>& entries() const { return entries_; }

@@ -10,7 +10,7 @@ namespace redraft::replica::local {
 namespace {
 
 constexpr std::size_t kCountersMax = 1024;
-constexpr std::size_t kKeySizeMax = 4096;  // longer ones are left out
+constexpr std::size_t kKeySizeMax = 4096;  // longer keys are ignored
 
 bool names_keys(const commands::Command& command) {
   return (command.is(commands::kWrite) || command.is(commands::kReadonly)) &&

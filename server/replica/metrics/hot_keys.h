@@ -15,9 +15,9 @@
 
 namespace redraft::replica::local {
 
-// The keys that cost most, in bounded memory: one that is new takes the place of the cheapest and of its cost
-// (Metwally, Agrawal and El Abbadi, "Efficient Computation of Frequent and Top-k Elements in Data Streams", ICDT 2005).
-// What is told of a key is what it certainly cost.
+// Finds the most expensive keys in bounded memory. A new key replaces the cheapest one and inherits its cost (Metwally,
+// Agrawal and El Abbadi, "Efficient Computation of Frequent and Top-k Elements in Data Streams", ICDT 2005). The cost
+// reported for a key is a lower bound.
 class TopKeys {
  public:
   using Key = std::pair<std::string_view, std::uint64_t>;
@@ -41,11 +41,12 @@ struct HotKeysWanted {
   bool cpu = false;
   bool net = false;
   std::size_t count = 10;
-  std::uint64_t duration_ms = 0;     // 0: until STOP
-  std::uint64_t ratio = 1;           // every how many commands one is looked at
-  std::vector<std::uint32_t> slots;  // sorted; none: all
+  std::uint64_t duration_ms = 0;     // 0 means until STOP
+  std::uint64_t ratio = 1;           // one in this many commands is sampled
+  std::vector<std::uint32_t> slots;  // sorted; empty means all slots
 };
-// Of all commands, of those with a key in the slots, and of those among them that were looked at.
+// Totals over all commands, over the commands with a key in the selected slots, and over those of them that were
+// sampled.
 struct HotKeysTotals {
   std::uint64_t all = 0;
   std::uint64_t selected = 0;
@@ -62,7 +63,8 @@ struct HotKeysSession {
   std::uint64_t seen = 0;
 };
 
-// What HOTKEYS shows of this node (redis.io/commands/hotkeys): from START to STOP, and until RESET or the next START.
+// The data that HOTKEYS shows for this node (redis.io/commands/hotkeys). It is collected from START to STOP, and kept
+// until RESET or the next START.
 class HotKeys {
  public:
   using Wanted = HotKeysWanted;
@@ -74,7 +76,7 @@ class HotKeys {
   [[nodiscard]] bool active(std::uint64_t wall_ms) const { return session_ && wall_ms < session_->end_ms; }
   [[nodiscard]] const std::optional<Session>& session() const { return session_; }
 
-  // For each command that a client of this node ran.
+  // Called for each command that a client of this node has run.
   void ran(const commands::Command& command, std::span<const std::string_view> arguments, std::uint64_t taken_ns,
            std::uint64_t bytes, std::uint64_t wall_ms) {
     if (active(wall_ms)) add(command, arguments, taken_ns, bytes);

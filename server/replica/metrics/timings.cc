@@ -15,7 +15,7 @@ std::uint64_t digits_of(std::uint64_t number) {
 }  // namespace
 
 std::uint64_t size_of_request(std::span<const std::string_view> arguments) {
-  constexpr std::uint64_t kAround = 5;  // "$", and twice a line's end
+  constexpr std::uint64_t kAround = 5;  // "$" and two line endings
   std::uint64_t size = digits_of(arguments.size()) + 3;
   for (const std::string_view argument : arguments) size += kAround + digits_of(argument.size()) + argument.size();
   return size;
@@ -45,7 +45,8 @@ void Timings::command(const Session& session, const commands::Command& command, 
 std::vector<std::string> Timings::shown(const commands::Command& command, std::span<const std::string_view> arguments,
                                         const Cost& cost) const {
   if (!is_costly(command, cost)) return {};
-  if (!may_have_secrets(command)) return local::CommandLog::shorten(arguments);  // there may be millions
+  // Avoids copying what may be millions of arguments.
+  if (!may_have_secrets(command)) return local::CommandLog::shorten(arguments);
   return local::CommandLog::shorten(without_secrets(command, arguments));
 }
 

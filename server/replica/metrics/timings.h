@@ -16,31 +16,31 @@
 
 namespace redraft::replica {
 
-// What one execution cost, in the order of COMMANDLOG's kinds.
+// The cost of one execution of a command. The fields are in the order of COMMANDLOG's kinds.
 struct Cost {
   std::uint64_t taken_us = 0;
-  std::uint64_t request_bytes = 0;  // as RESP
+  std::uint64_t request_bytes = 0;  // size in RESP encoding
   std::uint64_t reply_bytes = 0;
 };
 [[nodiscard]] std::uint64_t size_of_request(std::span<const std::string_view> arguments);
 
-// What commands cost and how long things took on this node: COMMANDLOG, HOTKEYS and LATENCY, by the thresholds of the
-// settings. Of commands the execution only (redis-semantics, "Node-local things").
+// Records command costs and latencies on this node for COMMANDLOG, HOTKEYS and LATENCY, using the configured
+// thresholds. For commands, only execution time is measured (redis-semantics, "Node-local things").
 class Timings {
  public:
   explicit Timings(const Settings& settings) : settings_(settings) {}
 
   void command(const Session& session, const commands::Command& command, std::span<const std::string_view> arguments,
                const Cost& cost, std::uint64_t wall_ms);
-  // The same with what `shown` made of the arguments when it ran.
+  // Like the overload above, with arguments that `shown` prepared when the command ran.
   void command(const Session& session, const commands::Command& command, const std::vector<std::string>& shown,
                const Cost& cost, std::uint64_t wall_ms);
-  // As COMMANDLOG will have them; nothing where it does not want the command.
+  // Returns the arguments as COMMANDLOG will store them, or nothing if the command will not be logged there.
   [[nodiscard]] std::vector<std::string> shown(const commands::Command& command,
                                                std::span<const std::string_view> arguments, const Cost& cost) const;
-  // One that COMMANDLOG does not want.
+  // Records a command that does not qualify for COMMANDLOG.
   void command(const commands::Command& command, std::uint64_t taken_us, std::uint64_t wall_ms);
-  // COMMANDLOG wants it.
+  // Returns true if the command qualifies for COMMANDLOG.
   [[nodiscard]] bool is_costly(const commands::Command& command, const Cost& cost) const {
     const Values& values = settings_.values();
     return (cost.taken_us >= values.slowlog_log_slower_than_us || cost.request_bytes >= values.large_request_bytes ||
