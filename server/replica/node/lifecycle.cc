@@ -3,7 +3,7 @@
 
 #include "server/replica/node/node.h"
 
-// The turns of the node's life: start, time, the end of a turn, the way out.
+// The node's lifecycle: startup, the passage of time, the end of each event loop iteration, and shutdown.
 
 namespace redraft::replica {
 namespace {
@@ -67,7 +67,7 @@ void Node::begin_raft() {
   group_.start(identity_);
   follow_configuration();
   if (group_.disk_full()) group_.feed(raft::DiskRoom{true});
-  // A single voter need not wait for an election timeout: nobody else can lead.
+  // A single voter need not wait for an election timeout, because no other node can become the leader.
   if (group_.raft()->configuration().members().size() == 1) group_.feed(raft::Campaign{});
 }
 
@@ -77,7 +77,7 @@ void Node::disk_done(DiskDone done) {
   if (bootstrapped) begin_membership();
 }
 
-// To which cluster this directory belongs is on its disk.
+// Called once the id of this node's cluster is durable in the data directory.
 void Node::begin_membership() {
   identity_.cluster_id = cluster_;
   identity_.node_id = self_.node;
@@ -92,7 +92,7 @@ void Node::begin_membership() {
   }
 }
 
-// ---- Time and turns
+// ---- Time and event loop iterations
 
 void Node::advance(Time now) {
   now_ = now;
@@ -159,8 +159,8 @@ void Node::apply_committed() {
   if (!group_.condemned()) clients_.run_reads();
 }
 
-// What Raft said about roles, acted upon between applies and in this order: reads that were lost, then a term of our
-// own.
+// Acts on the role changes that Raft has reported, between applies. The order matters: first cancel the lost reads,
+// then start this node's own term.
 void Node::settle_role() {
   if (group_.applying() || group_.raft() == nullptr) return;
   Group::News& news = group_.news();
@@ -178,7 +178,7 @@ void Node::settle_role() {
   group_.seed_if_founding();
 }
 
-// Only the leader connects to the server that the cluster follows.
+// Only the leader connects to the source of REPLICAOF.
 void Node::follow_source() {
   const store::Store& store = *group_.state().store();
   const bool follows = store.follows() && group_.leading();
@@ -208,16 +208,17 @@ void Node::ask_to_wake() {
   host_.wake_at(busy ? now_.monotonic_us : std::min({sample_us, group_.next_step_us(), clients_.next_step_us()}));
 }
 
-// ---- The way out
+// ---- Shutdown
 
 void Node::terminate(int exit_status) {
   if (phase_ == Phase::kStopping) {
-    if (exit_status == 0) exit_status_ = 0;  // a node that is told to end does not start itself again
+    if (exit_status == 0) exit_status_ = 0;  // a node that is told to shut down does not restart itself
     return;
   }
   exit_status_ = exit_status;
   if (group_.raft() == nullptr) {
-    // Loading, forming or joining: nobody waits for this node. One that loads stays so and has no data to serve.
+    // While the node is loading, bootstrapping or joining, no peer depends on it, so stop at once. A loading node stays
+    // in that phase, because it has no data to serve.
     if (phase_ != Phase::kLoading) phase_ = Phase::kStopping;
     leave(exit_status);
     return;
@@ -234,7 +235,7 @@ void Node::shut_down(Session& session, bool now) {
   shutting_down_.push_back(session.id());
 }
 
-// As in Redis also for one that a signal has begun.
+// As in Redis, this also aborts a shutdown that a signal started.
 bool Node::call_off_stop() {
   if (phase_ != Phase::kStopping || left_ || retired_) return false;
   phase_ = Phase::kServing;
@@ -253,7 +254,7 @@ void Node::leave(int exit_status) {
 
 void Node::hand_over() {
   if (!group_.raft_leads() || group_.raft()->transfer_target().value != 0) return;
-  // To the follower whose log is the furthest (thesis 3.10).
+  // Transfer leadership to the follower whose log is most up to date (thesis 3.10).
   const raft::Progress* best = nullptr;
   for (const raft::Progress& peer : group_.raft()->progress()) {
     const bool voter = group_.raft()->configuration().is_voter(peer.node);
@@ -262,7 +263,7 @@ void Node::hand_over() {
   if (best != nullptr) group_.feed(raft::TransferLeadership{best->node});
 }
 
-// A leader whose followers are behind waits for one of them for as long as a Redis waits for its replicas.
+// A leader whose followers lag waits for one of them for shutdown-timeout, as Redis waits for its replicas.
 void Node::go_on_stopping() {
   if (left_) return;
   hand_over();
@@ -275,7 +276,8 @@ void Node::go_on_stopping() {
   if (!maintenance_.awaits_moves() && !clients_.proxied().awaits_moves()) leave(exit_status_);
 }
 
-// A turn of such a node: it leaves its clients, hands leadership over and ends, when the mark is on its disk.
+// The event loop iteration of a node whose state has diverged. It closes its clients, transfers leadership, and exits
+// once the divergence is recorded on disk.
 void Node::retire() {
   if (!retired_) {
     retired_ = true;

@@ -14,11 +14,11 @@ namespace {
 using local::MemberView;
 using local::NodeView;
 
-constexpr std::string_view kShard = "1";  // there is one, with everything
+constexpr std::string_view kShard = "1";  // there is only one shard, which has all slots
 constexpr std::string_view kSlots = "0-16383";
 constexpr std::int64_t kHandOver_s = 2;
-// How long a client that was told an address keeps to it. One that was not connects anew after half of its time: by
-// then whoever sends it to a node has seen which one leads.
+// kMovedTo_s is how long a client keeps using the address that it was given. A client that was given no address
+// reconnects after half of kMoved_s; by then, whatever routes it to a node has noticed the new leader.
 constexpr std::int64_t kMovedTo_s = 30;
 constexpr std::int64_t kMoved_s = 10;
 constexpr std::uint64_t kPatience_us = 2'000'000;
@@ -73,7 +73,7 @@ void Maintenance::begin(std::uint64_t term) {
   });
 }
 
-// Also when it came to nothing: then the slots went from this node to this node.
+// Also called when the transfer failed. The slots are then reported as moving from this node to this node.
 void Maintenance::end(std::uint64_t term, std::uint64_t leader) {
   const NodeView view = actions_.view();
   if (!view.cluster_enabled) {

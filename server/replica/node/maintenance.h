@@ -13,23 +13,24 @@ namespace redraft::replica {
 
 class Node;
 
-// Tells the clients that want to know (CLIENT MAINT_NOTIFICATIONS) when this node hands leadership over, loses it or
-// ends, by the pushes that redis-py, node-redis, go-redis and Lettuce understand. <n> is the term: the same on all
-// connections, and it never comes again.
+// Notifies the clients that enabled CLIENT MAINT_NOTIFICATIONS when this node transfers leadership, loses it or shuts
+// down. It uses the push messages that redis-py, node-redis, go-redis and Lettuce understand. <n> is the term, so it is
+// the same on all connections and is never reused.
 //
-//     cluster-enabled   before a hand-over                 once another node leads
+//     cluster-enabled   before a transfer                    once another node leads
 //     no                FAILING_OVER <n> <seconds> <shard>   MOVING <n> <seconds> <host:port>, FAILED_OVER <n> <shard>
 //     yes               SMIGRATING <n> <slots>               SMIGRATED <n> [[<from>, <to>, <slots>]]
 //
-// A follower that ends says MOVING where clients are not redirected.
+// With cluster-enabled no, where clients are not redirected, a follower that shuts down also sends MOVING.
 class Maintenance {
  public:
-  // Both outlive this.
+  // Both arguments must outlive this object.
   Maintenance(Node& node, const local::Actions& actions) : node_(node), actions_(actions) {}
 
-  // At the end of each turn, before a node that is done stops.
+  // Call this at the end of each event loop iteration, before a stopping node exits.
   void turn();
-  // This node ends, and clients that were told to move have not done so yet. They have two seconds.
+  // Returns true while this node is shutting down and clients that were sent MOVING are still connected. They get two
+  // seconds.
   [[nodiscard]] bool awaits_moves() const;
 
  private:
@@ -40,9 +41,9 @@ class Maintenance {
 
   Node& node_;
   const local::Actions& actions_;
-  bool led_ = false;           // and no other leader is known since
-  bool handing_over_ = false;  // clients were told that it begins
-  bool moved_ = false;         // this node ends, and they were told where to go
+  bool led_ = false;           // this node was the leader, and no other leader has been known since
+  bool handing_over_ = false;  // clients were told that a leadership transfer has begun
+  bool moved_ = false;         // this node is shutting down, and clients were told where to go
   std::uint64_t moving_until_us_ = 0;
 };
 

@@ -2,7 +2,7 @@
 
 #include "server/replica/node/node.h"
 
-// What comes from the other nodes.
+// Handles messages and link events from the other nodes.
 
 namespace redraft::replica {
 
@@ -13,7 +13,7 @@ void Node::peer_message(raft::Envelope envelope) {
 void Node::peer_ready(std::uint64_t node) {
   host_.log(LogLevel::kVerbose, "Connected to node " + std::to_string(node));
   if (group_.raft() != nullptr) group_.poison().report_to(node);
-  // Its clock has to be known before this node leads.
+  // The peer needs this node's clock before it becomes the leader.
   peers_.send_status_to(node, group_.status());
   if (group_.raft() != nullptr) group_.feed(raft::LinkRestored{raft::NodeId{node}});
 }
@@ -39,7 +39,7 @@ void Node::transfer_asked(std::uint64_t to_node) {
   if (group_.raft_leads() && to_node != self_.node) group_.feed(raft::TransferLeadership{raft::NodeId{to_node}});
 }
 
-// A follower's client sets cluster-wide settings: proposed here, answered there.
+// A follower has forwarded its client's change to settings or users. This node proposes it, and the follower replies.
 void Node::settings_forwarded(SharedBytes command) {
   if (!group_.leading()) return;
   CommandReader reader(command.view());

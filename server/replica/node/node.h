@@ -21,8 +21,9 @@
 
 namespace redraft::replica {
 
-// The inside of a Replica. What a process has once: who it is, its links to the other nodes, its settings and its way
-// out. It owns the group and its clients, and drives them turn by turn. Runs no command.
+// The implementation of a Replica. It holds what exists once per process: the node's identity, its links to the other
+// nodes, its settings and its shutdown state. It owns the group and the clients and drives them in each event loop
+// iteration. It runs no commands itself.
 class Node final : public Peers::Listener, public Membership::Node {
  public:
   Node(Settings& settings, Host& host, std::uint64_t seed, Time now);
@@ -34,9 +35,10 @@ class Node final : public Peers::Listener, public Membership::Node {
   void end_turn();
   void disk_done(DiskDone done);
   void terminate(int exit_status);
-  // SHUTDOWN: `now` does not wait until another node leads. The session is answered if it is called off.
+  // Handles SHUTDOWN. With `now`, the node does not wait for another node to become the leader. The session gets a
+  // reply only if the shutdown is aborted.
   void shut_down(Session& session, bool now);
-  // SHUTDOWN ABORT; false when there is nothing to call off, or it is too late.
+  // Handles SHUTDOWN ABORT. Returns false if no shutdown is in progress or it is too late to abort.
   [[nodiscard]] bool call_off_stop();
   void loading_progress(std::uint64_t bytes_read, std::uint64_t bytes_total) { loading_ = {bytes_read, bytes_total}; }
 
@@ -61,9 +63,9 @@ class Node final : public Peers::Listener, public Membership::Node {
   [[nodiscard]] Clients& clients() { return clients_; }
   [[nodiscard]] SkipRequests& skip_requests() { return skip_requests_; }
 
-  // A setting says something else of where this node is or how it is called.
+  // Called when a setting has changed this node's advertised address or hostname.
   void announce();
-  // Something that the host needs for its connection to another server (REPLICAOF) has changed.
+  // Called when a setting of the replication link (REPLICAOF) has changed, so that the host reconnects.
   void connect_source_anew() { source_.clear(); }
 
   // Peers::Listener, in messages.cc
@@ -96,7 +98,7 @@ class Node final : public Peers::Listener, public Membership::Node {
   void must_join(const std::string& sentence) override;
 
  private:
-  static constexpr std::uint64_t kStopBound_us = 1'000'000;  // where nobody can take over
+  static constexpr std::uint64_t kStopBound_us = 1'000'000;  // the longest wait at shutdown if no node can take over
 
   // lifecycle.cc
   void begin_raft();
@@ -119,7 +121,7 @@ class Node final : public Peers::Listener, public Membership::Node {
   void link_to_initial_members();
   [[nodiscard]] bool own_host_is_guessed() const;
   [[nodiscard]] MemberAddress own_address() const;
-  // Why no leader is known; may be empty.
+  // Returns the reason why no leader is known; may be empty.
   [[nodiscard]] std::string trouble() const;
 
   Settings& settings_;
@@ -131,12 +133,12 @@ class Node final : public Peers::Listener, public Membership::Node {
   Statistics statistics_;
   Timings timings_;
 
-  // Who this node is; all 0 while loading.
+  // This node's identity; all zero while loading.
   Self self_;
   raft::Incarnation incarnation_;
   ClusterId cluster_{};
   wal::Identity identity_;
-  raft::Configuration forming_;  // the first one, if this node founds the cluster
+  raft::Configuration forming_;  // the initial configuration, if this node bootstraps the cluster
 
   NodeActions actions_{*this};
   Peers peers_;
@@ -146,15 +148,15 @@ class Node final : public Peers::Listener, public Membership::Node {
   Maintenance maintenance_{*this, actions_};
   SkipRequests skip_requests_{group_.poison(), clients_};
 
-  std::string source_;        // whom the host was told to follow
-  bool removal_due_ = false;  // removed from the cluster, and clients are to be told
-  bool retired_ = false;      // the state is not the majority's, and clients are gone
+  std::string source_;        // the source of REPLICAOF that the host was told to connect to
+  bool removal_due_ = false;  // this node was removed from the cluster, and its clients have yet to be told
+  bool retired_ = false;      // the state has diverged, and the clients were closed
   std::uint64_t last_status_us_ = 0;
   std::uint64_t last_sample_us_ = 0;
   std::uint64_t stopping_since_us_ = 0;
   int exit_status_ = 0;
   bool left_ = false;                         // the host was told to stop
-  std::vector<std::uint64_t> shutting_down_;  // sessions that have asked for it
+  std::vector<std::uint64_t> shutting_down_;  // the sessions that sent SHUTDOWN
 };
 
 }  // namespace redraft::replica

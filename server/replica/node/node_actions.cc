@@ -76,7 +76,7 @@ void NodeActions::redirect_tracking_to(std::uint64_t client_id) {
   node_.clients().proxied().tracking_redirected(*find_session(client_id));
 }
 
-// ---- What clients are told unasked
+// ---- Push messages
 
 PubSub& NodeActions::pubsub() {
   return node_.clients().pubsub();
@@ -112,11 +112,12 @@ void NodeActions::random_bytes(std::span<char> into) {
   node_.host().random_bytes(into);
 }
 
-// ---- What changes all nodes
+// ---- Cluster-wide changes
 
 namespace {
 
-// What a client sent was counted and shown when it came; the entries made of it hold what nobody may read.
+// The client's command was already counted and shown when it arrived. The entries derived from it may contain secrets,
+// so they are hidden from MONITOR and the slow log.
 constexpr std::uint32_t kOwnEntry = commands::kWrite | commands::kSkipMonitor | commands::kSkipSlowlog;
 
 }  // namespace
@@ -187,7 +188,8 @@ void NodeActions::tell_of_leader() {
   master_news_.leads(leader->host, leader->port, tls_port, pubsub());
 }
 
-// Some each turn, so that many who wait cost the others nothing.
+// Checks a limited number of waiting clients per event loop iteration, so that many of them do not slow down the
+// others.
 void NodeActions::check_copies() {
   constexpr std::size_t kPerTurn = 1000;
   for (std::size_t left = std::min(waiting_for_copies_.size(), kPerTurn); left > 0; --left) {
@@ -198,13 +200,13 @@ void NodeActions::check_copies() {
   }
 }
 
-// False when it waits on.
+// Returns false if the client has to keep waiting.
 bool NodeActions::answer_copies(Session& session, const WaitingForCopies& waiting) {
   const std::uint64_t replicas = durable_replicas(session);
   const bool local = durable_here(session);
   const bool enough = replicas >= waiting.request.replicas && (waiting.request.local == 0 || local);
   const bool over = waiting.until_us != 0 && node_.now().monotonic_us >= waiting.until_us;
-  // To whom another node leads nobody tells what the others have.
+  // Only the leader knows how far the other nodes have replicated.
   const bool leads = node_.group().raft_leads();
   if (leads && !enough && !over) return false;
   node_.clients().answer_later(session.id(), [&](resp::Writer& reply) {
@@ -297,7 +299,7 @@ Status NodeActions::shutdown(Session& session, const local::ShutdownOptions& opt
     if (options.save != local::ShutdownOptions::Save::kNoSave) {
       return Error{ErrorCode::kInvalid, std::string(node_.group().state().scripts().running()->busy_error())};
     }
-    // The script has to be left in its middle. What it did is in memory only; the log has its entry.
+    // The script is abandoned midway. Its changes exist only in memory, and the log still has its entry.
     node_.host().stop(0);
     return Done{};
   }
@@ -366,7 +368,7 @@ std::vector<std::string> NodeActions::keys_in_slot(std::uint32_t slot, std::uint
   return node_.group().state().store()->keys_in_slot(0, slot, count);
 }
 
-// DEBUG is allowed while the data is loaded, when there is none to look at yet.
+// DEBUG is allowed while loading, when there is no store yet.
 std::string NodeActions::digest() {
   if (node_.group().state().store() == nullptr) return std::string(40, '0');
   StateMachine& state = node_.group().state();
@@ -378,7 +380,7 @@ std::string NodeActions::value_digest(std::uint32_t db, std::string_view key) {
   return node_.group().state().store()->digest_of(db, key);
 }
 
-// redis.io/commands/debug: what test suites look for in it is the encoding.
+// DEBUG OBJECT (redis.io/commands/debug). Test suites use it mainly for the encoding.
 std::optional<std::string> NodeActions::debug_object(std::uint32_t db, std::string_view name) {
   if (node_.group().state().store() == nullptr) return std::nullopt;
   store::AccessClock& clock = node_.group().state().store()->access_clock();

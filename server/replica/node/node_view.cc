@@ -4,7 +4,7 @@
 #include "server/replica/node/node.h"
 #include "server/replica/node/node_actions.h"
 
-// The facts that node-local commands show, out of the node's parts.
+// Collects the data that node-local commands show from the node's components.
 
 namespace redraft::replica {
 
@@ -76,7 +76,7 @@ void NodeActions::view_conditions(local::NodeView& view) const {
   }
 }
 
-// Some libraries ask for INFO whenever they connect, so a crowd is not counted anew for each of them.
+// Some libraries send INFO whenever they connect, so with many clients the counts are cached briefly.
 local::ClientCounts NodeActions::count_clients() {
   constexpr std::size_t kCrowd = 1000;
   constexpr std::uint64_t kFresh_us = 100'000;
