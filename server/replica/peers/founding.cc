@@ -4,7 +4,7 @@
 #include "server/replica/peers/peer_frames.h"
 #include "server/replica/peers/peers.h"
 
-// How several nodes form their cluster, and what keeps them from it.
+// Bootstraps a cluster of several nodes, and reports what prevents that.
 
 namespace redraft::replica {
 namespace {
@@ -18,15 +18,16 @@ std::string place_of(const PeerAddress& address) {
 
 }  // namespace
 
-// The member with the lowest id founds it, once it has shaken hands with every initial member and all are without
-// cluster: a wiped node alone can not make a second cluster (storage-faults row 16, pitfall D10).
+// The member with the lowest id bootstraps the cluster, once it has completed a handshake with every initial member and
+// none of them has a cluster. A wiped node alone therefore cannot create a second cluster (storage-faults row 16,
+// pitfall D10).
 void Peers::try_bootstrap() {
-  if (identity_.node_id == 0) return;  // it waits for an invitation
+  if (identity_.node_id == 0) return;  // this node is waiting to be added to a cluster
   std::vector<raft::Member> members = initial_members([](const Peer& peer) { return peer.cluster_id.empty(); });
   if (members.empty()) return;
   ClusterId cluster;
   host_.random_bytes(std::span(reinterpret_cast<char*>(cluster.data()), cluster.size()));
-  cluster[0] |= 1;  // never the id that means none
+  cluster[0] |= 1;  // the all-zero id means "no cluster"
   listener_.cluster_agreed(cluster, raft::Configuration(to_hex(cluster), std::move(members)));
 }
 
@@ -41,7 +42,8 @@ std::optional<raft::Configuration> Peers::lost_configuration() const {
   return raft::Configuration(cluster_hex(), std::move(members));
 }
 
-// As they have shown themselves; none unless this node is to found their cluster and each of the others fits.
+// Returns the initial members as their handshakes describe them. The result is empty unless this node is the one to
+// bootstrap the cluster and all other members satisfy `fits`.
 std::vector<raft::Member> Peers::initial_members(const std::function<bool(const Peer&)>& fits) const {
   std::vector<raft::Member> members;
   raft::Member self;
@@ -76,8 +78,8 @@ void Peers::receive_cluster(Link& link, std::string_view bytes) {
   listener_.cluster_agreed(cluster, {});
 }
 
-// To a member that has no cluster yet, once the first configuration is on disk here. `objection` made sure that it is
-// the recorded incarnation.
+// Sends the cluster id to a member that has no cluster yet, once the initial configuration is durable on this node.
+// `objection` has verified that the member has the recorded incarnation.
 void Peers::offer_cluster(Link& link) {
   if (link.node == 0 || link.dialled_node == 0 || !link.peer.cluster_id.empty()) return;
   const bool unchecked = planted::is(planted::Bug::kIncarnationUnchecked);
@@ -88,9 +90,9 @@ void Peers::offer_cluster(Link& link) {
   host_.send(link.id, std::move(frame));
 }
 
-// ---- What keeps nodes apart
+// ---- Reporting unreachable nodes
 
-// Once for each cause, until the peer is reached.
+// Logs each distinct reason only once, until the peer is reached.
 void Peers::note_trouble(std::uint64_t node, const std::string& reason) {
   if (node == 0 || node >= kContactBase) return;
   Trouble& trouble = trouble_[node];
@@ -121,7 +123,7 @@ std::string Peers::missing() const {
 
 void Peers::tell_what_is_missing(Time now) {
   if (now.monotonic_us < told_missing_us_ + kTellMissing_us) return;
-  const bool first = told_missing_us_ == 0;  // members start one after the other
+  const bool first = told_missing_us_ == 0;  // skip the first warning, because members start one after another
   told_missing_us_ = now.monotonic_us;
   const std::string text = first ? std::string() : missing();
   if (!text.empty()) host_.log(LogLevel::kWarning, "The cluster is not formed yet: it waits for " + text);

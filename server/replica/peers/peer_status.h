@@ -13,36 +13,36 @@
 
 namespace redraft::replica {
 
-// What a node tells its peers once a second. A new field is added at the end, here and in kStatusFields; what a peer
-// does not send, since it is older, is 0.
+// The status that a node sends to its peers once a second. Add new fields at the end, both here and in kStatusFields. A
+// field that an older peer does not send is 0.
 struct PeerStatus {
   std::uint64_t wall_ms = 0;
   std::uint64_t applied_index = 0;
-  std::uint64_t clock_ms = 0;         // the logical clock: a leader's own, or what another knows of it; 0: nothing
-  std::uint64_t unapplied_bytes = 0;  // of entries that it has taken and not applied
-  // For the round trip: the sender's monotonic clock, and what the receiver's shows by its own last status and the time
-  // since that came.
+  std::uint64_t clock_ms = 0;  // the logical clock: the leader's own, or another node's estimate of it; 0 if unknown
+  std::uint64_t unapplied_bytes = 0;  // size of the entries that are committed but not applied yet
+  // For measuring the round trip: the sender's monotonic clock, and its estimate of the receiver's, which is the value
+  // in the receiver's last status plus the time since that arrived.
   std::uint64_t sent_us = 0;
   std::uint64_t echo_us = 0;
-  // For those who look after the cluster, whichever node they ask.
+  // For monitoring, so that operators can get these figures from any node.
   std::uint64_t memory_bytes = 0;
-  std::uint64_t disk_bytes = 0;       // its directory
-  std::uint64_t disk_free_bytes = 0;  // beside it
-  std::uint64_t commands = 0;         // of its clients, since its start
-  std::uint64_t commits = 0;          // of its own entries, and how long they took together
+  std::uint64_t disk_bytes = 0;       // size of the data directory
+  std::uint64_t disk_free_bytes = 0;  // free space in its file system
+  std::uint64_t commands = 0;         // commands from the node's clients since startup
+  std::uint64_t commits = 0;          // number of the node's own entries committed; commits_us is their total latency
   std::uint64_t commits_us = 0;
-  std::uint64_t tls_port = 0;  // where clients reach it by TLS; 0: nowhere
-  std::uint64_t blank = 0;     // 1: it belongs to the cluster and has never had an entry
+  std::uint64_t tls_port = 0;  // the TLS port for clients; 0 if there is none
+  std::uint64_t blank = 0;     // 1 if the node belongs to the cluster and has never had a log entry
 };
 
-// As they follow each other in a frame, eight bytes each.
+// The order of the fields in a frame. Each takes eight bytes.
 inline constexpr auto kStatusFields =
     std::to_array({&PeerStatus::wall_ms, &PeerStatus::applied_index, &PeerStatus::clock_ms,
                    &PeerStatus::unapplied_bytes, &PeerStatus::sent_us, &PeerStatus::echo_us, &PeerStatus::memory_bytes,
                    &PeerStatus::disk_bytes, &PeerStatus::disk_free_bytes, &PeerStatus::commands, &PeerStatus::commits,
                    &PeerStatus::commits_us, &PeerStatus::tls_port, &PeerStatus::blank});
-// The first version has so many and ignores a status that is longer. Whoever reads longer ones says so by the highest
-// feature in its handshake, and ignores what it does not know.
+// The first release has this many fields and ignores a longer status. A node that reads longer ones shows that by the
+// feature level in its handshake, and ignores the fields that it does not know.
 inline constexpr std::size_t kFirstStatusFields = 3;
 inline constexpr std::uint32_t kLongStatusFeature = commands::kSecondLevel;
 

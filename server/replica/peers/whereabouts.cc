@@ -5,12 +5,12 @@
 #include "server/replica/peers/peer_frames.h"
 #include "server/replica/peers/peers.h"
 
-// Where this node says that it is, and where it looks for the others.
+// Determines the address that this node advertises, and the addresses at which it looks for the other members.
 
 namespace redraft::replica {
 namespace {
 
-// A member dials within half a second, and a lookup of its own may come before that.
+// How long to wait for an incoming connection. A member dials within half a second, possibly after a name lookup.
 constexpr std::uint64_t kMembersComeMax_us = 1'500'000;
 
 constexpr std::uint32_t kRefusalsMax = 20;
@@ -29,7 +29,7 @@ bool is_loopback_host(std::string_view host) {
 std::string bound_host(const Values& values) {
   std::string loopback;
   for (std::string_view word : values.bind) {
-    if (word.starts_with('-')) word.remove_prefix(1);  // may be missing on this machine
+    if (word.starts_with('-')) word.remove_prefix(1);  // "-" marks an address that this machine may lack
     if (word == "*" || word == "0.0.0.0" || word == "::*" || word == "::") return {};
     if (!is_loopback_host(word)) return std::string(word);
     if (loopback.empty()) loopback = word;
@@ -39,7 +39,7 @@ std::string bound_host(const Values& values) {
 
 // ---- This node
 
-// What was learned since the settings last said something else stays.
+// An address that was learned at run time is kept until the configured address changes.
 void Peers::set_own_address(const MemberAddress& address, bool guessed) {
   own_host_guessed_ = guessed;
   if (address == told_address_) return;
@@ -51,9 +51,9 @@ void Peers::learn_own_host(LinkId link) {
   const std::string host = host_.local_host(link);
   if (host.empty()) return;
   if (!is_loopback_host(host) || is_loopback_host(own_address_.host)) link_host_ = host;
-  // Nothing names this node's host: the end of a link from another machine does.
+  // If no setting names this node's host, use the local address of a link to another machine.
   if (own_host_guessed_ && !is_loopback_host(host) && is_loopback_host(own_address_.host)) own_address_.host = host;
-  // It moved before, and was found here; the settings still say where it was.
+  // If this node moved earlier and the configuration records its new address, prefer that to the outdated settings.
   const raft::Member* self = configuration_.find(raft::NodeId{identity_.node_id});
   const auto recorded = self == nullptr ? std::nullopt : parse_member_address(self->address);
   if (!recorded || *recorded == own_address_ || recorded->host != host || own_address_is_settled()) return;
@@ -64,9 +64,9 @@ bool Peers::own_address_is_settled() const {
   return !settings_.values().announce_ip.empty() || is_name(told_address_.host);
 }
 
-// Members hear this node and none comes to it: the address that the settings name is no longer its own, or not this
-// way. Then it says where it listens, and so on in turn until somebody comes: behind a translated address the settings
-// are right.
+// If this node reaches other members but none connects to it, the configured address is no longer its own or is not
+// reachable. The node then alternates between advertising its listening address and the configured one until a member
+// connects, because behind NAT the configured address is the right one.
 void Peers::doubt_own_address(Time now) {
   bool heard = false;
   for (const auto& [id, link] : links_) {
@@ -91,7 +91,7 @@ void Peers::doubt_own_address(Time now) {
   announce();
 }
 
-// Shakes hands again on the links that are there.
+// Repeats the handshake on the existing links.
 void Peers::announce() {
   for (auto& [id, link] : links_) {
     if (link.ready && link.dialled_node != 0 && link.lane == Lane::kControl) send_handshake(link, false);
@@ -103,7 +103,8 @@ void Peers::announce() {
 void Peers::set_members(std::span<const PeerAddress> members) {
   std::vector<PeerAddress> others;
   for (const PeerAddress& member : members) {
-    // An emptied directory has joined under a new id; the old one's record still says this address.
+    // Skip a member at this node's own address. It is this node's old id, from before its directory was wiped and it
+    // rejoined.
     const bool here = member.host == own_address_.host && member.peer_port == own_address_.peer_port;
     if (member.node != identity_.node_id && !here) others.push_back(member);
   }
@@ -112,13 +113,13 @@ void Peers::set_members(std::span<const PeerAddress> members) {
     if (std::ranges::find(members_, member) == members_.end()) dialled_.erase(member.node);
   }
   members_ = std::move(others);
-  // Whoever is now recorded where it said it was.
+  // Forget the advertised addresses that the configuration now records.
   std::erase_if(adopted_, [&](const auto& one) { return std::ranges::find(members_, one.second) != members_.end(); });
   dial();
 }
 
-// A member that this node's configuration lists elsewhere, or not yet: answers to it need a link that is dialled from
-// here, so it is dialled where it says it is. The leader makes that the recorded address (membership.cc).
+// Handles a member that this node's configuration lists at another address, or not at all yet. Replies to it need an
+// outgoing link, so it is dialled at its advertised address. The leader then records that address (membership.cc).
 void Peers::adopt(const Link& link) {
   if (!link.ready || link.lane != Lane::kControl) return;
   const std::optional<MemberAddress> address = parse_member_address(link.peer.address);
@@ -140,7 +141,8 @@ void Peers::adopt_connected_peers() {
   }
 }
 
-// Where a member may be, the likeliest first: a configured name wins over an address, which may be another one by now.
+// Returns the addresses at which a member may be, the most likely first. A configured hostname comes before an IP
+// address, which may have changed.
 std::vector<PeerAddress> Peers::ways_to(std::uint64_t node) const {
   std::vector<PeerAddress> ways;
   const auto add = [&](const PeerAddress& way) {
@@ -158,7 +160,7 @@ std::vector<PeerAddress> Peers::ways_to(std::uint64_t node) const {
   if (recorded != members_.end()) add(*recorded);
   if (const auto told = told_ways_.find(node); told != told_ways_.end()) add(told->second);
   if (configured != initial.end()) add({node, configured->host, configured->peer_port});
-  // Only names, and they may lead nowhere: it is also where it comes from.
+  // If only hostnames are known, they may not resolve, so also try the address from which the member connected.
   const auto peer = peers_.find(node);
   const bool only_names = std::ranges::all_of(ways, [](const PeerAddress& way) { return is_name(way.host); });
   if (only_names && !ways.empty() && peer != peers_.end() && !peer->second.seen_at.empty()) {
@@ -187,8 +189,9 @@ void Peers::dial() {
   host_.set_peers(all);
 }
 
-// A member does not want this node, in its own words. Asking it twice a second for days would only fill both logs. But
-// it may think better of it soon: while it takes this node for another one, whose machine has just gone.
+// Called when a member explicitly refuses this node. Retrying twice a second for days would only fill both server logs,
+// so back off. The first retries are fast, because the refusal may be brief: the member may be mistaking this node for
+// another one whose machine has just failed.
 void Peers::refused_by(std::uint64_t node) {
   if (node == 0 || node >= kContactBase) return;
   Refusals& refusals = refusals_[node];
@@ -197,7 +200,7 @@ void Peers::refused_by(std::uint64_t node) {
   dial();
 }
 
-// Once a second.
+// Counts down the back-off periods. Called once a second.
 void Peers::end_rests() {
   std::erase_if(refusals_, [&](const auto& one) {
     const auto peer = peers_.find(one.first);
@@ -208,7 +211,7 @@ void Peers::end_rests() {
   if (over) dial();
 }
 
-// Once a second: who was not reached may be elsewhere.
+// Tries the next address of each member that was not reached. Called once a second.
 void Peers::look_elsewhere() {
   bool changed = false;
   for (const std::uint64_t node : std::exchange(missed_, {})) {
@@ -223,7 +226,8 @@ void Peers::look_elsewhere() {
   if (changed) dial();
 }
 
-// Two members that both moved while neither reached the other find each other by this node, which reaches both.
+// Tells members each other's addresses. Two members that both moved while disconnected from each other find each other
+// through this node, which reaches both.
 void Peers::introduce(std::uint64_t node) {
   const auto here = dialled_.find(node);
   if (here == dialled_.end()) return;
