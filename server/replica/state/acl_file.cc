@@ -17,7 +17,7 @@ constexpr std::string_view kUnknownCommand = "Unknown command or category name i
 constexpr std::size_t kErrorsMax = std::size_t{16}
                                    << 10;  // bytes of messages after which the rest of a file is not read
 
-// What stands before the next space, which goes too.
+// Removes the next word and the space after it from `text`, and returns the word.
 std::string_view take_word(std::string_view& text) {
   const std::string_view word = text.substr(0, text.find(' '));
   text.remove_prefix(std::min(text.size(), word.size() + 1));
@@ -55,8 +55,8 @@ std::vector<AclProblem> check_acl_rules(std::string_view rules) {
   return problems;
 }
 
-// One that names no command is told in full, since it holds no secret; of the others the first, as it may be the cause
-// of the rest.
+// A rule that names an unknown command is quoted in full, since it holds no secret. Of the other problems only the
+// first is reported, because it may have caused the rest.
 std::string describe_problems(const std::vector<AclProblem>& problems, const std::string& place) {
   std::string text;
   bool told = false;

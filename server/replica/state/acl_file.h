@@ -8,26 +8,26 @@
 
 namespace redraft::replica::local {
 
-// One `user` line of an ACL file: its rules, separated by spaces, have hashes in place of passwords.
+// One `user` line of an ACL file. Its rules are separated by spaces and have hashes in place of passwords.
 struct AclLine {
   std::string name;
   std::string rules;
 };
 
-// The whole of an ACL file, whose path the messages name. An error is everything that is wrong with it, in Redis's
-// words. Comments are passed over, which Redis refuses.
+// Parses a whole ACL file; `path` is used in messages. An error lists all problems in the file, in Redis's wording.
+// Comment lines are skipped, whereas Redis refuses them.
 [[nodiscard]] Result<std::vector<AclLine>> parse_acl_file(std::string_view text, const std::string& path);
 
-// Rules as they may be stored and logged: no password goes into the log, so ">" and "<" become hashes on the node that
-// was asked.
+// These convert rules to the form that may be stored and logged. No password may enter the log, so the node that
+// receives the command replaces ">" and "<" rules with their hashes.
 [[nodiscard]] std::string hashed_rule(std::string_view rule);
 [[nodiscard]] std::string hashed_rules(std::string_view rules);
 
 struct AclProblem {
-  std::string rule;  // empty: all of them together
+  std::string rule;  // empty if the problem concerns the rules as a whole
   std::string why;
 };
-// Of `hashed_rules`, for a user that has none yet.
+// Checks the output of `hashed_rules` by applying it to a new user.
 [[nodiscard]] std::vector<AclProblem> check_acl_rules(std::string_view rules);
 
 }  // namespace redraft::replica::local

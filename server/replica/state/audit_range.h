@@ -11,22 +11,22 @@
 
 namespace redraft::replica {
 
-// The part of the state that one audit entry compares: keys in a range, some units of one large value, or everything
-// that is no key. Its words are the entry's arguments, docs/internals/entry-payload.md.
+// The part of the state that one audit entry compares: a range of keys, some units of one large value, or everything
+// other than keys. It is encoded as the entry's arguments (docs/internals/entry-payload.md).
 struct AuditRange {
   enum class Kind : std::uint8_t { kKeys, kPart, kRest };
   Kind kind = Kind::kRest;
-  store::AuditPlace from;  // kKeys
+  store::AuditPlace from;  // for kKeys
   store::AuditPlace end;
-  std::uint32_t db = 0;  // kPart
+  std::uint32_t db = 0;  // for kPart
   std::string name;
   std::uint64_t first = 0;
   std::uint64_t count = 0;
 
   void append_words(std::vector<std::string>& to) const;
-  // Takes its words off the front. Nothing when malformed.
+  // Decodes a range from the front of `words` and removes those words. Returns nullopt if they are malformed.
   [[nodiscard]] static std::optional<AuditRange> take(std::span<const std::string_view>& words);
-  [[nodiscard]] std::string describe() const;  // for the operator
+  [[nodiscard]] std::string describe() const;  // human-readable text for the operator
   friend bool operator==(const AuditRange&, const AuditRange&) = default;
 };
 
@@ -36,22 +36,22 @@ struct AuditReport {
   std::string digest;
 };
 
-// The digests that came in for one audit entry, as they are logged; and what follows from them, the same on every node.
+// The digests collected for one audit entry, as they are logged, and the conclusion that every node draws from them.
 struct AuditVerdict {
   enum class Outcome : std::uint8_t {
-    kAgreed,    // a majority of the voters says the same, and nobody who reported something else
-    kMinority,  // a majority says the same: whoever says something else is wrong
-    kDisputed,  // they differ, and no majority says the same: nobody knows what is right
-    kTooFew,    // nobody differs, and fewer than a majority reported
+    kAgreed,    // a majority of the voters agrees, and no report differs
+    kMinority,  // a majority agrees, and the nodes that differ from it have diverged
+    kDisputed,  // reports differ and no majority agrees, so the correct state is unknown
+    kTooFew,    // no report differs, but fewer than a majority reported
   };
-  std::uint64_t index = 0;   // of the audit entry
-  std::uint64_t voters = 0;  // of the configuration
+  std::uint64_t index = 0;   // log index of the audit entry
+  std::uint64_t voters = 0;  // number of voters in the configuration
   AuditRange range;
   std::vector<AuditReport> reports;
 
   [[nodiscard]] std::vector<std::string> words() const;
   [[nodiscard]] static std::optional<AuditVerdict> read(std::span<const std::string_view> words);
-  // What a majority of the voters says.
+  // Returns the digest that a majority of the voters reported, if there is one.
   [[nodiscard]] std::optional<std::string> truth() const;
   [[nodiscard]] Outcome outcome() const;
 };

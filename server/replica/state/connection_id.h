@@ -4,8 +4,8 @@
 
 namespace redraft::replica {
 
-// A client's connection as the log names it (docs/internals/entry-payload.md): the start of its node, and a number that
-// no other living connection of that start has. The numbers wrap, CLIENT ID does not (sessions.h).
+// Identifies a client connection in the log (docs/internals/entry-payload.md): its node's boot number, and a number
+// that is unique among the open connections of that boot. This number wraps around, unlike CLIENT ID (sessions.h).
 struct ConnectionId {
   std::uint32_t boot = 0;
   std::uint32_t number = 0;

@@ -2,7 +2,7 @@
 #include "server/commands/scripts.h"
 #include "server/replica/state/state_machine.h"
 
-// The data are another server's (REPLICAOF): what clients may still do, and how that begins and ends.
+// The state machine's side of REPLICAOF: which commands clients may still run, and how replication starts and stops.
 
 namespace redraft::replica {
 
@@ -11,7 +11,8 @@ bool StateMachine::is_read_only(const commands::Command& command) const {
   return command.is(commands::kWrite) || commands::is_script_call(command);
 }
 
-// False when it was answered with an error: nobody's data are thrown away for another's.
+// Starts or stops replicating from `source`. Replies with an error and returns false if that would discard the
+// cluster's own data.
 bool StateMachine::follow(commands::Context& context, std::string_view source) {
   if (source.empty() && store_->follows()) {
     store_->set_setting(store::Store::kSourcePosition, {});
@@ -26,7 +27,7 @@ bool StateMachine::follow(commands::Context& context, std::string_view source) {
     replies_.change_came(context, context.reply.out());
     return false;
   }
-  store_->flush_all();  // some nodes have freed expired keys and others have not, and none expires any more
+  store_->flush_all();  // nodes differ in which expired keys they have freed, and from now on none expires
   return true;
 }
 

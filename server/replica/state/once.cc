@@ -8,7 +8,7 @@
 #include "server/commands/waiters.h"
 #include "server/replica/state/state_machine.h"
 
-// CLIENT ONCE: a command that was answered before is answered again, and does not run.
+// CLIENT ONCE: a command that has already run gets its stored reply and does not run again.
 
 namespace redraft::replica {
 

@@ -12,7 +12,7 @@
 namespace redraft::replica {
 namespace {
 
-// "name rules...", as `user` lines are kept.
+// Splits a stored `user` line, "name rules...", into name and rules.
 std::pair<std::string, std::string> parts_of(const std::string& line) {
   const std::size_t space = std::min(line.find(' '), line.size());
   return {line.substr(0, space), line.substr(std::min(space + 1, line.size()))};
@@ -79,7 +79,7 @@ std::vector<std::vector<std::string>> own_user_changes(const Values& values) {
     const auto [name, rules] = parts_of(line);
     changes.push_back(user_definition(name, rules, name == "default" ? values.require_pass : ""));
   }
-  // "default" first: what lets strangers in or keeps them out must not wait for an entry that is full.
+  // Put "default" first. It controls unauthenticated access, so it must not spill into a later entry when one is full.
   std::stable_partition(changes.begin(), changes.end(),
                         [](const std::vector<std::string>& change) { return change[1] == "default"; });
   return changes;

@@ -9,14 +9,15 @@
 
 namespace redraft::replica {
 
-// The users that a node's own files make: by requirepass and `user` lines, or by the ACL file. The founder's begin a
-// new cluster's users, and a node judges clients by its own until it knows the cluster's.
+// The users defined by a node's own files: by requirepass and `user` lines, or by the ACL file. The bootstrapping
+// node's users become a new cluster's users. Every node authenticates clients against its own until it knows the
+// cluster's.
 
 // The rules of the default user where no line defines it.
 inline constexpr std::string_view kBuiltInDefaultRules = "on nopass ~* &* +@all";
 
-// Reads the ACL file into `values.users` and checks all rules. An error is a sentence for the log: the node must not
-// start, since whoever the file keeps out would get in.
+// Reads the ACL file into `values.users` and validates all rules. An error is a message for the server log, and the
+// node must not start, because it would admit clients that the file excludes.
 [[nodiscard]] Status read_own_users(Values& values);
 
 // The change that gives the user these rules and no others, whatever it had before. If the rules would admit the user
@@ -26,7 +27,7 @@ inline constexpr std::string_view kBuiltInDefaultRules = "on nopass ~* &* +@all"
 // Whether `rules` include `nopass`, and no later rule takes it back.
 [[nodiscard]] bool ends_with_nopass(std::string_view rules);
 
-// What makes them out of the users of a new store: changes as AclUsers::change takes them, in this order.
+// Returns the changes that create these users in a new store, in order and in the format of AclUsers::change.
 [[nodiscard]] std::vector<std::vector<std::string>> own_user_changes(const Values& values);
 
 }  // namespace redraft::replica

@@ -8,15 +8,17 @@
 
 namespace redraft::replica {
 
-// ACL SETUSER, DELUSER and LOAD and CONFIG SET inside MULTI, where they change the whole cluster. The transaction's
-// entry has them under their own ids with this number, checked and with hashed passwords, and every node carries them
-// out. Nodes of the first release pass over them, so they are queued only when every member knows them.
+// Marks ACL SETUSER, DELUSER and LOAD and CONFIG SET inside MULTI when they change the whole cluster. The transaction's
+// entry holds them under their own command ids, with this value as the header's number, already validated and with
+// passwords hashed, and every node executes them. Nodes of the first release skip them, so they are queued only when
+// every member supports them.
 inline constexpr std::uint64_t kForAllNodes = 1;
 
-// Ends the arguments of a transaction that was taken when there was no memory.
+// The last argument of a transaction that was accepted while memory was full.
 inline constexpr std::string_view kLacksMemory = "oom";
 
-// The arguments that kChangeUsers or kSetSetting would have, but for the first, which names nobody.
+// Returns the arguments that kChangeUsers or kSetSetting would have for a queued command, except that the first one
+// does not name a node.
 [[nodiscard]] inline std::span<const std::string_view> as_own_entry(commands::CommandId id,
                                                                     std::span<const std::string_view> queued) {
   return id == commands::CommandId::kConfigSet ? queued.subspan(1) : queued;

@@ -16,15 +16,15 @@
 
 namespace redraft::replica {
 
-// As a replica of Redis says it; for clients, while the cluster's data are another server's.
+// The error that clients get while the cluster replicates from a Redis. The text is that of a Redis replica.
 inline constexpr std::string_view kReadOnlyError = "READONLY You can't write against a read only replica.";
 
-// Who asked, as the log entry says it: node, connection, number of the request. The address of every reply.
+// The origin of a command as the log records it: node, connection and request number. Every reply is addressed by it.
 using Caller = commands::Origin;
 
-// A command out of a committed entry.
+// A command from a committed entry.
 struct Applied {
-  std::uint64_t node = 0;  // where the entry came from
+  std::uint64_t node = 0;  // the node that proposed the entry
   const CommandHeader& header;
   std::span<const std::string_view> arguments;
   std::uint64_t seed = 0;
@@ -35,40 +35,41 @@ struct Applied {
   [[nodiscard]] Caller caller() const { return {node, header.connection, header.number}; }
 };
 
-// What has become of it.
+// The outcome of applying a command.
 struct Ran {
-  bool waits = false;                     // no reply was written: its client waits
-  std::uint64_t timeout_ms = 0;           // for so long; 0: for ever
-  bool refused = false;                   // it may not run, and would be asked again if it came again
-  std::optional<std::uint32_t> selected;  // the database of whatever follows a transaction on its connection
-  std::string whole;                      // the command whose last piece this was, encoded
-  std::uint64_t earlier_index = 0;        // not 0: it had run in that entry, and was only answered again
-  std::optional<store::Answers::Id> id;   // the command's CLIENT ONCE id
+  bool waits = false;            // the client is blocked, and no reply was written
+  std::uint64_t timeout_ms = 0;  // how long the client may block; 0 means forever
+  bool refused = false;          // the command was refused; its id is not recorded, so a retry is evaluated again
+  std::optional<std::uint32_t> selected;  // after a transaction, the database that its connection has selected
+  std::string whole;                      // the reassembled command, encoded, if this was its last fragment
+  std::uint64_t earlier_index = 0;  // if not 0, the command already ran in that entry and only its reply was repeated
+  std::optional<store::Answers::Id> id;  // the command's CLIENT ONCE id
 };
 
-// Where the replies of applied commands go, and who is told of what they do. The state machine does not know which
-// clients are connected here; this does. All calls come from inside `StateMachine::apply`, those of the surroundings
-// and about transactions also from reads.
+// Receives the replies of applied commands and notifications of their effects. The state machine does not know which
+// clients are connected to this node; the implementation of this interface does. All calls come from
+// `StateMachine::apply`, except that reads also call the Surroundings methods and those about transactions.
 class Replies : public commands::Surroundings {
  public:
-  // The next command of the entry: its reply is written there, whether or not anybody reads it. Then `close`.
+  // Returns the writer for the reply of the entry's next command, even if no client will read it. `close` follows.
   virtual resp::Writer& open(const Applied& command) = 0;
   virtual void close(const Applied& command, const Ran& ran) = 0;
 
-  // A command that a transaction had queued has written `reply`.
+  // A command queued in a transaction has run and written `reply`.
   virtual void queued_ran(const commands::Context& transaction, const commands::Command& command,
                           std::span<const std::string_view> arguments, std::string_view reply) = 0;
-  // One that only the client's own node runs (Where::kLocal).
+  // Runs a queued command that only the client's own node executes (Where::kLocal).
   virtual void run_on_node(const commands::Command& command, std::span<const std::string_view> arguments,
                            resp::Writer& reply) = 0;
-  // The user may not run that any more. `where`: ACL LOG's context.
+  // The user no longer has permission to run the command. `where` is the context for ACL LOG.
   virtual void denied(const commands::Command& command, std::span<const std::string_view> arguments,
                       std::string_view where) = 0;
-  // The user of that name is new, different or gone.
+  // The user with this name was created, modified or deleted.
   virtual void user_changed(std::string_view name) = 0;
-  // ACL LOAD has replaced these users by others of the same name, or by none.
+  // ACL LOAD has replaced or deleted these users.
   virtual void users_replaced(const std::set<std::string>& names) = 0;
-  // A client's own node had sent this change to the leader (Context::arguments[0] is that node), and has it now.
+  // A change of settings or users was applied. Context::arguments[0] is the node that forwarded it to the leader for
+  // one of its clients.
   virtual void change_came(const commands::Context& context, std::string_view reply) = 0;
   // DEBUG POISON is being applied, with these arguments. Returns only if this node survives it.
   virtual void poisoned(std::span<const std::string_view> /*arguments*/) {}

@@ -25,8 +25,8 @@ namespace {
 
 constexpr std::uint64_t kReserveMax = std::uint64_t{16} << 30;
 
-// Replicated state under a name that is no directive: the range that the nodes disagree on without a majority, as its
-// words. It goes when a majority agrees on that range.
+// An internal replicated setting, not a directive. It holds the encoded range on which the nodes disagree without a
+// majority, and is removed when a majority agrees on that range.
 constexpr std::string_view kDisputed = "audit-disputed-range";
 
 std::string encode_words(const AuditRange& range) {
@@ -89,7 +89,7 @@ StateMachine::Effects& StateMachine::apply(const raft::Entry& entry, const Paylo
       store_->answers().forget(wall_ms(), id_policy());
     }
     if (entry.type == raft::EntryType::kTermStart) {
-      // Whoever waited or sent fragments under an earlier leader is released.
+      // Drop the blocked clients and incomplete fragments from earlier terms.
       store_->waiters().clear();
       if (applied_level() >= commands::kSecondLevel) store_->answers().end_all_waits();
       fragments_.clear();
@@ -111,7 +111,7 @@ void StateMachine::apply_commands(const Payload& payload, std::span<const SkipDe
   std::size_t skips_done = 0;
   while (reader.next(header, arguments_)) {
     record_->begin_command();
-    if (skips.empty()) lookahead.step();  // it would look into a command that is skipped
+    if (skips.empty()) lookahead.step();  // the lookahead would inspect a command that must be skipped
     const Once once = take_id(header, arguments_);
     const Applied command{payload.header.node,          header, arguments_, seed, payload.header.clock_ms,
                           payload.header.feature_level, once};
@@ -131,7 +131,8 @@ void StateMachine::apply_commands(const Payload& payload, std::span<const SkipDe
   ensure(!reader.malformed(), "a committed entry's commands are whole");
 }
 
-// The entry's clock may have ended streams that somebody waits for in XREADGROUP, and an entry need not have commands.
+// The entry's clock may have expired streams on which clients are blocked in XREADGROUP. Serve them here, because an
+// entry need not have commands.
 void StateMachine::serve_expired(const Payload& payload) {
   const CommandHeader nobody;
   const Applied clock{payload.header.node, nobody, {}, 0, payload.header.clock_ms, payload.header.feature_level};
@@ -147,7 +148,7 @@ commands::Context StateMachine::context(resp::Writer& reply, Random& random) {
   commands::Context context{*store_, replies_, breather_, reply, random};
   context.index = applied_.value;
   context.budget = &memory_budget_;
-  context.level = applied_level();  // so that a script looks where one of the log has stored
+  context.level = applied_level();  // so that a read-only script behaves like the logged scripts that stored the data
   return context;
 }
 
@@ -209,7 +210,7 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
   }
 }
 
-// As its user may run it now.
+// Executes a client's command, if its user has permission at this point in the log.
 void StateMachine::execute_for_client(commands::Context& context, CommandId id, Ran& ran) {
   context.command = commands::find_command(id);
   ensure(context.command != nullptr && context.command->handler != nullptr,
@@ -243,7 +244,7 @@ bool StateMachine::reads_every_key(std::uint32_t user, const Command& command, A
   return known != nullptr && commands::reads_every_key(*known, command, arguments);
 }
 
-// ---- Commands that came in pieces
+// ---- Fragmented commands
 
 void StateMachine::add_fragment(commands::Context& context, const Applied& command, Ran& ran) {
   ensure(command.arguments.size() == 3, "a fragment has a flag and bytes");
@@ -251,14 +252,14 @@ void StateMachine::add_fragment(commands::Context& context, const Applied& comma
   const std::size_t arrived = before == fragments_.all().end() ? 0 : before->second.size();
   const auto [size, offset] = command.header.details;
   if (offset == arrived) {
-    // The size is what the sender says; more than any command may have is not reserved for it.
+    // The size comes from the sender, so reserve no more than the largest possible command.
     fragments_.append(context.origin, command.arguments[2], std::min<std::uint64_t>(size, kReserveMax));
   } else {
-    // A piece is missing: never take the rest for a whole.
+    // A fragment is missing. Discard the others, so that they are never mistaken for a whole command.
     static_cast<void>(fragments_.take(context.origin));
   }
   if (command.arguments[1] != "1") {
-    context.reply.ok();  // nobody reads it: only the last fragment has a client waiting
+    context.reply.ok();  // this reply is discarded: a client waits only for the last fragment
     return;
   }
   std::string whole = fragments_.take(context.origin);
@@ -317,7 +318,7 @@ void StateMachine::poison(commands::Context& context, Arguments arguments) {
 
 // ---- Settings and users
 
-// Settings that decide state are part of it: the same on every node from this entry on.
+// The settings that determine state are part of the state, so they change on every node at this entry.
 void StateMachine::change_settings(commands::Context& context) {
   for (std::size_t i = 1; i + 1 < context.arguments.size(); i += 2) {
     if (context.arguments[i] == store::Store::kSource && !follow(context, context.arguments[i + 1])) return;
@@ -367,7 +368,7 @@ void StateMachine::digest(const commands::Context& context, std::uint64_t from) 
   Arguments words(context.arguments);
   const std::optional<AuditRange> range = AuditRange::take(words);
   ensure(range.has_value(), "an audit entry names a range that this version knows");
-  // What the log only tells again was judged when it was new. To digest all of it would make the start longer.
+  // Replayed audit entries were checked when they were new. Computing their digests again would slow down startup.
   if (replaying()) return;
   effects_.digests.push_back({from, *range, digest_of(*range)});
 }

@@ -24,71 +24,73 @@
 
 namespace redraft::replica {
 
-// The replicated state and all code that changes it: a function of the entries that are applied, the same on every
-// node. It has heard of no role, peer, disk or client.
+// The replicated state and all code that changes it. The state is a function of the applied entries and is the same on
+// every node. This class knows nothing of roles, peers, disks or clients.
 class StateMachine {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  // Both outlive this.
+  // Both arguments must outlive the state machine.
   StateMachine(Replies& replies, store::Breather& breather) : replies_(replies), breather_(breather) {}
 
-  // From now on the command that is being applied is noted in `record`, which outlives this.
+  // From now on, the command being applied is noted in `record`, which must outlive the state machine.
   void use_record(ApplyRecord& record) { record_ = &record; }
   [[nodiscard]] ApplyRecord& record() { return *record_; }
 
-  // What the directory had. Entries up to `log_end` were in its log: what they do was told when they were new.
+  // Takes the state recovered from the data directory. Entries up to `log_end` were already in the log, so their events
+  // were announced before the restart.
   void start(std::unique_ptr<store::Store> store, Fragments fragments, raft::LogIndex applied, raft::Term term,
              raft::LogIndex log_end);
-  // A snapshot's state takes the place of this one, which is returned: to free it can take seconds.
+  // Replaces the state with a snapshot's. Returns the old store, because freeing it can take seconds.
   [[nodiscard]] std::unique_ptr<store::Store> become(std::unique_ptr<store::Store> store, Fragments fragments,
                                                      raft::LogIndex applied, raft::Term term);
-  // Nothing is applied or read after this.
+  // Gives up the store. Nothing may be applied or read afterwards.
   [[nodiscard]] std::unique_ptr<store::Store> take_store() { return std::move(store_); }
 
-  // What an entry has done besides changing data.
+  // The effects of an entry other than changes to data.
   struct Effects {
     struct Digest {
-      std::uint64_t from = 0;  // the leader that asks
+      std::uint64_t from = 0;  // the leader that requested the digest
       AuditRange range;
       std::string digest;
     };
     struct Verdict {
       std::uint64_t from = 0;
       AuditVerdict verdict;
-      bool disputed = false;  // writes are refused from now on
-      bool settled = false;   // and from now on no more
+      bool disputed = false;  // this verdict starts a dispute: writes are refused from now on
+      bool settled = false;   // this verdict ends the dispute: writes are accepted again
     };
     struct Skipped {
       SkipDecision decision;
       commands::CommandId id = commands::CommandId::kNone;
-      std::string encoded;  // the command, as in an entry
+      std::string encoded;  // the command, encoded as in an entry
     };
     std::uint64_t commands = 0;
     bool new_settings = false;
     std::uint64_t evicted_keys = 0;
-    std::uint64_t evicted_bytes = 0;  // as the leader had counted them
+    std::uint64_t evicted_bytes = 0;  // as counted by the leader
     std::vector<Digest> digests;
     std::vector<Verdict> verdicts;
     std::vector<Skipped> skipped;
   };
-  // Entries come without a gap and once (pitfall G2). `payload` is null where the entry has no commands. The effects
-  // are valid until the next one. `skips` names the commands of this entry that must not run, in their order.
+  // Applies an entry. Entries must come in order, without gaps, and once each (pitfall G2). `payload` is null if the
+  // entry has no commands. The result is valid until the next call. `skips` lists, in order, the commands of this entry
+  // that must not run.
   Effects& apply(const raft::Entry& entry, const Payload* payload, std::span<const SkipDecision> skips = {});
 
-  // For a read: `context` runs against the state as applied now.
+  // Returns a context for running a read against the state as currently applied.
   [[nodiscard]] commands::Context context(resp::Writer& reply, Random& random);
-  // EXEC; `context.db` is the database that it has selected.
+  // Runs EXEC. Afterwards `context.db` is the database that the transaction left selected.
   void run_transaction(commands::Context& context);
-  // Whether a key that EXEC's first argument names is another one than when it was watched.
+  // Returns whether any key in `seen`, the first argument of a logged EXEC, has changed since it was watched.
   [[nodiscard]] bool watched_changed(std::string_view seen) const;
 
   // Looks up a CLIENT ONCE id in the applied state. `answer` is filled in if the id's command has run.
   [[nodiscard]] store::Answers::Use look_up_id(const store::Answers::Id& id, store::Answers::Answer& answer) const;
 
-  // Why that user may not run the command, as a whole error line; empty when he may.
+  // Returns the complete error text if the user may not run the command, and otherwise an empty string.
   [[nodiscard]] std::string refusal(std::uint32_t user, const commands::Command& command, Arguments arguments) const;
-  // Whether he may run it and read every key there is.
+  // Returns whether the user may run the command and also read every key.
   [[nodiscard]] bool reads_every_key(std::uint32_t user, const commands::Command& command, Arguments arguments) const;
   [[nodiscard]] const commands::AclUsers& users() const { return users_; }
 
@@ -102,16 +104,17 @@ class StateMachine {
 
   [[nodiscard]] raft::LogIndex applied() const { return applied_; }
   [[nodiscard]] raft::Term applied_term() const { return applied_term_; }
-  // Of the newest entry that has one.
+  // Returns the feature level of the newest applied entry that has one.
   [[nodiscard]] std::uint8_t applied_level() const {
     return store_ == nullptr ? std::uint8_t{commands::kFirstLevel} : store_->feature_level();
   }
-  // So many of that entry's commands; ReadPlace::kWhole between two entries.
+  // Returns how many commands of the current entry have been applied, or ReadPlace::kWhole between two entries.
   [[nodiscard]] std::uint64_t applied_commands() const { return applied_commands_; }
   [[nodiscard]] raft::LogIndex log_end() const { return log_end_; }
-  // What is applied was in the log when this node started: its events are not raised again (pitfall G5).
+  // Returns true while applying entries that were in the log at startup. Their events are not raised again (pitfall
+  // G5).
   [[nodiscard]] bool replaying() const { return applied_ <= log_end_; }
-  // The range in which the nodes' copies differ and nobody knows whose is right: no writes.
+  // Returns the range in which the nodes differ with no majority agreeing. Writes are refused while there is one.
   [[nodiscard]] const std::optional<AuditRange>& disputed() const { return disputed_; }
   [[nodiscard]] const SkippedCommands& skipped() const { return skipped_; }
 
@@ -149,10 +152,10 @@ class StateMachine {
   commands::AclUsers users_;
   commands::MemoryBudget memory_budget_;
   commands::ScriptHost scripts_{&breather_};
-  bool replicating_ = false;  // the transaction that runs is what another server has done (REPLICAOF)
+  bool replicating_ = false;  // the running transaction is a batch from the source of REPLICAOF
   std::optional<AuditRange> disputed_;
   SkippedCommands skipped_;
-  ApplyRecord unshared_record_;  // until `use_record`
+  ApplyRecord unshared_record_;  // used until `use_record` is called
   ApplyRecord* record_ = &unshared_record_;
   raft::LogIndex applied_;
   raft::Term applied_term_;

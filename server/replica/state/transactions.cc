@@ -9,8 +9,8 @@
 #include "server/replica/state/queued_changes.h"
 #include "server/replica/state/state_machine.h"
 
-// EXEC, at apply on every node or behind a read barrier on one: what WATCH saw, then the queued commands, each encoded
-// as it would be alone (redis-semantics, "Transactions").
+// Runs EXEC, either at apply on every node or after a read barrier on one node. It checks the watched keys and then
+// runs the queued commands, each of which is encoded as it would be on its own (redis-semantics, "Transactions").
 
 namespace redraft::replica {
 
@@ -19,7 +19,7 @@ using commands::CommandId;
 
 namespace {
 
-// SELECT inside a transaction is state: later queued commands run in that database on every node.
+// SELECT inside a transaction affects the state: later queued commands run in that database on every node.
 std::uint32_t select_queued(const store::Store& store, std::span<const std::string_view> arguments, resp::Writer& reply,
                             std::uint32_t db) {
   const std::optional<std::int64_t> wanted = resp::parse_int64(arguments[1]);
@@ -46,7 +46,7 @@ void bound_reply(commands::Context& context, std::size_t first, std::size_t begi
   context.reply.error(commands::kReplyDropped);
 }
 
-// A batch of what another server has done says first from where in its stream it goes on, and in which database.
+// A batch from the source of REPLICAOF begins with its starting position in the source's stream and its database.
 struct SourceBatch {
   std::string from;
   std::uint32_t db = 0;
@@ -87,7 +87,8 @@ void StateMachine::run_transaction(commands::Context& context) {
     context.reply.null_array();
     return;
   }
-  // Each batch takes effect once and in its place, whoever sent it and however often.
+  // A batch applies only at its starting position, so it takes effect once, regardless of which node sent it and how
+  // often.
   const std::optional<SourceBatch> batch = batch_of(context.arguments[2]);
   const bool fits = !batch || (store_->follows() && batch->db < store_->database_count() &&
                                store_->setting(store::Store::kSourcePosition).value_or("") == batch->from);
@@ -105,7 +106,7 @@ void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
   CommandReader reader(context.arguments[2]);
   CommandHeader header;
   std::vector<std::string_view> arguments;
-  // Counted before they run: a count that is put in front of large replies moves them all.
+  // Count the commands before running them. Inserting the count before large replies afterwards would move all of them.
   std::size_t count = 0;
   store::Steps steps(breather_);
   for (; reader.next(header, arguments); ++count) steps.step();
@@ -133,7 +134,7 @@ void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
                                   : run_queued(context, *command, arguments);
     replies_.queued_ran(context, *command, arguments, std::string_view(context.reply.out()).substr(begin));
     bound_reply(context, first, begin);
-    if (scripts_.wants_log()) return;  // all of it runs again, as an entry
+    if (scripts_.wants_log()) return;  // the whole transaction will run again as a log entry
   }
   scripts_.set_entry_lacks_memory(false);
   context.may_block = true;
@@ -167,7 +168,7 @@ void StateMachine::run_change_for_all(commands::Context& context, const Command&
   command.id == CommandId::kConfigSet ? change_settings(context) : change_users(context);
 }
 
-// The user's rights may have changed since the command was queued. Then the others run all the same.
+// Refuses a queued command if the user's permissions have changed since it was queued. The other commands still run.
 bool StateMachine::refuse_queued(commands::Context& context, const Command& command, Arguments arguments) {
   if (replicating_) return false;
   if (is_read_only(command)) return context.reply.error(kReadOnlyError), true;

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view kChannelsSetting = "acl-pubsub-default";
 
-// The first argument of both is the node whose client asked.
+// The first argument of both commands is the node whose client requested the change, and is skipped.
 void add_change(const CommandHeader& header, std::span<const std::string_view> arguments,
                 std::vector<UserChange>& changes) {
   const bool settings = header.id == commands::CommandId::kSetSetting;
@@ -29,7 +29,7 @@ void add_change(const CommandHeader& header, std::span<const std::string_view> a
   if (!change.words.empty()) changes.push_back(std::move(change));
 }
 
-// What WATCH will say of the transaction is not known here.
+// Assumes that the transaction runs; whether WATCH will abort it is not known here.
 void add_queued_changes(std::string_view queued, std::vector<UserChange>& changes) {
   CommandReader reader(queued);
   CommandHeader header;
@@ -43,13 +43,14 @@ void add_queued_changes(std::string_view queued, std::vector<UserChange>& change
   }
 }
 
-// A store with the users of `store` and nothing else, which numbers new ones as that would.
+// Copies only the users of `store` into `copy`, so that `copy` assigns the same ids to new users.
 void copy_users(const store::Store& store, store::Store& copy) {
   std::map<std::uint32_t, std::string_view> names;
   for (const auto& [name, user] : store.users()) names.emplace(user.id, name);
   for (std::uint32_t id = 1; id < store.next_user(); ++id) {
     const auto found = names.find(id);
-    const std::string_view name = found == names.end() ? std::string_view(" ") : found->second;  // " " is no name
+    // " " is not a valid name.
+    const std::string_view name = found == names.end() ? std::string_view(" ") : found->second;
     copy.set_user(name, found == names.end() ? std::string_view() : store.users().find(name)->second.rules);
     if (found == names.end()) copy.remove_user(name);
   }
@@ -59,7 +60,7 @@ void copy_users(const store::Store& store, store::Store& copy) {
   copy.set_setting(kChannelsSetting, store.setting(kChannelsSetting).value_or(""));
 }
 
-// What is refused here was refused, or will be, when it is applied.
+// Errors are ignored: a change that fails here also fails when it is applied.
 void apply(std::span<const std::string> words, commands::AclUsers& users, store::Store& store) {
   const std::vector<std::string_view> views(words.begin(), words.end());
   static_cast<void>(users.change(views, store));

@@ -13,17 +13,18 @@ namespace redraft::replica {
 // A change that a node must know of before it applies the entry: an ACL command, or a setting that affects logins or
 // SELECT.
 struct UserChange {
-  bool settings = false;           // else `words` are for AclUsers::change
-  std::vector<std::string> words;  // of settings: name, value, ...
+  bool settings = false;           // if false, `words` are arguments for AclUsers::change
+  std::vector<std::string> words;  // for settings: name, value, ...
 };
 
-// Out of entries of the log, in order. One that is too large for an entry, so in pieces, is not seen.
+// Extracts the changes from log entries, in order. A change that was split into fragments because of its size is
+// missed.
 [[nodiscard]] std::vector<UserChange> user_changes(std::span<const raft::Entry> entries);
 
-// The users of `store` after these changes, with the numbers that they will have; the store stays as it is.
+// Returns the users of `store` after these changes, with the ids that they will get. Does not modify the store.
 [[nodiscard]] commands::AclUsers users_after(const store::Store& store, std::span<const UserChange> changes);
 
-// requirepass is the password of "default".
+// Returns the change that implements requirepass, which is the password of "default".
 [[nodiscard]] std::vector<std::string> default_password_change(std::string_view password);
 
 }  // namespace redraft::replica
