@@ -16,7 +16,7 @@ namespace {
 constexpr std::string_view kWaits = "~once-waits";
 constexpr std::size_t kIdSize = sizeof(std::uint64_t);
 
-// As many digits for each, so that their order is that of the numbers.
+// The number is zero-padded so that the names sort in numeric order.
 std::string name_of(std::uint64_t second) {
   char name[32];
   const int size = std::snprintf(name, sizeof name, "~once-%014llu", static_cast<unsigned long long>(second));
@@ -49,7 +49,8 @@ std::optional<Answers::Id> Answers::read(std::string_view text) {
   return Id{*made_ms, XXH3_64bits(text.data(), text.size())};
 }
 
-// A reply: the index, then 0 if it is not kept, else its size with a bit for the protocol; then its bytes.
+// A stored reply consists of the log index, then 0 if the reply is not kept or else its size combined with one bit for
+// the protocol version, then the reply's bytes.
 Answers::Use Answers::look_up(const Id& id, std::uint64_t now_ms, Answer& answer, Policy policy) const {
   if (const auto second = seconds_.find(id.made_ms / 1000); second != seconds_.end()) {
     const Second& made = second->second;
@@ -83,7 +84,7 @@ Answers::Usage Answers::future_usage(std::uint64_t now_ms) const {
   return usage;
 }
 
-// The more ids come in a second, the fewer seconds are kept: so this costs kIdsMax lookups a second at most.
+// The more ids arrive per second, the fewer seconds are kept, so this search costs at most kIdsMax lookups per second.
 std::optional<Answers::Id> Answers::find(std::uint64_t hash, std::uint64_t since_ms) const {
   for (auto second = seconds_.rbegin(); second != seconds_.rend() && second->first >= since_ms / 1000; ++second) {
     if (second->second.places.contains(hash)) return Id{second->first * 1000, hash};
@@ -142,7 +143,7 @@ void Answers::forget_oldest() {
   seconds_.erase(oldest);
 }
 
-// ---- Waits
+// ---- Blocked commands
 
 void Answers::wait(const WaiterId& waiter, const Asked& asked) {
   waiting_[waiter] = asked;
@@ -168,7 +169,7 @@ void Answers::end_all_waits() {
   waiters_.clear();
 }
 
-// ---- As settings: what was forgotten, each second, the waits
+// ---- Serialization as settings: forgotten_ms_, one setting per second, and the blocked commands
 
 std::size_t Answers::setting_count() const {
   return (forgotten_ms_ == 0 ? 0 : 1) + seconds_.size() + (waiting_.empty() ? 0 : 1);
@@ -218,7 +219,7 @@ bool Answers::restore_second(std::uint64_t second, std::string_view value) {
   made.ids = ids;
   made.replies = value;
   made.without_reply = without_reply;
-  made.dropped = without_reply == 0 ? 0 : 1;  // any place before the replies
+  made.dropped = without_reply == 0 ? 0 : 1;  // any nonzero value puts offset 0 before the kept replies
   for (std::size_t i = 0; i < made.count(); ++i) {
     const auto id = load_little<std::uint64_t>(ids.data() + i * kIdSize);
     if (i < without_reply) {

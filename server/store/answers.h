@@ -12,28 +12,29 @@
 
 namespace redraft::store {
 
-// What commands with an id were answered, so that one which is sent again runs once (CLIENT ONCE). Replicated state.
+// Stores the replies of idempotent commands (CLIENT ONCE) by id, so that a retried command runs only once. This table
+// is replicated state.
 //
-// An id begins with the time at which its client made it, and ids are forgotten in the order of these times, whole
-// seconds at once. So an id that is not known here was used long ago if it is older than what was forgotten, else
-// never, whatever the clients' clocks say. Times are wall time, in milliseconds.
+// An id begins with the time at which its client created it, and ids are dropped in the order of these times, one whole
+// second at once. So an unknown id may have been used if it is older than the newest dropped second, and has never been
+// used otherwise, regardless of the clients' clocks. Times are wall-clock time in milliseconds.
 //
-// Snapshots and digests have all this as settings of the store, which nodes of the first feature level keep without
-// knowing them. Entries of that level must change nothing here.
+// Snapshots and digests represent the table as settings of the store, which nodes at feature level 1 preserve without
+// interpreting them. Entries at that level must not change the table.
 class Answers {
  public:
   struct Id {
     std::uint64_t made_ms = 0;
-    std::uint64_t hash = 0;  // of the whole text
+    std::uint64_t hash = 0;  // hash of the id's whole text
     friend auto operator<=>(const Id&, const Id&) = default;
   };
-  // "<milliseconds>-<anything>"
+  // Parses an id of the form "<milliseconds>-<anything>".
   [[nodiscard]] static std::optional<Id> read(std::string_view text);
 
   struct Answer {
-    std::uint64_t index = 0;  // of the entry in which the command ran
+    std::uint64_t index = 0;  // log index of the entry in which the command ran
     bool resp3 = false;
-    std::optional<std::string> reply;  // none: it was too large, or had to make room
+    std::optional<std::string> reply;  // unset if the reply was too large, or was dropped to free memory
   };
   static constexpr std::string_view kReplyNotKept = "ONCEDONE The command has run, and its reply is not kept";
   enum class Use : std::uint8_t { kNever, kAnswered, kForgotten, kTooNew };
@@ -44,50 +45,52 @@ class Answers {
     // Future ids have limits of their own, and the ids of the last seconds are always kept.
     kSeparateLimits,
   };
-  // `answer` is filled in for kAnswered.
+  // Returns the status of `id`. Fills in `answer` if the result is kAnswered.
   [[nodiscard]] Use look_up(const Id& id, std::uint64_t now_ms, Answer& answer,
                             Policy policy = Policy::kSeparateLimits) const;
-  // For an id that has no time of its own, and was added with that of its use: the newest one since then.
+  // Finds an id that has no timestamp of its own and was therefore added with the time of its use. Returns the newest
+  // id with this hash since `since_ms`.
   [[nodiscard]] std::optional<Id> find(std::uint64_t hash, std::uint64_t since_ms) const;
   void add(const Id& id, std::uint64_t index, bool resp3, std::string_view reply);
   // Drops the ids that are too old or too many. Call it for every entry, before its commands.
   void forget(std::uint64_t now_ms, Policy policy = Policy::kSeparateLimits);
 
-  // ---- Blocking commands with an id: they have not run until they are served.
+  // ---- Blocking commands with an id. Such a command does not count as run until it is served.
   struct Asked {
     Id id;
     bool resp3 = false;
   };
   void wait(const WaiterId& waiter, const Asked& asked);
-  // The wait is over, and its id is free again unless `add` follows.
+  // Removes a blocked command and returns its id, which may be used again unless the caller then calls `add`.
   std::optional<Asked> end_wait(const WaiterId& waiter);
   [[nodiscard]] std::optional<WaiterId> waiter_of(const Id& id) const;
   void end_all_waits();
 
-  // ---- As settings
-  static constexpr std::string_view kPrefix = "~once";  // behind all real names in their order
+  // ---- Serialization as settings of the store
+  static constexpr std::string_view kPrefix = "~once";  // sorts after the names of all real settings
   [[nodiscard]] std::size_t setting_count() const;
-  // Names and values as bytes, by name. Replies may differ from node to node (PUBLISH in a transaction), so nodes that
-  // know what this is compare the ids alone.
+  // Appends the encoded names and values, sorted by name. Replies may differ between nodes (PUBLISH in a transaction),
+  // so nodes that understand this table compare only the ids.
   void append_settings(std::string& to, bool with_replies) const;
-  // False when it is malformed.
+  // Restores one setting. Returns false if it is malformed.
   [[nodiscard]] bool restore_setting(std::string_view name, std::string_view value);
 
   static constexpr std::uint64_t kKept_ms = 600'000;
-  static constexpr std::uint64_t kAhead_ms = 60'000;   // a client's clock may be so much ahead
+  static constexpr std::uint64_t kAhead_ms = 60'000;   // how far a client's clock may be ahead
   static constexpr std::uint64_t kCurrent_ms = 2'000;  // ids this close to the present are neither old nor future
   static constexpr std::size_t kIdsMax = 500'000;
   static constexpr std::size_t kRepliesMax = std::size_t{16} << 20;  // bytes
   static constexpr std::size_t kReplyMax = std::size_t{1} << 20;
 
  private:
-  // The ids that were made in one second, in the order in which they were used.
+  // The ids that were created within one second, in the order in which they were used.
   struct Second {
-    std::string ids;                                        // 8 bytes each
-    std::string replies;                                    // of the newest ones
-    std::size_t dropped = 0;                                // bytes of replies before those
-    std::size_t without_reply = 0;                          // the ids that those belonged to
-    std::unordered_map<std::uint64_t, std::size_t> places;  // of replies, dropped ones counted; never walked
+    std::string ids;                // the ids' hashes, 8 bytes each
+    std::string replies;            // the encoded replies of the newest ids
+    std::size_t dropped = 0;        // size in bytes of the dropped replies that preceded `replies`
+    std::size_t without_reply = 0;  // number of ids whose replies were dropped
+    // Maps an id's hash to the offset of its reply, counting the dropped bytes. The map is never iterated.
+    std::unordered_map<std::uint64_t, std::size_t> places;
     [[nodiscard]] std::size_t count() const { return ids.size() / sizeof(std::uint64_t); }
   };
 
@@ -107,7 +110,7 @@ class Answers {
   std::map<std::uint64_t, Second> seconds_;
   std::size_t count_ = 0;
   std::size_t reply_bytes_ = 0;
-  std::uint64_t forgotten_ms_ = 0;  // ids made before that are unknown, used or not
+  std::uint64_t forgotten_ms_ = 0;  // ids created before this time are unknown, whether or not they were used
   std::map<WaiterId, Asked> waiting_;
   std::map<Id, WaiterId> waiters_;
 };

@@ -5,16 +5,18 @@
 
 namespace redraft::store {
 
-// The time that decides which deadlines have passed: that of the last applied entry, and during a read the leader's.
+// The clock that decides what has expired. It is the time of the last applied entry and, during a read, the leader's
+// time.
 struct DeadlineClock {
   std::uint64_t applied_ms = 0;
-  std::uint64_t read_ms = 0;  // 0: no read under way
-  // Another server decides what has expired: see Store::follows.
+  std::uint64_t read_ms = 0;  // the leader's time during a read; 0 if no read is running
+  // True if the source of REPLICAOF decides what has expired (see Store::follows).
   bool follows = false;
-  // A read has met a deadline that lies between the two clocks: its answer needs an entry with the later one first.
+  // Set when a read meets an expiry time between applied_ms and read_ms. The read's reply must then wait until an entry
+  // with the later time is applied.
   mutable bool needs_entry = false;
 
-  // The latest deadline that has passed.
+  // Returns the latest expiry time that counts as passed.
   [[nodiscard]] std::uint64_t passed_until() const { return follows ? read_ms : std::max(applied_ms, read_ms); }
   [[nodiscard]] bool has_passed(std::uint64_t deadline_ms) const {
     if (deadline_ms == 0 || deadline_ms > passed_until()) return false;

@@ -13,8 +13,8 @@
 namespace redraft::store {
 namespace {
 
-// A field's share beside its bytes: deadline and lengths, pointer and tag in the leaf, its place in the order, and what
-// the allocator rounds up.
+// The memory overhead of one field beyond its name and value: expiry time and lengths, pointer and tag in the leaf, its
+// slot in FieldOrder, and the allocator's rounding.
 constexpr std::int64_t kExpiringFieldBytes = 44;
 constexpr std::int64_t kExpiringFieldsBytes = sizeof(ExpiringFields) + 48;
 
@@ -42,7 +42,7 @@ void put_field(std::string& to, const Scored* field) {
   put_bytes(to, value_of(*field));
 }
 
-// nullptr when malformed.
+// Decodes one field. Returns nullptr if the input is malformed.
 Scored* take_field(std::string_view& from) {
   std::uint64_t deadline_ms = 0;
   std::string_view name;
@@ -70,7 +70,7 @@ std::uint64_t ExpiringFieldTraits::hash_of(std::uint64_t seed, std::string_view 
   return XXH3_64bits_withSeed(name.data(), name.size(), seed);
 }
 
-// ---- The order
+// ---- FieldOrder
 
 void FieldOrder::insert(Scored* field) {
   if (many_ == nullptr && few_.size() < kFewMax) {
@@ -103,7 +103,7 @@ bool FieldOrder::free_some(std::size_t& elements) {
   return many_ == nullptr || many_->free_some(elements);
 }
 
-// ---- Fields
+// ---- ExpiringFields
 
 ExpiringFields::ExpiringFields(Shared& shared, const Object& hash) : shared_(shared), hash_(hash) {
   add_bytes(kExpiringFieldsBytes);
@@ -125,7 +125,7 @@ std::size_t ExpiringFields::expired() const {
   const DeadlineClock& clock = shared_.clock;
   if (order_.size() == 0 || deadline_of(*order_.at(0)) > clock.passed_until()) return 0;
   const std::size_t count = order_.count_until(clock.passed_until());
-  // The last of them tells whether an applied clock has passed it.
+  // Check the last expired field for the side effect: it sets needs_entry if the applied clock has not passed it yet.
   static_cast<void>(clock.has_passed(deadline_of(*order_.at(count - 1))));
   return count;
 }
@@ -136,7 +136,7 @@ const Scored* ExpiringFields::find(std::string_view name) const {
 }
 
 void ExpiringFields::set(std::string_view name, std::string_view value, std::uint64_t deadline_ms) {
-  Scored* const made = make_field(name, value, deadline_ms);  // `value` may be that of the old one
+  Scored* const made = make_field(name, value, deadline_ms);  // copy first: `value` may point into the old field
   erase(made->member());
   insert(made);
 }
@@ -219,7 +219,7 @@ void ExpiringFields::copy_to(ExpiringFields& other, Breather& breather) const {
   });
 }
 
-// ---- The walk
+// ---- Snapshot iteration
 
 void ExpiringFields::before_change(Trie::Leaf& leaf) {
   const bool unwalked = shared_.walking && hash_.in_parts && leaf.epoch < shared_.epoch;

@@ -14,8 +14,8 @@
 
 namespace redraft::store {
 
-// A field with a deadline is a Scored whose score that is, so that a Ranking can order it: milliseconds are whole in a
-// double for longer than anybody waits. Behind its name it has its value.
+// A hash field with a TTL is stored as a Scored whose score is the expiry time, so that a Ranking can order it. A
+// double represents milliseconds exactly for any realistic date. The field's value is stored after its name.
 [[nodiscard]] std::string_view value_of(const Scored& field);
 [[nodiscard]] inline std::uint64_t deadline_of(const Scored& field) {
   return static_cast<std::uint64_t>(field.score);
@@ -28,16 +28,17 @@ struct ExpiringFieldTraits {
   static std::uint64_t hash(std::uint64_t seed, const Scored* field) { return hash_of(seed, field->member()); }
 };
 
-// Fields by their deadline, then by name: a sorted array while they are few, so that a small hash stays small.
+// Orders fields by expiry time, then by name. A sorted array is used while there are few fields, so that a small hash
+// stays small.
 class FieldOrder {
  public:
   [[nodiscard]] std::size_t size() const { return many_ == nullptr ? few_.size() : many_->size(); }
   void insert(Scored* field);
   void erase(Scored* field);
   [[nodiscard]] Scored* at(std::size_t rank) const { return many_ == nullptr ? few_[rank] : many_->at(rank); }
-  // How many have this deadline or an earlier one.
+  // Returns the number of fields that expire at or before `deadline_ms`.
   [[nodiscard]] std::size_t count_until(std::uint64_t deadline_ms) const;
-  // Calls visit(const Scored&) for all from that rank on.
+  // Calls visit(const Scored&) for every field from `rank` on.
   template <class Visit>
   void visit_from(std::size_t rank, Visit visit) const {
     if (many_ == nullptr) {
@@ -49,7 +50,7 @@ class FieldOrder {
       });
     }
   }
-  // As Ranking::free_some.
+  // Frees incrementally, like Ranking::free_some.
   [[nodiscard]] bool free_some(std::size_t& elements);
 
  private:
@@ -58,9 +59,9 @@ class FieldOrder {
   std::unique_ptr<Ranking> many_;
 };
 
-// Those fields of a hash that have a deadline. One that has passed hides its field at once, for every function here but
-// `held`; the memory is freed later, by each node in its own time. So nothing that can be seen may depend on what is
-// still held: the order is that of deadlines and names, and a scan's that of hashes.
+// The fields of a hash that have a TTL. An expired field is hidden at once from every function here except `held`; each
+// node frees its memory later, at its own pace. Nothing that a client can observe may therefore depend on which expired
+// fields are still held: fields are ordered by expiry time and name, and a scan is ordered by hash value.
 class ExpiringFields {
  public:
   ExpiringFields(Shared& shared, const Object& hash);
@@ -73,40 +74,41 @@ class ExpiringFields {
   [[nodiscard]] std::int64_t bytes() const { return bytes_; }
 
   [[nodiscard]] const Scored* find(std::string_view name) const;
-  // Takes the place of a field of that name.
+  // Adds a field, replacing any existing field with that name.
   void set(std::string_view name, std::string_view value, std::uint64_t deadline_ms);
-  bool erase(std::string_view name);  // false: it was not there
+  bool erase(std::string_view name);  // returns false if the field did not exist
 
-  // rank < size(), in the order of deadlines.
+  // Returns the field at `rank` in order of expiry time. Requires rank < size().
   [[nodiscard]] const Scored& at(std::size_t rank) const { return *order_.at(rank + expired()); }
   template <class Visit>
   void for_each(Visit visit) const {
     order_.visit_from(expired(), visit);
   }
-  // Those whose hash lies in [first, last], in the order of hashes.
+  // Returns the fields whose hash value lies in [first, last], ordered by hash value.
   [[nodiscard]] std::vector<const Scored*> between(std::uint64_t first, std::uint64_t last) const;
-  // Of those that are held; 0 if there are none.
+  // Returns the earliest expiry time of all held fields, including expired ones, or 0 if there are none.
   [[nodiscard]] std::uint64_t earliest_ms() const { return order_.size() == 0 ? 0 : deadline_of(*order_.at(0)); }
-  // The first deadline behind that time; 0 if there is none.
+  // Returns the first expiry time after `clock_ms`, or 0 if there is none.
   [[nodiscard]] std::uint64_t next_after(std::uint64_t clock_ms) const {
     const std::size_t rank = order_.count_until(clock_ms);
     return rank == order_.size() ? 0 : deadline_of(*order_.at(rank));
   }
 
-  // Frees up to so many that the applied clock has passed, and appends their names.
+  // Frees up to `count` fields that have expired according to the applied clock, and appends their names to `names`.
   void free_expired(std::size_t count, std::vector<std::string>& names);
-  // As Object::free_some.
+  // Frees incrementally, like Object::free_some.
   [[nodiscard]] bool free_some(std::size_t& elements);
   void copy_to(ExpiringFields& other, Breather& breather) const;
 
-  // The store looks at the hash when this time comes, which is no later than the earliest deadline.
+  // Returns the time under which the hash is listed in the store's expiry index. The store checks the hash at that
+  // time, which is no later than the earliest expiry time.
   [[nodiscard]] std::uint64_t listed() const { return listed_ms_ == 0 ? listed_ms_ = earliest_ms() : listed_ms_; }
   void list_anew() { listed_ms_ = earliest_ms(); }
 
-  std::uint64_t restored_size = 0;  // how many a restored one will hold
+  std::uint64_t restored_size = 0;  // the number of fields expected once a restore from a snapshot is complete
 
-  // ---- For the walk: whole, or leaves as parts of the hash, which begin with kPart.
-  static constexpr char kPart = 127;  // no leaf of any table is as deep
+  // ---- Snapshot iteration. The fields are encoded whole, or leaf by leaf as parts of the hash that begin with kPart.
+  static constexpr char kPart = 127;  // greater than the depth of any leaf, so it cannot be mistaken for one
   void encode(std::string& to) const;
   [[nodiscard]] Status decode(std::string_view& from);
   void begin_walk() { in_walk_ = false; }
@@ -122,7 +124,7 @@ class ExpiringFields {
   void add_bytes(std::int64_t bytes);
   void before_change(Trie::Leaf& leaf);
   void write_leaf(std::string& to, Trie::Leaf& leaf) const;
-  // How many come first in the order and are not there any more.
+  // Returns the number of expired fields that are still held. They come first in order_.
   [[nodiscard]] std::size_t expired() const;
 
   Shared& shared_;
@@ -130,7 +132,7 @@ class ExpiringFields {
   Trie trie_;
   FieldOrder order_;
   std::int64_t bytes_ = 0;
-  mutable std::uint64_t listed_ms_ = 0;  // 0: the store has not asked yet
+  mutable std::uint64_t listed_ms_ = 0;  // 0 until the store first calls `listed`
   bool in_walk_ = false;
   std::uint64_t walk_from_ = 0;
 };

@@ -7,10 +7,10 @@
 
 namespace redraft::store {
 
-// A walk's stream comes in pieces that end anywhere; this tells its records apart.
+// Splits a snapshot's stream into records. The stream arrives in pieces that may end anywhere.
 class RecordPieces {
  public:
-  // Calls take(Record, body) for each record that is whole now, until one is refused.
+  // Calls take(Record, body) for each record that `piece` completes, and stops at the first error.
   template <class Take>
   [[nodiscard]] Status add(std::string_view piece, Take take) {
     pending_.append(piece);

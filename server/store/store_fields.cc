@@ -1,4 +1,4 @@
-// Fields of hashes that expire by themselves: which hash is due, and what happens then.
+// Expiry of hash fields: maintains the index of hashes by expiry time, and frees the expired fields.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -9,7 +9,7 @@
 namespace redraft::store {
 namespace {
 
-constexpr std::size_t kFieldsForOneKey = 8;  // cost about as much to free
+constexpr std::size_t kFieldsForOneKey = 8;  // freeing this many fields costs about as much as freeing one key
 
 Hash& hash_of(const Key& key) {
   return *static_cast<Hash*>(key.object());
@@ -23,8 +23,9 @@ void Store::fields_expire(std::uint32_t db, std::string_view name) {
   Key& key = *found.key();
   ExpiringFields& fields = hash_of(key).expiring();
   Deadlines& deadlines = found.database->field_deadlines;
-  if (fields.held() == 0) {  // the last one lost its deadline again
-    // A hash that is in the index keeps its empty set until it is due. Any other has no time to be listed under.
+  if (fields.held() == 0) {  // the last field with a TTL has lost it again
+    // A hash that is in the index keeps its empty set until it is due. For any other hash, drop the set: it has no
+    // expiry time under which it could be listed.
     if (!key.fields_expire()) hash_of(key).drop_expiring();
     return;
   }
@@ -43,7 +44,7 @@ std::uint64_t Store::next_change_ms(const Key& key, std::uint64_t clock_ms) {
   return std::min(fields, key.deadline_ms());
 }
 
-// A hash may have far more fields that are due than one call may free: it is then the first one again.
+// A hash may have far more expired fields than one call may free. It then returns to the front of the index.
 std::size_t Store::expire_fields(std::uint32_t db, std::size_t count) {
   Deadlines& deadlines = databases_[db]->field_deadlines;
   std::size_t freed = 0;

@@ -1,4 +1,5 @@
-// The store's strings: numbers, short ones inside of their key, long ones in pages.
+// String values in the store. A string is kept as an integer, inline in its key if it is short, or in pages if it is
+// long.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -50,7 +51,7 @@ void Store::set_integer(std::uint32_t db, std::string_view name, std::int64_t va
   put(db, name, KeyBlock::integer_value(value), deadline_ms);
 }
 
-// The present bytes move into pages, and the key points at them.
+// Converts a string to a LongString: copies its current bytes into pages and makes the key point to them.
 LongString& Store::lengthen(std::uint32_t db, std::string_view name, std::string_view present,
                             std::uint64_t deadline_ms) {
   auto string = std::make_unique<LongString>(shared_);

@@ -26,7 +26,7 @@ Status WalkedKeys::survey(std::string_view piece) {
   });
 }
 
-// Looks at small hashes only.
+// Checks only the small hashes, which are encoded in the leaf itself, for fields with a TTL.
 Status WalkedKeys::survey_leaf(std::string_view body) {
   std::uint64_t number = 0;
   std::uint64_t count = 0;
@@ -69,7 +69,7 @@ Status WalkedKeys::record(Record kind, std::string_view body) {
   return --left->second == 0 ? last_part(id) : Status(Done{});
 }
 
-// The parts of a value follow its key.
+// Completes a large value. Its key is known by now, because the key comes before the last part in the stream.
 Status WalkedKeys::last_part(std::uint64_t id) {
   const auto found = unfinished_.find(id);
   if (found == unfinished_.end()) return malformed("value: its key is missing");
@@ -86,7 +86,7 @@ Status WalkedKeys::last_part(std::uint64_t id) {
 Status WalkedKeys::leaf(std::string_view body) {
   std::uint64_t db = 0;
   std::uint64_t count = 0;
-  std::uint64_t skipped = 0;  // where in the table the leaf was
+  std::uint64_t skipped = 0;  // the leaf's position in the table, which is not needed here
   if (!take_number(body, db) || !take_number(body, skipped) || !take_number(body, skipped) ||
       !take_number(body, skipped) || !take_number(body, count) || !restorer_.may_have(db)) {
     return malformed("leaf");

@@ -12,9 +12,10 @@
 
 namespace redraft::store {
 
-// The keys in a walk's stream, one after the other, for whoever writes them down elsewhere. It holds the value that is
-// being read and what writes had changed of others before the walk came to them, never the whole keyspace. For that it
-// has to see the stream twice: `survey` counts the parts of large values, `add` then knows which one is a value's last.
+// Decodes the keys of a snapshot's stream one at a time, for callers that write them out in another format. It never
+// holds the whole keyspace, only the value being read and those parts of other values that copy-on-write put into the
+// stream early. This needs two passes over the stream: `survey` counts the parts of large values, so that `add` can
+// recognize the last part of each.
 class WalkedKeys {
  public:
   using Visit = std::function<void(std::uint32_t db, const Key& key)>;
@@ -24,13 +25,14 @@ class WalkedKeys {
   WalkedKeys& operator=(const WalkedKeys&) = delete;
 
   [[nodiscard]] Status survey(std::string_view piece);
-  // After the survey: some hash has fields with a deadline.
+  // Returns whether any hash has fields with a TTL. Valid after the survey.
   [[nodiscard]] bool fields_expire() const { return fields_expire_; }
-  // Calls `visit` for what is whole with this piece. Errors are kCorrupt.
+  // Calls `visit` for each key that `piece` completes. Errors are kCorrupt.
   [[nodiscard]] Status add(std::string_view piece);
   [[nodiscard]] Status finish() const;
 
-  // Everything but keys: clock, settings, functions. From the first call of `visit` on, and after `finish`.
+  // Returns a store with everything except the keys: clock, settings and functions. Valid from the first call of
+  // `visit` on, and after `finish`.
   [[nodiscard]] const Store* store() const { return restorer_.store_.get(); }
 
  private:
@@ -49,9 +51,9 @@ class WalkedKeys {
   RecordPieces surveyed_;
   bool fields_expire_ = false;
   RecordPieces pieces_;
-  std::map<const Object*, std::uint64_t> numbers_;     // of large values that are not whole
-  std::map<std::uint64_t, std::uint64_t> parts_left_;  // by that number
-  std::map<std::uint64_t, Place> unfinished_;          // the keys of such, likewise
+  std::map<const Object*, std::uint64_t> numbers_;     // the id in the stream of each incomplete large value
+  std::map<std::uint64_t, std::uint64_t> parts_left_;  // the number of parts still to come, by id
+  std::map<std::uint64_t, Place> unfinished_;          // the keys of the incomplete values, by id
 };
 
 }  // namespace redraft::store
