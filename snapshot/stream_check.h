@@ -10,25 +10,26 @@
 
 namespace redraft::snapshot {
 
-// Checks a snapshot's bytes as they pass by, in order from the first: header, chunks, footer. Keeps at most one chunk
-// of them. Messages of errors name no file; the caller does.
+// Verifies a snapshot as a stream, from its first byte on: header, chunks, footer. Buffers at most one chunk. Error
+// messages do not name the file; the caller adds that.
 class StreamCheck {
  public:
-  // kCorrupt: a checksum is wrong, or more follows the footer. kUnsupported: of a later version. Then the bytes from
-  // `checked` on are forgotten and may come again.
+  // Returns kCorrupt if a checksum is wrong or data follows the footer, and kUnsupported for a newer format version.
+  // After an error, the bytes from offset `checked` on are discarded and may be added again.
   [[nodiscard]] Status add(std::string_view bytes);
   void forget_unchecked() { pending_.clear(); }
-  // After the last byte: kCorrupt unless the footer was there and knows the digest of everything before it.
+  // Call this after the last byte. Returns kCorrupt unless the footer was seen and its digest matches the preceding
+  // bytes.
   [[nodiscard]] Status finish() const;
 
-  // All below is verified but for the digest of the whole.
+  // All bytes below this offset are verified, except against the digest of the whole file.
   [[nodiscard]] std::uint64_t checked() const { return checked_; }
-  // Once that is more than 0; size and digest are known once the footer was there.
+  // Index and term are valid once `checked` is greater than 0; size and digest are valid once the footer has been seen.
   [[nodiscard]] const FileKey& key() const { return key_; }
   [[nodiscard]] bool ended() const { return ended_; }
 
  private:
-  // The size of the unit at the beginning of `bytes`, once it is all there and verified; 0 while more is needed.
+  // Verifies the header, chunk or footer at the start of `bytes` and returns its size, or 0 if it is still incomplete.
   [[nodiscard]] Result<std::size_t> check_unit(std::string_view bytes);
   [[nodiscard]] Result<std::size_t> check_header(std::string_view bytes);
   [[nodiscard]] Result<std::size_t> check_chunk(std::string_view bytes);
@@ -40,7 +41,7 @@ class StreamCheck {
   bool ended_ = false;
   FileKey key_;
   std::string pending_;  // the bytes from checked_ on
-  DigestState digest_;   // of header and chunks
+  DigestState digest_;   // covers the header and the chunks
 };
 
 }  // namespace redraft::snapshot
