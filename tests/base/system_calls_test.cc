@@ -1,5 +1,5 @@
-// What the kernel may answer by the man pages, once each, and what becomes of it. The functions below stand before
-// libc's in this program.
+// Injects each error that the man pages allow for a system call, and checks how the file system layer handles it. The
+// functions below override those of libc in this program.
 
 #include <dirent.h>
 #include <dlfcn.h>
@@ -23,7 +23,7 @@
 
 namespace {
 
-// By name: calls that go through first, then the error of the next one.
+// The failure planned for a function: the number of calls that succeed first, and the error of the next call.
 struct Planned {
   int before = 0;
   int error = 0;
@@ -33,7 +33,7 @@ std::map<std::string, Planned>& planned() {
   return calls;
 }
 
-// Whether this call is the one that fails; errno says how.
+// Returns whether this call is the one that must fail, and sets errno if so.
 bool fails(const char* name) {
   const auto found = planned().find(name);
   if (found == planned().end() || found->second.before-- > 0) return false;
@@ -86,7 +86,7 @@ ssize_t pread(int fd, void* into, size_t size, off_t offset) {
   if (fails("pread")) return -1;
   return real<ssize_t(int, void*, size_t, off_t)>("pread")(fd, into, size > 3 ? 3 : size, offset);
 }
-// Takes 700 bytes at most, as a full pipe of a slow disk might.
+// Simulates short writes by accepting at most 700 bytes, as a slow disk with a full queue might.
 ssize_t pwritev(int fd, const iovec* parts, int, off_t offset) {
   const bool directly = (::fcntl(fd, F_GETFL) & O_DIRECT) != 0;
   if (fails(directly ? "direct pwritev" : "pwritev")) return -1;
@@ -155,7 +155,7 @@ TEST_F(SystemCalls, OnlyAFileSystemWithoutSyncsOfDirectoriesIsForgiven) {
   EXPECT_TRUE(files_->sync_directory(directory_).ok());
   planned()["fsync"] = {0, EIO};
   EXPECT_FALSE(files_->sync_directory(directory_).ok());
-  planned()["fdatasync"] = {0, EINVAL};  // of a file it says that nothing is on disk
+  planned()["fdatasync"] = {0, EINVAL};  // for a file, this error means that nothing is on disk
   EXPECT_FALSE(file_->sync_data().ok());
 }
 
@@ -172,7 +172,7 @@ TEST_F(SystemCalls, WhatCannotBeWrittenDirectlyAnyMoreGoesThroughTheCache) {
   block.fill('d');
   planned()["direct pwritev"] = {0, EINVAL};
   ASSERT_TRUE(write({block.data(), block.size()}).ok());
-  planned().clear();  // not every file system writes directly
+  planned().clear();  // not every file system supports direct I/O
   EXPECT_EQ(read(block.size()), std::string(block.size(), 'd'));
 }
 
@@ -194,7 +194,7 @@ TEST_F(SystemCalls, AnErrorSaysWhatTheFileIsCalledNow) {
   EXPECT_NE(message.find("/final: Input/output error"), std::string::npos) << message;
 }
 
-// Whoever removes a directory under a node is told so by the first write.
+// If the data directory is removed under a running node, the next write must report an error.
 TEST_F(SystemCalls, WhatHasNoNameAnyMoreIsNotDurable) {
   ASSERT_TRUE(write("abc").ok());
   ASSERT_TRUE(file_->sync_data().ok());
