@@ -466,7 +466,7 @@ TEST(Archive, AnInterruptedRestoreIsNoNodesDirectory) {
     if (finished) {
       ASSERT_TRUE(storage.ok());
     } else if (storage) {
-      // Nothing of it, or all.
+      // The directory must contain either nothing of the restore or all of it.
       const bool all = (*storage)->identity().cluster_id != ClusterId{};
       const auto recovered = (*storage)->recover([](std::uint64_t, std::uint64_t) {});
       ASSERT_TRUE(recovered.ok());

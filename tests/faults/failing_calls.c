@@ -1,13 +1,13 @@
-/* Preloaded into a server (LD_PRELOAD): lets one of its calls about files below one directory fail, once.
+/* Preloaded into a server (LD_PRELOAD) to make one of its system calls on files below a directory fail, once.
  *
- * FAILING_DIRECTORY  the directory, as an absolute path without links
- * FAILING_TRACE      a file that gets a line "call path" for each call, the path below that directory; for finding out
- *                    which calls there are
- * FAILING_CALL       "call path number errno": the call of that number (from 1) with that path fails. An errno of 0: a
- *                    write or read is done in part. FAILING_TRACE gets only that call with that path then
+ * FAILING_DIRECTORY  the directory, as an absolute path without symbolic links
+ * FAILING_TRACE      a file that gets a line "call path" for each call, with the path relative to that directory;
+ *                    used to find out which calls the server makes
+ * FAILING_CALL       "call path number errno": the nth such call (from 1) on that path fails. An errno of 0 means a
+ *                    short write or read. FAILING_TRACE then records only that call on that path
  *
- * In a path each run of digits and letters that only names one of many files is a star (kind_of). failing_calls.py is
- * the other side.
+ * In a path, each run of digits and letters that only distinguishes one of many similar files is replaced by a star
+ * (kind_of). failing_calls.py is the test's side.
  */
 #define _GNU_SOURCE
 #include <dirent.h>
@@ -52,7 +52,7 @@ __attribute__((constructor)) static void read_environment(void) {
   }
 }
 
-/* "wal/0000000000000003.wal.new" is one of "wal/*.wal.new"; all else has a name of its own. */
+/* "wal/0000000000000003.wal.new" is mapped to "wal/*.wal.new". Other paths keep their own names. */
 static int kind_of(const char* path, char* kind, size_t size) {
   if (directory_size == 0 || strncmp(path, directory, directory_size) != 0) {
     return 0;
@@ -71,7 +71,7 @@ static int kind_of(const char* path, char* kind, size_t size) {
   return 1;
 }
 
-/* Whether this call is the one: errno says how, 0 in part. */
+/* Returns whether this call must fail, and sets errno. An errno of 0 means a short read or write. */
 static int fails(const char* call, const char* path) {
   char kind[PATH_MAX];
   char line[PATH_MAX + 64];
@@ -113,7 +113,7 @@ int open(const char* path, int flags, ...) {
   return fails((flags & O_CREAT) != 0 ? "create" : "open", path) ? -1 : REAL(open)(path, flags, mode);
 }
 
-/* The descriptor is gone whatever is answered. */
+/* The file descriptor is closed even if the call reports an error. */
 int close(int file) {
   const int failing = fails_of("close", file);
   const int error = errno;

@@ -1,4 +1,5 @@
-"""The test's side of failing_calls.c: which calls a server makes about its directory, and one of them that fails."""
+"""The test's side of failing_calls.c. It records the system calls that a server makes on its data directory, and makes
+one of them fail."""
 
 import errno
 from collections import Counter
@@ -7,9 +8,9 @@ from typing import NamedTuple
 from cluster import BUILD
 
 LIBRARY = BUILD / "libfailing_calls.so"
-IN_PART = 0  # instead of an errno: half of a read or write is done
+IN_PART = 0  # used instead of an errno: the read or write transfers only half of its bytes
 
-# What the man pages list and a sound program can meet. The first ones are tried in every run.
+# The errors that the man pages list and that a correct program can get. The first ones are tried in every run.
 ERRORS = {
     "open": ["EIO", "EMFILE", "EACCES", "EINTR", "ENFILE", "ENOENT", "ENOMEM", "EPERM", "EROFS"],
     "create": ["ENOSPC", "EMFILE", "EACCES", "EDQUOT", "EINTR", "ENFILE", "ENOMEM", "EPERM", "EROFS"],
@@ -47,8 +48,8 @@ class Failure(NamedTuple):
 
 
 def environment(directory, trace, failure=None):
-    """For a server whose directory this is; `trace` gets the calls, or those of the failure's kind. The ones that
-    it has from an earlier start count towards the failure's number."""
+    """Returns the environment for a server with this data directory. `trace` records all calls or, if there is a
+    failure, those of its kind. Calls that it has from an earlier start count towards the failure's number."""
     variables = {"LD_PRELOAD": str(LIBRARY), "FAILING_DIRECTORY": str(directory), "FAILING_TRACE": str(trace)}
     if failure:
         number = failure.number - count(trace).total()
@@ -57,7 +58,7 @@ def environment(directory, trace, failure=None):
 
 
 def count(trace):
-    """{(call, path): how often}, as a server without a failure left it."""
+    """Returns {(call, path): count} from the trace of a server that ran without a failure."""
     return Counter(tuple(line.split(" ", 1)) for line in trace.read_text().splitlines())
 
 
@@ -67,6 +68,7 @@ def every_failure(counts):
 
 
 def first_or_middle(counts, errors):
-    """A share of them in which every call about every kind of file fails, in turns at the start and later."""
+    """Returns a sample of failures that covers every call on every kind of file. It alternates between the first
+    occurrence of a call and one in the middle."""
     return [Failure(call, path, (times + 1) // 2 if turn % 2 else 1, error)
             for turn, ((call, path), times) in enumerate(sorted(counts.items())) for error in ERRORS[call][:errors]]

@@ -1,4 +1,4 @@
-// What the log takes of the disk: within its bounds whatever is written, and less when the disk is full.
+// Tests the log's disk usage. It must stay within its bounds whatever is written, and shrink when the disk is full.
 
 #include <algorithm>
 
@@ -73,7 +73,7 @@ class Writer {
   std::uint64_t most_ = 0;
 };
 
-// With the log of two snapshots, headers, segments to come and segments to be used again.
+// The bounds include the log kept for two snapshots, headers, preallocated segments and segments kept for reuse.
 TEST(LogBounds, HoldWhateverIsWritten) {
   FaultFileSystem files;
   Writer writer(files);
@@ -82,7 +82,7 @@ TEST(LogBounds, HoldWhateverIsWritten) {
   EXPECT_GT(writer.most(), kBounds.bytes / 2);
 }
 
-// Row 9: the newest snapshot is damaged, the one before and the log are enough.
+// Row 9: if the newest snapshot is corrupt, the previous snapshot and the log are enough to recover.
 TEST(LogBounds, LeaveRoomForTheOlderSnapshot) {
   FaultFileSystem files;
   Writer writer(files);
@@ -115,7 +115,7 @@ TEST(LogBounds, AreChangedWhileTheNodeRuns) {
   EXPECT_LE(log_size(files), kBounds.bytes);
 }
 
-// Row 7: what can be spared goes, what is behind the newest snapshot stays.
+// Row 7: all segments that are not needed are deleted, and the entries after the newest snapshot are kept.
 TEST(LogBounds, NothingThatCanBeSparedStaysOnAFullDisk) {
   FaultFileSystem files;
   Writer writer(files);
@@ -132,7 +132,7 @@ TEST(LogBounds, NothingThatCanBeSparedStaysOnAFullDisk) {
   EXPECT_EQ(node.recovered->restored.entries.back().index.value, last);
 }
 
-// No room for a segment, and the log can be shortened: nobody notices.
+// If there is no space for a new segment but the log can be compacted, writes continue without an error.
 TEST(LogBounds, AFullDiskIsMadeRoomOn) {
   FaultFileSystem files;
   Writer writer(files);

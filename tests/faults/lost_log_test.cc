@@ -1,4 +1,4 @@
-// A directory whose log does not show, or is gone (storage-faults row 16): never a new node.
+// A data directory whose log is hidden or gone (storage-faults row 16) must never be mistaken for a new node.
 
 #include <map>
 
@@ -82,7 +82,7 @@ TEST(LostLog, AFirstStartMayStopAnywhere) {
 TEST(LostLog, ADiskThatWasFullAtTheFirstStartHasLostNoLog) {
   for (const bool has_peers : {false, true}) {
     FaultFileSystem files;
-    files.set_capacity(11000);  // for the identity, and no segment
+    files.set_capacity(11000);  // enough for the identity file, but not for a segment
     {
       const Started node = start(files, has_peers);
       ASSERT_FALSE(node.refused) << node.refused->message;

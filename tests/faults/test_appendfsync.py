@@ -1,4 +1,4 @@
-"""appendfsync everysec: writes that are acknowledged when a majority has them in memory."""
+"""Tests appendfsync everysec, where writes are acknowledged once a majority has them in memory."""
 
 import struct
 import unittest
@@ -18,11 +18,11 @@ def crc32c(data):
 
 
 def power_cut(node):
-    """Kills the node, and lets its directory say that the machine has started again since."""
+    """Kills the node, and changes its data directory so that the machine seems to have rebooted since."""
     node.kill()
     path = Path(node.directory, "unsynced")
     data = bytearray(path.read_bytes())
-    for slot in (0, 4096):  # a header of 32 bytes, its checksum at 24; then the boot's name
+    for slot in (0, 4096):  # each slot has a 32-byte header with its checksum at offset 24, then the boot id
         size = struct.unpack_from("<I", data, slot + 12)[0]
         data[slot + 32] ^= 1
         struct.pack_into("<I", data, slot + 24, crc32c(data[slot:slot + 24] + data[slot + 32:slot + 32 + size]))

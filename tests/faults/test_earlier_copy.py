@@ -1,4 +1,5 @@
-"""A follower's directory is put back from a copy that lacks what it has acknowledged since (storage-faults row 16)."""
+"""Restores a follower's data directory from a copy that lacks entries it has acknowledged since (storage-faults row
+16)."""
 
 import shutil
 import unittest

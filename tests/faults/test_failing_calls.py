@@ -1,5 +1,5 @@
-"""Every call about files fails once, in turn, through the life of a real node: it goes on, or ends with its sentence
-and its exit status, and the next start has everything that was acknowledged."""
+"""Makes each file system call in the life of a real node fail once, one at a time. The node must either continue or
+exit with an error message and the right status, and the next start must have all acknowledged writes."""
 
 import os
 import shutil
@@ -20,7 +20,7 @@ ROOMY = "x" * 180_000
 
 
 class Life:
-    """One node from an empty directory to its stop; remembers what it was told is safe."""
+    """Runs one node from an empty directory until it stops, and records the writes that it acknowledged."""
 
     def __init__(self, port, failure=None):
         self.base = Path(tempfile.mkdtemp(prefix="failing-")).resolve()
@@ -39,7 +39,8 @@ class Life:
         shutil.rmtree(self.base, ignore_errors=True)
 
     def run(self):
-        """Twice started, written to, its log in its third segment, two snapshots, stopped."""
+        """Starts and stops the node twice. Each time it writes and takes two snapshots, so that the log reaches its
+        third segment."""
         try:
             for begin in (0, 100):
                 self.node = self.process(environment(self.base / "node", self.trace, self.failure))
@@ -58,7 +59,7 @@ class Life:
 
     @staticmethod
     def wait_open(node):
-        """A process that ended is no reason to wait."""
+        """Waits until the node serves clients, and gives up at once if its process has exited."""
         deadline = time.monotonic() + 30
         while node.process.poll() is None and time.monotonic() < deadline:
             try:
@@ -76,7 +77,8 @@ class Life:
             self.safe[f"k{number}"] = number
 
     def call(self, connection, *arguments):
-        """A full disk is a reason to try again, and room comes back by itself. A process that ended is none."""
+        """Retries while the disk is full, because the space comes back by itself. Raises Closed if the process has
+        exited."""
         def outcome():
             if not self.node.alive:
                 return "ended"
@@ -86,7 +88,7 @@ class Life:
             raise Closed("it has ended")
 
     def check(self):
-        """What is wrong, or nothing."""
+        """Returns a description of the problem, or None."""
         sentence = self.node.log_tail(1)
         if self.status not in ENDS | {0}:
             return f"ended with {self.status}: {self.node.log_tail()}"

@@ -1,4 +1,5 @@
-"""The leader's disk is full and the followers' are not (storage-faults row 7): one of them leads, and writes go on."""
+"""The leader's disk is full but the followers' disks are not (storage-faults row 7). A follower must take over, and
+writes must continue."""
 
 import subprocess
 import tempfile

@@ -1,4 +1,4 @@
-// appendfsync everysec and no: writes that are reported when the kernel has them.
+// Tests appendfsync everysec and no, where writes are reported as done once the kernel has them.
 #include "tests/faults/storage_kit.h"
 
 namespace redraft::replica {
