@@ -1,5 +1,6 @@
-// What comments cite is in the repository: pitfalls, storage faults, Redis's semantics, the architecture. And every
-// pitfall is named by a test, or docs/internals/pitfalls.md says what else guards against it.
+// Checks that everything that comments cite exists in the repository: pitfalls, storage faults, Redis's semantics and
+// the architecture. Also checks that every pitfall is named by a test, or that docs/internals/pitfalls.md says what
+// else guards against it.
 
 #include <gtest/gtest.h>
 
@@ -48,7 +49,7 @@ bool is_word(char letter) {
   return std::isalnum(static_cast<unsigned char>(letter)) != 0 || letter == '_';
 }
 
-// The words of the form A1 to I99 that stand alone.
+// Returns the whole words of the form A1 to I99.
 Names pitfalls_in(std::string_view text) {
   Names found;
   for (std::size_t i = 0; i + 1 < text.size(); ++i) {
@@ -81,7 +82,7 @@ Names headings(std::string_view document) {
   return found;
 }
 
-// One line, so that a citation may be broken over two lines of a comment.
+// Joins the text into one line, so that a citation may span two lines of a comment.
 std::string unwrapped(std::string_view text) {
   std::string line;
   std::istringstream lines{std::string(text)};
@@ -92,7 +93,7 @@ std::string unwrapped(std::string_view text) {
   return line;
 }
 
-// What stands in quotes behind each `source, "`.
+// Returns the quoted text after each `source, "`.
 std::vector<std::string> quoted_behind(std::string_view text, std::string_view source) {
   std::vector<std::string> names;
   const std::string begin = std::string(source) + ", \"";
@@ -103,7 +104,7 @@ std::vector<std::string> quoted_behind(std::string_view text, std::string_view s
   return names;
 }
 
-// The number behind each `source `, and those that follow it in a list.
+// Returns the number after each `source `, and any further numbers in a list that follows it.
 std::vector<std::string> numbers_behind(std::string_view text, std::string_view source) {
   std::vector<std::string> numbers;
   for (std::size_t at = text.find(source); at != std::string_view::npos; at = text.find(source, at + 1)) {
