@@ -1,4 +1,5 @@
-// What the HTTP port makes of what the node says. The port itself is tested with real clients in redis-compat/http.
+// Tests how the HTTP port interprets the node's replies. The port itself is tested with real clients in
+// redis-compat/http.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -38,7 +39,7 @@ std::vector<Reply> answers(const std::string& info) {
   return replies;
 }
 
-// Three nodes as the first sees them; `changes` are further fields, which come first and so count.
+// Returns the INFO of the first of three nodes. The fields in `changes` come first and so override the others.
 std::string three_nodes(const std::string& changes = {}, const std::string& third = "link=up") {
   return "# Raft\r\n" + changes +
          "raft_role:leader\r\nraft_node_id:1\r\nraft_leader_id:1\r\nraft_commit_index:500\r\n"
@@ -161,7 +162,7 @@ TEST(Health, ProbeMetricsAndPageAgreeOnEveryState) {
 }
 
 TEST(Diagnosis, NothingIsWrongWithHealthyNodes) {
-  // The third lags by an instant: what counts is what was committed some seconds ago.
+  // The third node lags only briefly. Lag is measured against the commit index of a few seconds ago.
   EXPECT_EQ(problems(three_nodes("raft_commit_index:100\r\n"), 5), std::vector<std::string>{});
 }
 
