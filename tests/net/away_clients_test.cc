@@ -9,7 +9,7 @@
 
 #include "tests/net/clients_fixture.h"
 
-// Clients whose sockets move between threads.
+// Tests clients whose sockets move between the main loop and the I/O threads.
 
 namespace redraft::net {
 namespace {
@@ -18,18 +18,19 @@ class CrowdsTest : public ClientsTest {
  protected:
   CrowdsTest() : ClientsTest(4) {}
 
-  // Each of so many clients asks and is answered, again and again, and a second passes.
+  // Simulates one second in which this many clients repeatedly send a request and get a reply.
   void second_with(std::size_t speakers) {
     for (int round = 0; round < 20; ++round) {
       for (std::size_t i = 0; i < speakers; ++i) send_all(fds_[i], "x");
-      // All of them in one turn.
+      // Wait until all requests have arrived, to answer them in one event loop iteration.
       turns_until([&] { return replica_.heard.size() == speakers; });
       for (replica::Session* session : std::exchange(replica_.heard, {})) answer(*session, "+OK\r\n");
       for (std::size_t i = 0; i < speakers; ++i) EXPECT_EQ(read_bytes(fds_[i], 5), "+OK\r\n");
     }
     clients_.sweep(now_us_ += 1'000'000);
   }
-  // Only another thread leaves it open for a while whether a short reply is written.
+  // Returns whether the client's socket is on an I/O thread. Only then does a short reply count as unwritten for a
+  // while.
   bool away(std::size_t client) {
     replica::Session& session = *replica_.sessions[client];
     turns_until([&] { return clients_.all_written(); });
@@ -72,7 +73,7 @@ INSTANTIATE_TEST_SUITE_P(Threads, CrowdsTest, testing::Values(2));
 
 class AwayTest : public ClientsTest {};
 
-// While a script runs only those who wait for nothing are heard; the others' requests come afterwards, in their order.
+// While a script runs, only idle clients are served. The other clients' requests are delivered afterwards, in order.
 TEST_P(AwayTest, BusyClientsAreHeardAfterTheScript) {
   const int busy = connect_client();
   turns_until([&] { return clients_.count() == 1; });

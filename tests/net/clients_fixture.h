@@ -17,7 +17,7 @@
 #include "server/net/clients.h"
 #include "server/net/listener.h"
 
-// Client connections over real sockets, with a replica that answers every line with what the test says.
+// A fixture for client connections over real sockets, with a fake replica whose replies the test controls.
 
 namespace redraft::net {
 
@@ -73,7 +73,7 @@ class FakeReplica final : public ClientSink {
   bool no_memory = false;
 };
 
-// The parameter: how many more threads have the clients' sockets.
+// The test parameter is the number of I/O threads.
 class ClientsTest : public testing::TestWithParam<std::size_t> {
  protected:
   static constexpr int kTurnsMax = 20'000'000;  // far more than any test takes

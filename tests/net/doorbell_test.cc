@@ -26,7 +26,7 @@ TEST(Doorbell, IsHeardOnceForAllRingsSoFar) {
   EXPECT_EQ(heard, 2);
 }
 
-// The median processor time of some runs.
+// Returns the median CPU time of several runs.
 template <class Work>
 std::int64_t usual_ns(Work work) {
   const auto used_ns = [] {
@@ -44,7 +44,8 @@ std::int64_t usual_ns(Work work) {
   return times[times.size() / 2];
 }
 
-// Both have one processor, and who rings gives way at once: it is still in its system call when the loop runs.
+// Both threads share one CPU, and the ringing thread is preempted at once, so it is still in its system call when the
+// loop runs.
 TEST(Doorbell, TheLoopDoesNotSpinWhileWhoRangWaitsForItsProcessor) {
   std::thread([] {
     cpu_set_t one{};

@@ -5,7 +5,7 @@
 #include "server/net/listen_address.h"
 #include "server/replica/session.h"
 
-// What a listener and a client are made of, without a socket.
+// Tests the building blocks of listeners and clients, without sockets.
 
 namespace redraft::net {
 namespace {

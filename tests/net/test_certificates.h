@@ -16,7 +16,8 @@
 
 namespace redraft::net::tls {
 
-// A certificate authority for one test, and what it signs, as PEM files in a folder that goes with it.
+// A certificate authority for one test. It writes its own certificate and those it signs as PEM files to a temporary
+// directory, which its destructor removes.
 class TestAuthority {
  public:
   TestAuthority() : folder_(make_folder()), key_(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256")) {
@@ -30,9 +31,9 @@ class TestAuthority {
   struct Subject {
     std::string common_name;
     std::string uri = {};
-    long lasts_s = 3600;  // negative: has expired
+    long lasts_s = 3600;  // negative for an expired certificate
   };
-  // NAME.crt and NAME.key.
+  // Writes NAME.crt and NAME.key.
   void sign(const std::string& name, const Subject& subject) {
     const std::unique_ptr<EVP_PKEY, FreeBy<EVP_PKEY_free>> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
     const std::unique_ptr<X509, FreeBy<X509_free>> certificate(make(key.get(), subject, certificate_.get()));

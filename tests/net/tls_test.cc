@@ -13,7 +13,7 @@
 #include "server/net/tls/context.h"
 #include "tests/net/test_certificates.h"
 
-// TLS without sockets: two ends of a connection, and the certificates that they go by.
+// Tests TLS without sockets: the two ends of a connection, and the certificates that they use.
 
 namespace redraft::net::tls {
 namespace {
@@ -36,14 +36,14 @@ class TlsTest : public testing::Test {
   TestAuthority authority_;
 };
 
-// Both ends; what one has to send reaches the other in pieces of a size that the test says.
+// Both ends of a connection. The output of one reaches the other in pieces of a size that the test chooses.
 struct Ends {
   Ends(const Context& server_context, const Context& client_context, Proof proof = Proof::kRequired)
       : server(server_context.accept(Port::kClient, proof)), client(client_context.connect("localhost")) {
     client.shake_hands();
   }
 
-  // Until neither has anything to say. Plain bytes gather in `got`.
+  // Exchanges data until neither end has any to send. The plaintext is collected in `server_got` and `client_got`.
   void talk(std::size_t piece = 1 << 20) {
     while (!client.unsent().empty() || !server.unsent().empty()) {
       carry(client, server, server_got, piece);
@@ -85,7 +85,7 @@ TEST_F(TlsTest, CarriesBytesHoweverTheyAreCut) {
   }
 }
 
-// Input that is read later than the caller keeps it, and more that comes meanwhile.
+// Covers input that is decrypted after the caller's buffer is gone, with more input arriving meanwhile.
 TEST_F(TlsTest, KeepsInputInOrder) {
   const auto context = read(server());
   Ends ends(*context, *context);
@@ -161,7 +161,7 @@ TEST_F(TlsTest, ACertificateIsAskedForAsTheSettingSays) {
   }
 }
 
-// A name with a NUL byte looks like a shorter one to whoever takes it for a C string.
+// A name with a NUL byte would look like a shorter name to code that treats it as a C string.
 TEST_F(TlsTest, NamesUsersByACertificatesFields) {
   using Names = std::vector<std::string>;
   authority_.sign("alice", {.common_name = "alice", .uri = "spiffe://shop/cart"});
