@@ -1,5 +1,5 @@
-// A conversation with nodes of which one leads at a time. They keep counters, and know as much of Redis as clients need
-// to notice a command that is lost, doubled or out of its order.
+// Tests a Conversation against fake nodes, of which one is the leader at a time. They keep counters, and implement
+// enough of Redis for a client to notice a command that is lost, duplicated or reordered.
 
 #include "server/net/proxy/conversation.h"
 
@@ -21,7 +21,7 @@ using resp::Reply;
 
 struct Data {
   std::map<std::string, std::int64_t, std::less<>> counters;
-  std::map<std::string, std::string, std::less<>> answers;  // by id
+  std::map<std::string, std::string, std::less<>> answers;  // replies by CLIENT ONCE id
   std::string leader = "a:1";
 };
 
@@ -30,7 +30,7 @@ class Node {
  public:
   Node(Data& data, std::string name) : data_(data), name_(std::move(name)) {}
 
-  // Runs whatever came whole.
+  // Runs all complete requests in the input.
   void take(std::string_view bytes) {
     input_.append(bytes);
     std::string_view left = input_;
@@ -95,7 +95,7 @@ class Node {
   resp::RequestParser parser_;
   std::optional<std::vector<std::string>> queue_;
   std::string id_;
-  bool refuses_ = false;  // as a node does to a proxied client that it has refused once
+  bool refuses_ = false;  // a real node also keeps refusing a proxied client that it has refused once
 };
 
 class ConversationTest : public ::testing::Test {
@@ -114,7 +114,7 @@ class ConversationTest : public ::testing::Test {
     bytes.erase(0, piece.size());
     return piece;
   }
-  // Reads go by a shared connection whenever they may, and that breaks now and then.
+  // Sends reads over a shared connection whenever possible, and breaks that connection now and then.
   void share(Random& random) {
     if (conversation_.may_lend() && (shared_ == nullptr || shared_->over())) {
       shared_ = std::make_unique<SharedReads>(conversation_);
@@ -127,7 +127,7 @@ class ConversationTest : public ::testing::Test {
     if (random.below(100) == 0) shared_->end();
     conversation_.send_requests();
   }
-  // Some bytes go one way or the other.
+  // Transfers some bytes in one direction or the other.
   void step(Random& random) {
     if (conversation_.wants_another() || node_ == nullptr) {
       node_ = std::make_unique<Node>(data_, conversation_.leader().empty() ? "b:1" : conversation_.leader());
@@ -192,7 +192,7 @@ TEST_F(ConversationTest, AWriteThatMayHaveRunIsInDoubtAndAReadIsRepeated) {
 TEST_F(ConversationTest, AWriteThatItsClientGaveUpOnDoesNotRunLater) {
   for (const bool early : {true, false}) {
     begin_anew();
-    conversation_.connected();  // to a leader that stands still
+    conversation_.connected();  // the leader is paused
     ask({"INCR", "x"});
     if (early) conversation_.hang_up();
     kill_leader();
@@ -383,7 +383,7 @@ TEST_F(ConversationTest, ReadsAreNotSharedWhereTheConnectionMatters) {
   EXPECT_FALSE(shares_after({"MULTI"}));
 }
 
-// Leaders refuse, die and come back in the middle of everything.
+// Leaders refuse requests, fail and come back at arbitrary moments.
 TEST_F(ConversationTest, NothingIsLostDoubledOrOutOfOrder) {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     SCOPED_TRACE(seed);
@@ -407,7 +407,7 @@ TEST_F(ConversationTest, NothingIsLostDoubledOrOutOfOrder) {
         ask({"CLIENT", "ONCE", std::to_string(i)});
         ask({"INCR", "x"});
       }
-      // Half of the seeds have a client that mostly reads, and is mostly answered before it goes on.
+      // With half of the seeds, the client mostly reads and usually gets its replies before it continues.
       const bool reader = seed % 2 == 0;
       if (reader && dice > 12) ask({"GET", "x"});
       for (std::uint64_t steps = reader ? random.below(24) : 1; steps > 0; --steps) {
