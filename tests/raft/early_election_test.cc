@@ -1,5 +1,6 @@
-// The leader's process is killed, and the links of all followers are refused within milliseconds. They may stand at the
-// same time, with equal logs; whoever stands must not depose who has just won.
+// The leader's process is killed, and all followers' connections to it are refused within milliseconds. Several
+// followers may become candidates at the same time, with equal logs. A candidate must not depose the one that has just
+// won.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -13,12 +14,12 @@ constexpr std::uint32_t kTick_ms = 10;
 constexpr std::uint32_t kElectionTimeout_ms = 1000;
 
 struct Outage {
-  std::uint32_t ms = 0;  // until somebody new has committed an entry
+  std::uint32_t ms = 0;  // until a new leader has committed an entry
   std::uint64_t terms = 0;
 };
 
-// Milliseconds pass one by one: a message takes two of them on average and the disk four, each node's ticks come at
-// their own moment.
+// Simulates time in steps of one millisecond. A message takes two on average and a disk write four, and each node's
+// ticks have their own phase.
 Outage after_kill(std::uint64_t members, std::uint64_t seed) {
   Cluster::Options options;
   options.members = Cluster::voters(members);
