@@ -1,4 +1,4 @@
-// The payload of an entry, with a transaction that has watched keys and a piece of a large command in it.
+// The payload of an entry that contains a transaction with watched keys and a fragment of a large command.
 #include <span>
 #include <vector>
 

@@ -6,8 +6,8 @@
 
 namespace redraft::replica {
 
-// What a node stores and sends, one of each: `write` makes the bytes as this version writes them, always the same, and
-// `read` tells in words what this version finds in bytes of any version.
+// One of the formats that a node stores or sends. `write` returns a fixed sample as this version encodes it, and `read`
+// describes in text what this version finds in a sample from any version.
 struct Format {
   const char* name;
   std::string (*write)();
@@ -30,7 +30,7 @@ inline constexpr auto kFormats = std::to_array<Format>({
     {"frames", &write_frames, &read_frames},
 });
 
-// Bytes that are no text as \xHH.
+// Escapes non-printable bytes as \xHH.
 [[nodiscard]] std::string shown(std::string_view bytes);
 
 }  // namespace redraft::replica

@@ -1,5 +1,6 @@
-// Each folder beside this file is a level (server/commands/feature_level.h) and holds what its release wrote, with what
-// is in it in words. What was released stays readable for ever, and changes only with a new level.
+// Each directory next to this file belongs to a feature level (server/commands/feature_level.h). It holds the samples
+// that the level's release wrote, and a text description of each. A released format stays readable forever, and changes
+// only with a new level.
 #include "tests/released/formats.h"
 
 #include <gtest/gtest.h>
@@ -27,7 +28,7 @@ std::string content(const std::string& path) {
   return bytes.str();
 }
 
-// Only what is not there yet: a file of a release is never written anew.
+// Writes only the files that do not exist yet. A released sample is never rewritten.
 void write_missing(const Format& format) {
   if (std::getenv("REDRAFT_REWRITE") == nullptr) return;
   for (int level = commands::kFirstLevel; level <= commands::kNewestLevel; ++level) {

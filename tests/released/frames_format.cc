@@ -1,5 +1,6 @@
-// What nodes say to each other: greetings, every message of Raft, status, requests, snapshots, and how a node joins.
-// The frames are kept in the order in which they were sent, and are read by nodes that have said the same themselves.
+// The frames that nodes exchange: handshakes, every Raft message, status, requests, snapshots, and those of a joining
+// node. They are stored in the order in which they were sent, and are read by nodes that have sent the same frames
+// themselves.
 #include <algorithm>
 #include <array>
 #include <deque>
@@ -28,7 +29,7 @@ struct Letter {
   std::string bytes;
 };
 
-// One node's end of its links. It keeps what it sends, and notes what it hears.
+// One node's end of its links. It stores the frames that it sends and records those that it receives.
 class End final : public Host, public Peers::Listener, public Peers::Newcomers {
  public:
   End(std::uint8_t place, std::uint64_t node, std::deque<Letter>& sent, std::string& heard)
@@ -54,7 +55,7 @@ class End final : public Host, public Peers::Listener, public Peers::Newcomers {
   }
   void random_bytes(std::span<char> into) override { std::ranges::fill(into, static_cast<char>('0' + place_)); }
 
-  // In words, and in full as this version writes it.
+  // Records the message as text, and also as this version encodes it.
   void peer_message(raft::Envelope envelope) override {
     raft::WireFrame again;
     raft::encode(envelope, again);
@@ -200,7 +201,7 @@ class Nodes {
     to.peers().link_input({letter.link}, SharedBytes::copy_of(letter.bytes), kNow);
   }
 
-  // Everything there is to say, delivered, and as it went over the links.
+  // Sends and delivers every kind of frame, and returns the bytes that went over the links.
   std::string talk() {
     std::string all;
     deliver_all(all);

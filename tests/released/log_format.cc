@@ -1,4 +1,4 @@
-// A segment of the log with all that Raft has written in it.
+// A log segment that contains every kind of record that Raft writes.
 #include <algorithm>
 #include <utility>
 #include <vector>

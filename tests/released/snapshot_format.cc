@@ -1,4 +1,4 @@
-// A snapshot with a value of every type, and all that is no key.
+// A snapshot with a value of every type and all the state other than keys.
 #include <tuple>
 
 #include "base/check.h"
@@ -65,7 +65,7 @@ raft::SnapshotMetadata metadata() {
   return {{30}, {4}, raft::Configuration("cluster", {member})};
 }
 
-// A client of node 2 that waits for an element of the list `queue`.
+// Adds a client of node 2 that is blocked on the list `queue`.
 void wait(store::Store& store) {
   store::Waiter waiter;
   waiter.id = {2, 12, 5};
@@ -93,7 +93,7 @@ std::string write_snapshot() {
   store.end_walk();
   testing::FaultFileSystem files;
   ensure(files.make_directories("/s").ok(), "a directory can be made");
-  // What LZ4 makes of the same bytes differs by its version.
+  // Compression is off, because LZ4's output depends on its version.
   auto writer = snapshot::SnapshotWriter::create(files, "/s", file_metadata(metadata(), runner.clock_ms(), 1),
                                                  {.compress = false});
   const bool written = writer.ok() && (*writer)->add_chunk(kStoreChunk, state).ok() &&
@@ -125,7 +125,7 @@ std::string read_snapshot(const std::string& bytes) {
   text += "waiting " + std::to_string(store.waiters().size()) + "\n";
   store::NoBreather breather;
   text += "digest " + store.digest(breather) + "\n";
-  // Its next entry has to come behind the snapshot's.
+  // Advance the runner first, because its next entry must come after the snapshot's index.
   store::Store before(store::Options{.databases = 1});
   commands::ScriptRunner runner(before);
   for (int entry = 0; entry < 100; ++entry) std::ignore = runner.run("SET k v\n");
