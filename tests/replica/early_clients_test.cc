@@ -1,4 +1,4 @@
-// Clients that come while a node loads, and does not know its users yet.
+// Tests clients that connect while a node is loading and does not know its users yet.
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// What all nodes do alike from an entry's level on, and who holds that level back.
+// Tests behaviour that changes on all nodes with an entry's feature level, and what holds that level back.
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// REPLICAOF: what another server has done comes into the log in batches that say where in its stream they belong.
+// Tests REPLICAOF, whose commands enter the log in batches that state their position in the source's stream.
 
 #include <gtest/gtest.h>
 
@@ -73,7 +73,7 @@ TEST_F(Following, ClientsWriteAgainWhenItEnds) {
   EXPECT_TRUE(host_.ask(*client_, request({"REPLICAOF", "source", "6379"})).starts_with("-ERR This cluster has data"));
 }
 
-// What was taken while the cluster was empty may come behind the entry that says whose data it has.
+// A write that was accepted while the cluster was empty may be logged after the entry that sets the source.
 TEST_F(Following, WritesThatWereOnTheirWayAreRefusedToo) {
   EXPECT_EQ(host_.ask(*client_, request({"REPLICAOF", "NO", "ONE"})), "+OK\r\n");
   Session& other = host_.connect();

@@ -1,4 +1,5 @@
-// Everything that a node wants in its log gets there (server/replica/group/proposing.cc), however much comes at once.
+// Everything that a node wants to log must reach the log (server/replica/group/proposing.cc), however much comes at
+// once.
 
 #include <gtest/gtest.h>
 
@@ -11,7 +12,7 @@
 namespace redraft::replica {
 namespace {
 
-// Their time-outs together are larger than an entry.
+// Together, the commands that time these clients out are larger than one entry.
 TEST(IntoLog, ManyBlockedClientsWhoseTimeEndsAtOnceAreAllAnswered) {
   LoneHost host;
   host.settle();
@@ -31,7 +32,7 @@ TEST(IntoLog, ManyBlockedClientsWhoseTimeEndsAtOnceAreAllAnswered) {
   EXPECT_EQ(answered, clients.size());
 }
 
-// The first entries of a cluster: what its founder's file says.
+// A cluster's first entries hold the users from the bootstrapping node's configuration file.
 TEST(IntoLog, AFoundersLongUserGoesInPieces) {
   std::string line = "user reader on nopass +@all";
   const std::string prefix(600, 'p');

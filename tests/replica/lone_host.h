@@ -25,7 +25,7 @@ inline std::string request(const std::vector<std::string>& words) {
   return bytes;
 }
 
-// A node that is alone: no peers, a disk in memory that works when the test says so.
+// A single node without peers. Its disk is in memory and completes requests only when the test says so.
 class LoneHost final : public Host {
  public:
   enum class Start { kAtOnce, kLater };
@@ -35,7 +35,7 @@ class LoneHost final : public Host {
     if (when == Start::kAtOnce) start();
   }
 
-  // It loads until then.
+  // The node stays in the loading phase until this is called.
   void start() {
     auto storage = Storage::open(files_, "/node", {.node = 1, .seed = 7});
     ensure(storage.ok(), "a fresh directory opens");
@@ -47,7 +47,7 @@ class LoneHost final : public Host {
 
   Replica& replica() { return replica_; }
   [[nodiscard]] bool wants_turn_at_once() const { return wake_us_ <= now_.monotonic_us; }
-  // Turns of a millisecond until nothing is left to write.
+  // Runs event loop iterations of one millisecond until nothing is left to write.
   void settle() {
     for (int i = 0; i < 20; ++i) {
       begin_turn();
@@ -74,7 +74,7 @@ class LoneHost final : public Host {
     address.own_process = own_process;
     return replica_.client_connected(std::move(address));
   }
-  // In the turn that `begin_turn` began.
+  // Delivers a client's input in the event loop iteration that `begin_turn` started.
   void say(Session& session, std::string_view bytes) {
     while (!bytes.empty()) {
       const std::span<char> space = replica_.input_space(session, 64 * 1024);
@@ -84,7 +84,7 @@ class LoneHost final : public Host {
       bytes.remove_prefix(size);
     }
   }
-  // What was written to the client since the last call.
+  // Returns the output that the client has received since the last call.
   std::string hear(Session& session) {
     std::string heard = session.output();
     drain(session);
@@ -116,7 +116,7 @@ class LoneHost final : public Host {
   std::uint64_t pumps = 0;
   void pump() override { ++pumps; }
   void wake_at(std::uint64_t monotonic_us) override { wake_us_ = monotonic_us; }
-  // Each look at the clock shows that so much time has gone by.
+  // Each reading of the clock advances it by this much.
   std::uint64_t look_us = 0;
   std::uint64_t monotonic_us() const override { return now_.monotonic_us + look_us * ++looks_; }
   std::uint64_t measure_ns() const override { return monotonic_us() * 1000; }

@@ -1,4 +1,4 @@
-// CLIENT ONCE as a client of one node sees it. That replies outlive leaders is the simulation's to show.
+// Tests CLIENT ONCE as a client of a single node sees it. The simulator checks that replies survive leader changes.
 
 #include <gtest/gtest.h>
 
@@ -71,7 +71,8 @@ TEST_F(OnceTest, WhatHasAnIdThatIsNotTakenDoesNotRun) {
   EXPECT_EQ(ask({{"GET", "x"}}), "$-1\r\n");
 }
 
-// The token of a lock is the place of the write that took it, also when its reply was lost (docs/develop/locks.md).
+// A lock's fencing token is the log index of the write that acquired it, even if the reply was lost
+// (docs/develop/locks.md).
 TEST_F(OnceTest, LastIndexIsThatOfTheFirstRun) {
   const std::vector<std::vector<std::string>> take{
       {"CLIENT", "ONCE", id(1)}, {"SET", "lock", "me", "NX", "PX", "10000"}, {"CLIENT", "LASTINDEX"}};

@@ -1,4 +1,5 @@
-// One turn has a bound, whatever came: the others have theirs meanwhile (server/replica/slice.h).
+// The length of an event loop iteration is bounded, whatever the input, so that other work gets its share
+// (server/replica/slice.h).
 
 #include <gtest/gtest.h>
 
@@ -95,7 +96,7 @@ TEST(TurnBounds, PeersAreServedBetweenANodesOwnSlowCommands) {
   EXPECT_GE(host.pumps - before, 50U) << "of one transaction";
 }
 
-// Each loop over so many names breathes once for every 256 of them.
+// Each loop over these names yields to Raft once per 256 names.
 TEST(TurnBounds, PeersAreServedWithinARequestOfManyParts) {
   constexpr std::size_t kParts = 25'600;
   LoneHost host;
@@ -146,7 +147,7 @@ TEST(TurnBounds, PeersAreServedWithinARequestOfManyParts) {
   }
 }
 
-// Fresh memory can take milliseconds for each megabyte, on a virtual machine whose host has to find it first.
+// Touching new memory can take milliseconds per megabyte on a virtual machine whose host has to allocate it first.
 TEST(TurnBounds, PeersAreServedWhileLargeValuesMove) {
   LoneHost host;
   host.settle();
@@ -193,7 +194,7 @@ TEST(TurnBounds, PeersAreServedWhileACrowdIsTold) {
   EXPECT_GE(pumps("DEL a b c d\r\n"), 4 * kCrowd / 256) << "keyspace events";
 }
 
-// Such a pattern is read again from each byte of the name on.
+// This pattern makes the matcher start again at each byte of the name.
 TEST(TurnBounds, PeersAreServedWhileAPatternIsMatched) {
   LoneHost host;
   host.settle();
@@ -239,7 +240,7 @@ TEST(TurnBounds, ACrowdIsNotCountedForEachOfItsClients) {
   EXPECT_TRUE(shows("pubsub_clients:2"));
 }
 
-// A follower with much left to apply acknowledges what is committed, and the rest later.
+// A follower with a large apply backlog acknowledges only the committed entries at first, and the rest later.
 TEST(TurnBounds, ASlowFollowerSlowsItsLeader) {
   const auto reply = [](std::uint64_t term, std::uint64_t match) {
     raft::AppendEntriesReply message;
