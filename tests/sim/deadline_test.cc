@@ -1,4 +1,5 @@
-// Deadlines against true time, as stories of the production Replica: what clocks and stops may not do to them.
+// Scenarios with the production Replica that check TTLs against true time. Wrong clocks and pauses must not distort
+// them.
 
 #include "tests/replica/story.h"
 #include "tests/sim/runner.h"
@@ -17,7 +18,7 @@ class DeadlineTest : public ReplicaTest {
     await_leader();
   }
   std::string ask(const Command& command) { return Talker(*world_, leader().id()).ask(command); }
-  // When the key is gone, to within a tenth of a second; from now on, at most that long.
+  // Returns how long the key still lives, to within a tenth of a second. Waits for at most `bound_us`.
   std::uint64_t life_of(const std::string& key, std::uint64_t bound_us) {
     const std::uint64_t begin = world_->schedule().now_us();
     while (world_->schedule().now_us() < begin + bound_us && ask({"EXISTS", key}) == ":1\r\n") world_->run_for(100'000);
@@ -28,7 +29,7 @@ class DeadlineTest : public ReplicaTest {
 TEST_F(DeadlineTest, AStopOfAFollowerTakesNothingFromTheLifeOfAKey) {
   begin(3);
   const std::uint64_t stopped = follower();
-  for (int i = 0; i < 3; ++i) {  // stops do not add up either
+  for (int i = 0; i < 3; ++i) {  // several pauses must not add up either
     world_->node(stopped).pause();
     world_->run_for(10 * kSecond_us);
     world_->node(stopped).resume();
@@ -41,7 +42,7 @@ TEST_F(DeadlineTest, AStopOfAFollowerTakesNothingFromTheLifeOfAKey) {
   EXPECT_LT(life_us, 29 * kSecond_us);
 }
 
-// The request is read in the turn in which the process was stopped, and answered after that.
+// The process is paused in the event loop iteration that reads the request, and answers it after resuming.
 TEST_F(DeadlineTest, AStopInMidTurnTakesNothingFromTheLifeOfAKey) {
   begin(1);
   Node& node = leader();
@@ -56,7 +57,7 @@ TEST_F(DeadlineTest, AStopInMidTurnTakesNothingFromTheLifeOfAKey) {
   EXPECT_GT(life_of("k", 20 * kSecond_us), 9 * kSecond_us - 500'000);
 }
 
-// The judge is judged: a host that hands frames over first, and tells the time then, is found.
+// Tests the checker itself: it must catch a host that delivers frames before it updates the time.
 TEST(Deadlines, FramesBeforeTheTimeAreFound) {
   RunOptions options;
   options.first = 1;

@@ -3,9 +3,10 @@
 
 #include "tests/sim/node.h"
 
-// A node with io-threads, as its replica sees them (docs/internals/decisions/0015-io-threads.md). Each thread has some
-// of the sockets and runs when the seed says. So requests come that were read before their client was paused, replies
-// count as unsent for a while, and what a thread has not written dies with the process.
+// Simulates a node's io-threads as its replica sees them (docs/internals/decisions/0015-io-threads.md). Each thread
+// owns some of the sockets and runs at times that the seed determines. As a result, requests arrive that were read
+// before their client was paused, replies count as unsent for a while, and output that a thread has not written is lost
+// with the process.
 
 namespace redraft::sim {
 

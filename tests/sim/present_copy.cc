@@ -8,8 +8,9 @@ constexpr std::uint64_t kSecond_us = 1'000'000;
 
 }  // namespace
 
-// A follower's directory is put back as it was a moment ago, at the beginning of its present boot: nobody can tell it
-// by its boot number, and its log lacks what it has acknowledged since. The leader that it told this goes on leading.
+// Restores a follower's data directory from a copy taken a moment ago, at the start of its current boot. The boot
+// number therefore does not reveal the rollback, and the log lacks entries that the follower has acknowledged since.
+// The leader that received those acknowledgements remains the leader.
 void World::put_back_present_copy() {
   Node* leads = leader();
   Node& node = any_node();
@@ -33,7 +34,7 @@ void World::put_back_present_copy() {
     trace_.note(schedule_.now_us(), "present copy", node.id(), member);
     node.start();
     copied_ = true;
-    // Its next boot has a number that no other process had.
+    // Restart the node later, so that its boot number is one that no other process has used.
     schedule_.after(2 * progress_bound_us(), [this, &node] {
       copied_ = false;
       if (!node.up()) return;

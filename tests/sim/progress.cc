@@ -9,7 +9,7 @@ namespace redraft::sim {
 namespace {
 
 constexpr std::uint64_t kLookEvery_us = 50'000;
-// Without a turn for so long the node stood still itself.
+// A node that had no event loop iteration for this long was paused itself.
 constexpr std::uint64_t kAway_us = 500'000;
 
 }  // namespace
@@ -21,7 +21,7 @@ Node* FollowersProgress::member(raft::NodeId id) {
   return nullptr;
 }
 
-// Whether nothing stands between this follower and what its leader has committed.
+// Returns whether the follower is behind its leader's commit index and nothing prevents it from catching up.
 bool FollowersProgress::is_fed(Node& follower, const Seen& seen) {
   Node* leader = member(seen.leader);
   if (leader == nullptr || leader == &follower || !seen.disk_works || !seen_[leader->id()].disk_works) return false;
@@ -31,7 +31,7 @@ bool FollowersProgress::is_fed(Node& follower, const Seen& seen) {
   if (raft == nullptr || !raft->is_leader() || raft->term() != seen.term) return false;
   const auto& progress = raft->progress();
   const auto fed = std::ranges::find(progress, raft::NodeId{follower.member()}, &raft::Progress::node);
-  // A snapshot takes as long as it takes.
+  // Sending a snapshot has no time bound.
   if (fed == progress.end() || fed->state == raft::ProgressState::kSnapshot) return false;
   return raft->commit_index() > seen.commit_index;
 }

@@ -10,17 +10,17 @@
 
 namespace redraft::sim {
 
-// Judges what contradicts nobody: a follower that is fed no more. While the one it follows leads, each hears the other
-// and both disks work, what it knows to be committed grows within a bound, if there is more.
+// A liveness check that detects a follower that no longer receives entries. While its leader stays in office, the two
+// can reach each other and both disks work, the follower's commit index must advance within a bound if it is behind.
 class FollowersProgress {
  public:
   FollowersProgress(const Network& network, std::uint64_t bound_us) : network_(network), bound_us_(bound_us) {}
 
-  // After each turn of each node.
+  // Call this after each event loop iteration of each node.
   [[nodiscard]] Verdict turn_over(Node& node, std::uint64_t now_us);
 
  private:
-  // What one node last showed: everything that begins the wait anew when it changes.
+  // The state last observed on a node. A change to any of it restarts the wait.
   struct Seen {
     std::uint64_t looked_at_us = 0;
     std::uint64_t since_us = 0;

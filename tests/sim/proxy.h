@@ -12,9 +12,9 @@
 
 namespace redraft::sim {
 
-// The proxy port of one client: the production Conversation between that client and the nodes. It loses patience at
-// random, and sooner than the real one. The ledger has what it says to the nodes; what the client is told is for the
-// workloads to judge.
+// Simulates the proxy port for one client, with the production Conversation between that client and the nodes. It times
+// out at random, and sooner than the real proxy. The ledger records what it sends to the nodes; the workloads check the
+// replies that the client gets.
 class Proxy final : public ClientEnd {
  public:
   Proxy(ClientEnd& client, std::uint64_t client_id, std::uint64_t seed, Schedule& schedule, Ledger& ledger,
@@ -43,18 +43,18 @@ class Proxy final : public ClientEnd {
   Ledger& ledger_;
   std::vector<Node*> nodes_;  // index 0 is node 1
 
-  std::uint64_t client_token_ = 0;  // 0: it is not connected
+  std::uint64_t client_token_ = 0;  // 0 if the client is not connected
   std::optional<proxy::Conversation> conversation_;
 
   // The connection to a node.
   std::size_t target_ = 0;
   std::uint64_t token_ = 0;
-  std::uint64_t number_ = 0;  // the node's name for it; 0: there is none
+  std::uint64_t number_ = 0;  // the node's id for the connection; 0 if there is no connection
   std::uint64_t last_arrival_us_ = 0;
-  std::string requests_;  // not whole yet, and so not in the ledger
-  std::string replies_;   // likewise
+  std::string requests_;  // incomplete requests, which are not in the ledger yet
+  std::string replies_;   // incomplete replies, which are not in the ledger yet
   std::uint64_t answered_ = 0;
-  bool heard_ = false;  // since it was last looked at
+  bool heard_ = false;  // the node has sent data since the last check
 };
 
 }  // namespace redraft::sim

@@ -8,11 +8,12 @@
 namespace redraft::sim {
 namespace {
 
-// Clocks drift, are slewed, and what was heard of them is believed to have drifted.
+// The tolerated drift is 1/kDriftPart. It covers real drift, slewing, and the drift assumed for a received clock value.
 constexpr std::int64_t kDriftPart = 500;
-// A word of the leader's clock over the slowest link.
+// The delay of a report of the leader's clock over the slowest link.
 constexpr std::int64_t kBound_us = 1'000'000;
-// ... that waited for a suspended machine or a path that was cut, and is the first that a node hears after its start.
+// The delay of a report that waited for a suspended machine or a cut link, and is the first that a node gets after
+// starting.
 constexpr std::int64_t kLateBound_us = 31'000'000;
 
 }  // namespace
@@ -34,7 +35,7 @@ Verdict TrueTime::entry(raft::LogIndex index, raft::Term term, std::string_view 
   };
   const bool after_outage = term != last_term_ && !knows_[term.value];
   if (after_outage && last_us_ != 0) {
-    // What an earlier outage had cost may come back.
+    // The clock may regain what it lost in an earlier outage.
     if (ahead_us - highest_us_ > outage_gain_us_) return say("gained in an outage", ahead_us - highest_us_);
     const std::int64_t lost_us = ahead_us_ - ahead_us;
     if (lost_us > since_us + kBound_us) return say("lost more than an outage:", lost_us);
@@ -42,14 +43,14 @@ Verdict TrueTime::entry(raft::LogIndex index, raft::Term term, std::string_view 
   highest_us_ += since_us / kDriftPart;
   most_us_ -= since_us / kDriftPart;
   if (after_outage) {
-    highest_us_ = std::max(highest_us_, ahead_us);  // another node may know better what the outage has cost
+    highest_us_ = std::max(highest_us_, ahead_us);  // another node may have a better estimate of the outage's length
     most_us_ = ahead_us;
   }
   most_us_ = std::max(most_us_, ahead_us);
   ahead_us_ = ahead_us;
   last_us_ = now_us;
   last_term_ = term;
-  // What a late word had cost may come back.
+  // The clock may regain what it lost through a delayed report.
   if (ahead_us - highest_us_ > kBound_us) return say("has gained", ahead_us - highest_us_);
   highest_us_ = std::max(highest_us_, ahead_us);
   if (most_us_ - ahead_us > kLateBound_us) return say("has lost", most_us_ - ahead_us);

@@ -11,19 +11,19 @@
 
 namespace redraft::sim {
 
-// Judges the log's clock against true time, and with it every deadline that any key may have had: the clock decides
-// expiry, so a key with a relative time to live goes early by what the clock gained on true time since the key was set,
-// and late by what it lost (docs/internals/testing.md, "Deadlines").
+// Checks the log's clock against true time, and thereby every possible TTL. The clock decides expiry, so a key with a
+// relative TTL expires early by as much as the clock has gained on true time since the key was set, and late by as much
+// as it has lost (docs/internals/testing.md, "Deadlines").
 class TrueTime {
  public:
-  // What wall clocks may add too much when they are asked, which is after an outage of all nodes.
+  // `outage_gain_us` is how much the clock may gain when it is set from wall clocks, after an outage of all nodes.
   explicit TrueTime(std::int64_t outage_gain_us) : outage_gain_us_(outage_gain_us) {}
 
-  // Entries as they are first submitted to a disk, which is when their leader proposes them.
+  // Records entries when they are first submitted to a disk, which is when their leader proposes them.
   void proposed(const std::vector<raft::Entry>& entries, std::uint64_t now_us);
-  // `knows`: this term's leader had heard of the clock since it started, or has led.
+  // `knows` is true if this term's leader has received the clock since it started, or has been the leader before.
   void elected(raft::Term term, bool knows) { knows_[term.value] = knows; }
-  // The committed entries that have a clock, in their order.
+  // Checks a committed entry. Call it for every entry that has a clock, in log order.
   [[nodiscard]] Verdict entry(raft::LogIndex index, raft::Term term, std::string_view payload);
 
  private:
@@ -32,8 +32,8 @@ class TrueTime {
   std::map<std::uint64_t, bool> knows_;                                           // by term
   raft::Term last_term_;
   std::uint64_t last_us_ = 0;
-  // The clock less true time: at the last entry, and the most that it ever was, with what drift may have added to that,
-  // and without what it may have taken.
+  // The clock minus true time: its value at the last entry, its maximum so far plus what drift may have added since,
+  // and its maximum minus what drift may have taken since.
   std::int64_t ahead_us_ = 0;
   std::int64_t highest_us_ = 0;
   std::int64_t most_us_ = 0;
