@@ -66,7 +66,7 @@ TEST(AnswersTest, WhatWasAnsweredIsKnownUntilItIsTooOld) {
   EXPECT_EQ(use_of(answers, id(kNow_ms - Answers::kKept_ms - 1, 2)), Answers::Use::kForgotten);
   EXPECT_EQ(use_of(answers, id(kNow_ms + Answers::kAhead_ms + 1, 2)), Answers::Use::kTooNew);
   answers.forget(kNow_ms + Answers::kKept_ms + 1001);
-  // Also when the wall clock has gone back since.
+  // The id stays forgotten even if the wall clock has gone back since.
   EXPECT_EQ(use_of(answers, first), Answers::Use::kForgotten);
   EXPECT_EQ(use_of(restored(answers), first), Answers::Use::kForgotten);
 }
@@ -146,7 +146,7 @@ TEST(AnswersTest, MalformedOnesAreRefused) {
   EXPECT_FALSE(Answers().restore_setting("~once", "x"));
 }
 
-// Nodes of the first feature level take them for settings.
+// Nodes at feature level 1 treat the stored replies as settings.
 TEST(AnswersTest, AStoreCarriesThemInItsSnapshotAndDigest) {
   Store store({});
   const auto written = [&store] {

@@ -1,5 +1,5 @@
-// Fields with a deadline: they are gone for whoever looks at or after it, and nothing shows which of them a node still
-// holds (pitfall G1).
+// Tests hash fields with a TTL. A field is gone for every access at or after its expiry time, and nothing reveals which
+// expired fields a node still holds (pitfall G1).
 
 #include "server/store/expiring_fields.h"
 
@@ -26,11 +26,11 @@ const Hash* hash_in(const Store& store) {
 
 struct ModelField {
   std::string value;
-  std::uint64_t deadline_ms;  // 0: none
+  std::uint64_t deadline_ms;  // 0 if the field has no TTL
 };
 using FieldModel = std::map<std::string, ModelField>;
 
-// Everything that a command could show of the hash, in its order.
+// Returns everything that a command could show of the hash, in iteration order.
 std::string view_of(const Store& store) {
   const Hash* const hash = hash_in(store);
   if (hash == nullptr) return "none";
@@ -111,7 +111,7 @@ std::unique_ptr<Store> restored(Store& store) {
   return std::move(*made);
 }
 
-// One store frees what is due, one never does, one is restored from the first now and then.
+// One store frees expired fields, another never does, and the first is restored from its own snapshot now and then.
 TEST(ExpiringFields, WhatIsHeldOfExpiredOnesDoesNotShow) {
   for (std::uint64_t seed = 1; seed <= testing::seeds(12); ++seed) {
     const std::uint64_t range = seed % 3 == 0 ? 2000 : seed % 3 == 1 ? 12 : 150;
@@ -176,7 +176,7 @@ TEST(ExpiringFields, AreFreedInSlicesAndToldOf) {
   EXPECT_FALSE(ended);
   EXPECT_EQ(store.next_deadline(), 3000u);
 
-  // The key goes with its last field, for readers at once.
+  // The key expires with its last field, and readers see that at once.
   store.begin_read(2999);
   EXPECT_TRUE(store.exists(1, kKey));
   EXPECT_FALSE(store.end_read());
@@ -191,8 +191,8 @@ TEST(ExpiringFields, AreFreedInSlicesAndToldOf) {
   EXPECT_EQ(store.counts(1).keys, 0u);
 }
 
-// docs/internals/store-format.md. Without deadlines the bytes are those of earlier releases, also when there were some
-// before.
+// Checks the encoding in docs/internals/store-format.md. A hash without TTLs is encoded as in earlier releases, even if
+// it once had some.
 TEST(ExpiringFields, AreStoredInAFormOfTheirOwn) {
   Shared shared;
   Hash hash(shared);
@@ -217,7 +217,7 @@ TEST(ExpiringFields, AreStoredInAFormOfTheirOwn) {
             "f\x01v");
 }
 
-// A hash of nothing but expired fields must not stop the node that drops it.
+// Dropping a hash that has only expired fields must not stall the node.
 TEST(ExpiringFields, OfADroppedHashAreFreedInSlices) {
   Store store({.databases = 1, .hash_seed = 1});
   store.begin_entry(1, 1000);

@@ -1,4 +1,4 @@
-// The second set of databases, into which another server's dump comes.
+// Tests the second set of databases, in which the RDB file of a full resync is staged.
 
 #include <gtest/gtest.h>
 
