@@ -95,7 +95,7 @@ Status PieceReader::read(const Piece& piece, const Visitor& visitor) {
   return Done{};
 }
 
-// The record is the next one of the log.
+// Checks that the record is the next one in the log, and advances the expected sequence number and checksum.
 Status PieceReader::follow(const Piece& piece, const RecordHeader& header, std::string_view header_bytes) {
   const bool known = next_ != Sequence{};
   if (known && header.type == RecordType::kSegmentStart) {

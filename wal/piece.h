@@ -15,8 +15,8 @@ namespace redraft::wal {
 
 struct RecordHeader;
 
-// A segment's file up to where its records ended at some moment: of a log itself, or a copy in an archive, where the
-// file ends there and its name says so.
+// A segment file up to the offset at which its records ended at some moment. It is either a file of the log itself or a
+// copy in an archive; a copy ends at that offset and has the offset in its name.
 struct Piece {
   std::uint64_t segment = 0;
   std::uint64_t end = 0;
@@ -25,18 +25,19 @@ struct Piece {
 
 [[nodiscard]] std::string piece_name(std::uint64_t segment, std::uint64_t end);
 [[nodiscard]] std::optional<Piece> parse_piece_name(const std::string& name);
-// Of each segment the longest copy, in the log's order.
+// Returns the longest copy of each segment in `directory`, in log order.
 [[nodiscard]] Result<std::vector<Piece>> list_pieces(FileSystem& files, const std::string& directory);
 
-// Reads pieces of one log, one after the other. Nothing is skipped: a record that is damaged or missing, and a piece
-// that does not continue the one before, is kCorrupt with file and offset.
+// Reads consecutive pieces of one log. It skips nothing: a corrupt or missing record, or a piece that does not continue
+// the previous one, gives kCorrupt with the file and offset.
 class PieceReader {
  public:
   explicit PieceReader(FileSystem& files) : files_(files) {}
-  // Hands the caller's records to `visitor` until it returns false; then the rest of the piece is not looked at.
+  // `read` passes each record of type kCaller to `visitor`. If the visitor returns false, the rest of the piece is not
+  // read.
   using Visitor = std::function<bool(const RecordView&)>;
   [[nodiscard]] Status read(const Piece& piece, const Visitor& visitor);
-  // The next piece need not continue anything.
+  // Resets the reader, so that the next piece need not continue the previous one.
   void begin_anew() { next_ = {}; }
 
  private:
@@ -44,7 +45,7 @@ class PieceReader {
 
   FileSystem& files_;
   Piece before_;
-  Sequence next_;  // 0: nothing was read yet
+  Sequence next_;  // the next expected sequence number; 0 if nothing has been read yet
   std::uint32_t chain_crc_ = 0;
 };
 
