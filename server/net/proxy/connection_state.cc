@@ -236,7 +236,9 @@ void ConnectionState::queue(const commands::Command& command, Arguments argument
   const std::string replaced = substitute(command, arguments);
   transaction_.requests += replaced.empty() ? resp::encode_request(arguments) : replaced;
   transaction_.too_long = transaction_.requests.size() > kTransactionMax;
-  if (transaction_.too_long) std::string().swap(transaction_.requests);
+  if (!transaction_.too_long) return;
+  transaction_.requests.clear();
+  transaction_.requests.shrink_to_fit();
 }
 
 void ConnectionState::end_transaction() {
