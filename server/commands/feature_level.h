@@ -27,6 +27,7 @@ enum FeatureLevel : std::uint8_t {
   // CLIENT ONCE ids from a fast clock do not push out current ids (store::Answers::Policy).
   // Commands from the source of REPLICAOF are not judged like a client's (Context::from_source), and those that fail
   // are counted (replicated.h).
+  // A cluster's first entry also lowers a node's number of databases to the cluster's.
   kThirdLevel = 3,
 };
 inline constexpr std::uint8_t kNewestLevel = kThirdLevel;

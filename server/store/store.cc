@@ -348,13 +348,14 @@ void Store::discard_database(std::uint32_t db) {
   }
 }
 
-void Store::adopt_database_count() {
+void Store::adopt_database_count(bool may_shrink) {
   const auto count = static_cast<std::uint32_t>(setting_number("databases", database_count_));
   // Staged databases come after the regular ones, and staged() completes their number.
   for (; database_count_ < count; ++database_count_) {
     databases_.insert(databases_.begin() + database_count_, std::make_unique<Database>());
   }
-  if (count < database_count_ && std::ranges::all_of(databases_, [](const auto& one) { return one->keys == 0; })) {
+  const auto is_empty = [](const auto& database) { return database->keys == 0; };
+  if (may_shrink && count < database_count_ && std::ranges::all_of(databases_, is_empty)) {
     for (std::uint32_t db = count; db < databases_.size(); ++db) discard_database(db);
     databases_.resize(count);
     database_count_ = count;

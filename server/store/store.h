@@ -95,8 +95,9 @@ class Store {
   // ---- Keys
   [[nodiscard]] std::uint32_t database_count() const { return database_count_; }
   // Takes the count from the `databases` setting, which a cluster's first entry sets. Until then a store has the count
-  // from its own node's configuration. A store with keys only grows.
-  void adopt_database_count();
+  // from its own node's configuration. The count falls only with `may_shrink` and in a store without keys: earlier
+  // releases kept a larger count, so their logs may use those databases.
+  void adopt_database_count(bool may_shrink);
   [[nodiscard]] const Key* find(std::uint32_t db, std::string_view name) const;
   // Brings what lookups of these names will read into the processor's caches, for all of them at once; then, where the
   // name is a collection's, what the lookup of its element will. At most kPrefetchMax of them; has no other effect.

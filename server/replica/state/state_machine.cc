@@ -324,7 +324,7 @@ void StateMachine::change_settings(commands::Context& context) {
     if (context.arguments[i] == store::Store::kSource && !follow(context, context.arguments[i + 1])) return;
     store_->set_setting(context.arguments[i], context.arguments[i + 1]);
     if (context.arguments[i] == "requirepass") set_default_password(context.arguments[i + 1]);
-    if (context.arguments[i] == "databases") store_->adopt_database_count();
+    if (context.arguments[i] == "databases") store_->adopt_database_count(applied_level() >= commands::kThirdLevel);
   }
   adopt_dispute();
   memory_budget_.save(*store_);
