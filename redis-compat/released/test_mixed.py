@@ -13,13 +13,13 @@ import time
 import unittest
 from pathlib import Path
 
-from cluster import SERVER, Cluster, wait_for
+from cluster import SERVER, Cluster, free_ports, wait_for
 from durability.test_same_everywhere import FUNCTIONS, chance
 from fuzz import payloads
 from fuzz_grammar import FAMILIES, Generator
 from load import Load
 from released.test_released import RELEASES, setUpModule, unpack_server  # noqa: F401
-from resp import command
+from resp import Connection, command
 
 SECONDS = 600 if os.environ.get("REDRAFT_LONG") else 0
 BATCH, BATCHES = 50, 20
@@ -64,6 +64,38 @@ class Mixed(unittest.TestCase):
             with self.subTest(release), cluster:
                 wait_for(lambda: cluster.nodes[0].answers(), "the new version")
                 self.mix(cluster)
+
+    def test_a_command_does_not_run_after_an_id_that_the_leader_does_not_know(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="mixed-")))
+        cluster, (proxy_port,) = Cluster(server=unpack_server("76a1af7", directory)), free_ports(1)
+        new = cluster.nodes[2]
+        new.command = [str(SERVER), *new.command[1:], "--proxy-port", str(proxy_port)]
+        requests = command("CLIENT", "ONCE", f"{time.time_ns() // 1_000_000}-id") + command("INCR", "n")
+        with cluster:
+            cluster.hand_over(cluster.nodes[0])
+            with new.connect() as follower, Connection(proxy_port) as proxied:
+                for connection in (follower, proxied):
+                    connection.send_raw(requests)
+                    self.assertIn(b"unknown subcommand", connection.read().value)
+                self.assertIn(b"has not run", follower.read().value)
+                self.assertTrue(proxied.at_end())
+            with cluster.connect() as leader:
+                self.assertEqual(leader.ask("EXISTS", "n"), 0)
+
+    def test_a_log_that_uses_more_databases_than_its_cluster_began_with(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="mixed-")))
+        with Cluster(1, server=unpack_server("76a1af7", directory)) as cluster:
+            node, = cluster.nodes
+            node.command += ["--databases", "32"]
+            steps = ((node.command[0], ("SET", "k", "v"), b"OK"), (str(SERVER), ("GET", "k"), b"v"))
+            for server, words, reply in steps:
+                node.kill()
+                node.command[0] = server
+                cluster.start()
+                with cluster.connect() as connection:
+                    for queued in (("MULTI",), ("SELECT", 20), words):  # only a queued SELECT accepted it
+                        connection.ask(*queued)
+                    self.assertEqual(connection.ask("EXEC"), [b"OK", reply])
 
 
 if __name__ == "__main__":

@@ -70,7 +70,14 @@ bool Conversation::unread() const {
 
 // No request of the client is sent before the leader has accepted its user and its database.
 bool Conversation::may_send() const {
+  if (!queue_.empty() && is_unknown_id(queue_.back())) return false;
   return open_ && !over_ && steps_.empty() && !settling() && !sent_is_stale_ && !awaits_stream_ && borrower_ == nullptr;
+}
+
+// A leader of 76a1af7 rejects CLIENT ONCE and would run the next command without its id. So nothing more is sent, and
+// the connection is closed after the error.
+bool Conversation::is_unknown_id(const Request& request) const {
+  return knows_no_ids_ && request.command->id == CommandId::kClientOnce && !request.queued;
 }
 
 void Conversation::send_requests() {
@@ -278,6 +285,7 @@ bool Conversation::answer_front(std::string_view reply) {
   if (matcher_.incomplete()) return verdict.shown;
   note_own_answer(request, reply);
   if (request.command->id == CommandId::kQuit && !verdict.failed) over_ = true;
+  if (is_unknown_id(request)) over_ = true;
   if (asks_for_stream(*request.command)) awaits_stream_ = false;
   done_ += request.size;
   queue_.pop_front();

@@ -130,6 +130,7 @@ class Conversation {
   static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
 
   [[nodiscard]] bool may_send() const;
+  [[nodiscard]] bool is_unknown_id(const Request& request) const;
   void send_unfinished();
   void send(Arguments arguments, std::string_view raw);
   [[nodiscard]] Request describe(Arguments arguments, std::size_t size);
