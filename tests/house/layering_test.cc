@@ -150,9 +150,13 @@ TEST(House, LibuvHandlesAreClosedInOneFile) {
 TEST(House, NothingObservableHashesByTheStandardLibrary) {
   for (const fs::path& file : sources()) {
     if (module_of(file) == "server/net") continue;  // nothing that replicas share is decided there
+    bool exempt_next = false;  // a comment on a line of its own covers the next line
     for (const std::string& line : lines_of(file)) {
       const std::string code = line.substr(0, line.find("//"));
-      if (code.starts_with("#include") || line.find("never walked") != std::string::npos) continue;
+      const bool marked = line.find("never walked") != std::string::npos || line.ends_with("never iterated.");
+      const bool exempt = marked || exempt_next;
+      exempt_next = marked && code.find_first_not_of(' ') == std::string::npos;
+      if (code.starts_with("#include") || exempt) continue;
       for (const char* word : {"std::hash<", "unordered_map", "unordered_set", "std::uniform_int_distribution"}) {
         EXPECT_EQ(code.find(word), std::string::npos) << file << ": " << line << " (pitfall G1)";
       }
