@@ -19,10 +19,11 @@ enum class Form : std::uint8_t {
   kPopped,    // send the non-blocking pop, on the key that was chosen
   kPoppedMany,
   kMoved,
-  kRandom,      // send SREM of the members in the reply
-  kFloat,       // send the sum as text, because a replica might round it differently
-  kFields,      // send the new values of the named fields
-  kLostFields,  // send HDEL of those named fields that no longer exist
+  kRandom,       // send SREM of the members in the reply
+  kFloat,        // send the sum as text, because a replica might round it differently
+  kFields,       // send the new values of the named fields
+  kLostFields,   // send HDEL of those named fields that no longer exist
+  kHyperLogLog,  // as kSame, if the replica will choose the same encoding
   kEntry,
   kTrimmed,
   kRead,
@@ -89,10 +90,10 @@ constexpr auto kForms = std::to_array<Line>({
     {"persist", Form::kDeadline},
     {"pexpire", Form::kDeadline},
     {"pexpireat", Form::kDeadline},
-    {"pfadd", Form::kSame},
-    {"pfcount", Form::kSame},
+    {"pfadd", Form::kHyperLogLog},
+    {"pfcount", Form::kHyperLogLog},
     {"pfdebug", Form::kAlways},
-    {"pfmerge", Form::kSame},
+    {"pfmerge", Form::kHyperLogLog},
     {"rename", Form::kSame},
     {"renamenx", Form::kSame},
     {"rpop", Form::kSame},
@@ -190,7 +191,13 @@ void Effects::put_told() {
 }
 
 bool Effects::put_command(Context& context, std::string_view reply) {
-  const Form form = form_of(*context.command);
+  Form form = form_of(*context.command);
+  if (form == Form::kHyperLogLog) {
+    // GET shows the encoding, which depends on this setting. A replica is assumed to have Redis's default.
+    constexpr std::uint64_t kRedisDefault = 3000;
+    const bool is_default = context.store.setting_number("hll-sparse-max-bytes", kRedisDefault) == kRedisDefault;
+    form = is_default ? Form::kSame : Form::kValues;
+  }
   if (form == Form::kValues) return false;
   if (form == Form::kTold) return put_told(), true;
   const bool changed = flushed_ || !touched_.empty();
