@@ -45,7 +45,6 @@ XACKDEL x G ACKED IDS 2 ID ID"""
 SMALL_CHANGES = """\
 PFADD hll a b c d e f g h
 PFCOUNT hll
-PFMERGE hll other
 APPEND text y
 SETRANGE text 7 y
 GETEX text EX 1000
@@ -178,7 +177,7 @@ class Replica(unittest.TestCase):
     def test_a_small_change_of_a_large_value_sends_few_bytes(self):
         many = [f"m{i}" for i in range(5000)]
         pairs = [word for member in many for word in (1, member)]
-        for words in (("PFADD", "hll", *many), ("PFADD", "other", *many[:9]), ("RPUSH", "list", *many),
+        for words in (("PFADD", "hll", *many), ("RPUSH", "list", *many),
                       ("SADD", "set", *many), ("ZADD", "zset", *pairs), ("HSET", "hash", *pairs[::-1]),
                       ("SET", "text", "x" * 50_000), ("SETBIT", "bits", 400_000, 1)):
             self.node.ask(*words)

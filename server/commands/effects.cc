@@ -93,7 +93,6 @@ constexpr auto kForms = std::to_array<Line>({
     {"pfadd", Form::kHyperLogLog},
     {"pfcount", Form::kHyperLogLog},
     {"pfdebug", Form::kAlways},
-    {"pfmerge", Form::kHyperLogLog},
     {"rename", Form::kSame},
     {"renamenx", Form::kSame},
     {"rpop", Form::kSame},
