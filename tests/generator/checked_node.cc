@@ -89,6 +89,7 @@ void CheckedNode::apply(const raft::Entry& entry) {
   const Result<replica::Payload> payload = replica::read_payload(entry.payload.view());
   ensure(payload.ok(), "the generator writes valid entries");
   state_.apply(entry, &*payload);
+  transcript_ += std::exchange(events_, {});
   if (store().waiters().any_ready()) note("an entry serves all clients whose keys became ready", {});
 }
 
@@ -116,6 +117,7 @@ void CheckedNode::read(const Read& read) {
   const bool answered = !state_.scripts().take_wants_log() && !context.blocked;
   if (answered && on_reply_ && !is_one_reply(reply_)) note("a command writes exactly one reply", arguments_);
   if (answered) record(context.command, reply_);
+  transcript_ += std::exchange(events_, {});
   if (saw_node_local_reply_) transcript_.clear();
   command_ran(context.command, arguments_);
   reading_ = false;
@@ -176,7 +178,7 @@ resp::Writer* CheckedNode::waiting_client(const commands::Origin& origin) {
 void CheckedNode::notify(commands::Event, std::string_view name, std::string_view key, std::uint32_t) {
   // A hash that loses its last live field but still holds expired ones is reported through `on_fields_expired`.
   if (name == "del") return;
-  transcript_.append(name).append(" ").append(key).append("\r\n");
+  events_.append(name).append(" ").append(key).append("\r\n");
 }
 
 void CheckedNode::key_changed(std::uint32_t, std::string_view name) {

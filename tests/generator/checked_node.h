@@ -105,6 +105,7 @@ class CheckedNode final : replica::Replies, commands::ScriptHost::Watcher, store
   std::string reply_;
   resp::Writer reply_writer_{reply_, resp::Writer::Protocol::kResp2};
   std::string transcript_;
+  std::string events_;  // kept apart until the entry ends, because one may be raised in the middle of a reply
   resp::Writer blocked_client_writer_{transcript_, resp::Writer::Protocol::kResp2};
   std::string violation_;
   std::vector<std::string_view> arguments_;
