@@ -46,7 +46,7 @@ void Clients::set_id(Session& session, std::string_view id) {
 // Returns an error for a command that its id would not protect from running twice.
 std::string_view Clients::objection_to_id(const Session& session, const Command& command) const {
   const bool runs = session.transaction.open ? command.id == CommandId::kExec : command.id != CommandId::kMulti;
-  if (session.once.empty() || !runs) return {};
+  if (!runs) return {};
   // A follower refuses it too: after a redirect, the client would run the command without an id.
   if (session.once == kIdRefused && (group_.leading() || !session.once_redirected)) return kUnderNoId;
   if (!group_.leading()) return {};

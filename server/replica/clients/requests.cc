@@ -285,7 +285,7 @@ bool Clients::take(Session& session, Arguments arguments) {
   if (config_sync_.withholds_data() && command->where == commands::Where::kLeader && !by_own_name) {
     return take_elsewhere(session, *command, arguments);
   }
-  if (paused(session, *command)) {
+  if (pause_.mode != local::PauseMode::kNone && paused(session, *command)) {
     session.hold(Hold::kPaused);
     pause_.sessions.insert(session.id());
     return false;
@@ -298,13 +298,15 @@ bool Clients::take(Session& session, Arguments arguments) {
       command->id == CommandId::kExec ? session.transaction.changes_data : command->is(commands::kWrite);
   if (writes && lacks_replicas(session)) return refuse(session, command, kNoReplicasError);
   // Libraries from the source of REPLICAOF have no time limit, as in Redis.
-  if (group_.leading() && !session.address().own_process &&
+  if ((command->categories & commands::kScripting) != 0 && group_.leading() && !by_own_name &&
       !commands::libraries_load_in_time(*command, arguments, state_.scripts(), state_.breather())) {
     return refuse(session, command, commands::kLoadTimeout);
   }
   if (command->id == CommandId::kClientOnce) return take_once(session, *command, arguments);
-  if (const std::string_view why = objection_to_id(session, *command); !why.empty()) {
-    return refuse(session, command, why);
+  if (!session.once.empty()) {
+    if (const std::string_view why = objection_to_id(session, *command); !why.empty()) {
+      return refuse(session, command, why);
+    }
   }
   if (transaction_control(command->id)) return take_transaction_control(session, *command, arguments);
   if (session.transaction.open && command->is(commands::kNoMulti)) {
