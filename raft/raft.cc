@@ -447,10 +447,19 @@ void Raft::on(Receive& receive_input) {
 void Raft::on(Persisted& persisted) {
   ensure(persisted.ticket <= last_ticket_, "only what was asked for can be durable");
   if (persisted.ticket <= persisted_ticket_) return;
+  std::size_t bytes = 0;
   while (!pending_disk_.empty() && pending_disk_.front().ticket <= persisted.ticket) {
+    bytes += pending_disk_.front().bytes;
     durable_index_ = pending_disk_.front().last_index;
     durable_hard_state_ = pending_disk_.front().hard_state;
     pending_disk_.pop_front();
+  }
+  // The time that a large write was allowed does not count against the requests that waited behind it.
+  if (const std::size_t allowed = bytes / config_.disk_bytes_per_tick_min; allowed != 0) {
+    for (PendingDisk& pending : pending_disk_) {
+      const std::size_t waited = now_ticks_ - pending.asked_at_tick;
+      pending.asked_at_tick += static_cast<std::uint32_t>(std::min(allowed, waited));
+    }
   }
   persisted_ticket_ = persisted.ticket;
   persisted_at_tick_ = now_ticks_;

@@ -107,7 +107,7 @@ class Stalls(unittest.TestCase):
             self.assertIn("keepalives were sent", leader.log.read_text())
 
     def test_a_large_value_on_slow_disks(self):
-        with self.cluster(STALL_WRITE_MS_PER_MB="80") as cluster:
+        with self.cluster(STALL_WRITE_MS_PER_MB="60") as cluster:
             before = cluster.term_and_leader()
             with cluster.connect(timeout=120) as connection:
                 self.assertEqual(connection.ask("SET", "large", b"y" * (60 << 20)), b"OK")

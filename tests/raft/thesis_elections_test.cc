@@ -204,6 +204,22 @@ const Rule kElections[] = {
        bench.tick(1);
        EXPECT_NE(bench.said<TimeoutNow>(), nullptr);
      }},
+    {"DiskStallBehindLargeWrite", "Storage-faults row 18: waiting behind a large write is no stall",
+     [] {
+       Bench bench;
+       bench.config.disk_bytes_per_tick_min = 10;
+       bench.lead();
+       bench.persist();
+       bench.step(Propose{EntryType::kCommand, 0, SharedBytes::copy_of(std::string(300, 'x'))});
+       const Ticket large = bench.raft->last_ticket();
+       bench.step(Propose{EntryType::kCommand, 0, SharedBytes::copy_of("x")});
+       for (std::uint32_t i = 0; i < 45; ++i) {
+         if (i == 30) bench.step(Persisted{large});
+         bench.acknowledge(2, bench.raft->last_index().value);
+         bench.tick(1);
+         ASSERT_EQ(bench.said<TimeoutNow>(), nullptr) << i;
+       }
+     }},
     {"DiskFullHandsOver", "Storage-faults row 7: a leader without room yields when a majority has everything and room",
      [] {
        Bench bench;
