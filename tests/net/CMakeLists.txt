@@ -6,6 +6,7 @@ redraft_test(net_server_test import_test.cc server_test.cc LINK net)
 if(REDRAFT_SANITIZE STREQUAL "thread")
   add_library(tsan_close OBJECT tsan_close.c)
   target_sources(redraft-server PRIVATE $<TARGET_OBJECTS:tsan_close>)
+  target_sources(net_server_test PRIVATE $<TARGET_OBJECTS:tsan_close>)
 endif()
 
 redraft_fuzzer(net_frame_fuzzer ../fuzz/net_frame_fuzzer.cc LINK net_transport)

@@ -1,4 +1,4 @@
-/* Linked into the server in the tsan preset.
+/* Linked into the server and net_server_test in the tsan preset.
  *
  * ThreadSanitizer tracks file descriptors by number. libuv closes them with syscall(SYS_close), which it does not
  * intercept, so it reports a false race when another thread later gets the same number from opendir. This replacement
