@@ -10,8 +10,8 @@
 
 namespace redraft::commands {
 
-// What COMMAND INFO, COMMAND DOCS and docs/reference/commands.md tell beyond what runs a command; record.h explains the
-// parts. Constant data; lists are written in small notations, which are read only when a client asks.
+// A command's metadata for COMMAND INFO, COMMAND DOCS and docs/reference/commands.md; record.h explains the
+// fields. Constant data; lists are written in small notations, which are read only when a client asks.
 struct CommandDocs {
   std::string_view group;  // as on redis.io: "string", "generic", ...
   std::string_view since;

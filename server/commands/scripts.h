@@ -15,7 +15,7 @@ namespace redraft::commands {
 class Context;
 class ScriptHost;
 
-// What a script does is in its entry: every node runs it (redis-semantics, "Scripts";
+// A script is replicated as a log entry, and every node runs it (redis-semantics, "Scripts";
 // docs/internals/decisions/0007-lua.md).
 
 // How a script call should run.

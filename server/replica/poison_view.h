@@ -9,7 +9,7 @@
 
 namespace redraft::replica::local {
 
-// What a halted node waits for before it can apply the log again (docs/operate/poison-commands.md).
+// The condition that a halted node needs to resume applying the log (docs/operate/poison-commands.md).
 enum class HaltWait : std::uint8_t {
   kNothing,   // the node is not halted
   kLeader,    // a leader must bring the entry, or commit the decision to skip

@@ -33,7 +33,7 @@ bool concerns_other_connections(const commands::Command& command, ProxiedClients
          command.name == "client|kill" || command.name == "client|unblock" || command.name == "client|list";
 }
 
-// Notes would corrupt the stream of a Redis replica, which stays on this node whoever leads.
+// Notes would corrupt the stream of a Redis replica, which stays on this node when the leader changes.
 bool takes_notes(const Session& session) {
   return session.link != nullptr && !session.is_proxied_replica();
 }

@@ -14,7 +14,7 @@
 
 namespace redraft::replica {
 
-// What a command entry of the log says; bytes in docs/internals/entry-payload.md. Encoded once, on the leader, straight
+// The payload of a command entry; docs/internals/entry-payload.md has the format. Encoded once, on the leader, straight
 // from the client's input; every node applies from views of that same buffer.
 
 // No entry's payload is larger; a larger command travels as fragments.
