@@ -21,11 +21,11 @@ set(standard <algorithm> <array> <charconv> <chrono> <cmath> <deque> <functional
 set(node ${standard} server/replica/group/group.h server/replica/local/actions.h server/replica/replica.h)
 
 precompiled(standard_headers HEADERS ${standard}
-  FOR basics commands conversation export fault_file_system http http_answers import log net_tls proxy raft
-      raft_cluster resp scripting settings snapshot store wal)
+  FOR basics commands conversation fault_file_system http http_answers log net_tls proxy raft
+      raft_cluster redis_link resp scripting settings snapshot store wal)
 precompiled(node_headers HEADERS ${node}
   FOR alter_snapshot clients disk group listeners local metrics net net_transport peers redraft-server redraft-sim
-      replica sim state)
+      replica sim state tools)
 
 get_property(tests GLOBAL PROPERTY unit_tests)
 precompiled(test_headers HEADERS ${node} <gtest/gtest.h> FOR ${tests})

@@ -4,3 +4,14 @@ add_subdirectory(commands)
 add_subdirectory(replica)
 add_subdirectory(http)
 add_subdirectory(net)
+add_subdirectory(proxy)
+add_subdirectory(redis_link)
+add_subdirectory(tools)
+
+add_executable(redraft-server main.cc)
+if(NOT REDRAFT_SANITIZE)  # the sanitizers bring their own operator new
+  target_sources(redraft-server PRIVATE net/large_blocks.cc)
+endif()
+set_target_properties(redraft-server PROPERTIES ENABLE_EXPORTS ON)  # for the names in a crash report's stack trace
+target_link_libraries(redraft-server
+  PRIVATE net http proxy redis_link tools $<$<CONFIG:RelWithDebInfo>:${JEMALLOC_LIBRARY}>)

@@ -1,4 +1,3 @@
-
 #include <utility>
 
 #include "server/net/say.h"
@@ -9,7 +8,8 @@
 namespace redraft::net {
 
 void Server::follow_source(const std::string& source, std::uint32_t databases) {
-  if (source.empty()) return follower_.follow({});
+  if (source_link_ == nullptr) return;
+  if (source.empty()) return source_link_->stop();
   if (own_door_.empty()) {
     Result<std::string> door = listen_to_own_threads();
     if (!door) {
@@ -19,15 +19,14 @@ void Server::follow_source(const std::string& source, std::uint32_t databases) {
     own_door_ = std::move(*door);
   }
   const std::size_t blank = source.rfind(' ');
-  Replication::Options options;
-  options.node_door = own_door_;
-  options.databases = databases;
-  options.source.address = {source.substr(0, blank), source.substr(blank + 1)};
-  options.source.user = *settings_.find("masteruser");
-  options.source.password = *settings_.find("masterauth");
-  options.source.directory = settings_.values().dir;
-  options.source.by_tls = *settings_.find("tls-replication") == "yes";
-  follower_.follow(std::move(options));
+  source_link_->start({.host = source.substr(0, blank),
+                       .port = source.substr(blank + 1),
+                       .user = *settings_.find("masteruser"),
+                       .password = *settings_.find("masterauth"),
+                       .by_tls = *settings_.find("tls-replication") == "yes",
+                       .directory = settings_.values().dir,
+                       .internal_socket = own_door_,
+                       .databases = databases});
 }
 
 }  // namespace redraft::net

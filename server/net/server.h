@@ -22,13 +22,13 @@
 #include "server/net/disk_use.h"
 #include "server/net/doorbell.h"
 #include "server/net/handle.h"
-#include "server/net/import/follower.h"
 #include "server/net/keepalive_thread.h"
 #include "server/net/listener.h"
 #include "server/net/loop_relay.h"
 #include "server/net/peer_network.h"
 #include "server/net/server_calls.h"
 #include "server/net/shared_settings.h"
+#include "server/net/source_link.h"
 #include "server/net/tls/certificates.h"
 #include "server/net/tls/handshakes.h"
 #include "server/net/wake_timer.h"
@@ -73,6 +73,8 @@ class Server final : public replica::Host, private ClientSink {
   // INFO shows the result of `error`: why the proxy cannot serve new clients, or an empty string.
   void watch_proxy(std::function<std::string()> error) { proxy_error_ = std::move(error); }
   void pass_clients_to(Clients::Pass pass) { clients_.pass_to(std::move(pass)); }
+  // Before `run`. Without a link, REPLICAOF has no effect.
+  void use_source_link(std::unique_ptr<SourceLink> link) { source_link_ = std::move(link); }
   // Before `run`. The record outlives the server.
   void use_apply_record(replica::ApplyRecord& record) { apply_record_ = &record; }
   // Loads, serves, and returns the exit status when the replica is done.
@@ -101,7 +103,9 @@ class Server final : public replica::Host, private ClientSink {
   std::string dial_trouble(std::uint64_t node) const override { return peers_.dial_trouble(node); }
   bool call(replica::ServerCall call) override;
   void follow_source(const std::string& source, std::uint32_t databases) override;
-  replica::local::SourceView source() const override { return follower_.view(); }
+  replica::local::SourceView source() const override {
+    return source_link_ != nullptr ? source_link_->view() : replica::local::SourceView();
+  }
   replica::ArchiveFeed* archive() const override { return storage_.archive(); }
   void submit(replica::DiskRequest request) override { disk_requests_.push_back(std::move(request)); }
   void submit(replica::BulkRequest request) override { bulk_requests_.push_back(std::move(request)); }
@@ -242,7 +246,7 @@ class Server final : public replica::Host, private ClientSink {
   std::unique_ptr<replica::Replica> replica_;
 
   std::string own_door_;  // of the next one's thread
-  Follower follower_{shared_settings_};
+  std::unique_ptr<SourceLink> source_link_;
 };
 
 }  // namespace redraft::net

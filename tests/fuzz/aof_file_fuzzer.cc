@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "server/net/import/rdb_file.h"
+#include "server/redis_link/rdb_file.h"
 #include "tests/fuzz/imported_items.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

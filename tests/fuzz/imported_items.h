@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "server/commands/keyspace.h"
-#include "server/net/import/append_only_file.h"
-#include "server/net/import/dump_request.h"
+#include "server/redis_link/append_only_file.h"
+#include "server/redis_link/dump_request.h"
 
 namespace redraft::net {
 

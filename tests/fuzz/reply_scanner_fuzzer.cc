@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "resp/reply_reader.h"
-#include "server/net/proxy/reply_scanner.h"
+#include "server/proxy/reply_scanner.h"
 
 namespace redraft {
 namespace {

@@ -52,22 +52,30 @@ const std::map<std::string, std::set<std::string>> kArrows = {
     {"server/net",
      {"base", "resp", "raft", "wal", "snapshot", "server/store", "server/commands", "server/replica",
       "server/replica/state", "server/replica/disk", "server/replica/group", "server/replica/local",
-      "server/replica/clients", "server/http"}},
+      "server/replica/clients"}},
+    {"server/proxy", {"base", "resp", "server/commands", "server/net"}},
+    {"server/redis_link", {"base", "resp", "server/store", "server/commands", "server/replica", "server/net"}},
+    {"server/tools",
+     {"base", "resp", "wal", "snapshot", "server/commands", "server/replica", "server/replica/state",
+      "server/replica/disk", "server/net", "server/redis_link"}},
+    {"server",
+     {"base", "server/replica", "server/replica/state", "server/replica/disk", "server/replica/group",
+      "server/replica/clients", "server/http", "server/net", "server/proxy", "server/redis_link", "server/tools"}},
 };
 
 // What only some modules may know of the world.
 const std::map<std::string, std::set<std::string>> kExternal = {
-    {"uv.h", {"server/net"}},
+    {"uv.h", {"server/net", "server/proxy"}},
     {"microhttpd.h", {"server/http"}},
-    {"thread", {"server/net", "server/http"}},
-    {"mutex", {"server/net"}},
-    {"chrono", {"server/net", "server/http"}},
+    {"thread", {"server/net", "server/http", "server/proxy", "server/redis_link", "server/tools"}},
+    {"mutex", {"server/net", "server/proxy", "server/redis_link"}},
+    {"chrono", {"server/net", "server/http", "server/redis_link", "server/tools"}},
     {"ctime", {"server/net"}},
-    {"time.h", {"server/net"}},
+    {"time.h", {"server/net", "server/redis_link"}},
     {"random", {"server/net"}},
     {"spdlog/", {"server/net"}},
-    {"sys/socket.h", {"server/net", "server/http"}},
-    {"unistd.h", {"base", "server/net", "server/http"}},
+    {"sys/socket.h", {"server/net", "server/http", "server/proxy", "server/redis_link"}},
+    {"unistd.h", {"base", "server", "server/net", "server/http", "server/proxy", "server/redis_link", "server/tools"}},
     {"google/protobuf", {"raft"}},
 };
 
@@ -149,7 +157,7 @@ TEST(House, LibuvHandlesAreClosedInOneFile) {
 // A container that is asked for membership only may hash as it likes, and says so in its line.
 TEST(House, NothingObservableHashesByTheStandardLibrary) {
   for (const fs::path& file : sources()) {
-    if (module_of(file) == "server/net") continue;  // nothing that replicas share is decided there
+    if (kExternal.at("uv.h").contains(module_of(file))) continue;  // nothing that replicas share is decided there
     bool exempt_next = false;  // a comment on a line of its own covers the next line
     for (const std::string& line : lines_of(file)) {
       const std::string code = line.substr(0, line.find("//"));

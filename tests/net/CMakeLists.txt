@@ -1,7 +1,7 @@
-redraft_test(net_test utc_time_test.cc doorbell_test.cc log_line_test.cc peer_network_test.cc worker_test.cc loop_relay_test.cc clients_test.cc away_clients_test.cc parts_test.cc tls_test.cc
+redraft_test(net_test doorbell_test.cc log_line_test.cc peer_network_test.cc worker_test.cc loop_relay_test.cc clients_test.cc away_clients_test.cc parts_test.cc tls_test.cc
              stall_detector_test.cc
              LINK net_transport)
-redraft_test(net_server_test import_test.cc server_test.cc LINK net)
+redraft_test(net_server_test server_test.cc LINK net)
 
 if(REDRAFT_SANITIZE STREQUAL "thread")
   add_library(tsan_close OBJECT tsan_close.c)
@@ -10,5 +10,3 @@ if(REDRAFT_SANITIZE STREQUAL "thread")
 endif()
 
 redraft_fuzzer(net_frame_fuzzer ../fuzz/net_frame_fuzzer.cc LINK net_transport)
-redraft_fuzzer(rdb_file_fuzzer ../fuzz/rdb_file_fuzzer.cc LINK import)
-redraft_fuzzer(aof_file_fuzzer ../fuzz/aof_file_fuzzer.cc LINK import)

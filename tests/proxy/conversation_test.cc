@@ -1,7 +1,7 @@
 // Tests a Conversation against fake nodes, of which one is the leader at a time. They keep counters, and implement
 // enough of Redis for a client to notice a command that is lost, duplicated or reordered.
 
-#include "server/net/proxy/conversation.h"
+#include "server/proxy/conversation.h"
 
 #include <gtest/gtest.h>
 
@@ -12,7 +12,7 @@
 #include "base/random.h"
 #include "resp/reply_reader.h"
 #include "resp/request.h"
-#include "server/net/proxy/shared_reads.h"
+#include "server/proxy/shared_reads.h"
 
 namespace redraft::proxy {
 namespace {

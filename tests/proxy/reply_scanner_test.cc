@@ -1,4 +1,4 @@
-#include "server/net/proxy/reply_scanner.h"
+#include "server/proxy/reply_scanner.h"
 
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/net/proxy/conversation.h"
+#include "server/proxy/conversation.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/node.h"
 

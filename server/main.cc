@@ -1,0 +1,303 @@
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <memory>
+#include <optional>
+#include <sstream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/file_system.h"
+#include "server/http/http_port.h"
+#include "server/net/allocator.h"
+#include "server/net/apply_record_file.h"
+#include "server/net/archive_thread.h"
+#include "server/net/crash_report.h"
+#include "server/net/disk_threads.h"
+#include "server/net/entropy.h"
+#include "server/net/exit_status.h"
+#include "server/net/listen_address.h"
+#include "server/net/log.h"
+#include "server/net/process.h"
+#include "server/net/say.h"
+#include "server/net/server.h"
+#include "server/net/shared_archive_feed.h"
+#include "server/proxy/proxy_port.h"
+#include "server/redis_link/follower.h"
+#include "server/replica/clients/command_names.h"
+#include "server/replica/disk/log_bounds.h"
+#include "server/replica/disk/storage.h"
+#include "server/replica/disk/write_access.h"
+#include "server/replica/group/audit.h"
+#include "server/replica/settings.h"
+#include "server/replica/state/own_users.h"
+#include "server/replica/version.h"
+#include "server/tools/backup_tool.h"
+#include "server/tools/exporter.h"
+#include "server/tools/importer.h"
+#include "server/tools/offline_tools.h"
+#include "server/tools/restore_tool.h"
+
+namespace {
+
+namespace say = redraft::say;
+using redraft::Error;
+using redraft::Result;
+using redraft::Status;
+using redraft::net::ExitStatus;
+
+constexpr const char* kUsage =
+    "Usage: redraft-server [redraft.conf] [--name value ...]\n"
+    "       redraft-server -                (read the configuration from standard input)\n"
+    "       redraft-server -v | --version\n"
+    "       redraft-server -h | --help\n"
+    "       redraft-server --import FILE HOST:PORT   (load what a Redis has saved into a running cluster)\n"
+    "       redraft-server --export HOST:PORT dump.rdb   (a running node's data as a file for Redis)\n"
+    "       redraft-server --backup HOST:PORT FILE   (a running node's data, to be restored)\n"
+    "       redraft-server --restore FILE|ARCHIVE|- --dir DIR   (a new cluster's first node)\n"
+    "       redraft-server --check DIR|FILE (verify a stopped node's directory, a backup or an archive)\n"
+    "       redraft-server --dump-log DIR|ARCHIVE\n"
+    "       redraft-server --recover DIR... (when a majority is lost for good)\n"
+    "\n"
+    "Directives are redis.conf's. One node alone:\n"
+    "       redraft-server --port 6379 --dir /var/lib/redraft\n"
+    "One of three, each started with its own id, port and directory and the same list:\n"
+    "       redraft-server --port 7001 --dir node-1 --node-id 1 \\\n"
+    "         --initial-cluster 1=127.0.0.1:7001@17001,2=127.0.0.1:7002@17002,3=127.0.0.1:7003@17003\n"
+    "One more for a cluster that runs, by the address of any of its nodes:\n"
+    "       redraft-server --port 7004 --dir node-4 --join 127.0.0.1:7001\n";
+
+int refuse(const Error& error, ExitStatus status) {
+  say::fatal("{}", error.message);
+  return static_cast<int>(status);
+}
+
+static_assert(static_cast<int>(ExitStatus::kRebuild) == redraft::replica::kRebuildStatus);
+
+// A Redis's data may lie where this node begins; nothing of it is read by itself, and nothing is written into it.
+void tell_of_foreign_data(redraft::FileSystem& files, const redraft::replica::Settings& settings, bool is_new) {
+  const std::string& directory = settings.values().dir;
+  const std::string dump = directory + "/" + *settings.find("dbfilename");
+  if (is_new) say::notice("The directory {} is new: this node begins without data", directory);
+  if (files.exists(dump)) {
+    if (is_new) {
+      say::warning(
+          "{} is a Redis's data. To bring them in, when this node serves: redraft-server --import {} HOST:PORT", dump,
+          dump);
+    } else {
+      if (!settings.values().save_points.empty()) return;
+      say::warning("{} is not written by this node, so it is no backup of it: SAVE and BGSAVE write to {}/snapshot",
+                   dump, directory);
+    }
+  }
+  if (!is_new) return;
+  const std::array<std::string, 2> logs{*settings.find("appenddirname"), *settings.find("appendfilename")};
+  for (const std::string& name : logs) {
+    if (!files.exists(directory + "/" + name)) continue;
+    say::warning(
+        "{}/{} is a Redis's data. To bring them in, when this node serves: redraft-server --import {}/{} HOST:PORT",
+        directory, name, directory, name);
+  }
+}
+
+// The log file may lie in the data directory, which may be new.
+Status begin_log(redraft::FileSystem& files, const redraft::replica::Settings& settings) {
+  const redraft::replica::Values& values = settings.values();
+  const Status made = files.make_directories(values.dir);
+  redraft::net::set_log_form(
+      redraft::net::log_form(*settings.find("log-format"), *settings.find("log-timestamp-format")));
+  const Status log = redraft::net::start_log(values.log_file, values.log_level);
+  if (log.ok()) return log;
+  if (!made.ok()) return redraft::replica::explain_write_access(made.error(), values.dir);
+  return redraft::replica::explain_write_access(log.error(), values.log_file.substr(0, values.log_file.rfind('/')));
+}
+
+// Nothing without an http-port.
+Result<std::unique_ptr<redraft::http::HttpPort>> open_http_port(const redraft::replica::Settings& settings,
+                                                                redraft::net::Server& server) {
+  const auto port = static_cast<std::uint16_t>(std::stoul(*settings.find("http-port")));
+  if (port == 0) return std::unique_ptr<redraft::http::HttpPort>();
+  std::vector<redraft::http::Door> doors;
+  std::istringstream words(*settings.find("http-bind"));
+  for (std::string word; words >> word;) {
+    const auto address = redraft::net::parse_listen_address(word, port);
+    if (!address.ok()) return address.error();
+    doors.push_back({redraft::net::format_address(address->address), address->address, address->optional});
+  }
+  const Result<std::string> node = server.listen_to_own_threads();
+  if (!node.ok()) return node.error();
+  return redraft::http::HttpPort::open(doors, *node, *settings.find("http-show-arguments") == "yes");
+}
+
+// Nothing without a port or a socket for it, or `redirect-mode proxy`.
+Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft::replica::Settings& settings,
+                                                                   redraft::net::Server& server) {
+  const auto port = [&](std::string_view name) { return static_cast<std::uint16_t>(std::stoul(*settings.find(name))); };
+  redraft::proxy::ProxyPort::Options options;
+  options.backlog = settings.values().tcp_backlog;
+  options.probes_leader = port("http-port") != 0;
+  options.unix_socket = *settings.find("proxy-unixsocket");
+  options.unix_socket_permissions = settings.values().unix_socket_perm;
+  for (const auto& [number, addresses] :
+       {std::pair(port("proxy-port"), &options.addresses), std::pair(port("tls-proxy-port"), &options.tls_addresses)}) {
+    for (const std::string& word : number == 0 ? std::vector<std::string>() : settings.values().bind) {
+      auto address = redraft::net::parse_listen_address(word, number);
+      if (!address.ok()) return address.error();
+      addresses->push_back(std::move(address).value());
+    }
+  }
+  const bool has_main_port = *settings.find("redirect-mode") == "proxy";
+  if (!has_main_port && options.addresses.empty() && options.tls_addresses.empty() && options.unix_socket.empty()) {
+    return std::unique_ptr<redraft::proxy::ProxyPort>();
+  }
+  auto node = server.listen_to_proxy();
+  if (!node.ok()) return node.error();
+  options.node = std::move(node).value();
+  auto opened = redraft::proxy::ProxyPort::open(options, server.shared_settings());
+  if (!opened.ok()) return opened;
+  redraft::proxy::ProxyPort* const proxy = opened->get();
+  if (options.probes_leader) server.watch_proxy([proxy] { return proxy->error(); });
+  if (has_main_port) server.pass_clients_to([proxy](auto client) { proxy->take(std::move(client)); });
+  return opened;
+}
+
+// Nothing without an archive-dir.
+std::unique_ptr<redraft::replica::ArchiveFeed> archive_feed(const redraft::replica::Settings& settings) {
+  if (settings.find("archive-dir")->empty()) return nullptr;
+  return std::make_unique<redraft::net::SharedArchiveFeed>(std::stoull(*settings.find("archive-backlog")));
+}
+
+redraft::replica::Archiver::Options archiver_options(const redraft::replica::Settings& settings,
+                                                     const redraft::replica::Storage& storage) {
+  return {.snapshots = storage.snapshot_directory(),
+          .archive = *settings.find("archive-dir"),
+          .interval_us = std::stoull(*settings.find("archive-interval")) * 1'000'000,
+          .keep_ms = std::stoull(*settings.find("archive-days")) * 86'400'000};
+}
+
+// Everything between a valid configuration and the end of the process.
+int serve(redraft::replica::Settings& settings, const std::vector<std::string>& warnings) {
+  redraft::net::ignore_signals();
+  const std::unique_ptr<redraft::FileSystem> files = redraft::posix_file_system();
+  if (const Status log = begin_log(*files, settings); !log.ok()) {
+    std::fprintf(stderr, "%s\n", log.error().message.c_str());
+    return static_cast<int>(ExitStatus::kConfiguration);
+  }
+  if (const Status users = redraft::replica::read_own_users(settings.values()); !users.ok()) {
+    return refuse(users.error(), ExitStatus::kConfiguration);
+  }
+  if (const auto names = redraft::replica::CommandNames::of(settings.values().renamed_commands); !names.ok()) {
+    return refuse(names.error(), ExitStatus::kConfiguration);
+  }
+  const bool supervised = redraft::net::is_supervised(*settings.find("supervised"));
+  if (settings.values().daemonize && !supervised) {
+    if (const Status detached = redraft::net::daemonize(); !detached.ok()) {
+      return refuse(detached.error(), ExitStatus::kConfiguration);
+    }
+  }
+  redraft::net::free_memory_in_background();
+  say::notice("redraft {} (speaks Redis {}), pid {}, is starting", redraft::replica::kRedraftVersion,
+              redraft::replica::kRedisVersion, getpid());
+  for (const std::string& warning : warnings) say::warning("{}", warning);
+  auto pid_file = std::make_unique<redraft::net::PidFile>(settings.values().pid_file);
+
+  redraft::net::raise_stack_limit();
+  const std::uint64_t io_threads = std::stoull(*settings.find("io-threads"));
+  const Result<std::uint32_t> clients = redraft::net::raise_descriptor_limit(settings.values().maxclients, io_threads);
+  if (!clients.ok()) return refuse(clients.error(), ExitStatus::kConfiguration);
+  if (*clients != settings.values().maxclients) {
+    if (const Status set = settings.set("maxclients", std::to_string(*clients)); !set.ok()) {
+      return refuse(set.error(), ExitStatus::kConfiguration);
+    }
+  }
+
+  const std::unique_ptr<redraft::replica::ArchiveFeed> archive = archive_feed(settings);
+  const redraft::replica::Storage::Options options{
+      .node = settings.values().node_id,
+      .joins = !settings.values().join.empty(),
+      .segment_size = settings.values().log_segment_size,
+      .seed = redraft::net::random_seed(),
+      .databases = settings.values().databases,
+      .has_peers = settings.values().initial_cluster.size() > 1 || !settings.values().join.empty(),
+      .reserve_bytes = settings.values().disk_reserve,
+      .archive = archive.get(),
+      .lease_us = settings.values().lease_us()};
+  auto storage = redraft::replica::Storage::open(*files, settings.values().dir, options);
+  if (!storage.ok()) {
+    return refuse(redraft::replica::explain_write_access(storage.error(), settings.values().dir),
+                  redraft::net::status_of_start(storage.error()));
+  }
+  redraft::net::ApplyRecordFile apply_record(settings.values().dir);
+  const redraft::net::CrashReporter crash_reporter(settings.values().log_file, apply_record);
+  apply_record.begin_process((*storage)->identity().incarnation, (*storage)->identity().boot);
+  tell_of_foreign_data(*files, settings, (*storage)->identity().boot == 1);
+
+  if (const auto line = redraft::replica::fit_log_to_disk(settings, *files)) say::warning("{}", *line);
+  (*storage)->set_bounds(redraft::replica::log_bounds(settings.values()));
+
+  auto server = std::make_unique<redraft::net::Server>(settings, *files, **storage);
+  server->use_apply_record(apply_record.record());
+  server->use_source_link(std::make_unique<redraft::net::Follower>(server->shared_settings()));
+  if (const Status listening = server->listen(); !listening.ok()) {
+    return refuse(listening.error(), ExitStatus::kConfiguration);
+  }
+  auto http_port = open_http_port(settings, *server);
+  if (!http_port.ok()) return refuse(http_port.error(), ExitStatus::kConfiguration);
+  auto proxy_port = open_proxy_port(settings, *server);
+  if (!proxy_port.ok()) return refuse(proxy_port.error(), ExitStatus::kConfiguration);
+  std::optional<redraft::net::ArchiveThread> archive_thread;
+  if (archive != nullptr) archive_thread.emplace(*files, *archive, archiver_options(settings, **storage));
+  const int status = server->run();
+  apply_record.record().end_process();
+  archive_thread.reset();
+  http_port->reset();
+  proxy_port->reset();
+  say::warning("redraft is now ready to exit, bye bye...");
+  if (server->loading()) {
+    // Nothing has been promised yet, and the loading thread may need minutes.
+    pid_file.reset();
+    _exit(status);
+  }
+  server->abandon_data();
+  server.reset();
+  if (const Status ended = (*storage)->end(); !ended.ok()) return refuse(ended.error(), ExitStatus::kDiskFailed);
+  return status;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  const std::vector<std::string> arguments(argv + 1, argv + argc);
+  if (arguments.size() == 1 && (arguments[0] == "-v" || arguments[0] == "--version")) {
+    const std::string line = "redraft server v=" + std::string(redraft::replica::kRedraftVersion) +
+                             " redis=" + std::string(redraft::replica::kRedisVersion) + "\n";
+    std::fputs(line.c_str(), stdout);
+    return 0;
+  }
+  if (arguments.size() == 1 && (arguments[0] == "-h" || arguments[0] == "--help")) {
+    std::fputs(kUsage, stdout);
+    return 0;
+  }
+  if (const std::optional<int> status = redraft::net::run_offline_tool(arguments)) return *status;
+  if (const std::optional<int> status = redraft::net::run_import_tool(arguments)) return *status;
+  if (const std::optional<int> status = redraft::net::run_export_tool(arguments)) return *status;
+  if (const std::optional<int> status = redraft::net::run_backup_tool(arguments)) return *status;
+  if (const std::optional<int> status = redraft::net::run_restore_tool(arguments)) return *status;
+  std::vector<std::string> warnings;
+  auto settings = redraft::replica::Settings::from_command_line(arguments, warnings);
+  if (!settings.ok()) {
+    std::fprintf(stderr, "%s\n", settings.error().message.c_str());
+    return static_cast<int>(ExitStatus::kConfiguration);
+  }
+  const int status = serve(*settings, warnings);
+  const bool can_start_again = std::ranges::find(arguments, "-") == arguments.end();
+  if (status == static_cast<int>(ExitStatus::kRebuild) && can_start_again) {
+    // Whoever watches this process sees it go on; everything in it begins anew.
+    execv("/proc/self/exe", argv);
+    std::perror("redraft-server cannot start itself again");
+  }
+  return status;
+}

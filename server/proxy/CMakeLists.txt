@@ -1,0 +1,8 @@
+# The state of one proxied connection, without sockets. The simulator runs it too.
+add_library(conversation
+  connection_state.cc conversation.cc failover.cc lending.cc reply_matcher.cc reply_scanner.cc shared_reads.cc)
+target_link_libraries(conversation PUBLIC warnings basics commands resp)
+
+# The proxy port: its thread, its listeners, and its connections to the nodes.
+add_library(proxy leader_probe.cc own_node.cc proxy_client.cc proxy_port.cc read_pool.cc stream.cc upstream.cc)
+target_link_libraries(proxy PUBLIC conversation net_transport)

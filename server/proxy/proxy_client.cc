@@ -1,0 +1,189 @@
+#include "server/proxy/proxy_client.h"
+
+#include <algorithm>
+#include <exception>
+#include <utility>
+
+#include "base/check.h"
+#include "server/net/say.h"
+
+namespace redraft::proxy {
+namespace {
+
+// Limits on buffered requests. They are generous, because clients write pipelines of any length, and requests sent
+// before a disconnect must still run. Once all clients together hold more than kHeldMax, each gets only kUnansweredMin.
+constexpr std::size_t kHeldMax = std::size_t{64} << 20;
+constexpr std::size_t kUnansweredMax = std::size_t{16} << 20;
+constexpr std::size_t kUnansweredMin = std::size_t{1} << 20;
+constexpr std::uint64_t kHandshakeMax_ms = 30'000;
+constexpr std::uint64_t kAttemptMax_ms = 1000;
+constexpr std::uint64_t kAttemptEvery_ms = 100;
+constexpr std::uint64_t kLeaderlessMax_ms = 5000;
+// How long a deposed leader may stay silent while a write depends on its answer: one that may be hung, and one that has
+// announced a transfer or has begun to refuse requests.
+constexpr std::uint64_t kSilenceOfHung_ms = 500;
+constexpr std::uint64_t kSilenceOfLive_ms = 5000;
+constexpr std::uint32_t kHopsMax = 3;  // nodes may redirect to each other for a while
+
+}  // namespace
+
+ProxyClient::ProxyClient(net::UniqueStream socket, bool local, Upstream& upstream, ReadPool& pool,
+                         std::unique_ptr<net::tls::Codec> codec)
+    : upstream_(upstream),
+      pool_(pool),
+      conversation_(local, codec != nullptr),
+      client_(std::move(socket), *this, upstream.scratch, std::move(codec)) {
+  now_ms_ = began_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
+  connect(upstream_.leader ? upstream_.leader->address : "");
+  unsettle();
+}
+
+void ProxyClient::begin_with(std::string_view input, bool hung_up) {
+  came(client_, input);
+  if (hung_up) ended(client_);
+}
+
+// ---- Socket events
+
+void ProxyClient::came(Stream& stream, std::string_view bytes) {
+  unsettle();
+  if (done_) return;
+  conversation_.set_time(uv_now(upstream_.loop));
+  try {
+    &stream == &client_ ? conversation_.from_client(bytes) : conversation_.from_leader(bytes);
+  } catch (const std::exception& error) {
+    return give_up(error.what());
+  }
+  if (&stream != &client_) trusted_ms_ = uv_now(upstream_.loop);
+  if (&stream == &client_ ? !takes_requests() : conversation_.unread()) stream.read(false);
+}
+
+void ProxyClient::ended(Stream& stream) {
+  (&stream == &client_ ? client_ended_ : leader_gone_) = true;
+  unsettle();
+}
+
+void ProxyClient::failed(Stream& stream) {
+  if (&stream == &client_) client_gone_ = true;
+  ended(stream);
+}
+
+void ProxyClient::written(Stream&) {
+  unsettle();
+}
+
+void ProxyClient::reads_returned() {
+  reads_returned_ = true;
+  unsettle();
+}
+
+void ProxyClient::unsettle() {
+  if (!std::exchange(unsettled_, true)) upstream_.unsettled.push_back(this);
+}
+
+// An exception while handling one client's data closes that client and does not end the process.
+void ProxyClient::give_up(std::string_view why) {
+  say::warning("Closing a client of the proxy port: {}", why);
+  done_ = true;
+}
+
+// ---- Acting on the events
+
+void ProxyClient::settle() noexcept {
+  unsettled_ = false;
+  if (done_) return;
+  conversation_.set_time(uv_now(upstream_.loop));
+  try {
+    if (std::exchange(reads_returned_, false)) conversation_.send_requests();
+    if (client_ended_ && !conversation_.hung_up()) conversation_.hang_up();
+    follow_leader();
+    exchange();
+    done_ = conversation_.over() && (client_gone_ || (conversation_.to_client().empty() && !client_.writing()));
+  } catch (const std::exception& error) {
+    give_up(error.what());
+  }
+}
+
+void ProxyClient::follow_leader() {
+  if (std::exchange(leader_gone_, false) && !conversation_.wants_another()) conversation_.closed();
+  if (conversation_.open()) hops_ = 0;
+  if (conversation_.over()) leader_.reset();
+  if (!conversation_.wants_another() || leader_ == nullptr) return;
+  leader_.reset();
+  // A node that refused and names no leader is asked again a little later.
+  const bool knows_none = conversation_.leader().empty() && dial_.leader().empty();
+  if (!knows_none && ++hops_ <= kHopsMax) connect(conversation_.leader());
+}
+
+void ProxyClient::exchange() {
+  pool_.offer(conversation_, dial_.leader(), [this] { reads_returned(); });
+  if (leader_ != nullptr) leader_->write(conversation_.to_leader());
+  exchange_with_client();
+  if (leader_ != nullptr && !leader_gone_) leader_->read(!conversation_.unread());
+  if (leader_ != nullptr && !leader_gone_ && conversation_.sent_all()) leader_->finish();
+  ensure(upstream_.held >= held_, "the sum of held bytes includes this client's share");
+  upstream_.held += conversation_.held() - held_;
+  held_ = conversation_.held();
+}
+
+// Complete requests from a client that has disconnected still run, as they do on the main port.
+void ProxyClient::exchange_with_client() {
+  if (client_gone_) return conversation_.to_client().clear();
+  client_.write(conversation_.to_client());
+  client_.read(takes_requests());
+}
+
+bool ProxyClient::takes_requests() const {
+  const std::size_t unanswered_max = upstream_.held > kHeldMax ? kUnansweredMin : kUnansweredMax;
+  return !client_ended_ && !conversation_.over() && !conversation_.full(unanswered_max);
+}
+
+void ProxyClient::connect(const std::string& leader) {
+  attempt_ms_ = now_ms_;
+  dial_.start(leader);  // if that fails, `advance` tries again
+}
+
+void ProxyClient::connected(std::unique_ptr<Stream> stream) {
+  ensure(leader_ == nullptr, "a client has one connection to a node at a time");
+  leader_ = std::move(stream);
+  trusted_ms_ = uv_now(upstream_.loop);
+  conversation_.set_time(trusted_ms_);
+  conversation_.connected();
+  unsettle();
+}
+
+void ProxyClient::advance(std::uint64_t now_ms) {
+  const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
+  unsettle();
+  if (client_.shaking_hands() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
+  if (done_ || conversation_.over()) return;
+  conversation_.set_time(now_ms);
+  conversation_.show_life();
+  // A leader that is busy with a long command answers the greeting late. That does not count as time without a leader.
+  if (leader_ != nullptr && upstream_.leader && upstream_.leader->is_at(dial_.leader())) leaderless_ms_ += elapsed_ms;
+  if (leader_ != nullptr && !conversation_.wants_another()) watch_leader();
+  const bool late = dial_.under_way() && now_ms > attempt_ms_ + kAttemptMax_ms;
+  if (leader_ == nullptr && (late || (!dial_.under_way() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
+    hops_ = 0;
+    connect("");
+  }
+  if (conversation_.open()) leaderless_ms_ = now_ms;
+  if (now_ms > leaderless_ms_ + kLeaderlessMax_ms) conversation_.give_up("Nobody leads the cluster");
+}
+
+// A leader that hangs keeps its connections open, so the proxy's own node has to tell when it has been replaced. That
+// node may lag, and so only a later term counts.
+void ProxyClient::watch_leader() {
+  const std::optional<KnownLeader>& known = upstream_.leader;
+  const bool replaced = known && known->term > conversation_.term() && !known->is_at(dial_.leader());
+  // A replication stream continues from a follower, and its reader has a timeout of its own.
+  if ((!replaced && !conversation_.settling()) || conversation_.streams() || conversation_.unread()) {
+    trusted_ms_ = now_ms_;
+    return;
+  }
+  const bool alive = conversation_.transferring() || conversation_.settling();
+  const std::uint64_t patience_ms = alive ? kSilenceOfLive_ms : conversation_.can_move() ? 0 : kSilenceOfHung_ms;
+  if (now_ms_ > trusted_ms_ + patience_ms) conversation_.lost();
+}
+
+}  // namespace redraft::proxy

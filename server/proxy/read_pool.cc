@@ -1,0 +1,86 @@
+#include "server/proxy/read_pool.h"
+
+#include <algorithm>
+#include <exception>
+#include <utility>
+
+#include "server/proxy/shared_reads.h"
+
+namespace redraft::proxy {
+namespace {
+
+constexpr std::size_t kCrowd = 8;  // clients that must read in one event loop iteration before reads are multiplexed
+constexpr std::size_t kConnectionsMax = 8;
+constexpr std::uint64_t kSilenceMax_ms = 500;
+
+}  // namespace
+
+class ReadPool::Connection final : public Stream::Owner {
+ public:
+  Connection(const Upstream& upstream, const Conversation& first, const std::string& leader)
+      : loop_(upstream.loop),
+        opening_(first.opening().request),
+        reads_(first),
+        dial_(upstream, *this, [this](std::unique_ptr<Stream> stream) { stream_ = std::move(stream); }) {
+    dial_.start(leader);
+  }
+
+  [[nodiscard]] bool suits(const Conversation& conversation, const std::string& leader) const {
+    return dial_.leader() == leader && opening_ == conversation.opening().request;
+  }
+  [[nodiscard]] SharedReads& reads() { return reads_; }
+  [[nodiscard]] bool silent() const { return uv_now(loop_) > heard_ms_ + kSilenceMax_ms; }
+
+  void flush() {
+    if (reads_.over()) stream_.reset();
+    if (stream_ == nullptr) return;
+    stream_->write(reads_.to_leader());
+    stream_->read(true);
+  }
+
+ private:
+  void came(Stream&, std::string_view bytes) override {
+    heard_ms_ = uv_now(loop_);
+    try {
+      reads_.from_leader(bytes);
+    } catch (const std::exception&) {  // out of memory; each client retries on its own connection
+      reads_.end();
+    }
+  }
+  void ended(Stream&) override { reads_.end(); }
+  void failed(Stream&) override { reads_.end(); }
+  void written(Stream&) override {}
+
+  uv_loop_t* loop_;
+  std::uint64_t heard_ms_ = uv_now(loop_);
+  std::string opening_;
+  SharedReads reads_;
+  std::unique_ptr<Stream> stream_;
+  Dial dial_;
+};
+
+ReadPool::ReadPool(const Upstream& upstream) : upstream_(upstream) {}
+
+ReadPool::~ReadPool() = default;
+
+void ReadPool::offer(Conversation& conversation, const std::string& leader, std::function<void()> done) {
+  const bool crowd = upstream_.unsettled.size() >= kCrowd;
+  if ((!crowd && connections_.empty()) || !conversation.may_lend()) return;
+  const auto found = std::ranges::find_if(connections_, [&](auto& one) { return one->suits(conversation, leader); });
+  if (found != connections_.end()) {
+    SharedReads& reads = (*found)->reads();
+    if (reads.has_room() && (crowd || reads.busy())) reads.borrow(conversation, std::move(done));
+  } else if (crowd && connections_.size() < kConnectionsMax) {
+    connections_.push_back(std::make_unique<Connection>(upstream_, conversation, leader));
+  }
+}
+
+void ReadPool::flush() {
+  for (const auto& connection : connections_) connection->flush();
+}
+
+void ReadPool::advance() {
+  std::erase_if(connections_, [](const auto& connection) { return connection->silent(); });
+}
+
+}  // namespace redraft::proxy

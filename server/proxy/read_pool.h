@@ -1,0 +1,36 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/proxy/conversation.h"
+#include "server/proxy/upstream.h"
+
+namespace redraft::proxy {
+
+// Owns the sockets of the port's SharedReads. There is one per leader, user and database, opened when many clients read
+// at the same time.
+class ReadPool {
+ public:
+  explicit ReadPool(const Upstream& upstream);
+  ~ReadPool();
+
+  // Takes over the reads of a conversation with this leader, if multiplexing them is worthwhile. `done` is as in
+  // SharedReads::borrow.
+  void offer(Conversation& conversation, const std::string& leader, std::function<void()> done);
+  // Sends the collected reads. Call it at the end of each event loop iteration.
+  void flush();
+  // Closes the connections that have received nothing for a while, whether idle, stuck or failed. Call it ten times a
+  // second.
+  void advance();
+
+ private:
+  class Connection;
+
+  const Upstream& upstream_;
+  std::vector<std::unique_ptr<Connection>> connections_;
+};
+
+}  // namespace redraft::proxy

@@ -1,0 +1,47 @@
+#pragma once
+
+#include <cstddef>
+#include <string_view>
+#include <vector>
+
+#include "server/commands/command.h"
+#include "server/proxy/connection_state.h"
+
+namespace redraft::proxy {
+
+// Follows the reply to one request at a time: applies the request to the connection's state, finds the end of the
+// reply, and decides which parts the client gets under CLIENT REPLY. A reply has several parts if it confirms several
+// subscriptions, or if it is that of an EXEC that changes the state. Then the array's header is the first part.
+class ReplyMatcher {
+ public:
+  struct Verdict {
+    bool shown = true;    // the client gets this part
+    bool failed = false;  // the request, or one of its queued commands, has not had its usual effect on the state
+  };
+
+  // Whether the reply to that request has to be split with ReplyScanner::split_next_array.
+  [[nodiscard]] static bool splits(const ConnectionState& state, const commands::Command& command) {
+    return command.id == commands::CommandId::kExec && state.transaction_changes_state();
+  }
+
+  // Takes the next part of the reply, or the beginning of a long part. `request` is the request as the client sent it.
+  [[nodiscard]] Verdict take(ConnectionState& state, const commands::Command& command, std::string_view request,
+                             std::string_view part);
+  // More parts of the same reply follow, with no push message between them.
+  [[nodiscard]] bool incomplete() const { return confirmations_left_ > 0 || position_ < elements_; }
+
+ private:
+  [[nodiscard]] Verdict take_first(ConnectionState& state, const commands::Command& command, std::string_view request,
+                                   std::string_view part);
+  [[nodiscard]] Verdict take_element(ConnectionState& state, std::string_view part);
+  [[nodiscard]] Verdict run(ConnectionState& state, const commands::Command& command,
+                            ConnectionState::Arguments arguments);
+
+  std::size_t confirmations_left_ = 0;
+  // The EXEC that is being answered.
+  std::size_t elements_ = 0;
+  std::size_t position_ = 0;
+  std::vector<ConnectionState::Change> changes_;  // those still to come, the next one last
+};
+
+}  // namespace redraft::proxy

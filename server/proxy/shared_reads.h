@@ -1,0 +1,60 @@
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "server/proxy/conversation.h"
+#include "server/proxy/reply_scanner.h"
+
+namespace redraft::proxy {
+
+// One connection to the leader that multiplexes the short reads of many clients, so that all reads of an event loop
+// iteration cost one write and one read system call (docs/internals/decisions/0018-proxy-connections.md). Like a
+// Conversation, it only consumes and produces bytes. It recovers from no error: it ends, and the reads use their
+// clients' own connections.
+class SharedReads {
+ public:
+  // Serves the conversations that have the same `opening` as `first`.
+  explicit SharedReads(const Conversation& first);
+  ~SharedReads() { end(); }
+  SharedReads(const SharedReads&) = delete;
+  SharedReads& operator=(const SharedReads&) = delete;
+
+  // Returns true if the connection has logged in and does not have too many reads in flight.
+  [[nodiscard]] bool has_room() const { return !over_ && opening_ == 0 && loans_.size() < kLoansMax; }
+  // Sends the reads of a conversation that `may_lend`. `done` is called when they are answered or given back.
+  void borrow(Conversation& conversation, std::function<void()> done);
+  // Discards the outstanding replies for this conversation.
+  void forget(const Conversation& conversation);
+
+  void from_leader(std::string_view bytes);
+  [[nodiscard]] std::string& to_leader() { return to_leader_; }
+  [[nodiscard]] bool busy() const { return !loans_.empty(); }
+
+  // Ends the connection and returns the unanswered reads to their conversations.
+  void end();
+  [[nodiscard]] bool over() const { return over_; }
+
+ private:
+  struct Loan {
+    Conversation* conversation;  // nullptr after `forget`
+    std::size_t replies;         // replies still expected
+    std::function<void()> done;
+  };
+
+  static constexpr std::size_t kLoansMax = 256;
+
+  void take(std::string_view reply);
+
+  std::size_t opening_;  // replies to the login that must arrive before any read is sent
+  std::deque<Loan> loans_;
+  ReplyScanner scanner_;
+  std::string partial_;
+  std::string to_leader_;
+  bool over_ = false;
+};
+
+}  // namespace redraft::proxy

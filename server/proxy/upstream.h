@@ -1,0 +1,67 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "server/net/connector.h"
+#include "server/net/shared_settings.h"
+#include "server/proxy/stream.h"
+
+namespace redraft::proxy {
+
+class ProxyClient;
+
+// The leader according to this process's node.
+struct KnownLeader {
+  std::uint64_t term = 0;
+  bool is_own_node = false;
+  std::string address;  // host:port, as redirects name it
+
+  // Whether a connection that Dial made to `dialled` leads to this node.
+  [[nodiscard]] bool is_at(const std::string& dialled) const {
+    return dialled.empty() ? is_own_node : dialled == address;
+  }
+};
+
+// The state needed to connect to leaders. It is shared by all clients of a port and outlives them.
+struct Upstream {
+  uv_loop_t* loop;
+  std::span<char> scratch;
+  std::string node;                   // this node's own socket for proxied clients (net::Listener::own_threads)
+  std::size_t held = 0;               // bytes buffered by all clients
+  std::optional<KnownLeader> leader;  // unset while this node knows no leader
+  const net::SharedSettings& settings;
+  std::vector<ProxyClient*> unsettled = {};  // clients that had events in this event loop iteration
+};
+
+// Makes connections to a leader, one at a time.
+class Dial {
+ public:
+  // Called when a connection is established, possibly before `start` returns. It is not called when an attempt fails.
+  using Connected = std::function<void(std::unique_ptr<Stream>)>;
+
+  Dial(const Upstream& upstream, Stream::Owner& owner, Connected connected)
+      : upstream_(upstream), owner_(owner), connected_(std::move(connected)) {}
+
+  // Connects to host:port, or to this node if `leader` is empty. Cancels the previous attempt.
+  void start(const std::string& leader);
+  [[nodiscard]] bool under_way() const { return attempt_.has_value(); }
+  // Returns the address of the last attempt.
+  [[nodiscard]] const std::string& leader() const { return leader_; }
+
+ private:
+  void finish(int status, net::UniqueStream socket);
+
+  const Upstream& upstream_;
+  Stream::Owner& owner_;
+  Connected connected_;
+  std::string leader_;
+  std::optional<net::Connector> attempt_;
+};
+
+}  // namespace redraft::proxy

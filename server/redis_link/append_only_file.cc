@@ -1,0 +1,213 @@
+#include "server/redis_link/append_only_file.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <optional>
+#include <utility>
+
+#include "base/check.h"
+#include "base/random.h"
+#include "resp/number.h"
+#include "resp/parser.h"
+#include "resp/writer.h"
+#include "server/commands/command.h"
+#include "server/commands/letter_case.h"
+#include "server/commands/rdb/values.h"
+#include "server/redis_link/dump_request.h"
+
+namespace redraft::net {
+namespace {
+
+constexpr std::size_t kHeldMin = 64;
+
+std::uint64_t wall_ms() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
+}
+
+// Whether a line of `bytes`, other than the first, looks like the start of a command: "*<count>\r\n$".
+bool has_later_command(std::string_view bytes) {
+  constexpr std::string_view kStart = "\r\n*";
+  for (std::size_t at = bytes.find(kStart); at != std::string_view::npos; at = bytes.find(kStart, at + 1)) {
+    const std::size_t end = bytes.find_first_not_of("0123456789", at + kStart.size());
+    if (end != std::string_view::npos && bytes.substr(end).starts_with("\r\n$")) return true;
+  }
+  return false;
+}
+
+// Checks that `tail`, the bytes from `place` on that are no whole command, is a torn write and not corruption.
+Status check_torn_tail(std::string_view tail, const std::string& place) {
+  // The parser waits for a CR that never comes, so such a file would pass for one command that is cut off.
+  if (const std::size_t end = tail.find('\n'); end != std::string_view::npos && !tail.substr(0, end).ends_with('\r')) {
+    return Error{ErrorCode::kInvalid,
+                 "the line at byte " + place + " ends with LF instead of CRLF: was the file converted as text?"};
+  }
+  if ((tail.starts_with('*') || tail.starts_with('#')) && !has_later_command(tail)) return Done{};
+  return Error{ErrorCode::kInvalid, "the file is corrupt at byte " + place +
+                                        ". `redis-check-aof --fix` cuts it there, and all later commands are lost"};
+}
+
+}  // namespace
+
+AppendOnlyFile::AppendOnlyFile(std::uint32_t databases_max)
+    : store_({.databases = databases_max}), clock_ms_(wall_ms()) {
+  // Disable expiry, so that keys expire only when the file says so. Later commands may depend on keys that have expired
+  // by now.
+  store_.set_setting(store::Store::kSource, "file 0");
+}
+
+Status AppendOnlyFile::load(RdbFile& dump) {
+  if (dump.databases() > store_.database_count()) return Error{ErrorCode::kInvalid, "it needs too many databases"};
+  databases_ = std::max(databases_, dump.databases());
+  for (;;) {
+    const Result<RdbItem> item = dump.next();
+    if (!item) return item.error();
+    if (item->kind == RdbItem::Kind::kEnd) break;
+    if (item->kind == RdbItem::Kind::kLeftOut) {
+      held_.push_back({*item, std::string(item->key), {}});
+      continue;
+    }
+    db_ = static_cast<std::uint32_t>(item->db);
+    run_request(request_for(*item));
+  }
+  db_ = 0;
+  return Done{};
+}
+
+Status AppendOnlyFile::replay(std::string_view commands, bool last) {
+  const std::size_t size = commands.size();
+  auto parser = resp::RequestParser::without_limits();
+  for (;;) {
+    const auto outcome = parser.parse(commands);
+    const std::string_view request = commands.substr(0, parser.consumed());
+    commands.remove_prefix(request.size());
+    if (outcome == resp::RequestParser::Outcome::kRequest) {
+      take(parser.arguments(), request);
+      continue;
+    }
+    const std::string place = std::to_string(size - commands.size());
+    if (outcome == resp::RequestParser::Outcome::kError) {
+      return Error{ErrorCode::kInvalid, "the commands make no sense near byte " + place};
+    }
+    if (commands.empty() && !in_transaction_) return Done{};
+    if (Status torn = commands.empty() ? Status(Done{}) : check_torn_tail(commands, place); !torn) return torn;
+    const std::string what = commands.empty() ? "transaction" : "command";
+    if (!last) return Error{ErrorCode::kInvalid, "a " + what + " is cut off at byte " + place};
+    std::fprintf(stderr, "the last %s is cut off at byte %s and left out, as Redis does\n", what.c_str(),
+                 place.c_str());
+    in_transaction_ = false;
+    queued_.clear();
+    return Done{};
+  }
+}
+
+void AppendOnlyFile::take(Words words, std::string_view request) {
+  const auto is = [&](std::string_view name) { return commands::equals_ignoring_case(words[0], name); };
+  if (words[0].starts_with("#")) return;  // a timestamp annotation
+  if (is("multi")) {
+    in_transaction_ = true;
+  } else if (is("exec")) {
+    in_transaction_ = false;
+    for (const std::string_view queued : std::exchange(queued_, {})) run_request(queued);
+  } else if (in_transaction_) {
+    queued_.push_back(request);
+  } else {
+    run(words);
+  }
+}
+
+void AppendOnlyFile::run_request(std::string_view request) {
+  auto parser = resp::RequestParser::without_limits();
+  ensure(parser.parse(request) == resp::RequestParser::Outcome::kRequest, "a request that is run later is whole");
+  run(parser.arguments());
+}
+
+void AppendOnlyFile::run(Words words) {
+  if (holds_no_data(words)) return;
+  const commands::Command* command = commands::find_command(words);
+  if (command != nullptr && command->id == commands::CommandId::kSelect && words.size() == 2) {
+    const std::uint64_t db = resp::parse_uint64(words[1]).value_or(store_.database_count());
+    databases_ = std::max({databases_, db, db + 1});  // db + 1 may wrap
+    db_ = static_cast<std::uint32_t>(std::min<std::uint64_t>(db, store_.database_count() - 1));
+    return;
+  }
+  if (command == nullptr || command->is_container) {
+    return leave_out(words, "the command " + std::string(words[0]) + " is unknown here");
+  }
+  if (!commands::arity_fits(*command, words.size())) return leave_out(words, "its arguments are too few or too many");
+  if (command->handler == nullptr) return;  // PUBLISH and the like
+  std::string output;
+  resp::Writer reply(output, resp::Writer::Protocol::kResp2);
+  store_.begin_entry(++index_, clock_ms_);
+  Random random(index_);
+  commands::Context context{store_, *this, *this, reply, random};
+  context.command = command;
+  context.arguments = words;
+  context.db = db_;
+  context.clock_ms = clock_ms_;
+  context.index = index_;
+  context.applying = true;
+  context.may_block = false;
+  context.from_source = true;
+  commands::execute(context);
+  ensure(!context.blocked, "no command of an append-only file blocks");
+  store_.free_some(kHeldMin);
+  if (output.starts_with("-")) leave_out(words, output.substr(1, output.find('\r') - 1));
+}
+
+void AppendOnlyFile::leave_out(Words words, const std::string& why) {
+  Held held;
+  held.item.kind = RdbItem::Kind::kLeftOut;
+  held.item.reason = why;
+  rdb::put_string(held.key, words.size() > 1 ? words[1] : words[0]);
+  held_.push_back(std::move(held));
+}
+
+void AppendOnlyFile::replayed() {
+  ensure(queued_.empty() && !in_transaction_, "every transaction has run or was reported as cut off");
+  for (std::uint32_t db = 0; db < store_.database_count(); ++db) {
+    size_ += store_.counts(db).keys;
+    // MOVE, COPY and SWAPDB fill databases that were never selected.
+    if (store_.counts(db).keys > 0) databases_ = std::max<std::uint64_t>(databases_, db + 1);
+  }
+  for (const auto& [name, library] : store_.scripts().libraries()) {
+    Held held;
+    held.item.kind = RdbItem::Kind::kFunctions;
+    rdb::put_string(held.value, library.code);
+    held_.push_back(std::move(held));
+  }
+}
+
+void AppendOnlyFile::hold(std::uint32_t db, const store::Key& key) {
+  Held& held = held_.emplace_back();
+  held.item.kind = RdbItem::Kind::kKey;
+  held.item.db = db;
+  held.item.deadline_ms = key.has_deadline() ? key.deadline_ms() : 0;
+  rdb::put_string(held.key, key.name());
+  std::ignore = rdb::save_value(store_, key, held.value, *this);
+  held.item.type = static_cast<std::uint8_t>(held.value.front());
+  held.value.erase(0, 1);
+}
+
+Result<RdbItem> AppendOnlyFile::next() {
+  if (std::exchange(given_, false)) held_.pop_front();
+  while (held_.empty() && walked_db_ < store_.database_count()) {
+    if (store_.counts(walked_db_).keys != 0) {  // scanning an empty database would visit every slot
+      cursor_ = store_.scan(walked_db_, cursor_, 1, [&](const store::Key& key) { hold(walked_db_, key); });
+    }
+    if (cursor_ == 0) ++walked_db_;
+  }
+  if (held_.empty()) {
+    ensure(position_ == size_, "each key of the replayed file is returned exactly once");
+    return RdbItem{};
+  }
+  given_ = true;
+  Held& held = held_.front();
+  if (held.item.kind == RdbItem::Kind::kKey) ++position_;
+  held.item.key = held.key;
+  held.item.value = held.value;
+  return held.item;
+}
+
+}  // namespace redraft::net

@@ -1,0 +1,19 @@
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "server/redis_link/rdb_file.h"
+
+namespace redraft::net {
+
+// Returns the client command that imports an item of an RDB file: RESTORE or FUNCTION LOAD. It is idempotent.
+[[nodiscard]] std::string request_for(const RdbItem& item);
+// Returns a key's value in the format of DUMP.
+[[nodiscard]] std::string payload_of(const RdbItem& item);
+// Whether a command of the source can be skipped. XIDMPRECORD restores the ids that XADD IDMP has seen recently, which
+// are not taken from a dump either.
+[[nodiscard]] bool holds_no_data(std::span<const std::string_view> words);
+
+}  // namespace redraft::net

@@ -1,0 +1,123 @@
+#include "server/redis_link/follower.h"
+
+#include <poll.h>
+#include <pthread.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "resp/number.h"
+#include "server/net/say.h"
+
+namespace redraft::net {
+namespace {
+
+constexpr int kPause_ms = 1000;
+
+}  // namespace
+
+Follower::Follower(const SharedSettings& settings)
+    : settings_(settings), interrupt_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+
+Follower::~Follower() {
+  {
+    const std::lock_guard lock(mutex_);
+    ends_ = true;
+    eventfd_write(interrupt_, 1);
+  }
+  if (thread_.joinable()) thread_.join();
+  close(interrupt_);
+}
+
+void Follower::start(const Source& source) {
+  Replication::Options options;
+  options.node_door = source.internal_socket;
+  options.databases = source.databases;
+  options.source.address = {source.host, source.port};
+  options.source.user = source.user;
+  options.source.password = source.password;
+  options.source.directory = source.directory;
+  options.source.by_tls = source.by_tls;
+  follow(std::move(options));
+}
+
+void Follower::follow(std::optional<Replication::Options> options) {
+  if (!options && !thread_.joinable()) return;
+  {
+    const std::lock_guard lock(mutex_);
+    if (view_.syncing) say::warning("REPLICAOF: stopped during a full resync: none of the dump's keys are kept");
+    options_ = std::move(options);
+    view_ = {};
+    if (options_) view_.host = options_->source.address.host;
+    eventfd_write(interrupt_, 1);
+  }
+  if (thread_.joinable()) return;
+  thread_ = std::thread([this] { run(); });
+  pthread_setname_np(thread_.native_handle(), "replicaof");
+}
+
+void Follower::run() {
+  for (;;) {
+    std::optional<Replication::Options> options = take_order();
+    if (options && options->source.by_tls) {
+      options->source.tls = settings_.get().tls;
+      if (options->source.tls == nullptr) options.reset();  // CONFIG SET has turned TLS off, and new options follow
+    }
+    if (options) {
+      replicate(*options);
+    } else {
+      std::ignore = interrupted(-1);
+    }
+    const std::lock_guard lock(mutex_);
+    if (ends_) return;
+  }
+}
+
+std::optional<Replication::Options> Follower::take_order() {
+  const std::lock_guard lock(mutex_);
+  eventfd_t orders = 0;
+  if (!ends_) eventfd_read(interrupt_, &orders);
+  return options_;
+}
+
+bool Follower::interrupted(int time_ms) const {
+  pollfd polled{interrupt_, POLLIN, 0};
+  return poll(&polled, 1, time_ms) > 0;
+}
+
+void Follower::replicate(const Replication::Options& options) {
+  Replication replication(options, interrupt_, [&](const replica::local::SourceView& view) { report(options, view); });
+  const std::string why = replication.run().message;
+  if (interrupted(0)) return;
+  const std::string sentence = options.source.address.host + ":" + options.source.address.port + ": " + why;
+  if (std::exchange(last_trouble_, sentence) != sentence) {
+    say::warning("REPLICAOF: no connection to {}; trying again", sentence);
+  }
+  replica::local::SourceView down = view();
+  down.up = down.syncing = false;
+  down.trouble = why;
+  report(options, down);
+  std::ignore = interrupted(kPause_ms);
+}
+
+// A connection may keep running briefly after the options have changed. Its reports are ignored.
+void Follower::report(const Replication::Options& options, replica::local::SourceView view) {
+  view.host = options.source.address.host;
+  view.port = static_cast<std::uint16_t>(resp::parse_uint64(options.source.address.port).value_or(0));
+  const std::lock_guard lock(mutex_);
+  if (interrupted(0)) return;
+  view.down_monotonic_s = view.up ? 0 : (view_.down_monotonic_s != 0 ? view_.down_monotonic_s : monotonic_s());
+  view_ = std::move(view);
+}
+
+replica::local::SourceView Follower::view() const {
+  const std::lock_guard lock(mutex_);
+  return view_;
+}
+
+}  // namespace redraft::net

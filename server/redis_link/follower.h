@@ -1,0 +1,48 @@
+#pragma once
+
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "server/net/shared_settings.h"
+#include "server/net/source_link.h"
+#include "server/redis_link/replication.h"
+
+namespace redraft::net {
+
+// Runs the replication link of REPLICAOF on its own thread, which talks to the node as a client. The link reconnects
+// whenever it ends. Only the shutdown of the process waits for that thread.
+class Follower final : public SourceLink {
+ public:
+  // `settings` outlives this object.
+  explicit Follower(const SharedSettings& settings);
+  ~Follower() override;
+  Follower(const Follower&) = delete;
+  Follower& operator=(const Follower&) = delete;
+
+  void start(const Source& source) override;
+  void stop() override { follow({}); }
+  [[nodiscard]] replica::local::SourceView view() const override;
+
+ private:
+  // Replaces the current source. nullopt stops replicating.
+  void follow(std::optional<Replication::Options> options);
+  void run();
+  [[nodiscard]] std::optional<Replication::Options> take_order();
+  [[nodiscard]] bool interrupted(int time_ms) const;
+  void replicate(const Replication::Options& options);
+  void report(const Replication::Options& options, replica::local::SourceView view);
+
+  const SharedSettings& settings_;
+  int interrupt_;  // an eventfd that is readable when the options have changed
+  std::thread thread_;
+  std::string last_trouble_;  // the last error, which is logged only once
+
+  mutable std::mutex mutex_;  // guards the members below
+  std::optional<Replication::Options> options_;
+  bool ends_ = false;
+  replica::local::SourceView view_;
+};
+
+}  // namespace redraft::net

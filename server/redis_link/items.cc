@@ -1,0 +1,89 @@
+#include "server/redis_link/items.h"
+
+#include <filesystem>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "server/redis_link/append_only_file.h"
+#include "server/redis_link/manifest.h"
+#include "server/redis_link/mapped_file.h"
+
+namespace redraft::net {
+namespace {
+
+class Dump final : public Items {
+ public:
+  Dump(MappedFile file, const RdbFile& items) : file_(std::move(file)), items_(items) {}
+  Result<RdbItem> next() override { return items_.next(); }
+  std::uint64_t position() const override { return items_.position(); }
+  std::uint64_t size() const override { return file_.bytes().size(); }
+  std::uint64_t databases() const override { return items_.databases(); }
+  std::uint64_t bytes() const override { return size(); }
+
+ private:
+  MappedFile file_;
+  RdbFile items_;
+};
+
+bool is_log(std::string_view bytes) {
+  return bytes.starts_with("*") || bytes.starts_with("#");
+}
+
+// A dump may be followed by padding, or by the 40 hex digits that end a diskless transfer (`redis-cli --rdb -`).
+// Anything else may be data: a second dump, or commands whose first byte is corrupt.
+bool is_padding(std::string_view bytes) {
+  constexpr std::size_t kMarkSize = 40;
+  constexpr std::string_view kBlanks(" \t\r\n\0", 5);
+  if (bytes.find_first_not_of(kBlanks) == std::string_view::npos) return true;
+  return bytes.size() <= kMarkSize && bytes.find_first_of("$\xff") == std::string_view::npos;
+}
+
+bool is_empty_file(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::file_size(path, ignored) == 0;
+}
+
+Error about(const std::string& path, const Error& error) {
+  return {error.code, path + ": " + error.message};
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Items>> open_items(const std::string& path) {
+  const bool has_manifest = names_manifest(path);
+  const Result<std::vector<std::string>> names = has_manifest ? files_in_manifest(path) : std::vector{path};
+  if (!names) return names.error();
+  auto log = std::make_unique<AppendOnlyFile>();
+  for (const std::string& name : *names) {
+    const bool last = &name == &names->back();
+    if (has_manifest && is_empty_file(name)) continue;
+    Result<MappedFile> file = MappedFile::open(name);
+    if (!file) return file.error();
+    std::string_view commands = file->bytes();
+    if (!is_log(commands)) {
+      Result<RdbFile> dump = RdbFile::check(commands);
+      if (!dump) return about(name, dump.error());
+      commands = dump->behind();
+      if (!is_log(commands) && !is_padding(commands)) {
+        return about(name, {ErrorCode::kInvalid, "the dump is followed by " + std::to_string(commands.size()) +
+                                                     " bytes that are not commands"});
+      }
+      if (names->size() == 1 && !is_log(commands)) {
+        return std::unique_ptr<Items>(std::make_unique<Dump>(std::move(*file), *dump));
+      }
+      if (Status loaded = log->load(*dump); !loaded) return about(name, loaded.error());
+      if (!is_log(commands)) continue;
+    }
+    if (Status replayed = log->replay(commands, last); !replayed) return about(name, replayed.error());
+  }
+  log->replayed();
+  if (log->databases() > AppendOnlyFile::kDatabasesMax) {
+    return about(path, {ErrorCode::kInvalid, "an append-only file may use only the first " +
+                                                 std::to_string(AppendOnlyFile::kDatabasesMax) +
+                                                 " databases: import a dump instead"});
+  }
+  return std::unique_ptr<Items>(std::move(log));
+}
+
+}  // namespace redraft::net

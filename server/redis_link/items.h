@@ -1,0 +1,30 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "base/result.h"
+#include "server/redis_link/rdb_file.h"
+
+namespace redraft::net {
+
+// An iterator over the items to be imported.
+class Items {
+ public:
+  virtual ~Items() = default;
+  // Must not be called after it has returned kEnd. The item's views are valid until the next call.
+  [[nodiscard]] virtual Result<RdbItem> next() = 0;
+  // These return the progress so far and its total, in an arbitrary unit.
+  [[nodiscard]] virtual std::uint64_t position() const = 0;
+  [[nodiscard]] virtual std::uint64_t size() const = 0;
+  // These return the number of databases that the import needs, and its approximate size in bytes.
+  [[nodiscard]] virtual std::uint64_t databases() const = 0;
+  [[nodiscard]] virtual std::uint64_t bytes() const = 0;
+};
+
+// Opens an RDB file, an append-only file with or without an RDB preamble, or a directory of such files with a manifest.
+// The whole input is checked first. Errors are sentences for the operator.
+[[nodiscard]] Result<std::unique_ptr<Items>> open_items(const std::string& path);
+
+}  // namespace redraft::net

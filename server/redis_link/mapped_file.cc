@@ -1,0 +1,128 @@
+#include "server/redis_link/mapped_file.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <zlib.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <limits>
+#include <span>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "server/redis_link/spool.h"
+
+namespace redraft::net {
+namespace {
+
+constexpr std::size_t kPieceSize = std::size_t{1} << 20;
+
+Error unreadable(const std::string& path, int error) {
+  return {ErrorCode::kNotFound, "cannot read " + path + ": " + std::strerror(error)};
+}
+
+std::string temporary_directory() {
+  const char* named = std::getenv("TMPDIR");
+  return named != nullptr && *named != '\0' ? named : P_tmpdir;
+}
+
+// Copies everything from a pipe into an unnamed file and returns its file descriptor. On failure, returns -1 and sets
+// errno.
+int take_in(int pipe) {
+  const int file = open_nameless_file(temporary_directory());
+  if (file < 0) return -1;
+  std::vector<char> buffer(kPieceSize);
+  for (std::uint64_t size = 0;;) {
+    const ssize_t got = ::read(pipe, buffer.data(), buffer.size());
+    if (got == 0) return file;
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0 || !write_at(file, std::span(buffer).first(static_cast<std::size_t>(got)), size)) break;
+    size += static_cast<std::uint64_t>(got);
+  }
+  const int error = errno;
+  ::close(file);
+  errno = error;
+  return -1;
+}
+
+// Decompresses into `file`, continuing after the end of each gzip member, because gzip files may be concatenated.
+// Returns an error message, or an empty string on success.
+std::string unpack(std::string_view packed, int file) {
+  z_stream stream{};
+  if (inflateInit2(&stream, 15 + 16) != Z_OK) return "no memory to unpack it";
+  std::vector<char> buffer(kPieceSize);
+  std::string trouble;
+  std::uint64_t size = 0;
+  int result = Z_OK;
+  while (trouble.empty() && !(result == Z_STREAM_END && !packed.starts_with("\x1f\x8b"))) {
+    if (result == Z_STREAM_END) inflateReset(&stream);
+    stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(packed.data()));
+    stream.avail_in = static_cast<uInt>(std::min<std::size_t>(packed.size(), std::numeric_limits<uInt>::max()));
+    stream.next_out = reinterpret_cast<Bytef*>(buffer.data());
+    stream.avail_out = static_cast<uInt>(buffer.size());
+    const std::size_t offered = stream.avail_in;
+    result = inflate(&stream, Z_NO_FLUSH);
+    packed.remove_prefix(offered - stream.avail_in);
+    const std::size_t made = buffer.size() - stream.avail_out;
+    if (result == Z_BUF_ERROR || (result == Z_OK && packed.empty() && made == 0)) {
+      trouble = "it is cut off";
+    } else if (result != Z_OK && result != Z_STREAM_END) {
+      trouble = stream.msg == nullptr ? "it is damaged" : std::string("it is damaged: ") + stream.msg;
+    } else if (!write_at(file, std::span(buffer).first(made), size)) {
+      trouble = std::string("no room to unpack it (TMPDIR): ") + std::strerror(errno);
+    }
+    size += made;
+  }
+  inflateEnd(&stream);
+  return trouble;
+}
+
+}  // namespace
+
+Result<MappedFile> MappedFile::open(const std::string& path) {
+  int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  struct stat status = {};
+  if (file < 0 || fstat(file, &status) != 0) return unreadable(path, errno);
+  if (S_ISDIR(status.st_mode)) return ::close(file), unreadable(path, EISDIR);
+  if (!S_ISREG(status.st_mode)) {
+    const int pipe = std::exchange(file, take_in(file));
+    const int error = errno;
+    ::close(pipe);
+    if (file < 0) return unreadable(path, error);
+  }
+  Result<MappedFile> mapped = of(file, path);
+  if (!mapped || !mapped->bytes().starts_with("\x1f\x8b")) return mapped;
+  const int unpacked = open_nameless_file(temporary_directory());
+  if (unpacked < 0) return unreadable(path, errno);
+  if (const std::string trouble = unpack(mapped->bytes(), unpacked); !trouble.empty()) {
+    ::close(unpacked);
+    return Error{ErrorCode::kInvalid, path + " is packed by gzip, and " + trouble};
+  }
+  return of(unpacked, path);
+}
+
+Result<MappedFile> MappedFile::of(int file, const std::string& name) {
+  struct stat status = {};
+  if (fstat(file, &status) != 0) return ::close(file), unreadable(name, errno);
+  const auto size = static_cast<std::size_t>(status.st_size);
+  void* const data = size == 0 ? MAP_FAILED : mmap(nullptr, size, PROT_READ, MAP_PRIVATE, file, 0);
+  ::close(file);
+  if (size == 0) return Error{ErrorCode::kInvalid, name + " is empty"};
+  if (data == MAP_FAILED) return Error{ErrorCode::kIo, "cannot map " + name + " into memory"};
+  std::ignore = madvise(data, size, MADV_SEQUENTIAL);
+  return MappedFile(static_cast<const char*>(data), size);
+}
+
+MappedFile::~MappedFile() {
+  if (data_ != nullptr) munmap(const_cast<char*>(data_), size_);
+}
+
+}  // namespace redraft::net

@@ -1,0 +1,278 @@
+#include "server/redis_link/rdb_file.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "base/little_endian.h"
+#include "resp/number.h"
+#include "server/commands/rdb/crc64.h"
+#include "server/commands/rdb/skip.h"
+
+namespace redraft::net {
+namespace {
+
+constexpr std::size_t kHeaderSize = 9;
+constexpr std::size_t kChecksumSize = 8;
+constexpr std::int64_t kChecksumSince = 5;
+constexpr std::uint64_t kDatabaseNumberMax = 0x7fffffff;  // Redis keeps it in an int
+
+enum Opcode : std::uint8_t {
+  kKeyMetadata = 243,  // of modules; Valkey's files have slots there that were on their way to it
+  kSlotInfo = 244,
+  kFunction2 = 245,
+  kModuleAux = 247,
+  kIdle = 248,
+  kFrequency = 249,
+  kAux = 250,
+  kResizeDb = 251,
+  kDeadlineMs = 252,
+  kDeadline = 253,
+  kSelectDb = 254,
+  kEof = 255,
+};
+
+Error invalid(const std::string& message) {
+  return {ErrorCode::kInvalid, message};
+}
+
+// What people take for a dump, by how it begins: the program that unpacks it; empty for others.
+std::string_view unpacker(std::string_view bytes) {
+  if (bytes.starts_with("\x28\xb5\x2f\xfd")) return "zstd";
+  if (bytes.starts_with(std::string_view("\xfd\x37zXZ", 5))) return "xz";
+  if (bytes.starts_with("BZh")) return "bzip2";
+  return {};
+}
+
+// Nine letters of six bits, in front of ten bits of version.
+std::string module_name(std::uint64_t id) {
+  constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  std::string name;
+  for (int shift = 58; shift > 4; shift -= 6) name += kLetters[id >> shift & 63];
+  return name;
+}
+
+// Search modules save their index definitions beside the keys. Returns a sentence about those in `module_data`, or an
+// empty string if there are none.
+std::string describe_search_indexes(rdb::Reader module_data) {
+  const std::string module = module_name(module_data.length());
+  if (module == "Vk-Search") return "the module valkey-search has defined some";  // it saves nothing otherwise
+  if (module != "ft_index0") return {};
+  // RediSearch saves when it was called, then the number of indexes. Each of the two is preceded by its type.
+  for (int skipped = 0; skipped < 3; ++skipped) std::ignore = module_data.length();
+  const std::uint64_t count = module_data.length();
+  return module_data.ok() && count != 0 ? "the module RediSearch has defined " + std::to_string(count) : std::string();
+}
+
+// An item's 0 means no expiry. In a file it is a time in the past, like a negative one.
+std::uint64_t expiry_time(std::int64_t unix_ms) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(unix_ms, 1));
+}
+
+// An old fault of Redis left such keys, and Redis skips them.
+bool is_empty(std::uint8_t type, std::string_view value) {
+  switch (static_cast<rdb::ValueType>(type)) {
+    case rdb::ValueType::kList:
+    case rdb::ValueType::kSet:
+    case rdb::ValueType::kSortedSetText:
+    case rdb::ValueType::kHash:
+    case rdb::ValueType::kSortedSet:
+    case rdb::ValueType::kListQuicklist:
+    case rdb::ValueType::kListQuicklist2:
+      return value == std::string_view("\0", 1);
+    default:
+      return false;
+  }
+}
+
+}  // namespace
+
+std::string RdbItem::text(std::string_view raw) {
+  rdb::Reader reader(raw);
+  std::string scratch;
+  return std::string(reader.string(scratch));
+}
+
+Result<RdbFile> RdbFile::check(std::string_view bytes) {
+  if (const std::string_view program = unpacker(bytes); !program.empty()) {
+    return invalid("this is no RDB file, it is compressed: " + std::string(program) +
+                   " -dc FILE | redraft-server --import /dev/stdin HOST:PORT");
+  }
+  const bool valkey = bytes.starts_with("VALKEY");
+  const std::size_t magic = valkey ? 6 : 5;
+  const std::string_view number =
+      bytes.size() < kHeaderSize ? std::string_view() : bytes.substr(magic, kHeaderSize - magic);
+  const std::optional<std::uint64_t> version = resp::parse_uint64(number);
+  if ((!valkey && !bytes.starts_with("REDIS")) || !version) return invalid("this is no RDB file");
+  RdbFile file(bytes, kHeaderSize);
+  file.valkey_ = valkey;
+  const Status whole = file.survey();
+  const auto known = static_cast<std::int64_t>(*version);
+  if (!whole) {
+    // Damage is told as such, not as what it makes of the bytes behind it.
+    const std::string_view body = bytes.substr(0, bytes.size() - std::min(bytes.size(), kChecksumSize));
+    const bool intact =
+        known < kChecksumSince || load_little<std::uint64_t>(bytes.data() + body.size()) == rdb::crc64(0, body);
+    return intact || file.newer_ ? whole.error() : invalid("the RDB file is cut off or damaged: its checksum is wrong");
+  }
+  if (Status end = file.check_end(known); !end) return end.error();
+  RdbFile fresh(bytes, kHeaderSize);
+  fresh.valkey_ = valkey;
+  fresh.databases_ = file.databases_;
+  fresh.stream_db_ = file.stream_db_;
+  fresh.behind_ = file.behind_;
+  fresh.unreported_metadata_ = file.keys_with_metadata_;
+  return fresh;
+}
+
+Status RdbFile::survey() {
+  for (;;) {
+    const Result<RdbItem> item = next();
+    if (!item) return item.error();
+    if (item->kind == RdbItem::Kind::kEnd) return Done{};
+    databases_ = std::max(databases_, item->db + 1);
+  }
+}
+
+// Behind the last item. Zero: rdbchecksum was off.
+Status RdbFile::check_end(std::int64_t version) {
+  behind_ = reader_.rest();
+  if (version < kChecksumSince) return Done{};
+  if (behind_.size() < kChecksumSize) return invalid("the RDB file is cut off");
+  const auto expected = load_little<std::uint64_t>(behind_.data());
+  const std::string_view body = bytes_.substr(0, bytes_.size() - behind_.size());
+  if (expected != 0 && expected != rdb::crc64(0, body)) return invalid("the RDB file's checksum is wrong");
+  behind_.remove_prefix(kChecksumSize);
+  return Done{};
+}
+
+Error RdbFile::broken() const {
+  return invalid("the RDB file does not make sense near byte " + std::to_string(position()));
+}
+
+std::string_view RdbFile::raw_string() {
+  const std::string_view before = reader_.rest();
+  rdb::skip_string(reader_);
+  return before.substr(0, before.size() - reader_.rest().size());
+}
+
+// What stands in front of keys and is about them or about nothing. False for what is a key's type or another item.
+bool RdbFile::attribute(std::uint8_t opcode, RdbItem& item) {
+  switch (opcode) {
+    case kAux:
+      if (RdbItem::text(raw_string()) != "repl-stream-db") return rdb::skip_string(reader_);
+      stream_db_ = resp::parse_uint64(RdbItem::text(raw_string())).value_or(0);
+      if (stream_db_ > kDatabaseNumberMax) reader_.fail();
+      return true;
+    case kResizeDb:
+      std::ignore = reader_.length();
+      std::ignore = reader_.length();
+      return true;
+    case kSlotInfo:
+      for (int i = 0; i < 3; ++i) std::ignore = reader_.length();
+      return true;
+    case kModuleAux:
+      return describe_search_indexes(reader_).empty() && rdb::skip_module(reader_);
+    case kKeyMetadata:
+      return skip_key_metadata();
+    case kSelectDb:
+      db_ = reader_.length();
+      if (db_ > kDatabaseNumberMax) reader_.fail();
+      return true;
+    case kDeadlineMs:
+      item.deadline_ms = expiry_time(static_cast<std::int64_t>(reader_.little<std::uint64_t>()));
+      return true;
+    case kDeadline:
+      item.deadline_ms = expiry_time(std::int64_t{reader_.little<std::uint32_t>()} * 1000);
+      return true;
+    case kIdle:
+      item.idle_seconds = static_cast<std::int64_t>(reader_.length());
+      return true;
+    case kFrequency:
+      item.frequency = reader_.byte();
+      return true;
+    default:
+      return false;
+  }
+}
+
+// Of each module four bytes that name it and what it has saved.
+bool RdbFile::skip_key_metadata() {
+  if (valkey_) {
+    newer_ = true;
+    reader_.fail();
+    return false;
+  }
+  ++keys_with_metadata_;
+  for (std::uint64_t left = reader_.count(); left > 0 && reader_.ok(); --left) {
+    std::ignore = reader_.bytes(4);
+    rdb::skip_module_pieces(reader_);
+  }
+  return reader_.ok();
+}
+
+void RdbFile::take_value(std::uint8_t type, RdbItem& item) {
+  item.kind = RdbItem::Kind::kLeftOut;
+  if (type == rdb::kModule2) {
+    rdb::Reader id = reader_;
+    item.reason = "a value of the module " + module_name(id.length());
+    rdb::skip_module(reader_);
+  } else if (type == rdb::kHashInValkey && valkey_) {
+    cut_value(rdb::ValueType::kHashOfValkey, item);
+  } else if (type == rdb::kArray && !valkey_) {
+    item.reason = "an array";
+    rdb::skip_value(type, reader_);
+  } else if (!rdb::knows(type) || (type > rdb::kHashInValkey && valkey_)) {
+    newer_ = true;
+    reader_.fail();
+  } else {
+    cut_value(static_cast<rdb::ValueType>(type), item);
+  }
+}
+
+// The type stands in front of the key; RESTORE wants it in front of the value.
+void RdbFile::cut_value(rdb::ValueType type, RdbItem& item) {
+  const std::string_view before = reader_.rest();
+  item.type = static_cast<std::uint8_t>(type);
+  rdb::skip_value(item.type, reader_);
+  item.value = before.substr(0, before.size() - reader_.rest().size());
+  if (!is_empty(item.type, item.value)) item.kind = RdbItem::Kind::kKey;
+}
+
+Result<RdbItem> RdbFile::next() {
+  RdbItem item;
+  if (const std::uint64_t keys = std::exchange(unreported_metadata_, 0); keys != 0) {
+    item.kind = RdbItem::Kind::kLeftOut;
+    item.key = "\x0ckey metadata";  // with its length, as in a file
+    item.reason = "modules have attached some to " + std::to_string(keys) + " keys";
+    return item;
+  }
+  std::uint8_t opcode = reader_.byte();
+  while (reader_.ok() && attribute(opcode, item)) opcode = reader_.byte();
+  if (newer_) {
+    return invalid(
+        "slots were on their way to that Valkey when this was saved: wait until they are there, and save again");
+  }
+  if (!reader_.ok()) return broken();
+  item.db = db_;
+  if (opcode == kEof) return item;
+  if (opcode == kModuleAux) {
+    item.kind = RdbItem::Kind::kLeftOut;
+    item.key = "\x0esearch indexes";  // with its length, as in a file
+    item.reason = describe_search_indexes(reader_);
+    rdb::skip_module(reader_);
+  } else if (opcode == kFunction2) {
+    item.kind = RdbItem::Kind::kFunctions;
+    item.value = raw_string();
+  } else {
+    item.key = raw_string();
+    take_value(opcode, item);
+  }
+  if (reader_.ok()) return item;
+  if (!newer_) return broken();
+  return invalid("the key " + RdbItem::text(item.key) + " has a value of type " + std::to_string(opcode) +
+                 ", which this version does not read: delete it there, and save again");
+}
+
+}  // namespace redraft::net

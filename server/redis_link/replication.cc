@@ -1,0 +1,300 @@
+#include "server/redis_link/replication.h"
+
+#include <poll.h>
+#include <time.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/check.h"
+#include "resp/number.h"
+#include "server/commands/letter_case.h"
+#include "server/net/say.h"
+#include "server/redis_link/dump_request.h"
+#include "server/redis_link/info_field.h"
+
+namespace redraft::net {
+namespace {
+
+constexpr std::size_t kTakenAtOnce = std::size_t{1} << 20;
+constexpr std::chrono::milliseconds kMoment{100};
+constexpr std::chrono::seconds kLogInterval{60};  // how often to log a position that only pings have advanced
+constexpr std::uint64_t kToldMax = 100;           // the log names this many left-out keys and commands per connection
+
+// A cluster that replicated from itself would stay read-only, and keep replacing its data with an older copy.
+Status check_other_cluster(std::string_view own_id, std::string_view source_id) {
+  const std::string_view own_digits = own_id.substr(0, replica::local::kClusterDigitsInStreamId);
+  if (own_digits.empty() || !source_id.starts_with(own_digits)) return Done{};
+  return Error{ErrorCode::kInvalid, "the source is a node of this cluster, or a replica of one"};
+}
+
+}  // namespace
+
+std::uint64_t monotonic_s() {
+  timespec now{};
+  clock_gettime(CLOCK_BOOTTIME, &now);
+  return static_cast<std::uint64_t>(now.tv_sec);
+}
+
+Replication::Replication(const Options& options, int interrupt, Report report)
+    : options_(options),
+      interrupt_(interrupt),
+      report_(std::move(report)),
+      source_(options_.source, interrupt),
+      node_(options_.node_door, interrupt),
+      beside_{.fd = [this] { return source_.fd(); }, .look = [this] { look(); }} {}
+
+Error Replication::run() {
+  const Result<std::string> there = ask_position();
+  if (!there) return there.error();
+  logged_ = *there;
+  position_ = StreamPosition::parse(logged_);
+  if (position_) view_.offset = position_->offset;
+  const auto info = node_.ask(encode_request({"INFO", "replication"}), 1, {});
+  if (!info) return info.error();
+  own_id_ = info_field(info->front().text, "master_replid");
+  Result<bool> attached = synchronize();
+  if (attached && !*attached) attached = synchronize();
+  if (!attached) return attached.error();
+  say::notice("REPLICAOF: following {} from offset {}", source_name(), position_->offset);
+  const Status ended = stream();
+  return ended.ok() ? Error{ErrorCode::kIo, "the connection ended"} : ended.error();
+}
+
+std::string Replication::source_name() const {
+  return options_.source.address.host + ":" + options_.source.address.port;
+}
+
+// Connects and does a partial or a full resync. Returns false if the connection was only for the dump.
+Result<bool> Replication::synchronize() {
+  if (Status connected = source_.connect(); !connected) return connected.error();
+  // INFO recognizes a node of this cluster before it takes a snapshot for us. PSYNC's reply does so where masteruser
+  // may not run INFO.
+  const Result<std::string> info = source_.info("replication");
+  if (!info) return info.error();
+  if (Status other = check_other_cluster(own_id_, info_field(*info, "master_replid")); !other) return other.error();
+  const bool known = position_.has_value();
+  const Result<bool> dump_only = !known && info_field(*info, "repl_backlog_active") == "0" ? detach_if_idle() : false;
+  if (!dump_only) return dump_only.error();
+  const Result<bool> dump = source_.begin(position_);
+  if (!dump) return dump.error();
+  ensure(position_.has_value(), "a source that accepts PSYNC has named a position");
+  if (Status other = check_other_cluster(own_id_, position_->stream); !other) return other.error();
+  if (!*dump) return true;
+  say::notice("REPLICAOF: {}starting a full resync from {}", known ? "a partial resync was refused; " : "",
+              source_name());
+  if (Status loaded = load(); !loaded) return loaded.error();
+  return !*dump_only;
+}
+
+// A Redis that has never had a replica gives all its writes the offset 0, so WAIT there counts us as soon as the dump
+// is sent, whatever we acknowledge. We avoid that by being no replica during the load. The backlog has to hold the
+// writes meanwhile, so this is done only if there are none now.
+Result<bool> Replication::detach_if_idle() {
+  constexpr std::string_view kWrites = "rdb_changes_since_last_save";
+  const Result<std::string> before = source_.info("persistence");
+  if (!before) return before.error();
+  if (!pause(-1, kMoment)) return Error{ErrorCode::kIo, "this node does not lead any more"};
+  const Result<std::string> after = source_.info("persistence");
+  if (!after) return after.error();
+  return info_field(*before, kWrites) == info_field(*after, kWrites) ? source_.request_dump_only() : false;
+}
+
+// The query goes through the Raft log, so that any batch that was in flight has either been applied or never will be.
+Result<std::string> Replication::ask_position() {
+  for (;;) {
+    const auto replies = node_.ask(encode_request({"CLUSTER", "REPLICATED"}), 1, beside_);
+    if (replies && replies->front().type == resp::Reply::Type::kBulk) return replies->front().text;
+    if (!pause(-1, kMoment)) return Error{ErrorCode::kIo, "this node does not lead any more"};
+  }
+}
+
+bool Replication::pause(int fd, std::chrono::milliseconds time) const {
+  std::array<pollfd, 2> polled{{{interrupt_, POLLIN, 0}, {fd, POLLIN, 0}}};
+  return poll(polled.data(), polled.size(), static_cast<int>(time.count())) <= 0 || polled[0].revents == 0;
+}
+
+// ---- Full resync
+
+Status Replication::load() {
+  view_.syncing = true;
+  view_.offset.reset();
+  Result<MappedFile> dump = source_.receive_dump([this](std::uint64_t received, std::uint64_t size) {
+    view_.sync_bytes = std::max(received, size);
+    view_.sync_bytes_read = received;
+    report();
+  });
+  if (!dump) return dump.error();
+  look();  // from now on the source sees a replica that reads its stream
+  Result<RdbFile> file = RdbFile::check(dump->bytes());
+  if (!file) return file.error();
+  const std::uint64_t databases = std::max(file->databases(), file->stream_db() + 1);
+  if (databases > options_.databases) {
+    return Error{ErrorCode::kInvalid, "it uses " + std::to_string(databases) + " databases, and this cluster has " +
+                                          std::to_string(options_.databases) +
+                                          ": found it with as many as `databases` says there"};
+  }
+  say::notice("REPLICAOF: a dump of {} bytes comes in, and then takes the place of what is here", dump->bytes().size());
+  view_.sync_bytes = dump->bytes().size();
+  position_->db = static_cast<std::uint32_t>(file->stream_db());
+  Status loaded = load_items(*file);
+  view_.syncing = false;
+  return loaded;
+}
+
+Status Replication::load_items(RdbFile& file) {
+  // During the load, the logged position is not a stream position, so a leader that finds it starts a full resync. It
+  // is also unique to this load.
+  const std::string mine = "load " + std::to_string(Clock::now().time_since_epoch().count()) + " ";
+  std::uint32_t db = 0;
+  batch_.begin(db);
+  batch_.add(encode_request({"CLUSTER", "REPLICATED", "BEGIN"}));
+  std::vector<RdbItem> libraries;
+  for (std::uint64_t number = 1;; ++number) {
+    const Result<RdbItem> item = file.next();
+    if (!item) return item.error();
+    if (item->kind == RdbItem::Kind::kEnd) return end_dump(libraries);
+    if (item->kind == RdbItem::Kind::kFunctions) {
+      libraries.push_back(*item);
+      continue;
+    }
+    const bool left_out = item->kind == RdbItem::Kind::kLeftOut;
+    if (left_out && item->reason.empty()) continue;  // an empty container, which Redis skips as well
+    const auto wanted = static_cast<std::uint32_t>(item->db);
+    if (batch_.empty()) {
+      batch_.begin(wanted);
+    } else if (wanted != db) {
+      batch_.add(encode_request({"SELECT", std::to_string(wanted)}));
+    }
+    db = wanted;
+    const std::string key = RdbItem::text(item->key);
+    batch_.add(left_out ? Batch::left_out(key + " is left out: " + item->reason)
+                        : encode_request({"CLUSTER", "REPLICATED", "KEY", key, std::to_string(item->deadline_ms),
+                                          payload_of(*item)}));
+    if (!batch_.full()) continue;
+    if (Status logged = log_batch(mine + std::to_string(number)); !logged) return logged;
+    view_.sync_bytes_read = file.position();
+    report();
+  }
+}
+
+// The keys and the functions are replaced in one transaction.
+Status Replication::end_dump(std::span<const RdbItem> libraries) {
+  batch_.add(encode_request({"CLUSTER", "REPLICATED", "END"}));
+  batch_.add(encode_request({"FUNCTION", "FLUSH"}));
+  for (const RdbItem& library : libraries) batch_.add(request_for(library));
+  return log_batch(position_->text());
+}
+
+// ---- The stream
+
+Status Replication::stream() {
+  ensure(batch_.empty() && !view_.syncing, "the stream is read only after the whole dump is committed");
+  view_.up = true;
+  view_.offset = position_->offset;
+  last_logged_ = Clock::now();
+  for (;;) {
+    look();
+    const std::size_t before = input_.size();
+    if (Status taken = source_.take(input_, kTakenAtOnce); !taken) return taken;
+    const bool idle = input_.size() == before;
+    if (Status taken = take_commands(); !taken) return taken;
+    if (!idle) continue;
+    if (!source_.trouble().empty()) return Error{ErrorCode::kIo, source_.trouble()};
+    if (!pause(source_.fd(), std::chrono::seconds(1))) return Error{ErrorCode::kIo, "this node does not lead any more"};
+  }
+}
+
+Status Replication::take_commands() {
+  std::string_view rest = input_;
+  for (;;) {
+    const auto outcome = parser_.parse(rest);
+    const std::string_view request = rest.substr(0, parser_.consumed());
+    rest.remove_prefix(request.size());
+    position_->offset += request.size();
+    if (outcome == resp::RequestParser::Outcome::kError) return Error{ErrorCode::kIo, parser_.error()};
+    if (outcome == resp::RequestParser::Outcome::kIncomplete) break;
+    if (Status taken = take_command(parser_.arguments(), request); !taken) return taken;
+    if (!batch_.full() || in_transaction_) continue;
+    if (Status logged = log_batch(position_->text()); !logged) return logged;
+  }
+  input_.erase(0, input_.size() - rest.size());
+  const bool late = logged_ != position_->text() && Clock::now() - last_logged_ > kLogInterval;
+  if (!in_transaction_ && (!batch_.empty() || late)) {
+    if (Status logged = log_batch(position_->text()); !logged) return logged;
+  }
+  if (in_transaction_) return Done{};
+  ensure(batch_.empty(), "an offset is acknowledged only when all commands before it are committed");
+  view_.offset = position_->offset;  // may be ahead of the logged position, by pings
+  source_.acknowledge(position_->offset, std::exchange(asked_, false));
+  return Done{};
+}
+
+Status Replication::take_command(std::span<const std::string_view> words, std::string_view request) {
+  const auto is = [&](std::string_view name) { return commands::equals_ignoring_case(words[0], name); };
+  if (is("ping") || holds_no_data(words)) return Done{};
+  if (is("replconf")) {
+    asked_ = true;
+    return Done{};
+  }
+  if (is("multi") || is("exec")) {
+    in_transaction_ = is("multi");
+    return Done{};
+  }
+  if (is("select") && words.size() == 2) {
+    const std::uint64_t db = resp::parse_uint64(words[1]).value_or(options_.databases);
+    if (db >= options_.databases) {
+      return Error{ErrorCode::kInvalid, "it writes to database " + std::string(words[1]) + ", and this cluster has " +
+                                            std::to_string(options_.databases)};
+    }
+    position_->db = static_cast<std::uint32_t>(db);
+    if (batch_.empty()) return Done{};
+  } else if (batch_.empty()) {
+    batch_.begin(position_->db);
+  }
+  batch_.add(std::string(request));
+  return Done{};
+}
+
+// ---- Writing to the Raft log
+
+Status Replication::log_batch(const std::string& to) {
+  ensure(!in_transaction_, "a transaction of the source stays in one batch");
+  std::vector<std::string> failures;
+  bool warned = false;
+  for (;;) {
+    const auto replies = node_.ask(batch_.encode(logged_, to), batch_.replies(), beside_);
+    const Batch::Outcome outcome = replies ? batch_.judge(*replies, failures) : Batch::Outcome::kUnknown;
+    if (outcome == Batch::Outcome::kCommitted) break;
+    if (outcome == Batch::Outcome::kRewritten) continue;
+    if (replies && !std::exchange(warned, true)) {
+      say::warning("REPLICAOF: nothing can be written now, trying again: {}", replies->back().text);
+    }
+    if (!pause(-1, kMoment)) return Error{ErrorCode::kIo, "this node does not lead any more"};
+    const Result<std::string> there = ask_position();
+    if (!there) return there.error();
+    if (*there == to) break;
+    if (*there != logged_) return Error{ErrorCode::kIo, "the log has gone on without this connection"};
+  }
+  for (const std::string& failure : failures) {
+    if (++view_.left_out <= kToldMax) say::warning("REPLICAOF: {}", failure);
+  }
+  batch_.clear();
+  logged_ = to;
+  last_logged_ = Clock::now();
+  return Done{};
+}
+
+void Replication::look() {
+  source_.look();
+  report();
+}
+
+void Replication::report() {
+  if (view_.read_offset != source_.received() || view_.syncing) view_.heard_monotonic_s = monotonic_s();
+  view_.read_offset = source_.received();
+  report_(view_);
+}
+
+}  // namespace redraft::net

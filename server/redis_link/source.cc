@@ -1,0 +1,232 @@
+#include "server/redis_link/source.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "resp/number.h"
+#include "server/redis_link/node_door.h"
+
+namespace redraft::net {
+namespace {
+
+constexpr std::size_t kReceiveSize = std::size_t{1} << 20;
+constexpr std::size_t kLineMax = 4096;
+constexpr std::size_t kMarkSize = 40;         // the random marker that ends an RDB file of unknown size
+constexpr std::chrono::seconds kSilence{60};  // repl-timeout; a Redis sends a ping every ten seconds
+constexpr std::chrono::seconds kTellInterval{1};
+
+std::vector<std::string_view> split(std::string_view line) {
+  std::vector<std::string_view> words;
+  while (!line.empty()) {
+    const std::size_t end = std::min(line.find(' '), line.size());
+    if (end > 0) words.push_back(line.substr(0, end));
+    line.remove_prefix(std::min(end + 1, line.size()));
+  }
+  return words;
+}
+
+}  // namespace
+
+std::string StreamPosition::text() const {
+  return stream + " " + std::to_string(offset) + " " + std::to_string(db);
+}
+
+std::optional<StreamPosition> StreamPosition::parse(std::string_view text) {
+  const std::vector<std::string_view> words = split(text);
+  if (words.size() != 3 || words[0].size() != kMarkSize) return std::nullopt;
+  const std::optional<std::uint64_t> offset = resp::parse_uint64(words[1]);
+  const std::optional<std::uint64_t> db = resp::parse_uint64(words[2]);
+  if (!offset || !db) return std::nullopt;
+  return StreamPosition{std::string(words[0]), *offset, static_cast<std::uint32_t>(*db)};
+}
+
+Status Source::read_more() {
+  const std::size_t before = input_.size();
+  input_.resize(before + kReceiveSize);
+  const Result<std::size_t> got = client_.read(std::span(input_).subspan(before));
+  input_.resize(before + (got ? *got : 0));
+  last_heard_ = Clock::now();
+  return got ? Status(Done{}) : Status(got.error());
+}
+
+// Skips empty lines, which the source sends as keepalives while it creates the RDB file.
+Result<std::string> Source::read_line() {
+  for (;;) {
+    const std::size_t end = input_.find('\n');
+    if (end == std::string::npos && input_.size() > kLineMax) {
+      return Error{ErrorCode::kIo, "what answers there is no Redis"};
+    }
+    if (end == std::string::npos) {
+      if (Status read = read_more(); !read) return read.error();
+      continue;
+    }
+    std::string line = input_.substr(0, end);
+    input_.erase(0, end + 1);
+    if (line.ends_with('\r')) line.pop_back();
+    if (!line.empty()) return line;
+  }
+}
+
+Result<std::string> Source::ask(const std::vector<std::string_view>& words) {
+  if (Status sent = client_.send(encode_request(words)); !sent) return sent.error();
+  return read_line();
+}
+
+Status Source::connect() {
+  input_.clear();
+  trouble_.clear();
+  spool_.reset();
+  if (Status connected = client_.connect(options_.address); !connected) return connected;
+  if (!options_.password.empty()) {
+    std::vector<std::string_view> words{"AUTH", options_.password};
+    if (!options_.user.empty()) words.insert(words.begin() + 1, options_.user);
+    const Result<std::string> reply = ask(words);
+    if (!reply) return reply.error();
+    if (reply->starts_with("-")) return Error{ErrorCode::kIo, "masterauth is refused: " + reply->substr(1)};
+  }
+  const Result<std::string> alive = ask({"PING"});
+  if (!alive) return alive.error();
+  if (alive->starts_with("-")) return Error{ErrorCode::kIo, alive->substr(1)};
+  // Old servers refuse options that they do not know. Valkey sends expiring fields only to replicas of version 9.
+  // No listening-port is announced: a Sentinel would connect to it, take this node for a misconfigured replica, kill
+  // its clients and perhaps promote it.
+  for (const auto& words : {std::vector<std::string_view>{"REPLCONF", "capa", "eof", "capa", "psync2"},
+                            std::vector<std::string_view>{"REPLCONF", "version", "9.0.0"}}) {
+    const Result<std::string> reply = ask(words);
+    if (!reply) return reply.error();
+  }
+  return Done{};
+}
+
+Result<std::string> Source::info(std::string_view section) {
+  const Result<std::string> first = ask({"INFO", section});
+  if (!first) return first.error();
+  const std::uint64_t size =
+      first->starts_with("$") ? resp::parse_uint64(std::string_view(*first).substr(1)).value_or(0) : 0;
+  if (size == 0) return std::string();
+  while (input_.size() < size + 2) {
+    if (Status read = read_more(); !read) return read.error();
+  }
+  std::string text = input_.substr(0, size);
+  input_.erase(0, size + 2);
+  return text;
+}
+
+Result<bool> Source::request_dump_only() {
+  const Result<std::string> reply = ask({"REPLCONF", "rdb-only", "1"});
+  if (!reply) return reply.error();
+  return reply->starts_with("+");
+}
+
+Result<bool> Source::begin(std::optional<StreamPosition>& position) {
+  const std::string next = position ? std::to_string(position->offset + 1) : "-1";
+  const Result<std::string> reply = ask({"PSYNC", position ? position->stream : "?", next});
+  if (!reply) return reply.error();
+  const std::vector<std::string_view> words = split(*reply);
+  const std::int64_t offset = words.size() == 3 ? resp::parse_int64(words[2]).value_or(-1) : -1;
+  const bool full = offset >= 0 && words[0] == "+FULLRESYNC";
+  if (full) {
+    position = StreamPosition{std::string(words[1]), static_cast<std::uint64_t>(offset), 0};
+  } else if (position && !words.empty() && words[0] == "+CONTINUE") {
+    if (words.size() > 1) position->stream = words[1];  // a replica that was promoted has a new id
+  } else {
+    return Error{ErrorCode::kIo, "no replication from there: " + reply->substr(1)};
+  }
+  received_ = position->offset;
+  // The source needs acknowledgements during the load too, but WAIT must not count a dump before it is committed.
+  acknowledged_ = full ? 0 : position->offset;
+  return full;
+}
+
+// The RDB file starts with "$<size>", or with "$EOF:<mark>" and then has the mark again after its last byte. In the
+// second case, the source sends nothing more until it gets an acknowledgement.
+Result<MappedFile> Source::receive_dump(const Progress& progress) {
+  progress(0, 0);
+  const Result<std::string> line = read_line();
+  if (!line) return line.error();
+  const bool marked = line->starts_with("$EOF:") && line->size() == 5 + kMarkSize;
+  const std::string mark = marked ? line->substr(5) : std::string();
+  const std::optional<std::uint64_t> size = marked ? 0 : resp::parse_uint64(std::string_view(*line).substr(1));
+  if (!size) return Error{ErrorCode::kIo, "no dump came, but " + *line};
+  const int file = open_nameless_file(options_.directory);
+  if (file < 0)
+    return Error{ErrorCode::kIo, "no temporary file in " + options_.directory + ": " + std::strerror(errno)};
+  std::string tail;
+  for (std::uint64_t received = 0;;) {
+    const std::size_t part = marked ? input_.size() : std::min<std::uint64_t>(input_.size(), *size - received);
+    if (!write_at(file, std::span(input_).first(part), received)) {
+      const std::string why = std::strerror(errno);
+      ::close(file);
+      return Error{ErrorCode::kIo, "the dump has no room in " + options_.directory + ": " + why};
+    }
+    received += part;
+    if (marked) tail = (tail + input_.substr(part - std::min(part, kMarkSize), part));
+    tail.erase(0, tail.size() - std::min(tail.size(), kMarkSize));
+    input_.erase(0, part);
+    progress(received, *size);
+    if (marked ? tail == mark : received == *size) return map_dump(file, received - mark.size());
+    if (Status read = read_more(); !read) return ::close(file), read.error();
+  }
+}
+
+Result<MappedFile> Source::map_dump(int file, std::uint64_t size) {
+  if (ftruncate(file, static_cast<off_t>(size)) == 0) return MappedFile::of(file, "the dump");
+  ::close(file);
+  return Error{ErrorCode::kIo, "the dump cannot be cut to its size"};
+}
+
+// ---- The stream
+
+void Source::look() {
+  if (!trouble_.empty() || !client_.connected()) return;
+  if (!spool_) {
+    Result<Spool> spool = Spool::open(options_.directory);
+    if (!spool) {
+      trouble_ = spool.error().message;
+      return;
+    }
+    spool_.emplace(std::move(*spool));
+  }
+  std::array<char, std::size_t{64} << 10> buffer;
+  // Read a bounded amount, since this function is called again soon.
+  for (std::size_t left = kReceiveSize; left > buffer.size(); left -= buffer.size()) {
+    if (!input_.empty()) {
+      const Status kept = spool_->append(input_);
+      received_ += input_.size();
+      input_.clear();
+      if (!kept) trouble_ = kept.error().message;
+    }
+    const Result<std::size_t> got = client_.read_now(buffer);
+    if (!got) trouble_ = got.error().message;
+    if (!got || *got == 0) break;
+    last_heard_ = Clock::now();
+    received_ += *got;
+    if (const Status kept = spool_->append(std::span(buffer).first(*got)); !kept) trouble_ = kept.error().message;
+  }
+  if (Clock::now() - last_heard_ > kSilence) trouble_ = "nothing came for a minute";
+  if (trouble_.empty()) acknowledge(acknowledged_, false);
+  if (!trouble_.empty()) client_.close();
+}
+
+Status Source::take(std::string& to, std::size_t size_max) {
+  return spool_ ? spool_->take(to, size_max) : Status(Done{});
+}
+
+void Source::acknowledge(std::uint64_t offset, bool now) {
+  ensure(offset >= acknowledged_, "an acknowledgement is never taken back");
+  ensure(offset <= received_, "only received bytes are acknowledged");
+  acknowledged_ = offset;
+  if (!client_.connected() || (!now && Clock::now() - last_told_ < kTellInterval)) return;
+  last_told_ = Clock::now();
+  const Status sent = client_.send(encode_request({"REPLCONF", "ACK", std::to_string(offset)}));
+  if (!sent) trouble_ = sent.error().message;
+}
+
+}  // namespace redraft::net

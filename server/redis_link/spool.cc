@@ -1,0 +1,75 @@
+#include "server/redis_link/spool.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <tuple>
+#include <utility>
+
+#include "base/check.h"
+
+namespace redraft::net {
+namespace {
+
+Error failed(const std::string& what) {
+  return {ErrorCode::kIo, what + ": " + std::strerror(errno)};
+}
+
+}  // namespace
+
+int open_nameless_file(const std::string& directory) {
+  return ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+}
+
+bool write_at(int file, std::span<const char> bytes, std::uint64_t offset) {
+  while (!bytes.empty()) {
+    const ssize_t written = ::pwrite(file, bytes.data(), bytes.size(), static_cast<off_t>(offset));
+    if (written < 0 && errno == EINTR) continue;
+    if (written <= 0) return false;
+    bytes = bytes.subspan(static_cast<std::size_t>(written));
+    offset += static_cast<std::uint64_t>(written);
+  }
+  return true;
+}
+
+Result<Spool> Spool::open(const std::string& directory) {
+  const int file = open_nameless_file(directory);
+  if (file < 0) return failed("no temporary file in " + directory);
+  return Spool(file);
+}
+
+Spool::Spool(Spool&& other) noexcept : file_(std::exchange(other.file_, -1)), begin_(other.begin_), end_(other.end_) {}
+
+Spool::~Spool() {
+  if (file_ >= 0) close(file_);
+}
+
+Status Spool::append(std::span<const char> bytes) {
+  if (!write_at(file_, bytes, end_)) return failed("what another server sends cannot be kept");
+  end_ += bytes.size();
+  return Done{};
+}
+
+Status Spool::take(std::string& to, std::size_t size_max) {
+  ensure(begin_ <= end_, "a spool returns no more bytes than it was given");
+  const std::size_t before = to.size();
+  const std::size_t size = std::min<std::uint64_t>(size_max, this->size());
+  to.resize(before + size);
+  for (std::size_t at = before; at < to.size();) {
+    const ssize_t got = ::pread(file_, to.data() + at, to.size() - at, static_cast<off_t>(begin_));
+    if (got < 0 && errno == EINTR) continue;
+    if (got <= 0) return failed("what another server has sent cannot be read");
+    at += static_cast<std::size_t>(got);
+    begin_ += static_cast<std::uint64_t>(got);
+  }
+  if (begin_ < end_ || end_ == 0) return Done{};
+  constexpr std::uint64_t kKept = std::uint64_t{4} << 20;
+  if (end_ > kKept) std::ignore = ftruncate(file_, 0);
+  begin_ = end_ = 0;
+  return Done{};
+}
+
+}  // namespace redraft::net

@@ -1,0 +1,105 @@
+#include "server/tools/backup_tool.h"
+
+#include <chrono>
+#include <cstdint>
+#include <cstdio>
+#include <thread>
+#include <vector>
+
+#include "base/check.h"
+#include "resp/number.h"
+#include "server/tools/output_file.h"
+#include "server/tools/sync_error.h"
+#include "server/tools/tool_options.h"
+#include "snapshot/stream_check.h"
+
+namespace redraft::net {
+namespace {
+
+using std::chrono::steady_clock;
+
+constexpr std::uint64_t kRateDefault_mb = 100;
+
+// Limits the transfer rate by sleeping.
+class Pace {
+ public:
+  explicit Pace(std::uint64_t bytes_per_second) : bytes_per_second_(bytes_per_second) {}
+  void passed(std::uint64_t bytes) {
+    if (bytes_per_second_ == 0) return;
+    const std::chrono::duration<double> due(static_cast<double>(bytes) / static_cast<double>(bytes_per_second_));
+    std::this_thread::sleep_until(begin_ + std::chrono::duration_cast<steady_clock::duration>(due));
+  }
+
+ private:
+  std::uint64_t bytes_per_second_;
+  steady_clock::time_point begin_ = steady_clock::now();
+};
+
+Status ask_for_snapshot(BlockingClient& client, bool allow_stale) {
+  std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "snapshot-only", "1"};
+  if (allow_stale) words.insert(words.end(), {"capa", "stale"});
+  if (Status sent = client.send(encode_request(words)); !sent) return sent;
+  const Result<resp::Reply> reply = client.receive();
+  if (!reply) return reply.error();
+  if (reply->type == resp::Reply::Type::kError) return Error{ErrorCode::kInvalid, "the server says: " + reply->text};
+  return client.send(encode_request({"SYNC"}));
+}
+
+// The node sends empty status replies as keepalives while it takes its snapshot.
+Status receive_snapshot(BlockingClient& client, Pace pace, OutputFile& output, snapshot::StreamCheck& check) {
+  for (;;) {
+    const Result<resp::Reply> reply = client.receive();
+    if (!reply) return reply.error();
+    if (reply->type == resp::Reply::Type::kError) return sync_error(reply->text);
+    if (reply->type != resp::Reply::Type::kBulk) continue;
+    if (reply->text.empty()) return check.finish();
+    if (Status right = check.add(reply->text); !right) return right;
+    if (Status written = output.write(reply->text); !written) return written;
+    pace.passed(output.size());
+  }
+}
+
+Status back_up(const ToolOptions& options, const ServerAddress& server, bool allow_stale, Pace pace, OutputFile& output,
+               snapshot::StreamCheck& check) {
+  BlockingClient client(options.tls.get());
+  if (Status in = options.log_in(client, server); !in) return in;
+  if (Status opened = output.open(); !opened) return opened;
+  if (Status asked = ask_for_snapshot(client, allow_stale); !asked) return asked;
+  if (Status received = receive_snapshot(client, pace, output, check); !received) return received;
+  ensure(output.size() == check.key().size, "the backup has exactly the bytes that were verified");
+  return output.finish();
+}
+
+int fail(const std::string& why) {
+  std::fprintf(stderr, "%s\n", why.c_str());
+  return 1;
+}
+
+}  // namespace
+
+std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
+  if (arguments.empty() || arguments[0] != "--backup") return std::nullopt;
+  const Result<ServerAddress> server = ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
+  if (!server) {
+    return fail(
+        "Usage: redraft-server --backup HOST:PORT FILE|- [--rate MEGABYTES-A-SECOND] [--user NAME] [--pass PASSWORD]\n"
+        "       [--allow-stale] [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]");
+  }
+  std::string megabytes = std::to_string(kRateDefault_mb);
+  bool allow_stale = false;
+  const Result<ToolOptions> options =
+      ToolOptions::read(arguments.subspan(3), {{"--rate", &megabytes}}, {{"--allow-stale", &allow_stale}});
+  if (!options) return fail(options.error().message);
+  const std::optional<std::uint64_t> rate = resp::parse_uint64(megabytes);
+  if (!rate || *rate >> 40 != 0) return fail("--rate takes megabytes a second");
+  OutputFile output(arguments[2]);
+  snapshot::StreamCheck check;
+  if (const Status done = back_up(*options, *server, allow_stale, Pace(*rate << 20), output, check); !done) {
+    return fail(done.error().message);
+  }
+  std::fprintf(stderr, "index %llu, %llu bytes, checked\n", static_cast<unsigned long long>(check.key().index),
+               static_cast<unsigned long long>(output.size()));
+  return 0;
+}
+
+}  // namespace redraft::net

@@ -1,0 +1,314 @@
+#include "server/tools/importer.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <thread>
+#include <utility>
+
+#include "base/check.h"
+#include "resp/number.h"
+#include "server/redis_link/dump_request.h"
+#include "server/redis_link/info_field.h"
+#include "server/redis_link/node_door.h"
+#include "server/tools/tool_options.h"
+
+namespace redraft::net {
+namespace {
+
+constexpr std::size_t kUnansweredMax = std::size_t{8} << 20;
+constexpr std::chrono::seconds kPatience{60};
+constexpr std::chrono::milliseconds kPause{200};
+constexpr std::uint64_t kErrorsShown = 20;
+
+// Or nobody knows: it is sent again, which does no harm.
+bool not_executed(std::string_view error) {
+  constexpr std::array<std::string_view, 8> kWords{"CLUSTERDOWN", "INDOUBT", "LOADING",  "MASTERDOWN",
+                                                   "MISCONF",     "OOM",     "READONLY", "TRYAGAIN"};
+  return std::ranges::any_of(kWords, [&](std::string_view word) { return error.starts_with(word); });
+}
+
+}  // namespace
+
+int Importer::run() {
+  const Result<std::unique_ptr<Items>> items = open_items(options_.path);
+  if (!items) {
+    std::fprintf(stderr, "%s\n", items.error().message.c_str());
+    return 1;
+  }
+  last_answer_ = last_shown_ = std::chrono::steady_clock::now();
+  Status loaded = check_server(**items);
+  if (loaded) loaded = load(**items);
+  if (loaded) loaded = check_evictions();
+  show_progress(loaded ? (*items)->size() : (*items)->position(), (*items)->size(), true);
+  if (!loaded) std::fprintf(stderr, "%s\n", loaded.error().message.c_str());
+  return loaded.ok() && failed_ == 0 && left_out_ == 0 ? 0 : 1;
+}
+
+Status Importer::load(Items& items) {
+  for (;;) {
+    const Result<RdbItem> item = items.next();
+    if (!item) return item.error();
+    if (item->kind == RdbItem::Kind::kEnd) break;
+    if (item->kind == RdbItem::Kind::kLeftOut) {
+      leave_out(RdbItem::text(item->key), item->reason);
+      continue;
+    }
+    add(*item);
+    if (Status settled = settle(kUnansweredMax); !settled) return settled;
+    show_progress(items.position(), items.size(), false);
+  }
+  if (Status settled = settle(0); !settled) return settled;
+  ensure(bytes_ == 0 && sent_ == 0, "no request is in flight at the end");
+  ensure(keys_ + libraries_ + failed_ == added_, "every request was answered exactly once");
+  return Done{};
+}
+
+// Without a reason: an empty key, which Redis would not have either.
+void Importer::leave_out(const std::string& name, const std::string& reason) {
+  if (reason.empty()) return;
+  if (++left_out_ > kErrorsShown) return;
+  std::fprintf(stderr, "%s: left out, %s\n", name.c_str(), reason.c_str());
+}
+
+Status Importer::check_server(const Items& items) {
+  while (!client_.connected()) {
+    Status connected = connect();
+    if (connected) break;
+    if (connected.error().code == ErrorCode::kInvalid) return connected;
+    restart(connected.error().message);
+    if (std::chrono::steady_clock::now() - last_answer_ > kPatience) return give_up();
+  }
+  request_max_ = std::min(setting("proto-max-bulk-len").value_or(request_max_),
+                          setting("client-query-buffer-limit").value_or(request_max_));
+  // A user who may not ask learns it from SELECT, before the first key of that database.
+  const std::optional<std::uint64_t> databases = setting("databases");
+  const std::uint64_t needed = items.databases();
+  if (!databases || *databases >= needed) return check_room(items.bytes());
+  return Error{ErrorCode::kInvalid, "nothing was imported: the file needs " + std::to_string(needed) +
+                                        " databases, and the server has " + std::to_string(*databases) +
+                                        ". A cluster is founded with as many as `databases` says"};
+}
+
+std::optional<std::uint64_t> Importer::setting(std::string_view name) {
+  const Result<resp::Reply> reply = ask({"CONFIG", "GET", name});
+  return reply && reply->elements.size() == 2 ? resp::parse_uint64(reply->elements[1].text) : std::nullopt;
+}
+
+// The data are no smaller here than their dump, but for the most unusual ones.
+Status Importer::check_room(std::uint64_t bytes) {
+  const Result<resp::Reply> reply = ask({"INFO", "memory", "raft"});
+  if (!reply || reply->type == resp::Reply::Type::kError) return Done{};
+  const auto number = [&](std::string_view name) {
+    return resp::parse_uint64(info_field(reply->text, name)).value_or(0);
+  };
+  const auto refuse = [&](std::uint64_t room, const std::string& of) {
+    return Error{ErrorCode::kInvalid, "nothing was imported: there are " + std::to_string(bytes >> 20) +
+                                          " MiB of data, and the server has " + of + " for " +
+                                          std::to_string(room >> 20) + " MiB more"};
+  };
+  const std::uint64_t memory_max = number("maxmemory");
+  const std::uint64_t memory_left = memory_max - std::min(memory_max, number("used_memory_dataset"));
+  const bool stays = reply->text.find("maxmemory_policy:noeviction") != std::string::npos;
+  if (memory_max != 0 && stays && bytes > memory_left) return refuse(memory_left, "room by maxmemory");
+  const std::uint64_t disk_left = number("raft_disk_free_bytes");
+  if (disk_left != 0 && bytes > disk_left) return refuse(disk_left, "disk");
+  return Done{};
+}
+
+// Returns the number of keys that the node has evicted since the first call that reached it. A user who may not run
+// INFO gets 0.
+Result<std::uint64_t> Importer::count_evictions() {
+  const Result<resp::Reply> reply = ask({"INFO", "server", "stats"});
+  if (!reply) return reply.error();
+  const std::uint64_t evicted = resp::parse_uint64(info_field(reply->text, "evicted_keys")).value_or(0);
+  const std::uint64_t before = evicted_before_.emplace(info_field(reply->text, "run_id"), evicted).first->second;
+  return evicted - std::min(before, evicted);
+}
+
+// Under an eviction policy every RESTORE succeeds, at the cost of keys that were imported earlier.
+Status Importer::check_evictions() {
+  const Result<std::uint64_t> evicted = count_evictions();
+  if (!evicted) return Error{ErrorCode::kIo, "cannot check whether keys were evicted: " + evicted.error().message};
+  if (*evicted == 0) return Done{};
+  return Error{ErrorCode::kInvalid, "the server evicted " + std::to_string(*evicted) +
+                                        " keys during the import, so some may be missing: raise maxmemory"};
+}
+
+void Importer::add(const RdbItem& item) {
+  Request request;
+  request.db = item.db;
+  if (item.kind == RdbItem::Kind::kFunctions) {
+    request.name = "a function library";
+  } else {
+    request.name = RdbItem::text(item.key);
+  }
+  request.bytes = request_for(item);
+  if (request.bytes.size() > request_max_) {
+    return leave_out(request.name, "it takes " + std::to_string((request.bytes.size() >> 20) + 1) +
+                                       "mb for proto-max-bulk-len and client-query-buffer-limit");
+  }
+  ++added_;
+  bytes_ += request.bytes.size();
+  requests_.push_back(std::move(request));
+}
+
+Error Importer::give_up() const {
+  return {ErrorCode::kIo, "given up after a minute without an answer: " + trouble_};
+}
+
+Status Importer::settle(std::size_t bytes_max) {
+  last_answer_ = std::chrono::steady_clock::now();  // time spent reading the file is not the server's silence
+  for (;;) {
+    if (std::chrono::steady_clock::now() - last_answer_ > kPatience) return give_up();
+    Status ready = client_.connected() ? Status(Done{}) : connect();
+    if (ready) ready = send_new();
+    if (!ready) {
+      if (ready.error().code == ErrorCode::kInvalid) return ready;
+      restart(ready.error().message);
+      continue;
+    }
+    if (bytes_ <= bytes_max && (bytes_max != 0 || requests_.empty())) return Done{};
+    const Result<resp::Reply> reply = client_.receive();
+    if (reply) {
+      take_reply(*reply);
+    } else {
+      restart(reply.error().message);
+    }
+  }
+}
+
+Result<resp::Reply> Importer::ask(const std::vector<std::string_view>& words) {
+  if (Status sent = client_.send(encode_request(words)); !sent) return sent.error();
+  return client_.receive();
+}
+
+Status Importer::connect() {
+  sent_ = 0;
+  db_.reset();
+  if (Status connected = client_.connect(address_); !connected) return connected;
+  if (Status authenticated = authenticate(); !authenticated) return authenticated;
+  const Result<std::uint64_t> evicted = count_evictions();
+  return evicted ? Status(Done{}) : Status(evicted.error());
+}
+
+Status Importer::authenticate() {
+  if (options_.password.empty()) return Done{};
+  std::vector<std::string_view> words{"AUTH", options_.password};
+  if (!options_.user.empty()) words.insert(words.begin() + 1, options_.user);
+  const Result<resp::Reply> reply = ask(words);
+  if (!reply) return reply.error();
+  if (reply->type != resp::Reply::Type::kError) return Done{};
+  return Error{ErrorCode::kInvalid, "the server refuses: " + reply->text};
+}
+
+// Nothing may leave for a database before the server has said that it is selected.
+Status Importer::select(std::uint64_t db) {
+  const Result<resp::Reply> reply = ask({"SELECT", std::to_string(db)});
+  if (!reply) return reply.error();
+  if (reply->type != resp::Reply::Type::kError) {
+    db_ = db;
+    return Done{};
+  }
+  if (not_executed(reply->text)) return Error{ErrorCode::kIo, reply->text};
+  return Error{ErrorCode::kInvalid, "the server refuses database " + std::to_string(db) + ": " + reply->text};
+}
+
+Status Importer::send_new() {
+  std::string bytes;
+  for (; sent_ < requests_.size(); ++sent_) {
+    const Request& request = requests_[sent_];
+    if (db_ != request.db) {
+      if (sent_ > 0) break;  // once those before it are answered
+      if (Status selected = select(request.db); !selected) return selected;
+    }
+    bytes += request.bytes;
+  }
+  return client_.send(bytes);
+}
+
+void Importer::take_reply(const resp::Reply& reply) {
+  ensure(sent_ > 0 && sent_ <= requests_.size(), "a reply belongs to a request that was sent on this connection");
+  ensure(db_ == requests_.front().db, "a request runs in its own database");
+  const bool refused = reply.type == resp::Reply::Type::kError;
+  if (refused && reply.text.starts_with("MOVED ")) {
+    const Result<ServerAddress> leader = ServerAddress::parse(reply.text.substr(reply.text.rfind(' ') + 1));
+    if (leader) address_ = *leader;
+    client_.close();
+    return;
+  }
+  if (refused && not_executed(reply.text)) {
+    restart(reply.text);
+    if (reply.text.starts_with("READONLY")) find_leader();
+    return;
+  }
+  last_answer_ = std::chrono::steady_clock::now();
+  const Request& request = requests_.front();
+  if (refused) {
+    if (++failed_ <= kErrorsShown) std::fprintf(stderr, "%s: %s\n", request.name.c_str(), reply.text.c_str());
+  } else {
+    ++(request.bytes.starts_with("*4\r\n$8\r\nFUNCTION") ? libraries_ : keys_);
+  }
+  bytes_ -= request.bytes.size();
+  sent_bytes_ += request.bytes.size();
+  requests_.pop_front();
+  --sent_;
+}
+
+void Importer::find_leader() {
+  if (!connect()) return client_.close();
+  const Result<resp::Reply> role = ask({"ROLE"});
+  client_.close();
+  if (!role || role->elements.size() < 3 || role->elements[0].text != "slave") return;
+  address_ = {role->elements[1].text, role->elements[2].text};
+}
+
+void Importer::restart(const std::string& why) {
+  if (trouble_ != why) std::fprintf(stderr, "%s; trying again\n", why.c_str());
+  trouble_ = why;
+  client_.close();
+  std::this_thread::sleep_for(kPause);
+}
+
+void Importer::show_progress(std::uint64_t done, std::uint64_t size, bool last) {
+  const auto now = std::chrono::steady_clock::now();
+  if (!last && now - last_shown_ < std::chrono::seconds(1)) return;
+  const std::uint64_t moved = sent_bytes_ - std::exchange(shown_bytes_, sent_bytes_);
+  const double seconds = std::chrono::duration<double>(now - std::exchange(last_shown_, now)).count();
+  const std::uint64_t percent = size == 0 ? 100 : done * 100 / size;
+  std::printf("%llu%%: %llu keys, %llu function libraries", static_cast<unsigned long long>(percent),
+              static_cast<unsigned long long>(keys_), static_cast<unsigned long long>(libraries_));
+  if (failed_ != 0) std::printf(", %llu refused", static_cast<unsigned long long>(failed_));
+  if (left_out_ != 0) std::printf(", %llu left out", static_cast<unsigned long long>(left_out_));
+  if (!last && seconds > 0) std::printf(", %.1f MB/s", static_cast<double>(moved) / 1e6 / seconds);
+  std::printf("\n");
+  std::fflush(stdout);
+}
+
+std::optional<int> run_import_tool(std::span<const std::string> arguments) {
+  if (arguments.empty() || arguments[0] != "--import") return std::nullopt;
+  const auto usage = [] {
+    std::fputs(
+        "Usage: redraft-server --import FILE|DIR HOST:PORT [--user NAME] [--pass PASSWORD]\n"
+        "       [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]\n",
+        stderr);
+    return 1;
+  };
+  if (arguments.size() < 3) return usage();
+  Importer::Options options;
+  options.path = arguments[1];
+  const Result<ServerAddress> server = ServerAddress::parse(arguments[2]);
+  if (!server) return usage();
+  options.server = *server;
+  auto given = ToolOptions::read(arguments.subspan(3));
+  if (!given) {
+    std::fprintf(stderr, "%s\n", given.error().message.c_str());
+    return usage();
+  }
+  options.user = std::move(given->user);
+  options.password = std::move(given->password);
+  options.tls = std::move(given->tls);
+  return Importer(std::move(options)).run();
+}
+
+}  // namespace redraft::net

@@ -1,0 +1,190 @@
+#include "server/tools/restore_tool.h"
+
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+#include <memory>
+#include <string_view>
+#include <system_error>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "base/file_system.h"
+#include "base/format_utc.h"
+#include "resp/number.h"
+#include "server/net/clock.h"
+#include "server/net/disk_threads.h"
+#include "server/net/entropy.h"
+#include "server/net/exit_status.h"
+#include "server/replica/disk/archive.h"
+#include "server/replica/disk/archive_manifest.h"
+#include "server/replica/disk/new_cluster.h"
+#include "server/tools/directory_owner.h"
+#include "server/tools/utc_time.h"
+#include "snapshot/snapshot_reader.h"
+
+namespace redraft::net {
+namespace {
+
+struct RestoreOptions {
+  std::string source;
+  std::string directory;
+  raft::NodeId node{1};
+  replica::RestoreTarget target;
+};
+
+constexpr const char* kUsage =
+    "Usage: redraft-server --restore FILE|ARCHIVE|- --dir DIR [--node-id ID] [--to-index INDEX | --to-time TIME]\n"
+    "TIME: milliseconds since 1970, or a time with its zone: 2026-01-31T12:00:00Z, 2026-01-31T13:00:00.250+01:00";
+
+Result<RestoreOptions> parse_options(std::span<const std::string> arguments) {
+  const auto invalid = [](const std::string& why) { return Error{ErrorCode::kInvalid, why}; };
+  if (arguments.size() < 2) return invalid("--restore needs a backup or an archive");
+  RestoreOptions options;
+  options.source = arguments[1];
+  for (std::size_t i = 2; i < arguments.size(); i += 2) {
+    const std::string& name = arguments[i];
+    if (i + 1 == arguments.size()) return invalid(name + " needs a value");
+    const std::string& value = arguments[i + 1];
+    const std::optional<std::uint64_t> number = resp::parse_uint64(value);
+    if (name == "--dir") {
+      options.directory = value;
+    } else if (name == "--node-id") {
+      if (resp::parse_int64(value).value_or(0) < 1 || !number) return invalid("invalid node id: " + value);
+      options.node = raft::NodeId{*number};
+    } else if (name == "--to-index") {
+      if (!number) return invalid("invalid index: " + value);
+      options.target.index = raft::LogIndex{*number};
+    } else if (name == "--to-time") {
+      options.target.time_ms = number ? number : parse_time_with_zone(value);
+      if (!options.target.time_ms) return invalid("invalid time, or one without a zone: " + value);
+    } else {
+      return invalid("unknown option " + name);
+    }
+  }
+  if (options.directory.empty()) return invalid("--dir is missing");
+  if (options.target.index && options.target.time_ms) return invalid("--to-index and --to-time exclude each other");
+  return options;
+}
+
+// Copies standard input, a pipe or a device to the file `path`.
+Status spool(FileSystem& files, const std::string& source, const std::string& path) {
+  const auto unreadable = [&] {
+    return Error{ErrorCode::kIo, "cannot read " + (source == "-" ? "standard input" : source) + ": " + strerror(errno)};
+  };
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> opened(
+      source == "-" ? nullptr : std::fopen(source.c_str(), "rbe"), std::fclose);
+  std::FILE* const input = source == "-" ? stdin : opened.get();
+  if (input == nullptr) return unreadable();
+  const auto file = files.open(path, OpenMode::kCreateOrTruncate);
+  if (!file) return file.error();
+  std::vector<char> buffer(std::size_t{1} << 20);
+  for (std::uint64_t offset = 0; std::feof(input) == 0;) {
+    const std::size_t count = std::fread(buffer.data(), 1, buffer.size(), input);
+    if (std::ferror(input) != 0) return unreadable();
+    if (Status written = (*file)->write_at(offset, std::array{std::string_view(buffer.data(), count)}); !written) {
+      return written;
+    }
+    offset += count;
+  }
+  return Done{};
+}
+
+Result<replica::RestoredMoment> restore_file(FileSystem& files, const std::string& path, replica::NewCluster& cluster) {
+  auto snapshot = snapshot::SnapshotReader::open(files, path);
+  if (!snapshot) return snapshot.error();
+  if (Status added = cluster.add(**snapshot); !added) return added.error();
+  const snapshot::Metadata& metadata = (*snapshot)->metadata();
+  return replica::RestoredMoment{.index = raft::LogIndex{metadata.index}, .clock_ms = metadata.clock_ms};
+}
+
+// A backup is read from its footer first, so a stream is stored in the new directory for the time of the restore.
+Result<replica::RestoredMoment> restore_backup(FileSystem& files, const RestoreOptions& options,
+                                               replica::NewCluster& cluster) {
+  std::error_code unknown;
+  if (options.source != "-" && std::filesystem::is_regular_file(options.source, unknown)) {
+    return restore_file(files, options.source, cluster);
+  }
+  const std::string path = options.directory + "/restore-input.tmp";
+  const Status spooled = spool(files, options.source, path);
+  Result<replica::RestoredMoment> moment = spooled ? restore_file(files, path, cluster) : spooled.error();
+  const Status removed = files.remove(path);
+  if (moment) return removed ? moment : removed.error();
+  if (moment.error().code != ErrorCode::kCorrupt) return moment;
+  return Error{ErrorCode::kCorrupt, "the input is truncated or corrupt: " + moment.error().message};
+}
+
+// A running node extends its archive once per interval, also while the cluster is idle. Waits for that if `time_ms` has
+// passed and is not covered yet. The restore reports an archive that stays short of it.
+void wait_until_archived(FileSystem& files, const std::string& folder, std::uint64_t time_ms) {
+  constexpr std::uint64_t kSlack_ms = 3000;
+  for (bool first = true;; first = false) {
+    const Result<replica::ArchiveManifest> manifest = replica::ArchiveManifest::read(files, folder);
+    if (!manifest || manifest->idle_until_ms.empty()) return;
+    const std::uint64_t end_ms = manifest->idle_until_ms.rbegin()->second;
+    const std::uint64_t overdue_ms = end_ms + manifest->interval_ms + kSlack_ms;
+    const std::uint64_t now_ms = read_clocks().wall_ms;
+    if (time_ms <= end_ms || time_ms > now_ms + kSlack_ms || now_ms >= overdue_ms) return;
+    if (first) {
+      std::fprintf(stderr, "The archive ends at %s. Waiting until %s for its node to extend it\n",
+                   format_utc(end_ms).c_str(), format_utc(overdue_ms).c_str());
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+}
+
+Result<std::string> restore(FileSystem& files, const RestoreOptions& options) {
+  const std::string& source = options.source;
+  if (source != "-" && !files.exists(source))
+    return Error{ErrorCode::kNotFound, source + ": no such file or directory"};
+  std::optional<std::string> archive;
+  if (std::error_code unknown; source != "-" && std::filesystem::is_directory(source, unknown)) {
+    Result<std::string> found = replica::find_archive(files, source, options.target);
+    if (!found) return found.error();
+    archive = std::move(*found);
+    if (options.target.time_ms) wait_until_archived(files, *archive, *options.target.time_ms);
+  } else if (options.target.index || options.target.time_ms) {
+    return Error{ErrorCode::kInvalid, "a backup holds one point in time: --to-index and --to-time need an archive"};
+  }
+  replica::NewNames random{};
+  random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
+  auto cluster = replica::NewCluster::begin(files, options.directory, random, options.node);
+  if (!cluster) return cluster.error();
+  const Result<replica::RestoredMoment> moment =
+      archive ? replica::restore_archive(files, *archive, options.target, **cluster)
+              : restore_backup(files, options, **cluster);
+  if (!moment) return moment.error();
+  const Result<std::string> id = (*cluster)->finish();
+  if (!id) return id.error();
+  for (const std::string& warning : moment->warnings) std::fprintf(stderr, "Restored without %s\n", warning.c_str());
+  return options.directory + " is the only node of the new cluster " + *id + ", with the state at index " +
+         std::to_string(moment->index.value) + ", " + format_utc(moment->clock_ms) +
+         (moment->certain ? "" : "\nThe archive does not say whether its last entries were acknowledged");
+}
+
+}  // namespace
+
+std::optional<int> run_restore_tool(std::span<const std::string> arguments) {
+  if (arguments.empty() || arguments[0] != "--restore") return std::nullopt;
+  const Result<RestoreOptions> options = parse_options(arguments);
+  if (!options) {
+    std::fprintf(stderr, "%s\n%s\n", options.error().message.c_str(), kUsage);
+    return static_cast<int>(ExitStatus::kConfiguration);
+  }
+  const DirectoryOwner owner(options->directory);
+  const Result<std::string> summary = restore(*posix_file_system(), *options);
+  const Status owned = owner.adopt_new_files();  // a failed restore leaves the lock file and the folders
+  if (!summary || !owned) {
+    const Error& error = summary ? owned.error() : summary.error();
+    std::fprintf(stderr, "%s\n", error.message.c_str());
+    return static_cast<int>(status_of_start(error));
+  }
+  std::printf("%s\n", summary->c_str());
+  return static_cast<int>(ExitStatus::kClean);
+}
+
+}  // namespace redraft::net

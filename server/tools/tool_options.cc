@@ -1,0 +1,50 @@
+#include "server/tools/tool_options.h"
+
+#include <cstdlib>
+#include <string_view>
+#include <utility>
+
+namespace redraft::net {
+
+Result<ToolOptions> ToolOptions::read(std::span<const std::string> arguments, Texts texts, Flags flags) {
+  ToolOptions options;
+  if (const char* password = std::getenv("REDISCLI_AUTH")) options.password = password;
+  tls::Options files;
+  texts.insert({{"--user", &options.user},
+                {"--pass", &options.password},
+                {"--cacert", &files.ca_cert_file},
+                {"--cacertdir", &files.ca_cert_dir},
+                {"--cert", &files.cert_file},
+                {"--key", &files.key_file}});
+  bool by_tls = false;
+  flags.emplace("--tls", &by_tls);
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    const auto text = texts.find(arguments[i]);
+    if (const auto flag = flags.find(arguments[i]); flag != flags.end()) {
+      *flag->second = true;
+    } else if (text != texts.end() && i + 1 < arguments.size()) {
+      *text->second = arguments[++i];
+    } else {
+      return Error{ErrorCode::kInvalid, "there is no option " + arguments[i]};
+    }
+  }
+  if (!by_tls && files != tls::Options()) return Error{ErrorCode::kInvalid, "certificates need --tls"};
+  if (!by_tls) return options;
+  auto context = tls::Context::read_for_client(files);
+  if (!context) return context.error();
+  options.tls = std::move(*context);
+  return options;
+}
+
+Status ToolOptions::log_in(BlockingClient& client, const ServerAddress& address) const {
+  if (Status connected = client.connect(address); !connected || password.empty()) return connected;
+  const std::string request =
+      user.empty() ? encode_request({"AUTH", password}) : encode_request({"AUTH", user, password});
+  if (Status sent = client.send(request); !sent) return sent;
+  const Result<resp::Reply> reply = client.receive();
+  if (!reply) return reply.error();
+  if (reply->type != resp::Reply::Type::kError) return Done{};
+  return Error{ErrorCode::kInvalid, "the server refuses: " + reply->text};
+}
+
+}  // namespace redraft::net

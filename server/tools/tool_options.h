@@ -1,0 +1,35 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+
+#include "base/result.h"
+#include "resp/request.h"
+#include "server/net/tls/context.h"
+#include "server/redis_link/blocking_client.h"
+
+namespace redraft::net {
+
+// The options with which a tool connects to a server, as in redis-cli: --user NAME, --pass PASSWORD, --tls, --cacert
+// FILE, --cacertdir DIR, --cert FILE, --key FILE. The password may also come from the environment variable
+// REDISCLI_AUTH.
+struct ToolOptions {
+  std::string user;
+  std::string password;
+  std::unique_ptr<const tls::Context> tls;  // null without TLS
+
+  // `texts` and `flags` map the tool's own options, with and without a value, to their destinations. `read` returns
+  // kInvalid for any other option.
+  using Texts = std::map<std::string_view, std::string*>;
+  using Flags = std::map<std::string_view, bool*>;
+  [[nodiscard]] static Result<ToolOptions> read(std::span<const std::string> arguments, Texts texts = {},
+                                                Flags flags = {});
+  // Connects and logs in. Returns kInvalid if the server refuses.
+  [[nodiscard]] Status log_in(BlockingClient& client, const ServerAddress& address) const;
+};
+
+using resp::encode_request;
+
+}  // namespace redraft::net

@@ -1,0 +1,48 @@
+// Files for --import that its fuzzers have found, or that are of the same kind.
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <string>
+
+#include "server/redis_link/append_only_file.h"
+#include "server/redis_link/node_door.h"
+#include "server/redis_link/rdb_file.h"
+
+namespace redraft::net {
+namespace {
+
+// An RDB file with `items`, one string key, and the checksum turned off.
+std::string rdb_with(const std::string& items) {
+  return "REDIS0011" + items + std::string("\0\1k\1v\xff", 6) + std::string(8, '\0');
+}
+
+// With the largest number the count of databases wrapped to 0, and the key was stored outside the array of databases.
+TEST(ImportedRdbFile, RefusesADatabaseNumberThatOverflowsTheCount) {
+  const Result<RdbFile> valid = RdbFile::check(rdb_with("\xfe\x05"));
+  ASSERT_TRUE(valid.ok());
+  EXPECT_EQ(valid->databases(), 6U);
+  EXPECT_FALSE(RdbFile::check(rdb_with("\xfe\x81" + std::string(8, '\xff'))).ok());
+  EXPECT_FALSE(RdbFile::check(rdb_with("\xfa\x0erepl-stream-db\x14" + std::to_string(UINT64_MAX))).ok());
+}
+
+TEST(ImportedAppendOnlyFile, CountsEveryDatabaseThatGetsKeys) {
+  for (const std::string& command : {encode_request({"MOVE", "k", "20"}), encode_request({"SWAPDB", "0", "20"}),
+                                     encode_request({"COPY", "k", "c", "DB", "20"})}) {
+    AppendOnlyFile file;
+    ASSERT_TRUE(file.replay(encode_request({"SET", "k", "v"}) + command, true).ok());
+    file.replayed();
+    EXPECT_EQ(file.databases(), 21U) << command;
+  }
+}
+
+// The keys of all databases beyond the importer's own end up in its last one, so no cluster may accept the file.
+TEST(ImportedAppendOnlyFile, ASelectOfTheLargestNumberNeedsMoreDatabasesThanThereAre) {
+  AppendOnlyFile file;
+  ASSERT_TRUE(file.replay(encode_request({"SELECT", std::to_string(UINT64_MAX)}), true).ok());
+  file.replayed();
+  EXPECT_GT(file.databases(), AppendOnlyFile::kDatabasesMax);
+}
+
+}  // namespace
+}  // namespace redraft::net
