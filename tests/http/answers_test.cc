@@ -1,5 +1,5 @@
 // Tests how the HTTP port interprets the node's replies. The port itself is tested with real clients in
-// redis-compat/http.
+// tests/system/http.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -122,7 +122,7 @@ TEST(Health, ReadinessNeedsARead) {
   EXPECT_EQ(probe(Info(), reply(":0\r\n").get()).status, 503U) << "it has only just started";
 }
 
-// redis-compat/http/test_states.py brings real nodes into most of these states.
+// tests/system/http/test_states.py brings real nodes into most of these states.
 TEST(Health, ProbeMetricsAndPageAgreeOnEveryState) {
   const std::string certificate = "tls_accepts_clients:1\r\ntls_server_cert_serial:01\r\n";
   struct State {

@@ -1,4 +1,4 @@
-// What nodes decide and say of each other, by the rules alone; the processes are redis-compat/membership's.
+// What nodes decide and say of each other, by the rules alone; the processes are tests/system/membership's.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -9,8 +9,8 @@ import time
 import unittest
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent / "differential"), str(HERE.parent / "serialization")]
+COMPAT = Path(__file__).resolve().parents[3] / "redis-compat"
+sys.path[:0] = [str(COMPAT / "differential"), str(COMPAT / "serialization")]
 
 from cluster import Cluster, RedisServer, wait_for  # noqa: E402
 from fuzz import offered, payloads, state  # noqa: E402

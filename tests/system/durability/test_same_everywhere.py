@@ -10,7 +10,7 @@ import sys
 import unittest
 from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).resolve().parent.parent / "differential")]
+sys.path[:0] = [str(Path(__file__).resolve().parents[3] / "redis-compat/differential")]
 
 from cluster import Cluster, wait_for
 from fuzz import offered, payloads

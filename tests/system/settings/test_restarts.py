@@ -250,7 +250,7 @@ class Upgrade(Case):
             cluster.wait_equal()
 
     def test_feature_level_max_keeps_the_way_back(self):
-        manual = (Path(__file__).parents[2] / "docs/operate/upgrade.md").read_text()
+        manual = (Path(__file__).parents[3] / "docs/operate/upgrade.md").read_text()
         line, = (line.strip() for line in manual.splitlines() if line.startswith("    ") and "feature-level" in line)
         for old in self.servers:
             cluster = self.cluster(lines=[line], server=old)

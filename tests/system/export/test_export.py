@@ -8,8 +8,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent / "differential"), str(HERE.parent / "serialization")]
+COMPAT = Path(__file__).resolve().parents[3] / "redis-compat"
+sys.path[:0] = [str(COMPAT / "differential"), str(COMPAT / "serialization")]
 
 from cluster import SANITIZED, SERVER, Cluster, RedisServer, free_ports, wait_for  # noqa: E402
 from fuzz import offered, read_key  # noqa: E402

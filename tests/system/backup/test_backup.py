@@ -8,7 +8,8 @@ import unittest
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "differential"), str(HERE.parent / "serialization")]
+COMPAT = HERE.parents[2] / "redis-compat"
+sys.path[:0] = [str(HERE), str(COMPAT / "differential"), str(COMPAT / "serialization")]
 
 from cluster import SERVER, Cluster, wait_for  # noqa: E402
 from fuzz import offered  # noqa: E402

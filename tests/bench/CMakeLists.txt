@@ -1,0 +1,11 @@
+if(REDRAFT_SANITIZE)  # the benchmarks do not run under sanitizers
+  return()
+endif()
+
+add_executable(bench_client bench_client.cc)
+target_link_libraries(bench_client PRIVATE warnings)
+
+# Preloaded into a server by the benchmark `threads`.
+add_library(quick_clients SHARED quick_clients.c)
+target_link_libraries(quick_clients PRIVATE ${CMAKE_DL_LIBS})
+set_target_properties(quick_clients PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

@@ -1,0 +1,12 @@
+if(REDRAFT_SANITIZE)  # the suites that preload these libraries do not run under sanitizers
+  return()
+endif()
+
+# Preloaded into a server: counts its fdatasyncs and can hold them (durability/sync_gate.c says how).
+add_library(sync_gate SHARED durability/sync_gate.c)
+target_link_libraries(sync_gate PRIVATE ${CMAKE_DL_LIBS})
+set_target_properties(sync_gate PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+
+# Preloaded into a server: stalls its event loop (stalls/stall.c says how).
+add_library(stall SHARED stalls/stall.c)
+set_target_properties(stall PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
