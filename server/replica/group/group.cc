@@ -63,6 +63,8 @@ void Group::act_upon(const raft::Output& said) {
   if (!said.committed.empty()) pipeline_.committed(raft()->commit_index(), now_.monotonic_us);
   for (const raft::ReadState& read : said.reads) reads_.confirmed(read.id.value, read.index, read.by_lease);
   if (said.leader_status || !said.lost_reads.empty()) news_.role = true;
+  // `follow` comes too late for this if Raft steps down at a yield point in the middle of an event loop iteration.
+  if (said.leader_status && serving_leader_) stepped_down_us_ = now_.monotonic_us;
   if (said.leader_status && said.leader_status->leader.value != 0) ++statistics_.leader_changes;
   if (said.leader_status) peers_.set_leader_status(*said.leader_status);
   if (said.became_leader) news_.leads = true;

@@ -13,14 +13,12 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).parent))
 
-from cluster import SANITIZED, SERVER, Proxied, RedisServer, wait_for  # noqa: E402
+from cluster import SERVER, Proxied, RedisServer, wait_for  # noqa: E402
 from connection_scripts import BLOCKING  # noqa: E402
 from leaders import blocked_ids, transfer  # noqa: E402
 from resp import Closed, Connection, command  # noqa: E402
 
 TRANSFERS = 50 if os.environ.get("REDRAFT_LONG") else 3
-# With 200 clients a sanitized leader can stay silent for longer than the proxy waits for one that may be hung.
-CLIENTS = 20 if SANITIZED else 100
 
 
 class Pipelines(threading.Thread):
@@ -53,6 +51,8 @@ class Pipelines(threading.Thread):
 class Transfer(unittest.TestCase):
     """`near` is the follower through which clients connect, and `far` is the other one."""
 
+    maxDiff = None
+
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Proxied())
@@ -84,22 +84,23 @@ class Transfer(unittest.TestCase):
 
     def test_100_blocked_and_100_writing_clients(self):
         nodes = self.cluster.nodes
-        waiters = [self.connect(nodes[number % 3]) for number in range(CLIENTS)]
-        writers = Pipelines([self.connect(nodes[number % 3]) for number in range(CLIENTS)])
+        waiters = [self.connect(nodes[number % 3]) for number in range(100)]
+        writers = Pipelines([self.connect(nodes[number % 3]) for number in range(100)])
         writers.start()
         self.addCleanup(writers.join, 60)
         self.addCleanup(writers.stopping.set)
         for _ in range(TRANSFERS):
             for waiter in waiters:
                 waiter.send("BLPOP", "queue", 0)
-            wait_for(lambda: len(blocked_ids(self.other)) == CLIENTS, "blocked clients")
+            wait_for(lambda: len(blocked_ids(self.other)) == 100, "100 blocked clients")
             self.cluster.hand_over(nodes[(nodes.index(self.cluster.wait_leader()) + 1) % 3], timeout=200)
             writers.wait_for_a_round()
             self.other.ask("BLPOP", "nothing", 0.7)  # longer than the proxy waits for a leader that it takes for hung
-            self.other.ask("RPUSH", "queue", *range(CLIENTS))
+            self.other.ask("RPUSH", "queue", *range(100))
             replies = [waiter.read().plain() for waiter in waiters]
-            self.assertCountEqual(replies, [[b"queue", b"%d" % number] for number in range(CLIENTS)])
-            self.assertEqual((writers.wrong, writers.is_alive()), ([], True), writers.wrong[:3])
+            self.assertEqual([reply for reply in replies if not isinstance(reply, list)], [])
+            self.assertCountEqual(replies, [[b"queue", b"%d" % number] for number in range(100)])
+            self.assertEqual((writers.wrong, writers.is_alive()), ([], True))
 
     def test_a_leader_that_shuts_down_lets_blocked_clients_move(self):
         waiters = [self.connect() for _ in range(20)]
