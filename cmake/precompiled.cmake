@@ -24,7 +24,7 @@ precompiled(standard_headers HEADERS ${standard}
   FOR basics commands conversation fault_file_system http http_answers log net_tls proxy raft
       raft_cluster redis_link resp scripting settings snapshot store wal)
 precompiled(node_headers HEADERS ${node}
-  FOR alter_snapshot clients disk group listeners local metrics net net_transport peers redraft-server redraft-sim
+  FOR alter_snapshot clients disk group subscribers local metrics net net_transport peers redraft-server redraft-sim
       replica sim state tools)
 
 get_property(tests GLOBAL PROPERTY unit_tests)

@@ -41,26 +41,7 @@ add_library(group
   group/read_rounds.cc group/replicated_log.cc group/snapshot_pace.cc group/snapshots.cc group/timekeeping.cc)
 target_link_libraries(group PUBLIC state disk peers metrics PRIVATE fmt::fmt)
 
-# What clients are told unasked.
-add_library(listeners
-  listeners/master_news.cc listeners/monitors.cc listeners/pubsub.cc listeners/pushes.cc
-  listeners/recent_channels.cc listeners/sessions.cc listeners/tracking.cc)
-target_link_libraries(listeners PUBLIC metrics)
-
-# Node-local commands: they see the node through local/actions.h only.
+add_subdirectory(subscribers)
 add_subdirectory(local)
-
-# From a client's bytes to the group or to the node's own commands, and back.
-add_library(clients
-  clients/administration.cc clients/blocked_clients.cc clients/client_output.cc clients/clients.cc clients/command_names.cc clients/dump_file.cc
-  clients/config_sync.cc clients/early_clients.cc clients/events.cc clients/memory_admission.cc clients/min_replicas.cc
-  clients/inner_runs.cc clients/migrations.cc clients/once.cc clients/outcomes.cc clients/prefetching.cc clients/read_waits.cc clients/reading.cc
-  clients/proxied_clients.cc clients/redis_replicas.cc
-  clients/relay.cc clients/replying.cc clients/requests.cc clients/resuming.cc clients/scripting.cc
-  clients/transactions.cc clients/users.cc clients/waiting_reads.cc clients/watches.cc clients/writing.cc)
-target_link_libraries(clients PUBLIC group listeners local)
-
-add_library(replica
-  node/belonging.cc node/lifecycle.cc node/maintenance.cc node/messages.cc node/node_actions.cc node/node_view.cc node/populating.cc
-  node/replica.cc node/skip_requests.cc)
-target_link_libraries(replica PUBLIC clients group)
+add_subdirectory(clients)
+add_subdirectory(node)

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "server/commands/script_host.h"
-#include "server/replica/listeners/master_news.h"
-#include "server/replica/listeners/pubsub.h"
-#include "server/replica/listeners/tracking.h"
+#include "server/replica/subscribers/master_news.h"
+#include "server/replica/subscribers/pubsub.h"
+#include "server/replica/subscribers/tracking.h"
 #include "server/replica/local/acl_log.h"
 #include "server/replica/local/local.h"
 #include "server/replica/metrics/command_log.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "server/replica/listeners/sessions.h"
+#include "server/replica/subscribers/sessions.h"
 #include "tests/replica/lone_host.h"
 
 namespace redraft::replica {

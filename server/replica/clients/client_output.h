@@ -9,10 +9,10 @@
 #include "server/replica/clients/inner_runs.h"
 #include "server/replica/group/group.h"
 #include "server/replica/host.h"
-#include "server/replica/listeners/monitors.h"
-#include "server/replica/listeners/sessions.h"
 #include "server/replica/metrics/timings.h"
 #include "server/replica/statistics.h"
+#include "server/replica/subscribers/monitors.h"
+#include "server/replica/subscribers/sessions.h"
 
 namespace redraft::replica {
 

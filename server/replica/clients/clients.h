@@ -31,12 +31,12 @@
 #include "server/replica/group/group.h"
 #include "server/replica/group/pieces.h"
 #include "server/replica/host.h"
-#include "server/replica/listeners/monitors.h"
-#include "server/replica/listeners/pubsub.h"
-#include "server/replica/listeners/pushes.h"
-#include "server/replica/listeners/sessions.h"
-#include "server/replica/listeners/tracking.h"
 #include "server/replica/local/actions.h"
+#include "server/replica/subscribers/monitors.h"
+#include "server/replica/subscribers/pubsub.h"
+#include "server/replica/subscribers/pushes.h"
+#include "server/replica/subscribers/sessions.h"
+#include "server/replica/subscribers/tracking.h"
 
 namespace redraft::replica {
 

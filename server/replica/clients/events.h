@@ -9,10 +9,10 @@
 
 #include "server/commands/context.h"
 #include "server/replica/clients/relay.h"
-#include "server/replica/listeners/recent_channels.h"
 #include "server/replica/session.h"
 #include "server/replica/settings.h"
 #include "server/replica/statistics.h"
+#include "server/replica/subscribers/recent_channels.h"
 #include "server/store/store.h"
 
 namespace redraft::replica {

@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <span>
 
-#include "server/replica/listeners/sessions.h"
+#include "server/replica/subscribers/sessions.h"
 
 namespace redraft::replica {
 

@@ -6,9 +6,9 @@
 
 #include "base/check.h"
 #include "server/commands/table.h"
-#include "server/replica/listeners/pubsub.h"
 #include "server/replica/local/handlers.h"
 #include "server/replica/state/own_users.h"
+#include "server/replica/subscribers/pubsub.h"
 
 namespace redraft::replica {
 

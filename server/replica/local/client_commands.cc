@@ -3,8 +3,8 @@
 
 #include "resp/number.h"
 #include "server/commands/table/connection.h"
-#include "server/replica/listeners/pubsub.h"
 #include "server/replica/local/handlers.h"
+#include "server/replica/subscribers/pubsub.h"
 
 namespace redraft::replica::local {
 

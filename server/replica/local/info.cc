@@ -5,12 +5,12 @@
 #include "base/format_utc.h"
 #include "base/plain_text.h"
 #include "server/commands/table/monitoring.h"
-#include "server/replica/listeners/pubsub.h"
-#include "server/replica/listeners/tracking.h"
 #include "server/replica/local/acl_log.h"
 #include "server/replica/local/info_page.h"
 #include "server/replica/local/node_names.h"
 #include "server/replica/metrics/latency_monitor.h"
+#include "server/replica/subscribers/pubsub.h"
+#include "server/replica/subscribers/tracking.h"
 #include "server/replica/version.h"
 
 namespace redraft::replica::local {

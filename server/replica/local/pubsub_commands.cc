@@ -1,4 +1,4 @@
-#include "server/replica/listeners/pubsub.h"
+#include "server/replica/subscribers/pubsub.h"
 
 #include <array>
 #include <vector>

@@ -2,9 +2,9 @@
 #include <array>
 
 #include "server/commands/table/sentinel.h"
-#include "server/replica/listeners/master_news.h"
 #include "server/replica/local/handlers.h"
 #include "server/replica/local/node_names.h"
+#include "server/replica/subscribers/master_news.h"
 
 namespace redraft::replica::local {
 

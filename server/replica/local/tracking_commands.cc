@@ -1,7 +1,7 @@
 #include "resp/number.h"
 #include "server/commands/table/connection.h"
-#include "server/replica/listeners/tracking.h"
 #include "server/replica/local/handlers.h"
+#include "server/replica/subscribers/tracking.h"
 
 // CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR (redis.io/docs/manual/client-side-caching).
 

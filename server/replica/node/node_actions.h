@@ -12,8 +12,8 @@
 
 #include "base/result.h"
 #include "server/commands/command.h"
-#include "server/replica/listeners/master_news.h"
 #include "server/replica/local/actions.h"
+#include "server/replica/subscribers/master_news.h"
 
 namespace redraft::replica {
 

@@ -1,4 +1,4 @@
-#include "server/replica/listeners/tracking.h"
+#include "server/replica/subscribers/tracking.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "server/replica/listeners/master_news.h"
+#include "server/replica/subscribers/master_news.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "server/replica/listeners/pushes.h"
+#include "server/replica/subscribers/pushes.h"
 
 namespace redraft::replica {
 

@@ -9,8 +9,8 @@
 
 #include "server/commands/command.h"
 #include "server/replica/host.h"
-#include "server/replica/listeners/pushes.h"
-#include "server/replica/listeners/sessions.h"
+#include "server/replica/subscribers/pushes.h"
+#include "server/replica/subscribers/sessions.h"
 
 namespace redraft::replica {
 

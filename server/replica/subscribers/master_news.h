@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/replica/listeners/pubsub.h"
+#include "server/replica/subscribers/pubsub.h"
 
 namespace redraft::replica {
 

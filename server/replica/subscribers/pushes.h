@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/replica/listeners/sessions.h"
+#include "server/replica/subscribers/sessions.h"
 #include "server/store/breather.h"
 
 namespace redraft::replica {

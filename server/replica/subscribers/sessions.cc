@@ -1,4 +1,4 @@
-#include "server/replica/listeners/sessions.h"
+#include "server/replica/subscribers/sessions.h"
 
 #include <utility>
 

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/replica/listeners/pushes.h"
+#include "server/replica/subscribers/pushes.h"
 
 namespace redraft::replica {
 

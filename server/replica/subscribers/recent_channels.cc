@@ -1,4 +1,4 @@
-#include "server/replica/listeners/recent_channels.h"
+#include "server/replica/subscribers/recent_channels.h"
 
 #include <algorithm>
 

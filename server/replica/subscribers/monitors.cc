@@ -1,4 +1,4 @@
-#include "server/replica/listeners/monitors.h"
+#include "server/replica/subscribers/monitors.h"
 
 #include "base/hex.h"
 #include "server/replica/metrics/secrets.h"
