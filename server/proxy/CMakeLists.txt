@@ -1,6 +1,6 @@
 # The state of one proxied connection, without sockets. The simulator runs it too.
 add_library(conversation
-  connection_state.cc conversation.cc failover.cc lending.cc reply_matcher.cc reply_scanner.cc shared_reads.cc)
+  connection_state.cc conversation.cc handshake.cc reply_matcher.cc reply_scanner.cc request_kinds.cc shared_reads.cc)
 target_link_libraries(conversation PUBLIC warnings basics commands resp)
 
 # The proxy port: its thread, its listeners, and its connections to the nodes.

@@ -6,6 +6,8 @@
 #include "base/check.h"
 #include "server/commands/scripts.h"
 #include "server/proxy/node_protocol.h"
+#include "server/proxy/request_kinds.h"
+#include "server/proxy/shared_reads.h"
 
 namespace redraft::proxy {
 namespace {
@@ -13,30 +15,17 @@ namespace {
 using commands::CommandId;
 
 constexpr std::size_t kUnreadMax = std::size_t{1} << 20;
+constexpr std::size_t kLentReadsMax = 64;
+constexpr std::size_t kLentBytesMax = std::size_t{8} << 10;
 
-bool asks_for_stream(const commands::Command& command) {
-  return command.is(commands::kAdmin) && (command.name == "sync" || command.name == "psync");
-}
+constexpr std::string_view kInDoubt =
+    "-INDOUBT outcome unknown: the leader went away, and the write may or may not take effect\r\n";
+constexpr std::string_view kOvertaken =
+    "-INDOUBT outcome unknown: the leader went away, and a later command of the pipeline may have run\r\n";
+constexpr std::string_view kTooLate = "The leader changed before this ran, and its client had hung up";
 
-// Whether the command can run twice unnoticed: it reads, or it is about the connection.
-bool is_repeatable(const commands::Command& command) {
-  if (command.is(commands::kReadonly) || command.id == CommandId::kClientOnce) return true;
-  if (command.where != commands::Where::kLocal || command.is(commands::kWrite)) return command.id == CommandId::kWatch;
-  if (!command.is(commands::kAdmin) || (command.categories & commands::kConnection) != 0) return true;
-  return asks_for_stream(command) || command.name == "replconf" || command.id == CommandId::kMonitor;
-}
-
-bool is_quick_read(const commands::Command& command) {
-  return command.is(commands::kReadonly) && command.is(commands::kFast) && command.where == commands::Where::kLeader;
-}
-
-// Whether an incomplete request may turn out to be one for which a substitute is sent, such as CLIENT REPLY OFF.
-bool may_need_substitute(std::string_view begun, std::size_t missing) {
-  constexpr std::string_view kThreeWords = "*3\r\n";
-  constexpr std::size_t kSizeMax = 128;
-  if (!begun.starts_with('*')) return true;  // an inline request, which the parser limits
-  return begun.size() + missing <= kSizeMax && (begun.starts_with(kThreeWords) || kThreeWords.starts_with(begun));
-}
+// A client that closes its connection this soon after its last request has not waited for a reply.
+constexpr std::uint64_t kImmediateClose_ms = 20;
 
 }  // namespace
 
@@ -77,7 +66,7 @@ bool Conversation::may_send() const {
 // A leader of 76a1af7 rejects CLIENT ONCE and would run the next command without its id. So nothing more is sent, and
 // the connection is closed after the error.
 bool Conversation::is_unknown_id(const Request& request) const {
-  return knows_no_ids_ && request.command->id == CommandId::kClientOnce && !request.queued;
+  return handshake_.is_first_release() && request.command->id == CommandId::kClientOnce && !request.queued;
 }
 
 void Conversation::send_requests() {
@@ -149,7 +138,7 @@ Conversation::Request Conversation::describe(Arguments arguments, std::size_t si
   } else {
     request.in_doubt = !request.queued && !is_repeatable(*command);
   }
-  request.has_id = request.in_doubt && sent_.has_id() && !knows_no_ids_;
+  request.has_id = request.in_doubt && sent_.has_id() && !handshake_.is_first_release();
   if (sent_.concerns(*command)) {
     request.has_parts = ReplyMatcher::splits(sent_, *command) ? !request.discards
                                                               : !request.queued && command->name.ends_with("subscribe");
@@ -229,11 +218,11 @@ void Conversation::take(std::string_view reply) {
   if (reply.starts_with(kDismissed)) {
     over_ = true;
   } else if (is_note(reply)) {
-    take_note(reply);
+    take_note(Note(reply));
   } else if (is_push(reply)) {
     to_client_.append(reply);
-  } else if (greeting_) {
-    take_greeting(reply);
+  } else if (handshake_.pending()) {
+    take_handshake_reply(reply);
   } else if (!steps_.empty()) {
     take_step(reply);
   } else if (settled_ > 0 || (!matcher_.incomplete() && refuses(queue_.front(), reply))) {
@@ -245,7 +234,7 @@ void Conversation::take(std::string_view reply) {
 
 // Whether the reply belongs to no request: a published message, an invalidation, or a line of MONITOR.
 bool Conversation::is_push(std::string_view reply) const {
-  if (greeting_ || matcher_.incomplete()) return false;
+  if (handshake_.pending() || matcher_.incomplete()) return false;
   if ((steps_.empty() && settled_ == queue_.size()) || borrower_ != nullptr) return true;
   if (reply.front() == '+') return answered_.monitors() && reply.size() > 1 && reply[1] >= '0' && reply[1] <= '9';
   if (reply.front() == '>') return !kind_of(reply).ends_with("subscribe");
@@ -257,7 +246,7 @@ bool Conversation::is_push(std::string_view reply) const {
 bool Conversation::refuses(const Request& request, std::string_view reply) const {
   if (reply.front() != '-') return reply.starts_with(kNodeSpeaks) && is_redirect(reply.substr(kNodeSpeaks.size()));
   if (!is_redirect(reply)) return request.has_id && reply.starts_with("-INDOUBT ");
-  return knows_no_ids_ || !commands::is_script_call(*request.command);
+  return handshake_.is_first_release() || !commands::is_script_call(*request.command);
 }
 
 // Takes the next part of the reply to the oldest request. Returns whether the client gets that part.
@@ -311,6 +300,281 @@ void Conversation::check_invariants() const {
   ensure(settled_ == 0 || settled_ < queue_.size(), "the connection is left once all its requests have a fate");
   ensure(queue_.empty() || (open_ && steps_.empty()), "requests go only to a leader that has the connection's state");
   ensure(!matcher_.incomplete() || !queue_.empty(), "a request is kept until its reply is complete");
+}
+
+// ---- Reads over a shared connection. The client's own connection is idle meanwhile, so its requests stay in order.
+
+// A short reply on the client's own connection proves that the leader accepts this client and permits its reads.
+void Conversation::note_own_answer(const Request& request, std::string_view reply) {
+  if (!request.quick_read) return;
+  proven_ = reply.front() != '-' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
+  if (!proven_ || !opening_.request.empty()) return;
+  opening_ = answered_.login();
+  opening_.request.insert(0, handshake_.basic_request());
+  ++opening_.replies;
+}
+
+bool Conversation::may_lend() const {
+  if (!proven_ || queue_.empty() || queue_.size() > kLentReadsMax || !may_send()) return false;
+  if (raw_ || handshake_.is_first_release() || hung_up_ || ahead_ > 0 || passing_ || to_client_.size() > kWholeMax)
+    return false;
+  const bool none_has_left = to_leader_.size() == parsed_ - done_;
+  return none_has_left && to_leader_.size() <= kLentBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
+}
+
+std::size_t Conversation::lend(SharedReads& borrower) {
+  ensure(borrower_ == nullptr && !queue_.empty(), "reads are given to one shared connection at a time");
+  borrower_ = &borrower;
+  to_leader_.clear();
+  return queue_.size();
+}
+
+void Conversation::answer_lent(std::string_view reply) {
+  ensure(borrower_ != nullptr && queue_.front().quick_read, "a shared connection answers only the reads it was given");
+  to_client_.append(reply);
+  done_ += queue_.front().size;
+  queue_.pop_front();
+  if (queue_.empty()) borrower_ = nullptr;
+}
+
+void Conversation::take_back() {
+  borrower_ = nullptr;
+  proven_ = false;
+  to_leader_.assign(requests_, done_, parsed_ - done_);
+}
+
+void Conversation::leave_borrower() {
+  if (borrower_ != nullptr) std::exchange(borrower_, nullptr)->forget(*this);
+}
+
+// ---- Arriving at a leader
+
+void Conversation::connected() {
+  ensure(!open_ && !handshake_.pending() && queue_.empty(),
+         "a connection is made only when the previous one is settled");
+  wants_another_ = false;
+  std::optional<Handshake::InterruptedWait> wait;
+  if (oldest_.interrupted) wait = {.waited_ms = now_ms_ - oldest_.since_ms, .rank = oldest_.rank};
+  to_leader_ = handshake_.begin(wait);
+}
+
+void Conversation::take_handshake_reply(std::string_view reply) {
+  switch (handshake_.on_reply(reply, answered_, oldest_.interrupted)) {
+    case Handshake::Outcome::kAccepted:
+      open_ = true;
+      searching_ = false;
+      return rebuild();
+    case Handshake::Outcome::kSendBasic:
+      to_leader_ += handshake_.basic_request();
+      return;
+    case Handshake::Outcome::kTryAnother:
+      note_leader(reply);
+      return start_over();
+    case Handshake::Outcome::kRejected:
+      to_client_.append(reply);
+      [[fallthrough]];
+    case Handshake::Outcome::kClose:
+      over_ = true;
+  }
+}
+
+void Conversation::rebuild() {
+  ConnectionState::Move move{.keeps_watches = handshake_.sends_notes() && !lost_, .gap_ms = {}};
+  if (handshake_.sends_notes() && gap_began_ms_) move.gap_ms = now_ms_ - *gap_began_ms_;
+  for (Step& step : answered_.rebuild(move)) {
+    to_leader_ += std::exchange(step.request, {});
+    steps_.push_back(std::move(step));
+  }
+  if (steps_.empty()) finish_rebuild();
+}
+
+void Conversation::take_step(std::string_view reply) {
+  if (is_redirect(reply) || reply.starts_with(kNodeSpeaks)) {
+    note_leader(reply);
+    return start_over();
+  }
+  Step& step = steps_.front();
+  // If the user's password has changed, for example, the client must not continue as somebody else.
+  if (reply.front() == '-' && step.kind != Step::Kind::kMayFail) over_ = true;
+  if (step.kind == Step::Kind::kWatchCheck && reply != ":0\r\n") answered_.break_watch();
+  if (--step.replies == 0) steps_.pop_front();
+  if (steps_.empty() && !over_) finish_rebuild();
+}
+
+void Conversation::finish_rebuild() {
+  // No invalidation has reached the client since its previous connection ended.
+  to_client_.append(answered_.cache_flush());
+  gap_began_ms_.reset();
+  lost_ = false;
+  sent_ = answered_;
+  sent_is_stale_ = false;
+}
+
+// Notes of unknown kinds are ignored, so that later releases can add some.
+void Conversation::take_note(const Note& note) {
+  const bool about_oldest = settled_ == 0 && !queue_.empty() && commands::may_block(*queue_.front().command);
+  if (note.kind() == "transfer") {
+    transferring_ = true;
+  } else if (note.kind() == "moved") {
+    successor_ = note.word(2);
+  } else if (note.kind() == "rank" && about_oldest) {
+    oldest_.rank = note.number(2);
+  } else if (note.kind() == "retry-as" && about_oldest) {
+    oldest_.retry_as = note.word(2);
+  } else if (note.kind() == "watched") {
+    answered_.watched_at(note.number(2), note.number(3));
+  } else if (note.kind() == "invalidations") {
+    answered_.receive_invalidations();
+  }
+}
+
+// ---- Leaving a leader
+
+void Conversation::hang_up() {
+  hung_up_ = true;
+  gave_up_ = now_ms_ > input_ms_ + kImmediateClose_ms;
+  if (searching_ && too_late()) give_up(kTooLate);
+}
+
+// Records the fate of a request that was refused, or that came after a refused one.
+void Conversation::settle(Request& request, std::string_view reply) {
+  if (refuses(request, reply)) {
+    note_leader(reply);
+    request.in_doubt = reply.starts_with("-INDOUBT ");
+    request.fate = Fate::kRefused;
+  } else {
+    over_ = request.has_parts && reply.front() != '-';  // only the oldest request's parts can be counted
+    const bool harmless = (request.queued ? reply == "+QUEUED\r\n" : !request.in_doubt) ||
+                          is_error_without_effect(*request.command, reply);
+    request.fate = harmless ? Fate::kHarmless : Fate::kAnswered;
+    request.reply = reply;
+  }
+  if (++settled_ == queue_.size() && !over_) start_over();
+}
+
+void Conversation::note_leader(std::string_view refusal) {
+  leader_ = address_in_redirect(refusal).value_or(successor_.value_or(""));
+}
+
+// Whether the client's connection has to be closed if the leader's is lost now.
+bool Conversation::ends_with_leader() const {
+  const auto shuts_down = [](const Request& request) { return request.command->name == "shutdown"; };
+  const bool misjudged = sent_is_stale_ && !queue_.empty();  // a request that was taken for queued may have run
+  const bool reply_is_cut = passing_ || matcher_.incomplete();
+  return over_ || raw_ || reply_is_cut || sent_all() || misjudged || std::ranges::any_of(queue_, shuts_down);
+}
+
+bool Conversation::can_move() const {
+  return open_ && !ends_with_leader() && std::ranges::none_of(queue_, &Request::in_doubt);
+}
+
+void Conversation::closed() {
+  if (open_) handshake_.closed_by_leader();
+  heard_ms_ = now_ms_;  // all that the node has written has arrived
+  lost();
+}
+
+void Conversation::lost() {
+  if (ends_with_leader()) {
+    over_ = true;
+    return;
+  }
+  if (open_ && !gap_began_ms_) gap_began_ms_ = heard_ms_;
+  lost_ = lost_ || open_;
+  planned_ = transferring_ = false;
+  leader_.clear();
+  for (; settled_ < queue_.size(); ++settled_) {
+    Request& request = queue_[settled_];
+    request.fate = request.in_doubt && !request.has_id ? Fate::kAnswered : Fate::kRefused;
+    if (request.fate == Fate::kAnswered) request.reply = kInDoubt;
+  }
+  start_over();
+}
+
+// A read that is sent again would see what a later command with an id may have done already. So that command is
+// answered with INDOUBT and not sent again.
+void Conversation::doubt_what_would_be_overtaken() {
+  bool repeats = false;
+  for (Request& request : queue_) {
+    if (request.fate == Fate::kAnswered || request.discards) continue;
+    const bool in_doubt = request.fate == Fate::kRefused && request.in_doubt;
+    if (repeats && in_doubt) {
+      request.fate = Fate::kAnswered;
+      request.reply = kInDoubt;
+    }
+    repeats = repeats || !(in_doubt || request.queued || prepares(*request.command));
+  }
+}
+
+// Leaves the node. The requests after the last one that may have changed data go to the next leader; the others are
+// answered now.
+void Conversation::start_over() {
+  ensure(settled_ == queue_.size(), "every request that the node was sent has a fate");
+  leave_borrower();
+  doubt_what_would_be_overtaken();
+  bool blocks = oldest_.interrupted;
+  for (; !queue_.empty() && queue_.back().fate != Fate::kAnswered; queue_.pop_back()) {
+    blocks = commands::may_block(*queue_.back().command) && !queue_.back().queued;
+  }
+  if (!queue_.empty()) blocks = false;  // it was still waiting for earlier replies
+  while (!queue_.empty()) {
+    if (queue_.front().fate == Fate::kRefused) {
+      answer_unsent(kOvertaken);
+    } else {
+      static_cast<void>(answer_front(std::exchange(queue_.front().reply, {})));
+    }
+    if (matcher_.incomplete()) {  // a command that was taken for queued has run, and the rest of its reply is missing
+      over_ = true;
+      return;
+    }
+  }
+  oldest_.interrupted = blocks;
+  if (open_ && steps_.empty()) planned_ = transferring_;
+  if (open_ && !gap_began_ms_) gap_began_ms_ = now_ms_;
+  settled_ = ahead_ = 0;
+  parsed_ = done_;
+  drop_answered();
+  sent_ = answered_;
+  parser_ = resp::RequestParser::without_limits();
+  scanner_ = ReplyScanner();
+  steps_.clear();
+  partial_.clear();
+  to_leader_.clear();
+  successor_.reset();
+  handshake_.abandon();
+  open_ = transferring_ = raw_ = awaits_stream_ = sent_is_stale_ = proven_ = false;
+  wants_another_ = searching_ = true;
+  if (too_late()) give_up(kTooLate);
+}
+
+// Answers the oldest request, which no leader will get. If it has an id, it may have run at an earlier attempt.
+void Conversation::answer_unsent(std::string_view refusal) {
+  Request& request = queue_.front();
+  const commands::Command& command = *request.command;
+  request.fate = Fate::kRefused;
+  std::string_view reply = request.has_id ? kInDoubt : refusal;
+  if (answered_.queues(command)) {
+    if (&command != &kUnknownCommand) reply = "+QUEUED\r\n";
+  } else if (prepares(command) && is_valid_in(answered_, command)) {
+    reply = "+OK\r\n";
+  }
+  const bool shown = answer_front(reply);
+  if (command.id == commands::CommandId::kWatch) answered_.break_watch();
+  if (reply.front() == '-' && (!shown || is_relied_on(command))) over_ = true;
+}
+
+void Conversation::give_up(std::string_view why) {
+  if (open_) return;
+  ensure(queue_.empty(), "no request is sent before a leader has accepted the handshake");
+  const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
+  auto parser = resp::RequestParser::without_limits();
+  while (!over_ && parser.parse(std::string_view(requests_).substr(done_)) == resp::RequestParser::Outcome::kRequest) {
+    queue_.push_back(describe(parser.arguments(), parser.consumed()));
+    answer_unsent(refusal);
+  }
+  parsed_ = done_;
+  drop_answered();
+  over_ = over_ || hung_up_;
 }
 
 }  // namespace redraft::proxy

@@ -10,11 +10,13 @@
 
 #include "resp/parser.h"
 #include "server/proxy/connection_state.h"
+#include "server/proxy/handshake.h"
 #include "server/proxy/reply_matcher.h"
 #include "server/proxy/reply_scanner.h"
 
 namespace redraft::proxy {
 
+class Note;
 class SharedReads;
 
 // One proxied connection: a client and its connection to the leader, as bytes in and bytes out, without sockets or a
@@ -25,7 +27,7 @@ class SharedReads;
 class Conversation {
  public:
   // `local`: the client is on this machine, for protected-mode.
-  explicit Conversation(bool local, bool by_tls = false) : local_(local), by_tls_(by_tls) {}
+  explicit Conversation(bool local, bool by_tls = false) : handshake_(local, by_tls) {}
   ~Conversation() { leave_borrower(); }
   Conversation(const Conversation&) = delete;
   Conversation& operator=(const Conversation&) = delete;
@@ -69,7 +71,7 @@ class Conversation {
   [[nodiscard]] const std::string& leader() const { return leader_; }
   // The node has accepted the handshake, as the leader of `term`. The term is 0 if it is not known.
   [[nodiscard]] bool open() const { return open_; }
-  [[nodiscard]] std::uint64_t term() const { return open_ ? term_ : 0; }
+  [[nodiscard]] std::uint64_t term() const { return open_ ? handshake_.term() : 0; }
   // The node has said that it no longer leads, and has yet to answer some requests.
   [[nodiscard]] bool settling() const { return settled_ > 0 || successor_.has_value(); }
   // The node has announced a leadership transfer, so it is expected to answer all requests.
@@ -81,7 +83,7 @@ class Conversation {
   // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found.
   void give_up(std::string_view why);
 
-  // ---- Reads over a shared connection, in lending.cc
+  // ---- Reads over a shared connection
   static constexpr std::size_t kShortReplyMax = std::size_t{4} << 10;
   // The only unanswered requests are a few quick reads, and they are still in `to_leader`.
   [[nodiscard]] bool may_lend() const;
@@ -143,28 +145,22 @@ class Conversation {
   void drop_answered();
   void check_invariants() const;
 
-  // lending.cc
   void note_own_answer(const Request& request, std::string_view reply);
   void leave_borrower();
 
-  // failover.cc
-  [[nodiscard]] std::string basic_greeting() const;
-  void take_greeting(std::string_view reply);
-  [[nodiscard]] bool accept_greeting(std::string_view reply);
+  void take_handshake_reply(std::string_view reply);
   void rebuild();
   void take_step(std::string_view reply);
   void finish_rebuild();
-  void take_note(std::string_view note);
+  void take_note(const Note& note);
   void settle(Request& request, std::string_view reply);
-  void note_leader(std::string_view redirect);
+  void note_leader(std::string_view refusal);
   [[nodiscard]] bool too_late() const { return hung_up_ && (gave_up_ || !planned_); }
   [[nodiscard]] bool ends_with_leader() const;
   void doubt_what_would_be_overtaken();
   void start_over();
   void answer_unsent(std::string_view refusal);
 
-  bool local_;
-  bool by_tls_;  // the client's own connection, not the one to the leader
   std::uint64_t now_ms_ = 0;
   std::uint64_t input_ms_ = 0;  // when the client last sent something
   bool hung_up_ = false;
@@ -174,28 +170,20 @@ class Conversation {
   bool streams_ = false;  // so are the node's
 
   // The connection to a node.
-  bool greeting_ = false;  // the greeting is unanswered
+  Handshake handshake_;
   bool open_ = false;
   std::deque<Step> steps_;  // the rebuild's steps that are sent and unanswered
-  bool sends_notes_ = false;
-  bool knows_no_ids_ = false;  // the node is of the first release
   bool transferring_ = false;
   std::optional<std::string> successor_;  // the next leader, once the node has named it in a note
-  std::uint64_t term_ = 0;
   std::uint64_t heard_ms_ = 0;
 
   // The search for the next leader.
   bool wants_another_ = false;
-  bool searching_ = false;  // the last leader has refused or failed, and no other has accepted the greeting yet
+  bool searching_ = false;  // the last leader has refused or failed, and no other has accepted the handshake yet
   bool planned_ = false;    // the last leader was left after it had announced a transfer
   std::string leader_;
-  bool closed_ = false;                        // the last leader has closed the connection
   bool lost_ = false;                          // the connection to the last leader was lost, not left
   std::optional<std::uint64_t> gap_began_ms_;  // since then no published message could reach the client
-  std::uint64_t client_id_ = 0;
-  std::uint32_t id_conflicts_ = 0;
-  bool needs_no_password_ = false;
-  bool greeted_with_wait_ = false;
 
   std::string requests_;    // those that are sent and unanswered, then those that are not parsed yet
   std::size_t done_ = 0;    // bytes at the front that are answered

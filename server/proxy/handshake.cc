@@ -1,0 +1,73 @@
+#include "server/proxy/handshake.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+#include <vector>
+
+#include "resp/number.h"
+#include "resp/request.h"
+#include "server/proxy/node_protocol.h"
+
+namespace redraft::proxy {
+namespace {
+
+// A node may not have noticed yet that this client's previous connection to it is closed.
+constexpr std::uint32_t kIdConflictsMax = 20;
+
+}  // namespace
+
+std::string Handshake::begin(std::optional<InterruptedWait> wait) {
+  pending_ = true;
+  sent_wait_ = wait.has_value();
+  const std::string id = std::to_string(client_id_);
+  const std::string waited = std::to_string(wait ? wait->waited_ms : 0);
+  const std::string rank = std::to_string(wait ? wait->rank : 0);
+  std::vector<std::string_view> words{"CLIENT", "PROXIED", local_ ? "LOCAL" : "REMOTE", id, waited, rank};
+  if (by_tls_) words.emplace_back("1");
+  return resp::encode_request(words);
+}
+
+std::string Handshake::basic_request() const {
+  return resp::encode_request({"CLIENT", "PROXIED", local_ ? "LOCAL" : "REMOTE"});
+}
+
+Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionState& state, bool still_waits) {
+  if (reply.starts_with("-ERR wrong number of arguments")) return Outcome::kSendBasic;
+  pending_ = false;
+  const bool id_conflict = reply.starts_with("-ERR The client id ");
+  if (id_conflict && ++id_conflicts_ > kIdConflictsMax) return Outcome::kClose;
+  // If the blocked command was given up meanwhile, the node would mistake a later one for it.
+  const bool outdated = sent_wait_ && !still_waits;
+  if (is_redirect(reply) || reply.starts_with("-LOADING ") || id_conflict || outdated) return Outcome::kTryAnother;
+  if (reply.front() == '-' && !reply.starts_with("-ERR unknown")) return Outcome::kRejected;
+  return accept(reply, state) && state.can_rebuild() ? Outcome::kAccepted : Outcome::kClose;
+}
+
+// The reply is "+term id authenticated", or ":term" or an error from earlier releases. Returns false if the client's
+// connection cannot continue at this leader.
+bool Handshake::accept(std::string_view reply, const ConnectionState& state) {
+  std::array<std::uint64_t, 3> numbers{};
+  std::string_view rest = reply.substr(1);
+  for (std::uint64_t& number : numbers) {
+    const std::size_t end = std::min(rest.find_first_of(" \r"), rest.size());
+    number = resp::parse_uint64(rest.substr(0, end)).value_or(0);
+    rest.remove_prefix(std::min(end + 1, rest.size()));
+  }
+  const auto [term, client_id, authenticated] = numbers;
+  const bool kept_id = sends_notes_ && reply.front() == '+';
+  is_first_release_ = reply.front() == '-';
+  sends_notes_ = reply.front() == '+';
+  const bool closed_on_purpose = std::exchange(closed_by_leader_, false) && !is_first_release_ && term == term_;
+  term_ = term;
+  id_conflicts_ = 0;
+  if (closed_on_purpose || (!kept_id && state.knows_its_id())) return false;
+  if (!sends_notes_) return true;
+  client_id_ = client_id;
+  // On one Redis, a client that came in without a password stays in when a password is set.
+  const bool locked_out = needs_no_password_ && authenticated == 0 && !state.logged_in();
+  needs_no_password_ = authenticated != 0;
+  return !locked_out;
+}
+
+}  // namespace redraft::proxy

@@ -1,0 +1,54 @@
+#include "server/proxy/request_kinds.h"
+
+#include "server/commands/scripts.h"
+
+namespace redraft::proxy {
+
+using commands::CommandId;
+
+bool asks_for_stream(const commands::Command& command) {
+  return command.is(commands::kAdmin) && (command.name == "sync" || command.name == "psync");
+}
+
+bool is_repeatable(const commands::Command& command) {
+  if (command.is(commands::kReadonly) || command.id == CommandId::kClientOnce) return true;
+  if (command.where != commands::Where::kLocal || command.is(commands::kWrite)) return command.id == CommandId::kWatch;
+  if (!command.is(commands::kAdmin) || (command.categories & commands::kConnection) != 0) return true;
+  return asks_for_stream(command) || command.name == "replconf" || command.id == CommandId::kMonitor;
+}
+
+bool is_quick_read(const commands::Command& command) {
+  return command.is(commands::kReadonly) && command.is(commands::kFast) && command.where == commands::Where::kLeader;
+}
+
+bool may_need_substitute(std::string_view begun, std::size_t missing) {
+  constexpr std::string_view kThreeWords = "*3\r\n";
+  constexpr std::size_t kSizeMax = 128;
+  if (!begun.starts_with('*')) return true;  // an inline request, which the parser limits
+  return begun.size() + missing <= kSizeMax && (begun.starts_with(kThreeWords) || kThreeWords.starts_with(begun));
+}
+
+bool prepares(const commands::Command& command) {
+  using enum commands::CommandId;
+  return command.id == kMulti || command.id == kDiscard || command.id == kWatch || command.id == kUnwatch ||
+         command.id == kClientOnce;
+}
+
+bool is_valid_in(const ConnectionState& state, const commands::Command& command) {
+  if (state.subscribed() && !state.resp3()) return false;
+  return state.in_transaction() == (command.id == commands::CommandId::kDiscard);
+}
+
+bool is_relied_on(const commands::Command& command) {
+  using enum commands::CommandId;
+  return command.id == kSelect || command.id == kAuth || command.id == kHello || command.id == kReset ||
+         command.id == kQuit || command.name == "client|reply";
+}
+
+bool is_error_without_effect(const commands::Command& command, std::string_view reply) {
+  if (reply.front() != '-' || reply.starts_with("-INDOUBT ") || commands::is_script_call(command)) return false;
+  return &command != &kUnknownCommand || reply.starts_with("-ERR unknown ") ||
+         reply.starts_with("-ERR wrong number ") || reply.starts_with("-EXECABORT ");
+}
+
+}  // namespace redraft::proxy
