@@ -46,7 +46,7 @@ class ConnectionState {
   };
 
   // Returns what to send in place of a request that Redis does not answer, or an empty string. The substitute needs the
-  // same permissions and is answered, so the proxy always learns the fate of a request.
+  // same permissions and is answered, so the proxy always learns the outcome of a request.
   [[nodiscard]] static std::string substitute(const commands::Command& command, Arguments arguments);
 
   // ---- Requests. Each one is passed to `apply` or `fail`, unless `concerns` is false.
@@ -81,7 +81,11 @@ class ConnectionState {
   [[nodiscard]] bool in_transaction() const { return transaction_.open; }
   [[nodiscard]] bool queues(const commands::Command& command) const;
   [[nodiscard]] bool transaction_writes() const { return transaction_.writes; }
-  [[nodiscard]] bool transaction_aborted() const { return transaction_.aborted; }
+  // Redis's reply to an EXEC that runs nothing, because a watched key has changed or a queued command was refused.
+  [[nodiscard]] std::string_view reply_to_cancelled_exec() const {
+    if (transaction_.aborted) return "-EXECABORT Transaction discarded because of previous errors.\r\n";
+    return resp3_ ? "_\r\n" : "*-1\r\n";
+  }
   [[nodiscard]] bool transaction_changes_state() const { return !transaction_.changes.empty(); }
   // A watched key has changed, or may have, without the present leader knowing it: the next EXEC must run nothing.
   [[nodiscard]] bool watch_broken() const { return watch_.broken; }

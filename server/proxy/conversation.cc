@@ -15,8 +15,8 @@ namespace {
 using commands::CommandId;
 
 constexpr std::size_t kUnreadMax = std::size_t{1} << 20;
-constexpr std::size_t kLentReadsMax = 64;
-constexpr std::size_t kLentBytesMax = std::size_t{8} << 10;
+constexpr std::size_t kSharedReadsMax = 64;
+constexpr std::size_t kSharedBytesMax = std::size_t{8} << 10;
 
 constexpr std::string_view kInDoubt =
     "-INDOUBT outcome unknown: the leader went away, and the write may or may not take effect\r\n";
@@ -59,20 +59,21 @@ bool Conversation::unread() const {
 
 // No request of the client is sent before the leader has accepted its user and its database.
 bool Conversation::may_send() const {
-  if (!queue_.empty() && is_unknown_id(queue_.back())) return false;
-  return open_ && !over_ && steps_.empty() && !settling() && !sent_is_stale_ && !awaits_stream_ && borrower_ == nullptr;
+  if (!queue_.empty() && is_unsupported_id(queue_.back())) return false;
+  return open_ && !over_ && steps_.empty() && !settling() && !sent_is_stale_ && !awaits_stream_ &&
+         shared_reads_ == nullptr;
 }
 
 // A leader of 76a1af7 rejects CLIENT ONCE and would run the next command without its id. So nothing more is sent, and
 // the connection is closed after the error.
-bool Conversation::is_unknown_id(const Request& request) const {
+bool Conversation::is_unsupported_id(const Request& request) const {
   return handshake_.is_first_release() && request.command->id == CommandId::kClientOnce && !request.queued;
 }
 
 void Conversation::send_requests() {
   if (successor_ && queue_.empty() && scanner_.ended() && !over_) {
     leader_ = *successor_;
-    return start_over();
+    return leave_leader();
   }
   if (raw_ || !may_send()) return;
   bool whole = true;
@@ -152,7 +153,7 @@ Conversation::Request Conversation::describe(Arguments arguments, std::size_t si
 // ---- The leader's side
 
 void Conversation::from_leader(std::string_view bytes) {
-  heard_ms_ = now_ms_;
+  last_input_ms_ = now_ms_;
   while (!bytes.empty() && !wants_another_ && !over_) {
     if (streams_ || (scanner_.ended() && !begin_reply(bytes.front()))) {
       to_client_.append(bytes);
@@ -184,7 +185,7 @@ void Conversation::from_leader(std::string_view bytes) {
 
 // Prepares for a reply that begins with `type`. Returns false if a replication stream begins there instead.
 bool Conversation::begin_reply(char type) {
-  if (queue_.empty() || settled_ > 0 || borrower_ != nullptr || matcher_.incomplete()) return true;
+  if (queue_.empty() || settled_ > 0 || shared_reads_ != nullptr || matcher_.incomplete()) return true;
   const commands::Command& command = *queue_.front().command;
   if (ReplyMatcher::splits(answered_, command)) scanner_.split_next_array();
   if (!asks_for_stream(command) || type == '-' || type == '>' || type == '*') return true;
@@ -218,13 +219,13 @@ void Conversation::take(std::string_view reply) {
   if (reply.starts_with(kDismissed)) {
     over_ = true;
   } else if (is_note(reply)) {
-    take_note(Note(reply));
+    on_note(Note(reply));
   } else if (is_push(reply)) {
     to_client_.append(reply);
   } else if (handshake_.pending()) {
-    take_handshake_reply(reply);
+    on_handshake_reply(reply);
   } else if (!steps_.empty()) {
-    take_step(reply);
+    on_step_reply(reply);
   } else if (settled_ > 0 || (!matcher_.incomplete() && refuses(queue_.front(), reply))) {
     settle(queue_[settled_], reply);
   } else {
@@ -235,7 +236,7 @@ void Conversation::take(std::string_view reply) {
 // Whether the reply belongs to no request: a published message, an invalidation, or a line of MONITOR.
 bool Conversation::is_push(std::string_view reply) const {
   if (handshake_.pending() || matcher_.incomplete()) return false;
-  if ((steps_.empty() && settled_ == queue_.size()) || borrower_ != nullptr) return true;
+  if ((steps_.empty() && settled_ == queue_.size()) || shared_reads_ != nullptr) return true;
   if (reply.front() == '+') return answered_.monitors() && reply.size() > 1 && reply[1] >= '0' && reply[1] <= '9';
   if (reply.front() == '>') return !kind_of(reply).ends_with("subscribe");
   return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() && kind_of(reply).ends_with("message");
@@ -254,10 +255,8 @@ bool Conversation::answer_front(std::string_view reply) {
   ensure(!queue_.empty(), "a reply that is no push message has a request");
   const Request& request = queue_.front();
   if (request.discards && reply.front() != '-') {
-    reply = answered_.transaction_aborted() ? "-EXECABORT Transaction discarded because of previous errors.\r\n"
-            : answered_.resp3()             ? "_\r\n"
-                                            : "*-1\r\n";
-  } else if (request.discards && request.fate != Fate::kRefused) {
+    reply = answered_.reply_to_cancelled_exec();
+  } else if (request.discards && request.outcome != Outcome::kRefused) {
     over_ = true;  // the user may not DISCARD, and the transaction is still open at the leader
   }
   const bool changes_state = answered_.concerns(*request.command);
@@ -268,13 +267,13 @@ bool Conversation::answer_front(std::string_view reply) {
   if (!verdict.shown && (request.discards || reply.starts_with("-INDOUBT "))) over_ = true;
   if (verdict.failed) sent_is_stale_ = true;
   if (changes_state) {
-    proven_ = false;
-    opening_.request.clear();
+    may_share_ = false;
+    login_.request.clear();
   }
   if (matcher_.incomplete()) return verdict.shown;
-  note_own_answer(request, reply);
+  note_own_reply(request, reply);
   if (request.command->id == CommandId::kQuit && !verdict.failed) over_ = true;
-  if (is_unknown_id(request)) over_ = true;
+  if (is_unsupported_id(request)) over_ = true;
   if (asks_for_stream(*request.command)) awaits_stream_ = false;
   done_ += request.size;
   queue_.pop_front();
@@ -297,7 +296,7 @@ void Conversation::check_invariants() const {
   if (over_) return;
   ensure(done_ <= parsed_ && parsed_ + ahead_ <= requests_.size(), "a request is received, sent, then answered");
   ensure(queue_.empty() == (done_ == parsed_), "the queue has the requests that are sent and unanswered");
-  ensure(settled_ == 0 || settled_ < queue_.size(), "the connection is left once all its requests have a fate");
+  ensure(settled_ == 0 || settled_ < queue_.size(), "the connection is left once all its requests have an outcome");
   ensure(queue_.empty() || (open_ && steps_.empty()), "requests go only to a leader that has the connection's state");
   ensure(!matcher_.incomplete() || !queue_.empty(), "a request is kept until its reply is complete");
 }
@@ -305,46 +304,47 @@ void Conversation::check_invariants() const {
 // ---- Reads over a shared connection. The client's own connection is idle meanwhile, so its requests stay in order.
 
 // A short reply on the client's own connection proves that the leader accepts this client and permits its reads.
-void Conversation::note_own_answer(const Request& request, std::string_view reply) {
+void Conversation::note_own_reply(const Request& request, std::string_view reply) {
   if (!request.quick_read) return;
-  proven_ = reply.front() != '-' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
-  if (!proven_ || !opening_.request.empty()) return;
-  opening_ = answered_.login();
-  opening_.request.insert(0, handshake_.basic_request());
-  ++opening_.replies;
+  may_share_ = reply.front() != '-' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
+  if (!may_share_ || !login_.request.empty()) return;
+  login_ = answered_.login();
+  login_.request.insert(0, handshake_.basic_request());
+  ++login_.replies;
 }
 
-bool Conversation::may_lend() const {
-  if (!proven_ || queue_.empty() || queue_.size() > kLentReadsMax || !may_send()) return false;
+bool Conversation::may_share_reads() const {
+  if (!may_share_ || queue_.empty() || queue_.size() > kSharedReadsMax || !may_send()) return false;
   if (raw_ || handshake_.is_first_release() || hung_up_ || ahead_ > 0 || passing_ || to_client_.size() > kWholeMax)
     return false;
   const bool none_has_left = to_leader_.size() == parsed_ - done_;
-  return none_has_left && to_leader_.size() <= kLentBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
+  return none_has_left && to_leader_.size() <= kSharedBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
 }
 
-std::size_t Conversation::lend(SharedReads& borrower) {
-  ensure(borrower_ == nullptr && !queue_.empty(), "reads are given to one shared connection at a time");
-  borrower_ = &borrower;
+std::size_t Conversation::share_reads(SharedReads& shared_reads) {
+  ensure(shared_reads_ == nullptr && !queue_.empty(), "reads are given to one shared connection at a time");
+  shared_reads_ = &shared_reads;
   to_leader_.clear();
   return queue_.size();
 }
 
-void Conversation::answer_lent(std::string_view reply) {
-  ensure(borrower_ != nullptr && queue_.front().quick_read, "a shared connection answers only the reads it was given");
+void Conversation::answer_shared_read(std::string_view reply) {
+  ensure(shared_reads_ != nullptr && queue_.front().quick_read,
+         "a shared connection answers only the reads it was given");
   to_client_.append(reply);
   done_ += queue_.front().size;
   queue_.pop_front();
-  if (queue_.empty()) borrower_ = nullptr;
+  if (queue_.empty()) shared_reads_ = nullptr;
 }
 
-void Conversation::take_back() {
-  borrower_ = nullptr;
-  proven_ = false;
+void Conversation::unshare_reads() {
+  shared_reads_ = nullptr;
+  may_share_ = false;
   to_leader_.assign(requests_, done_, parsed_ - done_);
 }
 
-void Conversation::leave_borrower() {
-  if (borrower_ != nullptr) std::exchange(borrower_, nullptr)->forget(*this);
+void Conversation::leave_shared_reads() {
+  if (shared_reads_ != nullptr) std::exchange(shared_reads_, nullptr)->forget(*this);
 }
 
 // ---- Arriving at a leader
@@ -358,7 +358,7 @@ void Conversation::connected() {
   to_leader_ = handshake_.begin(wait);
 }
 
-void Conversation::take_handshake_reply(std::string_view reply) {
+void Conversation::on_handshake_reply(std::string_view reply) {
   switch (handshake_.on_reply(reply, answered_, oldest_.interrupted)) {
     case Handshake::Outcome::kAccepted:
       open_ = true;
@@ -369,7 +369,7 @@ void Conversation::take_handshake_reply(std::string_view reply) {
       return;
     case Handshake::Outcome::kTryAnother:
       note_leader(reply);
-      return start_over();
+      return leave_leader();
     case Handshake::Outcome::kRejected:
       to_client_.append(reply);
       [[fallthrough]];
@@ -388,10 +388,10 @@ void Conversation::rebuild() {
   if (steps_.empty()) finish_rebuild();
 }
 
-void Conversation::take_step(std::string_view reply) {
+void Conversation::on_step_reply(std::string_view reply) {
   if (is_redirect(reply) || reply.starts_with(kNodeSpeaks)) {
     note_leader(reply);
-    return start_over();
+    return leave_leader();
   }
   Step& step = steps_.front();
   // If the user's password has changed, for example, the client must not continue as somebody else.
@@ -411,7 +411,7 @@ void Conversation::finish_rebuild() {
 }
 
 // Notes of unknown kinds are ignored, so that later releases can add some.
-void Conversation::take_note(const Note& note) {
+void Conversation::on_note(const Note& note) {
   const bool about_oldest = settled_ == 0 && !queue_.empty() && commands::may_block(*queue_.front().command);
   if (note.kind() == "transfer") {
     transferring_ = true;
@@ -436,20 +436,20 @@ void Conversation::hang_up() {
   if (searching_ && too_late()) give_up(kTooLate);
 }
 
-// Records the fate of a request that was refused, or that came after a refused one.
+// Records the outcome of a request that was refused, or that came after a refused one.
 void Conversation::settle(Request& request, std::string_view reply) {
   if (refuses(request, reply)) {
     note_leader(reply);
     request.in_doubt = reply.starts_with("-INDOUBT ");
-    request.fate = Fate::kRefused;
+    request.outcome = Outcome::kRefused;
   } else {
     over_ = request.has_parts && reply.front() != '-';  // only the oldest request's parts can be counted
     const bool harmless = (request.queued ? reply == "+QUEUED\r\n" : !request.in_doubt) ||
                           is_error_without_effect(*request.command, reply);
-    request.fate = harmless ? Fate::kHarmless : Fate::kAnswered;
+    request.outcome = harmless ? Outcome::kHarmless : Outcome::kMayHaveRun;
     request.reply = reply;
   }
-  if (++settled_ == queue_.size() && !over_) start_over();
+  if (++settled_ == queue_.size() && !over_) leave_leader();
 }
 
 void Conversation::note_leader(std::string_view refusal) {
@@ -470,7 +470,7 @@ bool Conversation::can_move() const {
 
 void Conversation::closed() {
   if (open_) handshake_.closed_by_leader();
-  heard_ms_ = now_ms_;  // all that the node has written has arrived
+  last_input_ms_ = now_ms_;  // all that the node has written has arrived
   lost();
 }
 
@@ -479,27 +479,27 @@ void Conversation::lost() {
     over_ = true;
     return;
   }
-  if (open_ && !gap_began_ms_) gap_began_ms_ = heard_ms_;
+  if (open_ && !gap_began_ms_) gap_began_ms_ = last_input_ms_;
   lost_ = lost_ || open_;
   planned_ = transferring_ = false;
   leader_.clear();
   for (; settled_ < queue_.size(); ++settled_) {
     Request& request = queue_[settled_];
-    request.fate = request.in_doubt && !request.has_id ? Fate::kAnswered : Fate::kRefused;
-    if (request.fate == Fate::kAnswered) request.reply = kInDoubt;
+    request.outcome = request.in_doubt && !request.has_id ? Outcome::kMayHaveRun : Outcome::kRefused;
+    if (request.outcome == Outcome::kMayHaveRun) request.reply = kInDoubt;
   }
-  start_over();
+  leave_leader();
 }
 
 // A read that is sent again would see what a later command with an id may have done already. So that command is
 // answered with INDOUBT and not sent again.
-void Conversation::doubt_what_would_be_overtaken() {
+void Conversation::doubt_overtaken_writes() {
   bool repeats = false;
   for (Request& request : queue_) {
-    if (request.fate == Fate::kAnswered || request.discards) continue;
-    const bool in_doubt = request.fate == Fate::kRefused && request.in_doubt;
+    if (request.outcome == Outcome::kMayHaveRun || request.discards) continue;
+    const bool in_doubt = request.outcome == Outcome::kRefused && request.in_doubt;
     if (repeats && in_doubt) {
-      request.fate = Fate::kAnswered;
+      request.outcome = Outcome::kMayHaveRun;
       request.reply = kInDoubt;
     }
     repeats = repeats || !(in_doubt || request.queued || prepares(*request.command));
@@ -508,17 +508,17 @@ void Conversation::doubt_what_would_be_overtaken() {
 
 // Leaves the node. The requests after the last one that may have changed data go to the next leader; the others are
 // answered now.
-void Conversation::start_over() {
-  ensure(settled_ == queue_.size(), "every request that the node was sent has a fate");
-  leave_borrower();
-  doubt_what_would_be_overtaken();
+void Conversation::leave_leader() {
+  ensure(settled_ == queue_.size(), "every request that the node was sent has an outcome");
+  leave_shared_reads();
+  doubt_overtaken_writes();
   bool blocks = oldest_.interrupted;
-  for (; !queue_.empty() && queue_.back().fate != Fate::kAnswered; queue_.pop_back()) {
+  for (; !queue_.empty() && queue_.back().outcome != Outcome::kMayHaveRun; queue_.pop_back()) {
     blocks = commands::may_block(*queue_.back().command) && !queue_.back().queued;
   }
   if (!queue_.empty()) blocks = false;  // it was still waiting for earlier replies
   while (!queue_.empty()) {
-    if (queue_.front().fate == Fate::kRefused) {
+    if (queue_.front().outcome == Outcome::kRefused) {
       answer_unsent(kOvertaken);
     } else {
       static_cast<void>(answer_front(std::exchange(queue_.front().reply, {})));
@@ -542,7 +542,7 @@ void Conversation::start_over() {
   to_leader_.clear();
   successor_.reset();
   handshake_.abandon();
-  open_ = transferring_ = raw_ = awaits_stream_ = sent_is_stale_ = proven_ = false;
+  open_ = transferring_ = raw_ = awaits_stream_ = sent_is_stale_ = may_share_ = false;
   wants_another_ = searching_ = true;
   if (too_late()) give_up(kTooLate);
 }
@@ -551,7 +551,7 @@ void Conversation::start_over() {
 void Conversation::answer_unsent(std::string_view refusal) {
   Request& request = queue_.front();
   const commands::Command& command = *request.command;
-  request.fate = Fate::kRefused;
+  request.outcome = Outcome::kRefused;
   std::string_view reply = request.has_id ? kInDoubt : refusal;
   if (answered_.queues(command)) {
     if (&command != &kUnknownCommand) reply = "+QUEUED\r\n";

@@ -28,7 +28,7 @@ class Conversation {
  public:
   // `local`: the client is on this machine, for protected-mode.
   explicit Conversation(bool local, bool by_tls = false) : handshake_(local, by_tls) {}
-  ~Conversation() { leave_borrower(); }
+  ~Conversation() { leave_shared_reads(); }
   Conversation(const Conversation&) = delete;
   Conversation& operator=(const Conversation&) = delete;
 
@@ -86,40 +86,41 @@ class Conversation {
   // ---- Reads over a shared connection
   static constexpr std::size_t kShortReplyMax = std::size_t{4} << 10;
   // The only unanswered requests are a few quick reads, and they are still in `to_leader`.
-  [[nodiscard]] bool may_lend() const;
-  // After `may_lend`: the requests after which a new connection answers reads as this one does.
-  [[nodiscard]] const ConnectionState::Step& opening() const { return opening_; }
-  // Returns the number of reads. Each gets `answer_lent`, or the rest `take_back`; then `send_requests` is due.
-  [[nodiscard]] std::size_t lend(SharedReads& borrower);
-  void answer_lent(std::string_view reply);
-  void take_back();
+  [[nodiscard]] bool may_share_reads() const;
+  // After `may_share_reads`: the requests after which a new connection answers reads as this one does.
+  [[nodiscard]] const ConnectionState::Step& login_step() const { return login_; }
+  // Hands the reads to `shared_reads` and returns their number. Call `answer_shared_read` for each, or `unshare_reads`
+  // for the rest, and then `send_requests`.
+  [[nodiscard]] std::size_t share_reads(SharedReads& shared_reads);
+  void answer_shared_read(std::string_view reply);
+  void unshare_reads();
   // Moves the client's requests to `to_leader`, if they can be sent now.
   void send_requests();
   // The next reads use the client's own connection, so that the leader does not close it as idle.
-  void show_life() { proven_ = false; }
+  void use_own_connection() { may_share_ = false; }
 
  private:
   using Arguments = std::span<const std::string_view>;
   using Step = ConnectionState::Step;
 
-  enum class Fate : std::uint8_t {
+  enum class Outcome : std::uint8_t {
     kOpen,
-    kRefused,   // it has not run, or may be sent again
-    kHarmless,  // it was answered, and has changed no data
-    kAnswered,  // it has changed data, or may have
+    kRefused,     // it has not run, or may be sent again
+    kHarmless,    // it was answered, and has changed no data
+    kMayHaveRun,  // it has changed data, or may have
   };
   // One request of the client that was sent to the leader.
   struct Request {
     const commands::Command* command = nullptr;
     std::size_t size = 0;  // its size in requests_
-    Fate fate = Fate::kOpen;
+    Outcome outcome = Outcome::kOpen;
     bool quick_read = false;  // any connection of its user and database could answer it
     bool queued = false;      // it is expected to be queued in a transaction
     bool discards = false;    // an EXEC whose watch is broken; DISCARD was sent in its place
     bool has_parts = false;   // its reply may have several parts (ReplyMatcher)
     bool has_id = false;      // CLIENT ONCE allows it to be sent again
     bool in_doubt = true;     // without a reply, it is unknown whether the request has changed something
-    std::string reply = {};   // kept while an earlier request's fate is kRefused
+    std::string reply = {};   // kept while an earlier request's outcome is kRefused
   };
   // The oldest unanswered request, as far as the next leader needs to know it.
   struct Oldest {
@@ -132,7 +133,7 @@ class Conversation {
   static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
 
   [[nodiscard]] bool may_send() const;
-  [[nodiscard]] bool is_unknown_id(const Request& request) const;
+  [[nodiscard]] bool is_unsupported_id(const Request& request) const;
   void send_unfinished();
   void send(Arguments arguments, std::string_view raw);
   [[nodiscard]] Request describe(Arguments arguments, std::size_t size);
@@ -145,20 +146,20 @@ class Conversation {
   void drop_answered();
   void check_invariants() const;
 
-  void note_own_answer(const Request& request, std::string_view reply);
-  void leave_borrower();
+  void note_own_reply(const Request& request, std::string_view reply);
+  void leave_shared_reads();
 
-  void take_handshake_reply(std::string_view reply);
+  void on_handshake_reply(std::string_view reply);
   void rebuild();
-  void take_step(std::string_view reply);
+  void on_step_reply(std::string_view reply);
   void finish_rebuild();
-  void take_note(const Note& note);
+  void on_note(const Note& note);
   void settle(Request& request, std::string_view reply);
   void note_leader(std::string_view refusal);
   [[nodiscard]] bool too_late() const { return hung_up_ && (gave_up_ || !planned_); }
   [[nodiscard]] bool ends_with_leader() const;
-  void doubt_what_would_be_overtaken();
-  void start_over();
+  void doubt_overtaken_writes();
+  void leave_leader();
   void answer_unsent(std::string_view refusal);
 
   std::uint64_t now_ms_ = 0;
@@ -175,7 +176,7 @@ class Conversation {
   std::deque<Step> steps_;  // the rebuild's steps that are sent and unanswered
   bool transferring_ = false;
   std::optional<std::string> successor_;  // the next leader, once the node has named it in a note
-  std::uint64_t heard_ms_ = 0;
+  std::uint64_t last_input_ms_ = 0;
 
   // The search for the next leader.
   bool wants_another_ = false;
@@ -190,7 +191,7 @@ class Conversation {
   std::size_t parsed_ = 0;  // bytes at the front that are sent as whole requests
   std::size_t ahead_ = 0;   // bytes of the next, incomplete request that are sent too
   std::deque<Request> queue_;
-  std::size_t settled_ = 0;  // the number of requests at the front that have a fate; the first one was refused
+  std::size_t settled_ = 0;  // the number of requests at the front that have an outcome; the first one was refused
   Oldest oldest_;
   resp::RequestParser parser_ = resp::RequestParser::without_limits();
   ConnectionState sent_;        // as it will be if all requests that were sent succeed
@@ -198,9 +199,9 @@ class Conversation {
   bool sent_is_stale_ = false;  // a request has failed, so nothing is sent until all are answered
   bool awaits_stream_ = false;  // the newest request is SYNC or PSYNC
 
-  SharedReads* borrower_ = nullptr;  // the shared connection that currently has all requests of queue_
-  bool proven_ = false;              // see note_own_answer
-  Step opening_;
+  SharedReads* shared_reads_ = nullptr;  // the shared connection that currently has all requests of queue_
+  bool may_share_ = false;               // see note_own_reply
+  Step login_;
 
   ReplyScanner scanner_;
   ReplyMatcher matcher_;

@@ -22,7 +22,7 @@ void LeaderProbe::advance(std::uint64_t now_ms) {
   const bool due = now_ms >= started_ms_ + kProbeInterval_ms;
   if (leader_changed) {
     finish({});  // the last result was about another node
-  } else if (in_flight_ && stream_ == nullptr && !dial_.under_way()) {
+  } else if (in_flight_ && stream_ == nullptr && !dial_.in_flight()) {
     finish("cannot connect");
   } else if (in_flight_ && due) {
     finish("no reply in time");
@@ -44,7 +44,7 @@ void LeaderProbe::connected(std::unique_ptr<Stream> stream) {
 }
 
 // Any reply shows that the connection works, except those with which a node rejects a connection.
-void LeaderProbe::came(Stream&, std::string_view bytes) {
+void LeaderProbe::on_data(Stream&, std::string_view bytes) {
   if (!in_flight_) return;
   reply_.append(bytes.substr(0, kProbeReplyMax - reply_.size()));
   const std::size_t end = reply_.find_first_of("\r\n");

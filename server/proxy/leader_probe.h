@@ -25,7 +25,7 @@ class LeaderProbe final : public Stream::Owner {
   [[nodiscard]] std::string error() const;
 
  private:
-  void came(Stream& stream, std::string_view bytes) override;
+  void on_data(Stream& stream, std::string_view bytes) override;
   void ended(Stream& stream) override { failed(stream); }
   void failed(Stream& stream) override;
   void written(Stream& stream) override { stream.write(request_); }

@@ -45,7 +45,7 @@ void OwnNode::ask() {
   stream_->write(question);
 }
 
-void OwnNode::came(Stream&, std::string_view bytes) {
+void OwnNode::on_data(Stream&, std::string_view bytes) {
   reply_.append(bytes);
   if (!reply_.ends_with('\n')) return;
   const std::string reply = std::exchange(reply_, {});

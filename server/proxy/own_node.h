@@ -31,7 +31,7 @@ class OwnNode final : public Stream::Owner {
   void reconnect() { lost_ = true; }
 
  private:
-  void came(Stream& stream, std::string_view bytes) override;
+  void on_data(Stream& stream, std::string_view bytes) override;
   void ended(Stream&) override { lost_ = true; }
   void failed(Stream&) override { lost_ = true; }
   void written(Stream&) override {}

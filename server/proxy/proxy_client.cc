@@ -23,7 +23,7 @@ constexpr std::uint64_t kLeaderlessMax_ms = 5000;
 // announced a transfer or has begun to refuse requests.
 constexpr std::uint64_t kSilenceOfHung_ms = 500;
 constexpr std::uint64_t kSilenceOfLive_ms = 5000;
-constexpr std::uint32_t kHopsMax = 3;  // nodes may redirect to each other for a while
+constexpr std::uint32_t kRedirectsMax = 3;  // nodes may redirect to each other for a while
 
 }  // namespace
 
@@ -35,18 +35,18 @@ ProxyClient::ProxyClient(net::UniqueStream socket, bool local, Upstream& upstrea
       client_(std::move(socket), *this, upstream.scratch, std::move(codec)) {
   now_ms_ = began_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
   connect(upstream_.leader ? upstream_.leader->address : "");
-  unsettle();
+  schedule();
 }
 
 void ProxyClient::begin_with(std::string_view input, bool hung_up) {
-  came(client_, input);
+  on_data(client_, input);
   if (hung_up) ended(client_);
 }
 
 // ---- Socket events
 
-void ProxyClient::came(Stream& stream, std::string_view bytes) {
-  unsettle();
+void ProxyClient::on_data(Stream& stream, std::string_view bytes) {
+  schedule();
   if (done_) return;
   conversation_.set_time(uv_now(upstream_.loop));
   try {
@@ -60,7 +60,7 @@ void ProxyClient::came(Stream& stream, std::string_view bytes) {
 
 void ProxyClient::ended(Stream& stream) {
   (&stream == &client_ ? client_ended_ : leader_gone_) = true;
-  unsettle();
+  schedule();
 }
 
 void ProxyClient::failed(Stream& stream) {
@@ -69,16 +69,16 @@ void ProxyClient::failed(Stream& stream) {
 }
 
 void ProxyClient::written(Stream&) {
-  unsettle();
+  schedule();
 }
 
 void ProxyClient::reads_returned() {
   reads_returned_ = true;
-  unsettle();
+  schedule();
 }
 
-void ProxyClient::unsettle() {
-  if (!std::exchange(unsettled_, true)) upstream_.unsettled.push_back(this);
+void ProxyClient::schedule() {
+  if (!std::exchange(scheduled_, true)) upstream_.scheduled.push_back(this);
 }
 
 // An exception while handling one client's data closes that client and does not end the process.
@@ -89,8 +89,8 @@ void ProxyClient::give_up(std::string_view why) {
 
 // ---- Acting on the events
 
-void ProxyClient::settle() noexcept {
-  unsettled_ = false;
+void ProxyClient::process() noexcept {
+  scheduled_ = false;
   if (done_) return;
   conversation_.set_time(uv_now(upstream_.loop));
   try {
@@ -106,13 +106,13 @@ void ProxyClient::settle() noexcept {
 
 void ProxyClient::follow_leader() {
   if (std::exchange(leader_gone_, false) && !conversation_.wants_another()) conversation_.closed();
-  if (conversation_.open()) hops_ = 0;
+  if (conversation_.open()) redirects_ = 0;
   if (conversation_.over()) leader_.reset();
   if (!conversation_.wants_another() || leader_ == nullptr) return;
   leader_.reset();
   // A node that refused and names no leader is asked again a little later.
   const bool knows_none = conversation_.leader().empty() && dial_.leader().empty();
-  if (!knows_none && ++hops_ <= kHopsMax) connect(conversation_.leader());
+  if (!knows_none && ++redirects_ <= kRedirectsMax) connect(conversation_.leader());
 }
 
 void ProxyClient::exchange() {
@@ -149,22 +149,22 @@ void ProxyClient::connected(std::unique_ptr<Stream> stream) {
   trusted_ms_ = uv_now(upstream_.loop);
   conversation_.set_time(trusted_ms_);
   conversation_.connected();
-  unsettle();
+  schedule();
 }
 
 void ProxyClient::advance(std::uint64_t now_ms) {
   const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
-  unsettle();
-  if (client_.shaking_hands() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
+  schedule();
+  if (client_.in_handshake() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
   if (done_ || conversation_.over()) return;
   conversation_.set_time(now_ms);
-  conversation_.show_life();
-  // A leader that is busy with a long command answers the greeting late. That does not count as time without a leader.
+  conversation_.use_own_connection();
+  // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
   if (leader_ != nullptr && upstream_.leader && upstream_.leader->is_at(dial_.leader())) leaderless_ms_ += elapsed_ms;
   if (leader_ != nullptr && !conversation_.wants_another()) watch_leader();
-  const bool late = dial_.under_way() && now_ms > attempt_ms_ + kAttemptMax_ms;
-  if (leader_ == nullptr && (late || (!dial_.under_way() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
-    hops_ = 0;
+  const bool late = dial_.in_flight() && now_ms > attempt_ms_ + kAttemptMax_ms;
+  if (leader_ == nullptr && (late || (!dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
+    redirects_ = 0;
     connect("");
   }
   if (conversation_.open()) leaderless_ms_ = now_ms;
@@ -182,8 +182,8 @@ void ProxyClient::watch_leader() {
     return;
   }
   const bool alive = conversation_.transferring() || conversation_.settling();
-  const std::uint64_t patience_ms = alive ? kSilenceOfLive_ms : conversation_.can_move() ? 0 : kSilenceOfHung_ms;
-  if (now_ms_ > trusted_ms_ + patience_ms) conversation_.lost();
+  const std::uint64_t timeout_ms = alive ? kSilenceOfLive_ms : conversation_.can_move() ? 0 : kSilenceOfHung_ms;
+  if (now_ms_ > trusted_ms_ + timeout_ms) conversation_.lost();
 }
 
 }  // namespace redraft::proxy

@@ -25,17 +25,17 @@ class ProxyClient final : public Stream::Owner {
   // Handles timeouts and retries. Called ten times a second.
   void advance(std::uint64_t now_ms);
   // Acts on all events since the last call. Called once per event loop iteration, outside the sockets' callbacks.
-  void settle() noexcept;
+  void process() noexcept;
   // Returns true if this object may be destroyed.
-  [[nodiscard]] bool done() const { return done_ && !unsettled_; }
+  [[nodiscard]] bool done() const { return done_ && !scheduled_; }
 
  private:
-  void came(Stream& stream, std::string_view bytes) override;
+  void on_data(Stream& stream, std::string_view bytes) override;
   void ended(Stream& stream) override;
   void failed(Stream& stream) override;
   void written(Stream& stream) override;
 
-  void unsettle();
+  void schedule();
   void give_up(std::string_view why);
   void watch_leader();
   void follow_leader();
@@ -58,8 +58,8 @@ class ProxyClient final : public Stream::Owner {
   std::uint64_t attempt_ms_ = 0;     // when the last connection attempt began
   std::uint64_t leaderless_ms_ = 0;  // since when no node has answered as the leader
   std::uint64_t trusted_ms_ = 0;     // when the connected node last sent something, or was last taken for the leader
-  std::uint32_t hops_ = 0;           // consecutive redirects
-  bool unsettled_ = false;
+  std::uint32_t redirects_ = 0;      // consecutive redirects
+  bool scheduled_ = false;
   bool reads_returned_ = false;  // the read pool has answered or returned this client's reads
   bool leader_gone_ = false;
   bool client_ended_ = false;  // the client will send no more input

@@ -47,8 +47,8 @@ class ProxyPort::Thread {
   [[nodiscard]] bool at_limit() const;
   ProxyClient& add(net::UniqueStream socket, bool local, std::unique_ptr<net::tls::Codec> codec);
   void tick();
-  void settle();
-  void settle_clients();
+  void process();
+  void process_clients();
 
   std::vector<char> scratch_bytes_;
   net::Loop loop_;
@@ -119,7 +119,7 @@ Status ProxyPort::Thread::listen(const std::vector<net::ListenAddress>& addresse
 bool ProxyPort::Thread::start() {
   uv_timer_start(
       ticks_.get(), [](uv_timer_t* timer) { static_cast<Thread*>(timer->data)->tick(); }, 0, kTick_ms);
-  uv_prepare_start(turn_end_.get(), [](uv_prepare_t* prepare) { static_cast<Thread*>(prepare->data)->settle(); });
+  uv_prepare_start(turn_end_.get(), [](uv_prepare_t* prepare) { static_cast<Thread*>(prepare->data)->process(); });
   try {
     thread_ = std::thread([this] { uv_run(loop_.get(), UV_RUN_DEFAULT); });
   } catch (const std::system_error&) {
@@ -190,21 +190,21 @@ ProxyClient& ProxyPort::Thread::add(net::UniqueStream socket, bool local, std::u
   return client;
 }
 
-void ProxyPort::Thread::settle() {
+void ProxyPort::Thread::process() {
   do {
-    settle_clients();
+    process_clients();
     pool_.flush();  // on failure, this returns reads to their clients
-  } while (!upstream_.unsettled.empty());
+  } while (!upstream_.scheduled.empty());
 }
 
 // The list can grow during the loop, when a client's write fails.
-void ProxyPort::Thread::settle_clients() {
-  for (std::size_t i = 0; i < upstream_.unsettled.size(); ++i) {
-    ProxyClient* const client = upstream_.unsettled[i];
-    client->settle();
+void ProxyPort::Thread::process_clients() {
+  for (std::size_t i = 0; i < upstream_.scheduled.size(); ++i) {
+    ProxyClient* const client = upstream_.scheduled[i];
+    client->process();
     if (client->done()) clients_.erase(client);
   }
-  upstream_.unsettled.clear();
+  upstream_.scheduled.clear();
 }
 
 void ProxyPort::Thread::tick() {

@@ -9,7 +9,8 @@
 namespace redraft::proxy {
 namespace {
 
-constexpr std::size_t kCrowd = 8;  // clients that must read in one event loop iteration before reads are multiplexed
+// Reads are multiplexed once this many clients are active in one event loop iteration.
+constexpr std::size_t kManyClients = 8;
 constexpr std::size_t kConnectionsMax = 8;
 constexpr std::uint64_t kSilenceMax_ms = 500;
 
@@ -19,17 +20,17 @@ class ReadPool::Connection final : public Stream::Owner {
  public:
   Connection(const Upstream& upstream, const Conversation& first, const std::string& leader)
       : loop_(upstream.loop),
-        opening_(first.opening().request),
+        login_(first.login_step().request),
         reads_(first),
         dial_(upstream, *this, [this](std::unique_ptr<Stream> stream) { stream_ = std::move(stream); }) {
     dial_.start(leader);
   }
 
   [[nodiscard]] bool suits(const Conversation& conversation, const std::string& leader) const {
-    return dial_.leader() == leader && opening_ == conversation.opening().request;
+    return dial_.leader() == leader && login_ == conversation.login_step().request;
   }
   [[nodiscard]] SharedReads& reads() { return reads_; }
-  [[nodiscard]] bool silent() const { return uv_now(loop_) > heard_ms_ + kSilenceMax_ms; }
+  [[nodiscard]] bool silent() const { return uv_now(loop_) > last_input_ms_ + kSilenceMax_ms; }
 
   void flush() {
     if (reads_.over()) stream_.reset();
@@ -39,8 +40,8 @@ class ReadPool::Connection final : public Stream::Owner {
   }
 
  private:
-  void came(Stream&, std::string_view bytes) override {
-    heard_ms_ = uv_now(loop_);
+  void on_data(Stream&, std::string_view bytes) override {
+    last_input_ms_ = uv_now(loop_);
     try {
       reads_.from_leader(bytes);
     } catch (const std::exception&) {  // out of memory; each client retries on its own connection
@@ -52,8 +53,8 @@ class ReadPool::Connection final : public Stream::Owner {
   void written(Stream&) override {}
 
   uv_loop_t* loop_;
-  std::uint64_t heard_ms_ = uv_now(loop_);
-  std::string opening_;
+  std::uint64_t last_input_ms_ = uv_now(loop_);
+  std::string login_;
   SharedReads reads_;
   std::unique_ptr<Stream> stream_;
   Dial dial_;
@@ -64,13 +65,13 @@ ReadPool::ReadPool(const Upstream& upstream) : upstream_(upstream) {}
 ReadPool::~ReadPool() = default;
 
 void ReadPool::offer(Conversation& conversation, const std::string& leader, std::function<void()> done) {
-  const bool crowd = upstream_.unsettled.size() >= kCrowd;
-  if ((!crowd && connections_.empty()) || !conversation.may_lend()) return;
+  const bool many_clients = upstream_.scheduled.size() >= kManyClients;
+  if ((!many_clients && connections_.empty()) || !conversation.may_share_reads()) return;
   const auto found = std::ranges::find_if(connections_, [&](auto& one) { return one->suits(conversation, leader); });
   if (found != connections_.end()) {
     SharedReads& reads = (*found)->reads();
-    if (reads.has_room() && (crowd || reads.busy())) reads.borrow(conversation, std::move(done));
-  } else if (crowd && connections_.size() < kConnectionsMax) {
+    if (reads.has_room() && (many_clients || reads.busy())) reads.add(conversation, std::move(done));
+  } else if (many_clients && connections_.size() < kConnectionsMax) {
     connections_.push_back(std::make_unique<Connection>(upstream_, conversation, leader));
   }
 }

@@ -18,7 +18,7 @@ class ReadPool {
   ~ReadPool();
 
   // Takes over the reads of a conversation with this leader, if multiplexing them is worthwhile. `done` is as in
-  // SharedReads::borrow.
+  // SharedReads::add.
   void offer(Conversation& conversation, const std::string& leader, std::function<void()> done);
   // Sends the collected reads. Call it at the end of each event loop iteration.
   void flush();

@@ -7,20 +7,20 @@
 namespace redraft::proxy {
 
 SharedReads::SharedReads(const Conversation& first)
-    : opening_(first.opening().replies), to_leader_(first.opening().request) {}
+    : logins_pending_(first.login_step().replies), to_leader_(first.login_step().request) {}
 
-void SharedReads::borrow(Conversation& conversation, std::function<void()> done) {
+void SharedReads::add(Conversation& conversation, std::function<void()> done) {
   ensure(has_room(), "a shared connection takes reads only after its login has succeeded");
   to_leader_.reserve(to_leader_.size() + conversation.to_leader().size());
-  Loan& loan = loans_.emplace_back(Loan{&conversation, 0, std::move(done)});
+  Batch& batch = batches_.emplace_back(Batch{&conversation, 0, std::move(done)});
   // Nothing can fail from here on, so the requests and the loans stay consistent.
   to_leader_.append(conversation.to_leader());
-  loan.replies = conversation.lend(*this);
+  batch.replies = conversation.share_reads(*this);
 }
 
 void SharedReads::forget(const Conversation& conversation) {
-  for (Loan& loan : loans_) {
-    if (loan.conversation == &conversation) loan.conversation = nullptr;
+  for (Batch& batch : batches_) {
+    if (batch.conversation == &conversation) batch.conversation = nullptr;
   }
 }
 
@@ -42,26 +42,26 @@ void SharedReads::from_leader(std::string_view bytes) {
 void SharedReads::take(std::string_view reply) {
   // Any error other than WRONGTYPE may be caused by this connection instead of the command.
   if (reply.front() == '-' && !reply.starts_with("-WRONGTYPE ")) return end();
-  if (opening_ > 0) {
-    --opening_;
+  if (logins_pending_ > 0) {
+    --logins_pending_;
     return;
   }
-  if (loans_.empty()) return end();
-  Loan& loan = loans_.front();
-  if (loan.conversation != nullptr) loan.conversation->answer_lent(reply);
-  if (--loan.replies > 0) return;
-  if (loan.conversation != nullptr) loan.done();
-  loans_.pop_front();
+  if (batches_.empty()) return end();
+  Batch& batch = batches_.front();
+  if (batch.conversation != nullptr) batch.conversation->answer_shared_read(reply);
+  if (--batch.replies > 0) return;
+  if (batch.conversation != nullptr) batch.done();
+  batches_.pop_front();
 }
 
 void SharedReads::end() {
   over_ = true;
-  for (const Loan& loan : loans_) {
-    if (loan.conversation == nullptr) continue;
-    loan.conversation->take_back();
-    loan.done();
+  for (const Batch& batch : batches_) {
+    if (batch.conversation == nullptr) continue;
+    batch.conversation->unshare_reads();
+    batch.done();
   }
-  loans_.clear();
+  batches_.clear();
 }
 
 }  // namespace redraft::proxy

@@ -17,40 +17,40 @@ namespace redraft::proxy {
 // clients' own connections.
 class SharedReads {
  public:
-  // Serves the conversations that have the same `opening` as `first`.
+  // Serves the conversations that have the same `login_step` as `first`.
   explicit SharedReads(const Conversation& first);
   ~SharedReads() { end(); }
   SharedReads(const SharedReads&) = delete;
   SharedReads& operator=(const SharedReads&) = delete;
 
   // Returns true if the connection has logged in and does not have too many reads in flight.
-  [[nodiscard]] bool has_room() const { return !over_ && opening_ == 0 && loans_.size() < kLoansMax; }
-  // Sends the reads of a conversation that `may_lend`. `done` is called when they are answered or given back.
-  void borrow(Conversation& conversation, std::function<void()> done);
+  [[nodiscard]] bool has_room() const { return !over_ && logins_pending_ == 0 && batches_.size() < kBatchesMax; }
+  // Sends the reads of a conversation that `may_share_reads`. `done` is called when they are answered or given back.
+  void add(Conversation& conversation, std::function<void()> done);
   // Discards the outstanding replies for this conversation.
   void forget(const Conversation& conversation);
 
   void from_leader(std::string_view bytes);
   [[nodiscard]] std::string& to_leader() { return to_leader_; }
-  [[nodiscard]] bool busy() const { return !loans_.empty(); }
+  [[nodiscard]] bool busy() const { return !batches_.empty(); }
 
   // Ends the connection and returns the unanswered reads to their conversations.
   void end();
   [[nodiscard]] bool over() const { return over_; }
 
  private:
-  struct Loan {
+  struct Batch {
     Conversation* conversation;  // nullptr after `forget`
     std::size_t replies;         // replies still expected
     std::function<void()> done;
   };
 
-  static constexpr std::size_t kLoansMax = 256;
+  static constexpr std::size_t kBatchesMax = 256;
 
   void take(std::string_view reply);
 
-  std::size_t opening_;  // replies to the login that must arrive before any read is sent
-  std::deque<Loan> loans_;
+  std::size_t logins_pending_;  // replies to the login that must arrive before any read is sent
+  std::deque<Batch> batches_;
   ReplyScanner scanner_;
   std::string partial_;
   std::string to_leader_;

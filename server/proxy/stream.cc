@@ -48,20 +48,20 @@ void Stream::read(uv_stream_t* stream, ssize_t size, const uv_buf_t* buffer) {
   auto* self = static_cast<Stream*>(stream->data);
   if (self == nullptr || size == 0) return;
   const std::string_view bytes(buffer->base, size > 0 ? static_cast<std::size_t>(size) : 0);
-  if (size > 0) return self->codec_ != nullptr ? self->decrypt(bytes) : self->owner_.came(*self, bytes);
+  if (size > 0) return self->codec_ != nullptr ? self->decrypt(bytes) : self->owner_.on_data(*self, bytes);
   self->read(false);
   size == UV_EOF ? self->owner_.ended(*self) : self->owner_.failed(*self);
 }
 
 void Stream::decrypt(std::string_view bytes) {
   std::array<char, 16384> plain{};
-  const bool shakes = shaking_hands();
+  const bool was_in_handshake = in_handshake();
   codec_->feed(bytes);
   codec_->shake_hands();
   while (codec_->has_input()) {
     const std::size_t size = codec_->read(plain);
     if (size == 0) break;
-    owner_.came(*this, {plain.data(), size});
+    owner_.on_data(*this, {plain.data(), size});
   }
   codec_->keep_input();
   if (!writing_) send(codec_->unsent());
@@ -71,7 +71,7 @@ void Stream::decrypt(std::string_view bytes) {
   } else if (codec_->state() == net::tls::Codec::State::kEnded) {
     read(false);
     owner_.ended(*this);
-  } else if (shakes && codec_->open()) {
+  } else if (was_in_handshake && codec_->open()) {
     owner_.written(*this);  // writes that waited for the handshake may proceed
   }
 }

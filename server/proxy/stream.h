@@ -20,7 +20,7 @@ class Stream {
    public:
     virtual ~Owner() = default;
     // None of these callbacks may destroy the stream.
-    virtual void came(Stream& stream, std::string_view bytes) = 0;
+    virtual void on_data(Stream& stream, std::string_view bytes) = 0;
     virtual void ended(Stream& stream) = 0;  // no more input will arrive
     virtual void failed(Stream& stream) = 0;
     virtual void written(Stream& stream) = 0;  // a write that had to wait for the kernel has completed
@@ -37,7 +37,7 @@ class Stream {
   // Takes all of `bytes`, unless an earlier write or the handshake is still pending, in which case it takes none.
   void write(std::string& bytes);
   [[nodiscard]] bool writing() const { return writing_; }
-  [[nodiscard]] bool shaking_hands() const {
+  [[nodiscard]] bool in_handshake() const {
     return codec_ != nullptr && codec_->state() == net::tls::Codec::State::kShakingHands;
   }
   // Why TLS has failed; empty if it has not.

@@ -36,7 +36,7 @@ struct Upstream {
   std::size_t held = 0;               // bytes buffered by all clients
   std::optional<KnownLeader> leader;  // unset while this node knows no leader
   const net::SharedSettings& settings;
-  std::vector<ProxyClient*> unsettled = {};  // clients that had events in this event loop iteration
+  std::vector<ProxyClient*> scheduled = {};  // clients that had events in this event loop iteration
 };
 
 // Makes connections to a leader, one at a time.
@@ -50,7 +50,7 @@ class Dial {
 
   // Connects to host:port, or to this node if `leader` is empty. Cancels the previous attempt.
   void start(const std::string& leader);
-  [[nodiscard]] bool under_way() const { return attempt_.has_value(); }
+  [[nodiscard]] bool in_flight() const { return attempt_.has_value(); }
   // Returns the address of the last attempt.
   [[nodiscard]] const std::string& leader() const { return leader_; }
 

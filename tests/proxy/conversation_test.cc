@@ -104,7 +104,7 @@ class ConversationTest : public ::testing::Test {
     asked_.emplace_back(words[0]);
     conversation_.from_client(resp::encode_request(words));
   }
-  void begin_anew() {
+  void restart() {
     std::destroy_at(&conversation_);
     std::construct_at(&conversation_, true);
     shared_.reset();
@@ -116,12 +116,12 @@ class ConversationTest : public ::testing::Test {
   }
   // Sends reads over a shared connection whenever possible, and breaks that connection now and then.
   void share(Random& random) {
-    if (conversation_.may_lend() && (shared_ == nullptr || shared_->over())) {
+    if (conversation_.may_share_reads() && (shared_ == nullptr || shared_->over())) {
       shared_ = std::make_unique<SharedReads>(conversation_);
       shared_node_ = std::make_unique<Node>(data_, node_->name());
     }
     if (shared_ == nullptr) return;
-    if (conversation_.may_lend() && shared_->has_room()) shared_->borrow(conversation_, [this] { ++loans_; });
+    if (conversation_.may_share_reads() && shared_->has_room()) shared_->add(conversation_, [this] { ++batches_; });
     if (!shared_->to_leader().empty()) shared_node_->take(some_of(shared_->to_leader(), random));
     if (!shared_node_->replies.empty()) shared_->from_leader(some_of(shared_node_->replies, random));
     if (random.below(100) == 0) shared_->end();
@@ -160,7 +160,7 @@ class ConversationTest : public ::testing::Test {
   }
 
   Data data_;
-  int loans_ = 0;
+  int batches_ = 0;
   std::unique_ptr<Node> shared_node_;
   std::unique_ptr<SharedReads> shared_;
   Conversation conversation_{true};
@@ -191,7 +191,7 @@ TEST_F(ConversationTest, AWriteThatMayHaveRunIsInDoubtAndAReadIsRepeated) {
 
 TEST_F(ConversationTest, AWriteThatItsClientGaveUpOnDoesNotRunLater) {
   for (const bool early : {true, false}) {
-    begin_anew();
+    restart();
     conversation_.connected();  // the leader is paused
     ask({"INCR", "x"});
     if (early) conversation_.hang_up();
@@ -231,7 +231,7 @@ TEST_F(ConversationTest, AWriteWithAnIdThatFindsNoLeaderAgainIsInDoubt) {
   EXPECT_TRUE(conversation_.to_client().starts_with("+OK\r\n-INDOUBT ")) << conversation_.to_client();
 }
 
-TEST_F(ConversationTest, NothingRunsBehindASelectThatDidNot) {
+TEST_F(ConversationTest, NothingRunsAfterAFailedSelect) {
   settle();
   ask({"SELECT", "3"});
   ask({"INCR", "x"});
@@ -251,7 +251,7 @@ TEST_F(ConversationTest, AMessageIsNotTheReplyToUnsubscribe) {
   EXPECT_TRUE(replies().back().text.starts_with("INDOUBT "));
 }
 
-TEST_F(ConversationTest, AnOpenTransactionGoesOnAtTheNextLeader) {
+TEST_F(ConversationTest, AnOpenTransactionContinuesAtTheNextLeader) {
   ask({"MULTI"});
   ask({"INCR", "x"});
   settle();
@@ -262,7 +262,7 @@ TEST_F(ConversationTest, AnOpenTransactionGoesOnAtTheNextLeader) {
   EXPECT_EQ(conversation_.to_client(), "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:2\r\n");
 }
 
-TEST_F(ConversationTest, WhatWasWatchedAtTheLastLeaderCountsAsChanged) {
+TEST_F(ConversationTest, KeysWatchedAtACrashedLeaderCountAsChanged) {
   ask({"WATCH", "x"});
   settle();
   kill_leader();
@@ -271,7 +271,7 @@ TEST_F(ConversationTest, WhatWasWatchedAtTheLastLeaderCountsAsChanged) {
   EXPECT_EQ(conversation_.to_client(), "+OK\r\n+OK\r\n*-1\r\n+OK\r\n*0\r\n");
 }
 
-TEST_F(ConversationTest, TheNextConnectionIsLikeTheLast) {
+TEST_F(ConversationTest, TheNextConnectionHasTheSameState) {
   ask({"AUTH", "ada", "secret"});
   ask({"SELECT", "3"});
   ask({"CLIENT", "SETNAME", "worker"});
@@ -286,7 +286,7 @@ TEST_F(ConversationTest, TheNextConnectionIsLikeTheLast) {
                 resp::encode_request(std::vector<std::string_view>{"SELECT", "3"}));
 }
 
-TEST_F(ConversationTest, WhatAClientHasCachedIsForgottenWithTheLeader) {
+TEST_F(ConversationTest, ALeaderChangeFlushesTheClientCache) {
   ask({"HELLO", "3"});
   ask({"CLIENT", "TRACKING", "ON"});
   settle();
@@ -296,7 +296,7 @@ TEST_F(ConversationTest, WhatAClientHasCachedIsForgottenWithTheLeader) {
   EXPECT_EQ(conversation_.to_client(), ">2\r\n$10\r\ninvalidate\r\n_\r\n");
 }
 
-TEST_F(ConversationTest, ALeaderOfAnEarlierReleaseGetsTheBasicGreeting) {
+TEST_F(ConversationTest, ALeaderOfAnEarlierReleaseGetsTheBasicHandshake) {
   ask({"PING"});
   conversation_.connected();
   conversation_.to_leader().clear();
@@ -368,13 +368,13 @@ TEST_F(ConversationTest, ARedirectOfSyncIsNoPartOfTheStream) {
 
 TEST_F(ConversationTest, ReadsAreNotSharedWhereTheConnectionMatters) {
   const auto shares_after = [&](const std::vector<std::string_view>& words) {
-    begin_anew();
+    restart();
     node_.reset();
     ask(words);
     ask({"GET", "x"});
     settle();
     ask({"GET", "x"});
-    return conversation_.may_lend();
+    return conversation_.may_share_reads();
   };
   EXPECT_TRUE(shares_after({"SELECT", "1"}));
   EXPECT_FALSE(shares_after({"RENAMED-SELECT", "1"}));
@@ -384,12 +384,12 @@ TEST_F(ConversationTest, ReadsAreNotSharedWhereTheConnectionMatters) {
 }
 
 // Leaders refuse requests, fail and come back at arbitrary moments.
-TEST_F(ConversationTest, NothingIsLostDoubledOrOutOfOrder) {
+TEST_F(ConversationTest, NoCommandIsLostDuplicatedOrReordered) {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     SCOPED_TRACE(seed);
     Random random(seed);
     data_ = Data();
-    begin_anew();
+    restart();
     node_.reset();
     asked_.clear();
     for (int i = 0; i < 400; ++i) {
@@ -436,7 +436,7 @@ TEST_F(ConversationTest, NothingIsLostDoubledOrOutOfOrder) {
     ASSERT_GE(data_.counters["x"], least);
     ASSERT_LE(data_.counters["x"], least + doubtful);
   }
-  EXPECT_GT(loans_, 1000);
+  EXPECT_GT(batches_, 1000);
 }
 
 }  // namespace

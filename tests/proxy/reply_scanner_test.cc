@@ -27,7 +27,7 @@ const std::vector<std::string> kReplies{
     "*1\r\n~2\r\n$-1\r\n(12345678901234567890\r\n",
 };
 
-TEST(ReplyScanner, FindsTheEndOfEachReplyHoweverTheBytesCome) {
+TEST(ReplyScanner, FindsTheEndOfEachReplyAtAnySplit) {
   std::string stream;
   for (const std::string& reply : kReplies) stream += reply;
   for (std::size_t cut = 1; cut <= stream.size(); ++cut) {

@@ -93,7 +93,7 @@ class ProxyPort(unittest.TestCase):
         with self.cluster.connect() as connection:
             self.assertEqual(connection.ask("LRANGE", "written", -1, -1), [str(acknowledged).encode()])
 
-    def test_clients_go_on_when_the_leader_goes(self):
+    def test_clients_continue_across_leader_changes(self):
         def kill(leader):
             leader.kill()
             lost.append(leader)
@@ -128,7 +128,7 @@ class ProxyPort(unittest.TestCase):
                         self.assertEqual(counter.in_doubt, 0)
             self.cluster.start()
 
-    def test_a_connection_keeps_what_it_has_become(self):
+    def test_a_connection_keeps_its_state(self):
         leader = self.cluster.wait_leader()
         follower = self.cluster.followers()[0]
         client, listener = self.connect(follower), self.connect(follower)

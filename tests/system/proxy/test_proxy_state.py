@@ -27,7 +27,7 @@ class State(unittest.TestCase):
         self.cluster.hand_over()
         self.assertEqual(self.client.ask("GET", "k"), b"three")
 
-    def test_the_rest_of_a_spoiled_transaction_does_not_run(self):
+    def test_the_rest_of_an_aborted_transaction_does_not_run(self):
         self.client.ask("MULTI")
         self.assertTrue(self.client.call("INCR").is_error)
         self.cluster.hand_over()
@@ -35,7 +35,7 @@ class State(unittest.TestCase):
         self.assertIn(b"EXECABORT", self.client.call("EXEC").value)
         self.assertIsNone(self.client.ask("GET", "n"))
 
-    def test_who_cannot_log_in_again_does_not_become_the_default_user(self):
+    def test_a_client_that_cannot_log_in_again_is_not_the_default_user(self):
         self.client.ask("ACL", "SETUSER", "reader", "reset", "on", ">old", "+get", "~*")
         self.client.ask("AUTH", "reader", "old")
         self.connect().ask("ACL", "SETUSER", "reader", "resetpass", ">new")
@@ -52,14 +52,14 @@ class State(unittest.TestCase):
         self.cluster.hand_over()
         self.assertEqual(self.client.ask("GET", "n"), b"1")
 
-    def test_a_scripts_error_is_no_redirect(self):
+    def test_an_error_from_a_script_is_not_a_redirect(self):
         script = "redis.call('INCR', KEYS[1]) return redis.error_reply('CLUSTERDOWN says the script')"
         for count in b"1", b"2":
             self.assertEqual(self.client.call("EVAL", script, 1, "n").value, b"CLUSTERDOWN says the script")
             self.assertEqual(self.client.ask("GET", "n"), count)
             self.cluster.hand_over()
 
-    def test_the_leaders_limit_on_requests_counts(self):
+    def test_the_request_size_limit_of_the_leader_applies(self):
         with self.cluster.connect() as leader:
             leader.ask("CONFIG", "SET", "client-query-buffer-limit", "1mb")
             try:
@@ -68,7 +68,7 @@ class State(unittest.TestCase):
             finally:
                 leader.ask("CONFIG", "SET", "client-query-buffer-limit", "1gb")
 
-    def test_a_transaction_that_begins_while_nobody_leads_stays_whole(self):
+    def test_a_transaction_that_begins_without_a_leader_stays_atomic(self):
         for node in self.cluster.nodes:
             if node is not self.node:
                 node.kill()

@@ -54,7 +54,7 @@ class RedirectMode(unittest.TestCase):
             if node is not leader:
                 self.assertEqual(client.ask("MGET", *["n"] * 20), [b"6"] * 20)
 
-    def test_all_that_came_with_the_first_request_runs(self):
+    def test_requests_pipelined_with_the_first_one_run(self):
         for node in self.nodes:
             with node.connect(timeout=30) as client:
                 client.send_raw(command("AUTH", "secret") + command("INCR", node.port) * 5000)

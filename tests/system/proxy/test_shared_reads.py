@@ -39,7 +39,7 @@ class SharedReads(unittest.TestCase):
             return sum(b" cmd=get " in line for line in lines) >= len(self.clients)
         wait_for(shared, "shared connection", 60, step=0)
 
-    def test_each_has_its_own_key_database_and_protocol(self):
+    def test_each_client_keeps_its_database_and_protocol(self):
         for number, client in enumerate(self.clients):
             client.ask("SELECT", number % 2)
             client.ask("HELLO", 2 if number % 3 else 3)
@@ -54,7 +54,7 @@ class SharedReads(unittest.TestCase):
         self.cluster.wait_leader().kill()
         self.until_shared(read)
 
-    def test_nobody_gets_the_rights_of_another(self):
+    def test_no_client_gets_the_permissions_of_another(self):
         admin, ada = self.clients[0], self.clients[-1]
         admin.ask("SET", "secret", "gold")
         admin.ask("ACL", "SETUSER", "ada", "on", ">word", "+@all", "~ada:*")
@@ -71,7 +71,7 @@ class SharedReads(unittest.TestCase):
         for _ in range(20):
             read([stranger])
 
-    def test_a_long_reply_and_a_client_that_leaves_disturb_nobody(self):
+    def test_a_long_reply_or_a_disconnect_affects_no_other_client(self):
         values = {"short": b"v", "long": b"x" * 100_000}
         for key, value in values.items():
             self.clients[0].ask("SET", key, value)
