@@ -19,10 +19,10 @@ constexpr std::size_t kSharedReadsMax = 64;
 constexpr std::size_t kSharedBytesMax = std::size_t{8} << 10;
 
 constexpr std::string_view kInDoubt =
-    "-INDOUBT outcome unknown: the leader went away, and the write may or may not take effect\r\n";
+    "-INDOUBT outcome unknown: the connection to the leader was lost, and the write may or may not take effect\r\n";
 constexpr std::string_view kOvertaken =
-    "-INDOUBT outcome unknown: the leader went away, and a later command of the pipeline may have run\r\n";
-constexpr std::string_view kTooLate = "The leader changed before this ran, and its client had hung up";
+    "-INDOUBT outcome unknown: the leader changed, and a later command of the pipeline may have run\r\n";
+constexpr std::string_view kTooLate = "The command did not run: the leader changed after the client had disconnected";
 
 // A client that closes its connection this soon after its last request has not waited for a reply.
 constexpr std::uint64_t kImmediateClose_ms = 20;

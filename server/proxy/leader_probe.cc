@@ -1,5 +1,7 @@
 #include "server/proxy/leader_probe.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "server/net/say.h"
@@ -62,7 +64,7 @@ void LeaderProbe::failed(Stream& stream) {
 void LeaderProbe::finish(std::string_view reason) {
   in_flight_ = false;
   std::string now;
-  if (!reason.empty()) now = "cannot reach the leader at " + leader_ + ": " + std::string(reason);
+  if (!reason.empty()) now = fmt::format("cannot reach the leader at {}: {}", leader_, reason);
   if (!now.empty() && error().empty()) say::warning("The proxy port {}", now);
   const std::lock_guard lock(mutex_);
   error_ = std::move(now);

@@ -83,7 +83,7 @@ void ProxyClient::schedule() {
 
 // An exception while handling one client's data closes that client and does not end the process.
 void ProxyClient::give_up(std::string_view why) {
-  say::warning("Closing a client of the proxy port: {}", why);
+  say::warning("Closing a client of the proxy port after an internal error: {}", why);
   done_ = true;
 }
 
@@ -168,7 +168,7 @@ void ProxyClient::advance(std::uint64_t now_ms) {
     connect("");
   }
   if (conversation_.open()) leaderless_ms_ = now_ms;
-  if (now_ms > leaderless_ms_ + kLeaderlessMax_ms) conversation_.give_up("Nobody leads the cluster");
+  if (now_ms > leaderless_ms_ + kLeaderlessMax_ms) conversation_.give_up("The cluster has no leader");
 }
 
 // A leader that hangs keeps its connections open, so the proxy's own node has to tell when it has been replaced. That

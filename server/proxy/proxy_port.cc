@@ -1,5 +1,6 @@
 #include "server/proxy/proxy_port.h"
 
+#include <fmt/format.h>
 #include <pthread.h>
 
 #include <algorithm>
@@ -98,7 +99,8 @@ Status ProxyPort::Thread::listen(const Options& options) {
   auto listener =
       net::Listener::unix_socket(loop_.get(), options.unix_socket, options.unix_socket_permissions, options.backlog,
                                  [this](net::UniqueStream socket) { accept_here(std::move(socket)); });
-  if (!listener.ok()) return Error{ErrorCode::kInUse, "Failed opening the proxy's " + listener.error().message};
+  if (!listener.ok())
+    return Error{ErrorCode::kInUse, fmt::format("Cannot listen on proxy-unixsocket: {}", listener.error().message)};
   listeners_.push_back(std::move(listener).value());
   return Done{};
 }
@@ -110,7 +112,7 @@ Status ProxyPort::Thread::listen(const std::vector<net::ListenAddress>& addresse
     if (listener.ok()) {
       listeners_.push_back(std::move(listener).value());
     } else if (!address.optional || listener.error().code != ErrorCode::kNotFound) {
-      return Error{ErrorCode::kInUse, "Failed opening the proxy port: " + listener.error().message};
+      return Error{ErrorCode::kInUse, fmt::format("Cannot listen on the proxy port: {}", listener.error().message)};
     }
   }
   return Done{};
@@ -221,7 +223,8 @@ void ProxyPort::Thread::tick() {
 Result<std::unique_ptr<ProxyPort>> ProxyPort::open(const Options& options, const net::SharedSettings& settings) {
   auto thread = std::make_unique<Thread>(options, settings);
   if (const Status listening = thread->listen(options); !listening.ok()) return listening.error();
-  if (!thread->start()) return Error{ErrorCode::kIo, "The proxy port's thread could not start"};
+  if (!thread->start())
+    return Error{ErrorCode::kIo, "Cannot start the thread of the proxy port: the system is out of threads or memory"};
   return std::unique_ptr<ProxyPort>(new ProxyPort(std::move(thread)));
 }
 
