@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/file_system.h"
+#include "base/unique_fd.h"
 
 namespace redraft {
 namespace {
@@ -33,27 +34,9 @@ auto uninterrupted(const Call& call) {
   return result;
 }
 
-// A file descriptor that is closed with its owner.
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Descriptor& operator=(Descriptor&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  [[nodiscard]] int get() const { return fd_; }
-
- private:
-  int fd_;
-};
-
 class PosixFile final : public File {
  public:
-  PosixFile(Descriptor descriptor, std::string path) : descriptor_(std::move(descriptor)), path_(std::move(path)) {}
+  PosixFile(UniqueFd descriptor, std::string path) : descriptor_(std::move(descriptor)), path_(std::move(path)) {}
 
   Status write_at(std::uint64_t offset, std::span<const std::string_view> parts) override {
     bool directly = takes_directly(offset, parts);
@@ -101,14 +84,14 @@ class PosixFile final : public File {
   }
 
   void write_directly() override {
-    if (direct_.get() >= 0) return;
+    if (direct_.valid()) return;
     struct statx status {};
     const bool known = ::statx(descriptor_.get(), "", AT_EMPTY_PATH, STATX_DIOALIGN, &status) == 0 &&
                        (status.stx_mask & STATX_DIOALIGN) != 0 && status.stx_dio_offset_align != 0;
     if (!known || status.stx_dio_mem_align > kBlock || status.stx_dio_offset_align > kSector) return;
     // A second descriptor: reads stay cached and of any size. Not by the name, which may have changed since.
     const std::string self = "/proc/self/fd/" + std::to_string(descriptor_.get());
-    direct_ = Descriptor(uninterrupted([&] { return ::open(self.c_str(), O_WRONLY | O_DIRECT | O_CLOEXEC); }));
+    direct_ = UniqueFd(uninterrupted([&] { return ::open(self.c_str(), O_WRONLY | O_DIRECT | O_CLOEXEC); }));
   }
 
   Status sync_data() override {
@@ -155,23 +138,23 @@ class PosixFile final : public File {
   }
 
   [[nodiscard]] bool takes_directly(std::uint64_t offset, std::span<const std::string_view> parts) const {
-    if (direct_.get() < 0 || parts.size() != 1) return false;
+    if (!direct_.valid() || parts.size() != 1) return false;
     return std::bit_cast<std::uintptr_t>(parts[0].data()) % kBlock == 0 && offset % kSector == 0 &&
            parts[0].size() % kSector == 0;
   }
 
-  Descriptor descriptor_;
-  Descriptor direct_{-1};
+  UniqueFd descriptor_;
+  UniqueFd direct_;
   std::string path_;
   std::vector<iovec> gathered_;
 };
 
 class PosixLock final : public FileLock {
  public:
-  explicit PosixLock(Descriptor descriptor) : descriptor_(std::move(descriptor)) {}
+  explicit PosixLock(UniqueFd descriptor) : descriptor_(std::move(descriptor)) {}
 
  private:
-  Descriptor descriptor_;  // flock ends with its last descriptor
+  UniqueFd descriptor_;  // flock ends with its last descriptor
 };
 
 std::string parent_of(const std::string& path) {
@@ -200,7 +183,7 @@ class PosixFileSystem final : public FileSystem {
     }
     const int fd = uninterrupted([&] { return ::open(path.c_str(), flags, 0640); });
     if (fd < 0) return system_error("open", path, errno);
-    return std::unique_ptr<File>(std::make_unique<PosixFile>(Descriptor(fd), path));
+    return std::unique_ptr<File>(std::make_unique<PosixFile>(UniqueFd(fd), path));
   }
 
   Status rename(const std::string& from, const std::string& to) override {
@@ -239,9 +222,9 @@ class PosixFileSystem final : public FileSystem {
   }
 
   Status sync_directory(const std::string& directory) override {
-    const Descriptor descriptor(
+    const UniqueFd descriptor(
         uninterrupted([&] { return ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
-    if (descriptor.get() < 0) return system_error("open", directory, errno);
+    if (!descriptor.valid()) return system_error("open", directory, errno);
     // EINVAL: this file system has no such thing for directories, so that there is nothing to wait for.
     if (uninterrupted([&] { return ::fsync(descriptor.get()); }) != 0 && errno != EINVAL) {
       return system_error("fsync", directory, errno);
@@ -250,8 +233,8 @@ class PosixFileSystem final : public FileSystem {
   }
 
   Result<std::unique_ptr<FileLock>> lock(const std::string& path) override {
-    Descriptor descriptor(uninterrupted([&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640); }));
-    if (descriptor.get() < 0) return system_error("open", path, errno);
+    UniqueFd descriptor(uninterrupted([&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640); }));
+    if (!descriptor.valid()) return system_error("open", path, errno);
     if (uninterrupted([&] { return ::flock(descriptor.get(), LOCK_EX | LOCK_NB); }) != 0) {
       if (errno == EWOULDBLOCK) return Error{ErrorCode::kInUse, path + " is locked by another process"};
       return system_error("lock", path, errno);

@@ -9,5 +9,5 @@ add_library(http_answers
   redis_metrics.cc redis_names.cc slow_command.cc status.cc)
 target_link_libraries(http_answers PUBLIC warnings basics PkgConfig::hiredis)
 
-add_library(http http_port.cc http_server.cc node_link.cc socket.cc ${CMAKE_CURRENT_BINARY_DIR}/page.cc)
+add_library(http http_port.cc http_server.cc node_link.cc ${CMAKE_CURRENT_BINARY_DIR}/page.cc)
 target_link_libraries(http PUBLIC http_answers PRIVATE PkgConfig::libmicrohttpd Threads::Threads)

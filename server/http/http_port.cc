@@ -1,5 +1,6 @@
 #include "server/http/http_port.h"
 
+#include <netinet/in.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -11,13 +12,13 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/unique_fd.h"
 #include "server/http/health.h"
 #include "server/http/history.h"
 #include "server/http/http_server.h"
 #include "server/http/metrics.h"
 #include "server/http/node_link.h"
 #include "server/http/page.h"
-#include "server/http/socket.h"
 #include "server/http/status.h"
 
 namespace redraft::http {
@@ -35,11 +36,25 @@ bool is_missing(int error) {
   return error == EADDRNOTAVAIL || error == EAFNOSUPPORT || error == EPROTONOSUPPORT;
 }
 
+// Opens a listening socket. On failure the result is not valid, and errno is set.
+UniqueFd listen_at(const sockaddr_storage& address) {
+  UniqueFd fd(socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (!fd.valid()) return fd;
+  const int on = 1;
+  setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+  if (address.ss_family == AF_INET6) setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
+  const socklen_t size = address.ss_family == AF_INET6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
+  if (bind(fd.get(), reinterpret_cast<const sockaddr*>(&address), size) != 0 || listen(fd.get(), SOMAXCONN) != 0) {
+    fd.reset();
+  }
+  return fd;
+}
+
 }  // namespace
 
 class HttpPort::Thread {
  public:
-  Thread(std::vector<Socket> doors, const std::string& node_socket, bool show_arguments)
+  Thread(std::vector<UniqueFd> doors, const std::string& node_socket, bool show_arguments)
       : doors_(std::move(doors)),
         show_arguments_(show_arguments),
         stop_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
@@ -48,7 +63,7 @@ class HttpPort::Thread {
         server_([this](const Request& request) { asked(request); }) {}
   ~Thread() {
     const std::uint64_t one = 1;
-    [[maybe_unused]] const ssize_t written = write(stop_.fd(), &one, sizeof(one));
+    [[maybe_unused]] const ssize_t written = write(stop_.get(), &one, sizeof(one));
     if (thread_.joinable()) thread_.join();
   }
   Thread(const Thread&) = delete;
@@ -56,7 +71,7 @@ class HttpPort::Thread {
 
   // Returns false if the thread cannot be started.
   [[nodiscard]] bool start() {
-    if (stop_.fd() < 0 || !server_.ok()) return false;
+    if (!stop_.valid() || !server_.ok()) return false;
     try {
       thread_ = std::thread([this] { run(); });
     } catch (const std::system_error&) {
@@ -74,9 +89,9 @@ class HttpPort::Thread {
   void answer_metrics(std::uint64_t number);
   void answer_readiness(const Request& request);
 
-  std::vector<Socket> doors_;
+  std::vector<UniqueFd> doors_;
   bool show_arguments_;
-  Socket stop_;
+  UniqueFd stop_;
   NodeLink facts_;
   NodeLink reads_;
   History history_;
@@ -91,9 +106,9 @@ class HttpPort::Thread {
 void HttpPort::Thread::run() {
   for (;;) {
     if (now_ >= next_sample_) sample();
-    std::vector<pollfd> polled{{stop_.fd(), POLLIN, 0}, {server_.poll_fd(), POLLIN, 0}};
+    std::vector<pollfd> polled{{stop_.get(), POLLIN, 0}, {server_.poll_fd(), POLLIN, 0}};
     for (const NodeLink* link : {&facts_, &reads_}) polled.push_back({link->fd(), link->events(), 0});
-    for (const Socket& door : doors_) polled.push_back({door.fd(), POLLIN, 0});
+    for (const UniqueFd& door : doors_) polled.push_back({door.get(), POLLIN, 0});
     // The links check their timeouts whenever they are served, so an occasional wake-up is enough.
     const milliseconds patience = std::min(
         server_.patience(), reads_.waits() || !history_.knows_leader() ? milliseconds(100) : milliseconds(1000));
@@ -102,7 +117,7 @@ void HttpPort::Thread::run() {
     now_ = Clock::now();
     if (polled[0].revents != 0) return;
     for (std::size_t i = 0; i < doors_.size(); ++i) {
-      if (polled[4 + i].revents != 0) accept_from(doors_[i].fd());
+      if (polled[4 + i].revents != 0) accept_from(doors_[i].get());
     }
     facts_.serve(now_);
     reads_.serve(now_);
@@ -114,9 +129,9 @@ void HttpPort::Thread::accept_from(int door) {
   for (int i = 0; i < kAcceptedAtOnce; ++i) {
     sockaddr_storage address{};
     socklen_t size = sizeof(address);
-    const int fd = accept4(door, reinterpret_cast<sockaddr*>(&address), &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    if (fd < 0) return;
-    server_.add(fd, address, size);
+    UniqueFd fd(accept4(door, reinterpret_cast<sockaddr*>(&address), &size, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (!fd.valid()) return;
+    server_.add(std::move(fd), address, size);
   }
 }
 
@@ -178,10 +193,10 @@ void HttpPort::Thread::answer_readiness(const Request& request) {
 
 Result<std::unique_ptr<HttpPort>> HttpPort::open(const std::vector<Door>& doors, std::string node_socket,
                                                  bool show_arguments) {
-  std::vector<Socket> sockets;
+  std::vector<UniqueFd> sockets;
   for (const Door& door : doors) {
-    Socket socket = listen_at(door.address);
-    if (socket.fd() >= 0) {
+    UniqueFd socket = listen_at(door.address);
+    if (socket.valid()) {
       sockets.push_back(std::move(socket));
     } else if (!door.optional || !is_missing(errno)) {
       return Error{ErrorCode::kInUse, "Failed opening the HTTP port at " + door.text + ": " + std::strerror(errno)};

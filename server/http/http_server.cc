@@ -67,9 +67,9 @@ std::chrono::milliseconds HttpServer::patience() const {
   return std::min(look, std::chrono::milliseconds(milliseconds));
 }
 
-void HttpServer::add(int socket, const sockaddr_storage& address, socklen_t size) {
+void HttpServer::add(UniqueFd socket, const sockaddr_storage& address, socklen_t size) {
   if (visitors_.size() >= kVisitorsMax) make_room();
-  MHD_add_connection(daemon_, socket, reinterpret_cast<const sockaddr*>(&address), size);
+  MHD_add_connection(daemon_, socket.release(), reinterpret_cast<const sockaddr*>(&address), size);
 }
 
 // Closes a connection by shutting down its socket, which the library treats as a close by the client.

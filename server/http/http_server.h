@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/unique_fd.h"
 #include "server/http/request.h"
 
 namespace redraft::http {
@@ -35,8 +36,7 @@ class HttpServer {
 
   // Returns false if the library could not start.
   [[nodiscard]] bool ok() const { return daemon_ != nullptr; }
-  // Takes ownership of the socket.
-  void add(int socket, const sockaddr_storage& address, socklen_t size);
+  void add(UniqueFd socket, const sockaddr_storage& address, socklen_t size);
   // Answers a request. Does nothing if its connection has been closed.
   void answer(std::uint64_t number, Answer answer);
   // Does all pending reads and writes, and closes the connections that have timed out.

@@ -3,13 +3,13 @@
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <unistd.h>
 
 #include <cerrno>
 #include <cstddef>
 #include <utility>
 
 #include "base/check.h"
+#include "base/unique_fd.h"
 
 namespace redraft::http {
 
@@ -20,18 +20,13 @@ bool NodeLink::connect() {
   address.sun_family = AF_UNIX;
   if (name_.empty() || name_.size() > sizeof(address.sun_path)) return false;
   name_.copy(address.sun_path, name_.size());
-  const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return false;
+  UniqueFd fd(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (!fd.valid()) return false;
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name_.size());
-  if (::connect(fd, reinterpret_cast<const sockaddr*>(&address), size) != 0) {
-    close(fd);
-    return false;
-  }
-  context_.reset(redisConnectFd(fd));
-  if (context_ == nullptr) {
-    close(fd);
-    return false;
-  }
+  if (::connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), size) != 0) return false;
+  context_.reset(redisConnectFd(fd.get()));
+  if (context_ == nullptr) return false;
+  fd.release();  // hiredis owns it now
   context_->flags &= ~REDIS_BLOCK;
   return true;
 }

@@ -11,6 +11,7 @@
 #include <type_traits>
 
 #include "base/check.h"
+#include "base/unique_fd.h"
 #include "server/net/say.h"
 
 namespace redraft::net {
@@ -21,23 +22,20 @@ using BootId = std::array<char, 40>;
 // Returns zeros if the kernel has no boot id.
 BootId read_boot_id() {
   BootId id{};
-  const int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return id;
-  if (read(fd, id.data(), id.size()) <= 0) id = {};
-  close(fd);
+  const UniqueFd fd(open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC));
+  if (!fd.valid() || read(fd.get(), id.data(), id.size()) <= 0) return {};
   return id;
 }
 
 // The blocks are allocated first: a store to a hole would raise SIGBUS on a full disk. Sets errno on failure.
 void* map_shared(const std::string& path, std::size_t size) {
-  const int fd = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
-  if (fd < 0) return MAP_FAILED;
-  int failure = posix_fallocate(fd, 0, static_cast<off_t>(size));
-  void* const mapping = failure == 0 ? mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0) : MAP_FAILED;
-  if (failure == 0) failure = errno;
-  close(fd);
-  errno = failure;
-  return mapping;
+  const UniqueFd fd(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644));
+  if (!fd.valid()) return MAP_FAILED;
+  if (const int failure = posix_fallocate(fd.get(), 0, static_cast<off_t>(size)); failure != 0) {
+    errno = failure;
+    return MAP_FAILED;
+  }
+  return mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd.get(), 0);
 }
 
 void* map_private(void* address, std::size_t size) {

@@ -1,7 +1,6 @@
 #include "server/net/doorbell.h"
 
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #include <utility>
 
@@ -9,23 +8,22 @@ namespace redraft::net {
 
 Doorbell::Doorbell(uv_loop_t* loop, std::function<void()> rung)
     : fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)), rung_(std::move(rung)) {
-  ensure(fd_ >= 0, "the kernel gave an event counter");
-  poll_ = make_handle<uv_poll_t>(this, [&](uv_poll_t* poll) { return uv_poll_init(loop, poll, fd_); });
+  ensure(fd_.valid(), "the kernel gave an event counter");
+  poll_ = make_handle<uv_poll_t>(this, [&](uv_poll_t* poll) { return uv_poll_init(loop, poll, fd_.get()); });
   uv_poll_start(poll_.get(), UV_READABLE, [](uv_poll_t* poll, int, int) noexcept {
     auto* self = static_cast<Doorbell*>(poll->data);
     eventfd_t rings = 0;
-    if (self != nullptr && eventfd_read(self->fd_, &rings) == 0) self->rung_();
+    if (self != nullptr && eventfd_read(self->fd_.get(), &rings) == 0) self->rung_();
   });
 }
 
 Doorbell::~Doorbell() {
   uv_poll_stop(poll_.get());  // remove the file descriptor from the loop before closing it
   poll_.reset();
-  close(fd_);
 }
 
 void Doorbell::ring() const {
-  ensure(eventfd_write(fd_, 1) == 0, "an event counter can be raised");
+  ensure(eventfd_write(fd_.get(), 1) == 0, "an event counter can be raised");
 }
 
 }  // namespace redraft::net

@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "base/unique_fd.h"
 #include "server/net/handle.h"
 
 namespace redraft::net {
@@ -22,7 +23,7 @@ class Doorbell {
   void ring() const;
 
  private:
-  int fd_;
+  UniqueFd fd_;
   std::function<void()> rung_;
   UniqueHandle<uv_poll_t> poll_;
 };

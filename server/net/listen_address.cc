@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <netdb.h>
-#include <unistd.h>
 #include <uv.h>
 
 #include <array>
@@ -11,6 +10,7 @@
 #include <memory>
 #include <optional>
 
+#include "base/unique_fd.h"
 #include "server/net/name_lookup.h"
 
 namespace redraft::net {
@@ -75,12 +75,10 @@ bool is_loopback(const sockaddr_storage& address) {
 bool is_address_here(const std::string& host) {
   const std::optional<sockaddr_storage> address = numeric_address(host, 0);
   if (!address) return false;
-  const int fd = socket(address->ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return errno != EAFNOSUPPORT;
+  const UniqueFd fd(socket(address->ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  if (!fd.valid()) return errno != EAFNOSUPPORT;
   const socklen_t size = address->ss_family == AF_INET6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
-  const bool bound = bind(fd, reinterpret_cast<const sockaddr*>(&*address), size) == 0 || errno != EADDRNOTAVAIL;
-  close(fd);
-  return bound;
+  return bind(fd.get(), reinterpret_cast<const sockaddr*>(&*address), size) == 0 || errno != EADDRNOTAVAIL;
 }
 
 }  // namespace redraft::net

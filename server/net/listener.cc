@@ -41,9 +41,9 @@ void tune_tcp(int fd, std::uint32_t keepalive_s) {
   set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
 }
 
-Listener::Listener(uv_loop_t* loop, int fd, bool unix_socket, Accepted accepted)
-    : loop_(loop), fd_(fd), unix_socket_(unix_socket), accepted_(std::move(accepted)) {
-  poll_ = make_handle<uv_poll_t>(this, [this](uv_poll_t* poll) { return uv_poll_init(loop_, poll, fd_); });
+Listener::Listener(uv_loop_t* loop, UniqueFd fd, bool unix_socket, Accepted accepted)
+    : loop_(loop), fd_(std::move(fd)), unix_socket_(unix_socket), accepted_(std::move(accepted)) {
+  poll_ = make_handle<uv_poll_t>(this, [this](uv_poll_t* poll) { return uv_poll_init(loop_, poll, fd_.get()); });
   rest_over_ = make_handle<uv_timer_t>(this, [this](uv_timer_t* timer) { return uv_timer_init(loop_, timer); });
   watch();
 }
@@ -51,7 +51,6 @@ Listener::Listener(uv_loop_t* loop, int fd, bool unix_socket, Accepted accepted)
 Listener::~Listener() {
   uv_poll_stop(poll_.get());  // the descriptor leaves the loop before it is closed
   poll_.reset();
-  close(fd_);
   if (!path_.empty()) unlink(path_.c_str());
 }
 
@@ -61,17 +60,17 @@ Result<std::unique_ptr<Listener>> Listener::open(uv_loop_t* loop, const sockaddr
     const int error = uv_translate_sys_error(errno);
     return Error{address_is_missing(error) ? ErrorCode::kNotFound : ErrorCode::kInUse, uv_strerror(error)};
   };
-  const int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return failed();
+  UniqueFd owned(socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (!owned.valid()) return failed();
+  const int fd = owned.get();
   if (address->sa_family != AF_UNIX) set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
   // As in Redis an IPv6 socket never takes IPv4 connections.
   if (address->sa_family == AF_INET6) set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1);
   if (bind(fd, address, size) == 0 && ::listen(fd, static_cast<int>(std::min<std::uint32_t>(backlog, 65535))) == 0) {
-    return std::unique_ptr<Listener>(new Listener(loop, fd, address->sa_family == AF_UNIX, std::move(accepted)));
+    return std::unique_ptr<Listener>(
+        new Listener(loop, std::move(owned), address->sa_family == AF_UNIX, std::move(accepted)));
   }
-  Error error = failed();
-  close(fd);
-  return error;
+  return failed();
 }
 
 Result<std::unique_ptr<Listener>> Listener::tcp(uv_loop_t* loop, const ListenAddress& address, std::uint32_t backlog,
@@ -117,7 +116,7 @@ Result<std::unique_ptr<Listener>> Listener::own_threads(uv_loop_t* loop, std::st
   auto listener = open(loop, reinterpret_cast<const sockaddr*>(&address), sizeof(sa_family_t), SOMAXCONN, check);
   if (!listener.ok()) return listener;
   socklen_t size = sizeof(address);
-  if (getsockname((*listener)->fd_, reinterpret_cast<sockaddr*>(&address), &size) != 0) {
+  if (getsockname((*listener)->descriptor(), reinterpret_cast<sockaddr*>(&address), &size) != 0) {
     return Error{ErrorCode::kInUse, uv_strerror(uv_translate_sys_error(errno))};
   }
   name.assign(address.sun_path, size - offsetof(sockaddr_un, sun_path));
@@ -142,19 +141,18 @@ void Listener::rest() {
 
 void Listener::accept_now() {
   for (int tries = 0; tries < kAcceptsMax; ++tries) {
-    const int fd = accept4(fd_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    if (fd < 0) {
+    UniqueFd fd(accept4(fd_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (!fd.valid()) {
       if (errno == EAGAIN) return;
       if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) return rest();
       continue;  // about that one connection, which is gone (man 2 accept, "Error handling")
     }
     UniqueStream connection = make_stream(loop_, unix_socket_);
-    const int opened = unix_socket_ ? uv_pipe_open(&connection->pipe, fd) : uv_tcp_open(&connection->tcp, fd);
-    if (opened == 0) {
-      accepted_(std::move(connection));
-    } else {
-      close(fd);
-    }
+    const int opened =
+        unix_socket_ ? uv_pipe_open(&connection->pipe, fd.get()) : uv_tcp_open(&connection->tcp, fd.get());
+    if (opened != 0) continue;
+    fd.release();  // libuv owns it now
+    accepted_(std::move(connection));
   }
 }
 

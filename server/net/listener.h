@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "base/unique_fd.h"
 #include "server/net/handle.h"
 #include "server/net/listen_address.h"
 
@@ -35,17 +36,17 @@ class Listener {
   // What waits in the backlog, up to a bound: the rest is for the next turn. Also called outside the loop's run
   // (busy_clients.h).
   void accept_now();
-  [[nodiscard]] int descriptor() const { return fd_; }
+  [[nodiscard]] int descriptor() const { return fd_.get(); }
 
  private:
-  Listener(uv_loop_t* loop, int fd, bool unix_socket, Accepted accepted);
+  Listener(uv_loop_t* loop, UniqueFd fd, bool unix_socket, Accepted accepted);
   static Result<std::unique_ptr<Listener>> open(uv_loop_t* loop, const sockaddr* address, socklen_t size,
                                                 std::uint32_t backlog, Accepted accepted);
   void watch();
   void rest();
 
   uv_loop_t* loop_;
-  int fd_;
+  UniqueFd fd_;
   bool unix_socket_;
   Accepted accepted_;
   UniqueHandle<uv_poll_t> poll_;

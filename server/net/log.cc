@@ -17,6 +17,7 @@
 #include <mutex>
 #include <utility>
 
+#include "base/unique_fd.h"
 #include "server/net/say.h"
 
 namespace redraft::net {
@@ -60,36 +61,28 @@ class LineFormatter final : public spdlog::formatter {
 class NamedFile final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   explicit NamedFile(std::string path) : path_(std::move(path)), fd_(open_file()) {}
-  ~NamedFile() override {
-    if (fd_ >= 0) close(fd_);
-  }
-  NamedFile(const NamedFile&) = delete;
-  NamedFile& operator=(const NamedFile&) = delete;
-  [[nodiscard]] bool is_open() const { return fd_ >= 0; }
+  [[nodiscard]] bool is_open() const { return fd_.valid(); }
 
  private:
-  [[nodiscard]] int open_file() const {
-    return open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY, 0644);
+  [[nodiscard]] UniqueFd open_file() const {
+    return UniqueFd(open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY, 0644));
   }
 
   [[nodiscard]] bool was_moved() const {
     struct stat named {};
     struct stat ours {};
     if (stat(path_.c_str(), &named) != 0) return true;
-    return fstat(fd_, &ours) == 0 && (named.st_ino != ours.st_ino || named.st_dev != ours.st_dev);
+    return fstat(fd_.get(), &ours) == 0 && (named.st_ino != ours.st_ino || named.st_dev != ours.st_dev);
   }
 
   void sink_it_(const spdlog::details::log_msg& message) override {
     if (was_moved()) {
-      if (const int fd = open_file(); fd >= 0) {
-        close(fd_);
-        fd_ = fd;
-      }
+      if (UniqueFd fd = open_file(); fd.valid()) fd_ = std::move(fd);
     }
     spdlog::memory_buf_t line;
     formatter_->format(message, line);
     for (std::size_t done = 0; done < line.size();) {
-      const ssize_t written = write(fd_, line.data() + done, line.size() - done);
+      const ssize_t written = write(fd_.get(), line.data() + done, line.size() - done);
       if (written < 0 && errno == EINTR) continue;
       if (written <= 0) return;  // a full disk: the log is no reason to stop
       done += static_cast<std::size_t>(written);
@@ -98,7 +91,7 @@ class NamedFile final : public spdlog::sinks::base_sink<std::mutex> {
   void flush_() override {}
 
   std::string path_;
-  int fd_;
+  UniqueFd fd_;
 };
 
 }  // namespace

@@ -16,6 +16,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/unique_fd.h"
 #include "server/net/peer_network.h"
 #include "server/net/say.h"
 
@@ -37,10 +38,10 @@ Status daemonize() {
   if (child < 0) return system_error("fork");
   if (child > 0) _exit(0);
   setsid();
-  const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-  if (null < 0) return system_error("/dev/null");
-  for (const int standard : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) dup2(null, standard);
-  if (null > STDERR_FILENO) close(null);
+  UniqueFd null(open("/dev/null", O_RDWR | O_CLOEXEC));
+  if (!null.valid()) return system_error("/dev/null");
+  for (const int standard : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) dup2(null.get(), standard);
+  if (null.get() <= STDERR_FILENO) null.release();  // it is one of the standard streams itself
   return Done{};
 }
 
@@ -56,14 +57,12 @@ int notify_systemd(const char* socket_name, const std::string& state) {
   if (size == 0 || size >= sizeof(address.sun_path)) return EINVAL;
   std::memcpy(address.sun_path, socket_name, size);
   if (socket_name[0] == '@') address.sun_path[0] = '\0';  // an abstract name
-  const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return errno;
+  const UniqueFd fd(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  if (!fd.valid()) return errno;
   const auto length = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + size);
   const ssize_t sent =
-      sendto(fd, state.data(), state.size(), MSG_NOSIGNAL, reinterpret_cast<const sockaddr*>(&address), length);
-  const int failure = sent < 0 ? errno : 0;
-  close(fd);
-  return failure;
+      sendto(fd.get(), state.data(), state.size(), MSG_NOSIGNAL, reinterpret_cast<const sockaddr*>(&address), length);
+  return sent < 0 ? errno : 0;
 }
 
 bool begin_under_systemd() {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 
+#include "base/unique_fd.h"
 #include "server/net/handle.h"
 
 namespace redraft::net {
@@ -26,7 +27,7 @@ class WakeTimer {
   void arm(std::uint64_t at_us);
 
  private:
-  int fd_;
+  UniqueFd fd_;
   std::uint64_t armed_us_ = 0;  // what the kernel knows; 0: nothing, or it has expired
   std::function<void()> expired_;
   UniqueHandle<uv_poll_t> poll_;
