@@ -13,6 +13,6 @@ add_library(net_transport
 target_link_libraries(net_transport PUBLIC warnings basics resp net_tls PkgConfig::libuv Threads::Threads log)
 
 # The replica's host.
-add_library(net apply_record_file.cc archive_thread.cc crash_report.cc server.cc doors.cc following.cc busy_clients.cc
+add_library(net apply_record_file.cc archive_thread.cc crash_report.cc server.cc ports.cc replica_of.cc busy_clients.cc
   disk_threads.cc tls/certificates.cc tls/directives.cc tls/handshakes.cc)
 target_link_libraries(net PUBLIC net_transport replica)

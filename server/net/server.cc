@@ -101,8 +101,8 @@ Server::Server(replica::Settings& settings, FileSystem& files, replica::Storage&
     if (auto* self = static_cast<Server*>(check->data)) self->end_turn();
   });
   again_ = make_handle<uv_idle_t>(this, [this](uv_idle_t* idle) { return uv_idle_init(main_loop_.get(), idle); });
-  peers_.encrypt({.context = [this] { return certificates_.get(); },
-                  .required = [this] { return tls::peers_by_tls(settings_); }});
+  peers_.encrypt(
+      {.context = [this] { return certificates_.get(); }, .required = [this] { return tls::peers_by_tls(settings_); }});
   const std::uint64_t io_threads = number(settings, "io-threads");
   clients_.start_threads(main_loop_.get(), io_threads - 1, io_threads * number(settings, "events-per-io-thread"));
   watch_signal(SIGTERM);
@@ -446,13 +446,24 @@ void Server::each_second() {
   clients_.sweep(now_.monotonic_us);
   handshakes_.sweep();
   certificates_.watch_files();
-  share_settings();
+  ports_.share_settings();
   const raft::Raft* raft = replica_->raft();
   if (raft == nullptr) {
     set_log_role(LogRole::kStarting);
   } else {
     set_log_role(raft->role() == raft::Role::kLeader ? LogRole::kLeader : LogRole::kFollower);
   }
+}
+
+void Server::set_peers(std::span<const replica::PeerAddress> peers) {
+  if (!peers.empty()) {
+    if (const Status listening = ports_.listen_to_peers(); !listening.ok()) {
+      say::fatal("{}", listening.error().message);
+      stop(static_cast<int>(ExitStatus::kConfiguration));
+      return;
+    }
+  }
+  peers_.set_peers(peers);
 }
 
 bool Server::call(replica::ServerCall call) {
@@ -500,9 +511,9 @@ std::optional<std::string> Server::read_config_file(const std::string& path) {
 
 // The other directives are looked at when they are needed.
 void Server::setting_changed(std::string_view name) {
-  share_settings();
+  ports_.share_settings();
   if ((name == "tls-cluster" || name == "tls-replication") && tls::peers_by_tls(settings_)) peers_.drop_plain_links();
-  if (name == "tls-auth-clients-user") warn_of_certificate_users();
+  if (name == "tls-auth-clients-user") ports_.warn_of_certificate_users();
   if (name == "loglevel") set_log_level(settings_.values().log_level);
   if (name == "log-format" || name == "log-timestamp-format") {
     set_log_form(log_form(*settings_.find("log-format"), *settings_.find("log-timestamp-format")));

@@ -23,12 +23,11 @@
 #include "server/net/doorbell.h"
 #include "server/net/handle.h"
 #include "server/net/keepalive_thread.h"
-#include "server/net/listener.h"
 #include "server/net/loop_relay.h"
 #include "server/net/peer_network.h"
+#include "server/net/ports.h"
+#include "server/net/replica_of.h"
 #include "server/net/server_calls.h"
-#include "server/net/shared_settings.h"
-#include "server/net/source_link.h"
 #include "server/net/tls/certificates.h"
 #include "server/net/tls/handshakes.h"
 #include "server/net/wake_timer.h"
@@ -61,20 +60,16 @@ class Server final : public replica::Host, private ClientSink {
   Server(replica::Settings& settings, FileSystem& files, replica::Storage& storage);
   ~Server() override;
 
-  // Opens every door that the settings name. Errors are sentences for the operator.
-  [[nodiscard]] Status listen();
-  // A door for threads of this process, for which no password or rule counts; but a write is judged as the default
-  // user's where it is applied. Returns its name (listener.h).
-  [[nodiscard]] Result<std::string> listen_to_own_threads();
-  // The same for the clients of a proxy port: they are judged by all rules.
-  [[nodiscard]] Result<std::string> listen_to_proxy();
-  // For other threads, after `listen`.
-  [[nodiscard]] const SharedSettings& shared_settings() const { return shared_settings_; }
+  // These are described in ports.h. Other threads may use the shared settings after `listen`.
+  [[nodiscard]] Status listen() { return ports_.open(); }
+  [[nodiscard]] Result<std::string> listen_to_own_threads() { return ports_.listen_to_own_threads(); }
+  [[nodiscard]] Result<std::string> listen_to_proxy() { return ports_.listen_to_proxy(); }
+  [[nodiscard]] const SharedSettings& shared_settings() const { return ports_.shared_settings(); }
   // INFO shows the result of `error`: why the proxy cannot serve new clients, or an empty string.
   void watch_proxy(std::function<std::string()> error) { proxy_error_ = std::move(error); }
   void pass_clients_to(Clients::Pass pass) { clients_.pass_to(std::move(pass)); }
   // Before `run`. Without a link, REPLICAOF has no effect.
-  void use_source_link(std::unique_ptr<SourceLink> link) { source_link_ = std::move(link); }
+  void use_source_link(std::unique_ptr<SourceLink> link) { replica_of_.use_link(std::move(link)); }
   // Before `run`. The record outlives the server.
   void use_apply_record(replica::ApplyRecord& record) { apply_record_ = &record; }
   // Loads, serves, and returns the exit status when the replica is done.
@@ -102,10 +97,10 @@ class Server final : public replica::Host, private ClientSink {
   bool has_address(const std::string& host) const override { return is_address_here(host); }
   std::string dial_trouble(std::uint64_t node) const override { return peers_.dial_trouble(node); }
   bool call(replica::ServerCall call) override;
-  void follow_source(const std::string& source, std::uint32_t databases) override;
-  replica::local::SourceView source() const override {
-    return source_link_ != nullptr ? source_link_->view() : replica::local::SourceView();
+  void follow_source(const std::string& source, std::uint32_t databases) override {
+    replica_of_.follow(source, databases);
   }
+  replica::local::SourceView source() const override { return replica_of_.view(); }
   replica::ArchiveFeed* archive() const override { return storage_.archive(); }
   void submit(replica::DiskRequest request) override { disk_requests_.push_back(std::move(request)); }
   void submit(replica::BulkRequest request) override { bulk_requests_.push_back(std::move(request)); }
@@ -121,7 +116,7 @@ class Server final : public replica::Host, private ClientSink {
   replica::local::ProcessView process() const override;
   Status write_config_file(const std::string& path, const std::string& text) override;
   std::optional<std::string> read_config_file(const std::string& path) override;
-  Status try_settings(std::span<const std::string_view> changed) override;
+  Status try_settings(std::span<const std::string_view> changed) override { return ports_.try_settings(changed); }
   void setting_changed(std::string_view name) override;
   void stop(int exit_status) override;
 
@@ -168,15 +163,8 @@ class Server final : public replica::Host, private ClientSink {
   void own_sync_done(std::vector<replica::DiskDone> done);
   void post_disk_requests();
   void each_second();
-  [[nodiscard]] Status open_ports();
-  void close_ports_but(std::span<const std::uint16_t> wanted);
-  [[nodiscard]] Status listen_to_clients(std::uint16_t port, const Listener::Accepted& accepted);
-  void share_settings();
-  void warn_of_certificate_users() const;
   void watch_signal(int signal_number);
   void signalled(int signal_number);
-  [[nodiscard]] Status listen_to_peers();
-  [[nodiscard]] Status expect_newcomers();
   [[nodiscard]] std::uint64_t next_deadline_us() const;
 
   replica::Settings& settings_;
@@ -198,17 +186,10 @@ class Server final : public replica::Host, private ClientSink {
   LoopRelay relay_;
   Clients clients_;
   tls::Certificates certificates_;
-  SharedSettings shared_settings_;
   std::function<std::string()> proxy_error_;
   tls::Handshakes handshakes_;
-  std::vector<std::unique_ptr<Listener>> listeners_;
-  struct OpenPort {
-    std::uint16_t port;
-    const Listener* listener;
-  };
-  std::vector<OpenPort> ports_;  // which of them are for `port` and `tls-port`
-  std::uint16_t peer_port_ = 0;  // where peers are listened to; 0: nowhere
-  BusyClients busy_clients_{clients_, listeners_, handshakes_};
+  Ports ports_{main_loop_.get(), settings_, certificates_, clients_, handshakes_, peers_};
+  BusyClients busy_clients_{clients_, ports_.listeners(), handshakes_};
   ServerCalls calls_;
   DiskUse disk_use_;
   WakeTimer timer_;
@@ -245,8 +226,7 @@ class Server final : public replica::Host, private ClientSink {
 
   std::unique_ptr<replica::Replica> replica_;
 
-  std::string own_door_;  // of the next one's thread
-  std::unique_ptr<SourceLink> source_link_;
+  ReplicaOf replica_of_{settings_, ports_};
 };
 
 }  // namespace redraft::net

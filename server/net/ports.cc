@@ -1,3 +1,4 @@
+#include "server/net/ports.h"
 
 #include <algorithm>
 #include <limits>
@@ -5,28 +6,24 @@
 #include <utility>
 #include <vector>
 
-#include "server/net/exit_status.h"
 #include "server/net/listen_address.h"
 #include "server/net/process.h"
 #include "server/net/say.h"
-#include "server/net/server.h"
 #include "server/net/tls/directives.h"
-
-// The node's listeners: for clients, for its own threads and for its peers.
 
 namespace redraft::net {
 
-Status Server::listen() {
+Status Ports::open() {
   const replica::Values& values = settings_.values();
   if (const Status read = certificates_.read(); !read.ok()) {
     return Error{ErrorCode::kInvalid, "Failed to configure TLS: " + read.error().message};
   }
   share_settings();
   warn_of_certificate_users();
-  if (const Status listening = open_ports(); !listening.ok()) return listening;
+  if (const Status listening = open_client_ports(); !listening.ok()) return listening;
   if (!values.unix_socket.empty()) {
     auto listener = Listener::unix_socket(
-        main_loop_.get(), values.unix_socket, values.unix_socket_perm, values.tcp_backlog,
+        loop_, values.unix_socket, values.unix_socket_perm, values.tcp_backlog,
         [this](UniqueStream socket) { clients_.accept(std::move(socket), settings_.values().unix_socket); });
     if (!listener.ok()) {
       return Error{ErrorCode::kInUse, "Failed opening Unix socket: " + listener.error().message};
@@ -35,10 +32,11 @@ Status Server::listen() {
   }
   if (listeners_.empty()) return Error{ErrorCode::kInvalid, "Configured to not listen anywhere, exiting."};
   if (values.initial_cluster.size() > 1 || !values.join.empty()) return listen_to_peers();
-  return expect_newcomers();
+  listen_for_joining_nodes();
+  return Done{};
 }
 
-void Server::share_settings() {
+void Ports::share_settings() {
   shared_settings_.set({.tls = certificates_.shared(),
                         .client_proof = tls::proof_of_clients(settings_),
                         .leaders_by_tls = tls::leaders_by_tls(settings_),
@@ -47,7 +45,7 @@ void Server::share_settings() {
 }
 
 // The leader has no way to verify a proxy's claim about a client's certificate.
-void Server::warn_of_certificate_users() const {
+void Ports::warn_of_certificate_users() const {
   const bool proxies_tls = *settings_.find("tls-proxy-port") != "0" || *settings_.find("redirect-mode") == "proxy";
   if (!proxies_tls || !tls::user_field(settings_)) return;
   say::warning("tls-auth-clients-user does not apply to proxied clients: they are the default user until they AUTH");
@@ -55,7 +53,7 @@ void Server::warn_of_certificate_users() const {
 
 // Opens `port` and `tls-port` unless they are already open. Each new connection checks which of the two its port
 // currently is, so the two settings may be swapped at run time.
-Status Server::open_ports() {
+Status Ports::open_client_ports() {
   for (const std::uint16_t port : {settings_.values().port, settings_.values().tls_port}) {
     if (port == 0 || std::ranges::find(ports_, port, &OpenPort::port) != ports_.end()) continue;
     const Status listening = listen_to_clients(port, [this, port](UniqueStream socket) {
@@ -67,17 +65,15 @@ Status Server::open_ports() {
   return Done{};
 }
 
-void Server::close_ports_but(std::span<const std::uint16_t> wanted) {
-  std::erase_if(ports_, [&](const OpenPort& open) {
-    if (std::ranges::find(wanted, open.port) != wanted.end()) return false;
-    std::erase_if(listeners_, [&](const auto& listener) { return listener.get() == open.listener; });
+void Ports::close_ports_except(std::span<const std::uint16_t> wanted) {
+  std::erase_if(ports_, [&](const OpenPort& one) {
+    if (std::ranges::find(wanted, one.port) != wanted.end()) return false;
+    std::erase_if(listeners_, [&](const auto& listener) { return listener.get() == one.listener; });
     return true;
   });
 }
 
-// Applies the ports and certificates that CONFIG SET may have changed. New ports are opened before old ones are closed.
-// The peer port does not move, even if it was derived from the old port.
-Status Server::try_settings(std::span<const std::string_view> changed) {
+Status Ports::try_settings(std::span<const std::string_view> changed) {
   const replica::Values& values = settings_.values();
   if (values.port == 0 && values.tls_port == 0 && values.unix_socket.empty()) {
     return Error{ErrorCode::kInvalid, "no client could connect any more"};
@@ -93,8 +89,8 @@ Status Server::try_settings(std::span<const std::string_view> changed) {
     }
   }
   std::vector<std::uint16_t> wanted;
-  for (const OpenPort& open : ports_) wanted.push_back(open.port);
-  Status tried = open_ports();
+  for (const OpenPort& one : ports_) wanted.push_back(one.port);
+  Status tried = open_client_ports();
   if (!tried.ok()) {
     say::warning("{}", tried.error().message);
     tried = Error{ErrorCode::kInUse, "Unable to listen on this port. Check server logs."};
@@ -107,15 +103,15 @@ Status Server::try_settings(std::span<const std::string_view> changed) {
       tried = settings_.set("peer-port", std::to_string(peer_port_));
     }
   }
-  close_ports_but(wanted);
+  close_ports_except(wanted);
   return tried;
 }
 
-Status Server::listen_to_clients(std::uint16_t port, const Listener::Accepted& accepted) {
+Status Ports::listen_to_clients(std::uint16_t port, const Listener::Accepted& accepted) {
   for (const std::string& word : settings_.values().bind) {
     const Result<ListenAddress> address = parse_listen_address(word, port);
     if (!address.ok()) return address.error();
-    auto listener = Listener::tcp(main_loop_.get(), *address, settings_.values().tcp_backlog, accepted);
+    auto listener = Listener::tcp(loop_, *address, settings_.values().tcp_backlog, accepted);
     if (!listener.ok()) {
       say::warning("Warning: Could not create server TCP listening socket {}", listener.error().message);
       if (address->optional && listener.error().code == ErrorCode::kNotFound) continue;
@@ -128,18 +124,18 @@ Status Server::listen_to_clients(std::uint16_t port, const Listener::Accepted& a
   return Done{};
 }
 
-Result<std::string> Server::listen_to_own_threads() {
+Result<std::string> Ports::listen_to_own_threads() {
   std::string name;
-  auto listener = Listener::own_threads(main_loop_.get(), name,
-                                        [this](UniqueStream socket) { clients_.accept_own(std::move(socket)); });
+  auto listener =
+      Listener::own_threads(loop_, name, [this](UniqueStream socket) { clients_.accept_own(std::move(socket)); });
   if (!listener.ok()) return listener.error();
   listeners_.push_back(std::move(listener).value());
   return name;
 }
 
-Result<std::string> Server::listen_to_proxy() {
+Result<std::string> Ports::listen_to_proxy() {
   std::string name;
-  auto listener = Listener::own_threads(main_loop_.get(), name, [this](UniqueStream socket) {
+  auto listener = Listener::own_threads(loop_, name, [this](UniqueStream socket) {
     clients_.accept_proxied(std::move(socket), tls::leaders_by_tls(settings_));
   });
   if (!listener.ok()) return listener.error();
@@ -149,17 +145,16 @@ Result<std::string> Server::listen_to_proxy() {
 
 // A single node listens for nodes that want to join, if it can. Most single nodes never have a peer, so a peer port
 // that is in use or a missing secret does not prevent startup.
-Status Server::expect_newcomers() {
+void Ports::listen_for_joining_nodes() {
   const replica::Values& values = settings_.values();
   const unsigned port = values.peer_port != 0 ? values.peer_port : values.main_port() + 10000U;
-  if (values.main_port() == 0 || port > std::numeric_limits<std::uint16_t>::max()) return Done{};
+  if (values.main_port() == 0 || port > std::numeric_limits<std::uint16_t>::max()) return;
   if (const Status listening = listen_to_peers(); !listening.ok()) {
     say::notice("No other node can join this one: {}", listening.error().message);
   }
-  return Done{};
 }
 
-Status Server::listen_to_peers() {
+Status Ports::listen_to_peers() {
   if (peers_.listening()) return Done{};
   const replica::Values& values = settings_.values();
   // Check again here, because the data directory may list peers that no setting names (redis-semantics, "Access
@@ -183,17 +178,6 @@ Status Server::listen_to_peers() {
   }
   peer_port_ = static_cast<std::uint16_t>(port);
   return Done{};
-}
-
-void Server::set_peers(std::span<const replica::PeerAddress> peers) {
-  if (!peers.empty()) {
-    if (const Status listening = listen_to_peers(); !listening.ok()) {
-      say::fatal("{}", listening.error().message);
-      stop(static_cast<int>(ExitStatus::kConfiguration));
-      return;
-    }
-  }
-  peers_.set_peers(peers);
 }
 
 }  // namespace redraft::net
