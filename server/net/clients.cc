@@ -141,7 +141,7 @@ Client* Clients::add(UniqueStream socket, replica::Session& session, std::unique
   if (by_fd_.size() <= static_cast<std::size_t>(fd)) by_fd_.resize(static_cast<std::size_t>(fd) + 1);
   by_fd_[static_cast<std::size_t>(fd)] = client;
   by_number_.emplace(number, std::move(owned));
-  if (sends_away_) client->move();
+  if (io_.offloading()) client->move();
   return client;
 }
 
@@ -346,15 +346,14 @@ void Clients::serve(Client& client, std::uint64_t now_us) {
   if (had_unsent || client.unsent_bytes() > 0) {
     check_output(client, now_us);  // also when all is written: the time of a soft limit ends then
   }
-  if (client.away() != sends_away_) client.move();
+  if (client.away() != io_.offloading()) client.move();
 }
 
 // All of them in this turn, or a publisher could outrun its subscribers. Who gets output during a breath comes in the
 // next one.
 void Clients::flush(std::uint64_t now_us) {
   const std::size_t count = to_flush_.size();
-  if (count > 0) ++turns_;
-  served_ += count;
+  io_.count_served(count);
   for (std::size_t i = 0, work = 0; i < count; ++i) {
     Client& client = *to_flush_[i];
     work += kWorkOfAWrite + client.session().output().size();
@@ -367,7 +366,7 @@ void Clients::flush(std::uint64_t now_us) {
   drop_some_leaving();
   if (!crowd_.empty()) relieve_crowd();
   if (settings_.maxmemory_clients != 0) keep_memory_bound();
-  if (threads_ != nullptr) threads_->send();
+  io_.send_requests();
 }
 
 // To close thousands of sockets at once would keep the node from its peers.
@@ -429,13 +428,13 @@ void Clients::report() {
   }
   for (std::unique_ptr<Client>& client : gone_) sink_.client_closed(client->session());
   gone_.clear();
-  take_news();
+  io_.deliver_events();
 }
 
 void Clients::sweep(std::uint64_t now_us) {
   const std::uint64_t timeout_ms = std::uint64_t{settings_.timeout_s} * 1000;
   const std::uint64_t now_ms = now_us / 1000;
-  choose_places();
+  io_.update_offloading();
   for (const auto& [number, client] : by_number_) {
     const replica::Session& session = client->session();
     client->rest();
@@ -473,12 +472,12 @@ bool Clients::all_written() {
     client->hurry();
     all = false;
   }
-  if (threads_ != nullptr) threads_->send();
+  io_.send_requests();
   return all;
 }
 
 void Clients::close_all() {
-  threads_.reset();
+  io_.stop();
   to_flush_.clear();
   crowd_.clear();
   relieved_.clear();

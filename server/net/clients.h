@@ -17,7 +17,7 @@
 #include "server/net/client_eviction.h"
 #include "server/net/client_sink.h"
 #include "server/net/handle.h"
-#include "server/net/io/threads.h"
+#include "server/net/io_dispatcher.h"
 #include "server/replica/settings.h"
 
 namespace redraft::net {
@@ -31,10 +31,10 @@ class Clients {
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
 
-  // Gives the process so many more threads for the clients' sockets (docs/internals/decisions/0015-io-threads.md). They
-  // have them only while at least `crowd` clients are served in a turn, so that one that is alone crosses no thread; 0:
-  // always.
-  void start_threads(uv_loop_t* loop, std::size_t count, std::uint64_t crowd);
+  // Starts the I/O threads; see IoDispatcher::start.
+  void start_threads(uv_loop_t* loop, std::size_t count, std::uint64_t active_min) {
+    io_.start(loop, count, active_min, [this] { sink_.begin_turn(); });
+  }
 
   // A connection of a listener; `unix_path` is empty for TCP. Refused with Redis's words past maxclients, and by
   // protected-mode.
@@ -64,8 +64,7 @@ class Clients {
   void report();
   // False: nothing is left for the next turn, and what comes from other threads will begin one.
   [[nodiscard]] bool has_news() {
-    return !to_flush_.empty() || !gone_.empty() || !leaving_.empty() || !relieved_.empty() ||
-           (threads_ != nullptr && !threads_->fall_asleep());
+    return !to_flush_.empty() || !gone_.empty() || !leaving_.empty() || !relieved_.empty() || !io_.fall_asleep();
   }
   // Once a second: idle clients, soft limits, half-closed clients that are done, large buffers.
   void sweep(std::uint64_t now_us);
@@ -76,7 +75,9 @@ class Clients {
 
   // Those that may be read outside their turn (busy_clients.h).
   void collect_idle(std::vector<Client*>& idle);
-  void serve_away();
+  void serve_away() {
+    io_.serve_idle_clients([this](Client& client) { flush_now(client); });
+  }
   // What one of them got to read leaves at once.
   void flush_now(Client& client);
 
@@ -91,7 +92,7 @@ class Clients {
   [[nodiscard]] std::span<char> sealed_input() { return sealed_input_; }
   void output_ready(Client& client);
   void count_unsent(Client& client);
-  [[nodiscard]] io::Threads& threads() { return *threads_; }
+  [[nodiscard]] io::Threads& threads() { return io_.threads(); }
   // Bytes came: too many for the limit, or so many behind a request that has to wait that its socket waits too. TCP
   // then makes the client wait (architecture, "Backpressure"). Past client-memory-max for all clients
   // together, of those with a longer unfinished request only one is read at a time.
@@ -109,10 +110,6 @@ class Clients {
   Client* admit(UniqueStream socket, replica::ClientAddress address, std::unique_ptr<tls::Codec> tls);
   void refuse(const UniqueStream& socket, tls::Codec* tls, std::string_view reason);
   Client* add(UniqueStream socket, replica::Session& session, std::unique_ptr<tls::Codec> tls);
-  void choose_places();
-  void take_news();
-  void hear(const io::News& news, std::string_view bytes);
-  void put_off(const io::News& news, std::string_view bytes);
   void serve(Client& client, std::uint64_t now_us);
   void flush(Client& client);
   void check_output(Client& client, std::uint64_t now_us);
@@ -151,13 +148,7 @@ class Clients {
   Pass pass_;
   ClientEviction eviction_;
   std::vector<std::unique_ptr<Client>> gone_;  // closed; their sessions are told at the next turn's beginning
-
-  std::unique_ptr<io::Threads> threads_;  // only with io-threads
-  std::uint64_t crowd_min_ = 0;
-  bool sends_away_ = false;     // where whoever speaks next belongs
-  std::uint64_t turns_ = 0;     // in this second, with replies...
-  std::uint64_t served_ = 0;    // ...for so many clients
-  io::Mail<io::News> put_off_;  // of clients that could not be heard while a script ran
+  IoDispatcher io_{[this](Client& client, std::string_view reason) { give_up(client, reason); }};
 };
 
 }  // namespace redraft::net

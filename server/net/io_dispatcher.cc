@@ -1,3 +1,5 @@
+#include "server/net/io_dispatcher.h"
+
 #include <algorithm>
 #include <array>
 #include <cstdint>
@@ -8,9 +10,6 @@
 #include <utility>
 
 #include "base/prefetch.h"
-#include "server/net/clients.h"
-
-// Handles the clients whose sockets are on I/O threads (io/threads.h).
 
 namespace redraft::net {
 namespace {
@@ -41,58 +40,58 @@ void prefetch_clients(const io::Threads& threads) {
 
 }  // namespace
 
-void Clients::start_threads(uv_loop_t* loop, std::size_t count, std::uint64_t crowd) {
+void IoDispatcher::start(uv_loop_t* loop, std::size_t count, std::uint64_t active_min,
+                         const std::function<void()>& woken) {
   if (count == 0) return;
-  crowd_min_ = crowd;
-  sends_away_ = crowd == 0;
-  threads_ = std::make_unique<io::Threads>(loop, count, [this] { sink_.begin_turn(); });
+  active_min_ = active_min;
+  offloading_ = active_min == 0;
+  threads_ = std::make_unique<io::Threads>(loop, count, woken);
 }
 
-// Decides once a second whether the sockets of active clients belong on I/O threads or on the main loop. Hysteresis
-// keeps sockets from moving back as soon as the load drops slightly.
-void Clients::choose_places() {
+// Hysteresis keeps sockets from moving back as soon as the load drops slightly.
+void IoDispatcher::update_offloading() {
   const std::uint64_t served = std::exchange(served_, 0);
   const std::uint64_t turns = std::exchange(turns_, 0);
-  if (threads_ == nullptr || crowd_min_ == 0) return;
-  sends_away_ = turns > 0 && served * (sends_away_ ? 2 : 1) >= turns * crowd_min_;
+  if (threads_ == nullptr || active_min_ == 0) return;
+  offloading_ = turns > 0 && served * (offloading_ ? 2 : 1) >= turns * active_min_;
 }
 
-void Clients::take_news() {
+void IoDispatcher::deliver_events() {
   if (threads_ == nullptr) return;
   threads_->fetch();
   io::News news{};
-  while (!put_off_.empty()) {
-    const std::string_view bytes = put_off_.take(news);
+  while (!deferred_.empty()) {
+    const std::string_view bytes = deferred_.take(news);
     Client* client = news.socket->client;
     if (--news.socket->put_off == 0 && client != nullptr) client->resume(Client::Pause::kScript);
-    hear(news, bytes);
+    deliver(news, bytes);
   }
   std::string_view bytes;
-  for (std::size_t heard = 0;; ++heard) {
-    if (heard % kPrefetchedAtOnce == 0) prefetch_clients(*threads_);
+  for (std::size_t delivered = 0;; ++delivered) {
+    if (delivered % kPrefetchedAtOnce == 0) prefetch_clients(*threads_);
     if (!threads_->next(news, bytes)) return;
-    news.socket->put_off > 0 ? put_off(news, bytes) : hear(news, bytes);
+    news.socket->put_off > 0 ? defer(news, bytes) : deliver(news, bytes);
   }
 }
 
-void Clients::hear(const io::News& news, std::string_view bytes) {
+void IoDispatcher::deliver(const io::News& news, std::string_view bytes) {
   Client* client = news.socket->client;
   if (client == nullptr) return threads_->finish(news);
   try {
     client->take_news(news, bytes);
   } catch (const std::exception& error) {
-    give_up(*client, error.what());
+    failed_(*client, error.what());
   }
 }
 
 // Defers an event to the next event loop iteration, keeping the order of events.
-void Clients::put_off(const io::News& news, std::string_view bytes) {
+void IoDispatcher::defer(const io::News& news, std::string_view bytes) {
   Client* client = news.socket->client;
   if (news.socket->put_off++ == 0 && client != nullptr) client->pause(Client::Pause::kScript);
-  put_off_.add(news, bytes);
+  deferred_.add(news, bytes);
 }
 
-void Clients::serve_away() {
+void IoDispatcher::serve_idle_clients(const std::function<void(Client&)>& flush) {
   if (threads_ == nullptr) return;
   threads_->fetch();
   io::News news{};
@@ -101,11 +100,11 @@ void Clients::serve_away() {
     Client* client = news.socket->client;
     const bool served = client == nullptr || (client->reading() && client->session().idle());
     if (!served || news.socket->put_off > 0) {
-      put_off(news, bytes);
+      defer(news, bytes);
       continue;
     }
-    hear(news, bytes);
-    if (client != nullptr) flush_now(*client);
+    deliver(news, bytes);
+    if (client != nullptr) flush(*client);
   }
   threads_->send();
 }
