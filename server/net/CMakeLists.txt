@@ -1,4 +1,4 @@
-# TLS without sockets, for everybody who has one.
+# TLS without sockets, which the proxy and the tools use too.
 add_library(net_tls tls/context.cc tls/codec.cc)
 target_link_libraries(net_tls PUBLIC warnings basics OpenSSL::SSL)
 
@@ -7,12 +7,13 @@ target_link_libraries(log PUBLIC warnings basics fmt::fmt PRIVATE spdlog::spdlog
 
 # Sockets, loops and threads need no replica beyond its headers, so they are built and tested alone.
 add_library(net_transport
-  handle.cc doorbell.cc clock.cc entropy.cc wake_timer.cc listen_address.cc listener.cc frame_reader.cc link.cc name_lookup.cc connector.cc dialer.cc peer_network.cc
-  client.cc client_eviction.cc clients.cc loop_relay.cc kept_sockets.cc server_calls.cc process.cc process_view.cc allocator.cc disk_use.cc config_file.cc
-  io_dispatcher.cc keepalive_thread.cc io/thread.cc io/threads.cc)
+  handle.cc doorbell.cc clock.cc entropy.cc wake_timer.cc listen_address.cc listener.cc frame_reader.cc link.cc
+  name_lookup.cc connector.cc dialer.cc peer_network.cc loop_relay.cc kept_sockets.cc server_calls.cc process.cc
+  process_view.cc allocator.cc disk_use.cc config_file.cc keepalive_thread.cc io/thread.cc io/threads.cc
+  clients/client.cc clients/client_eviction.cc clients/clients.cc clients/io_dispatcher.cc)
 target_link_libraries(net_transport PUBLIC warnings basics resp net_tls PkgConfig::libuv Threads::Threads log)
 
 # The replica's host.
-add_library(net apply_record_file.cc archive_thread.cc crash_report.cc server.cc ports.cc replica_of.cc busy_clients.cc
-  disk_threads.cc tls/certificates.cc tls/directives.cc tls/handshakes.cc)
+add_library(net apply_record_file.cc archive_thread.cc crash_report.cc server.cc ports.cc replica_of.cc disk_threads.cc
+  tls/certificates.cc tls/directives.cc clients/busy_clients.cc clients/tls_handshakes.cc)
 target_link_libraries(net PUBLIC net_transport replica)

@@ -10,12 +10,12 @@
 #include <vector>
 
 #include "base/result.h"
-#include "server/net/clients.h"
+#include "server/net/clients/clients.h"
+#include "server/net/clients/tls_handshakes.h"
 #include "server/net/listener.h"
 #include "server/net/peer_network.h"
 #include "server/net/shared_settings.h"
 #include "server/net/tls/certificates.h"
-#include "server/net/tls/handshakes.h"
 #include "server/replica/settings.h"
 
 namespace redraft::net {
@@ -26,7 +26,7 @@ class Ports {
  public:
   // All arguments must outlive this object. Accepted connections go to `clients`, `handshakes` or `peers`.
   Ports(uv_loop_t* loop, replica::Settings& settings, tls::Certificates& certificates, Clients& clients,
-        tls::Handshakes& handshakes, PeerNetwork& peers)
+        TlsHandshakes& handshakes, PeerNetwork& peers)
       : loop_(loop),
         settings_(settings),
         certificates_(certificates),
@@ -73,7 +73,7 @@ class Ports {
   replica::Settings& settings_;
   tls::Certificates& certificates_;
   Clients& clients_;
-  tls::Handshakes& handshakes_;
+  TlsHandshakes& handshakes_;
   PeerNetwork& peers_;
   SharedSettings shared_settings_;
   std::vector<std::unique_ptr<Listener>> listeners_;

@@ -14,9 +14,10 @@
 
 #include "base/file_system.h"
 #include "base/result.h"
-#include "server/net/busy_clients.h"
-#include "server/net/client_sink.h"
-#include "server/net/clients.h"
+#include "server/net/clients/busy_clients.h"
+#include "server/net/clients/client_sink.h"
+#include "server/net/clients/clients.h"
+#include "server/net/clients/tls_handshakes.h"
 #include "server/net/clock.h"
 #include "server/net/disk_threads.h"
 #include "server/net/disk_use.h"
@@ -29,7 +30,6 @@
 #include "server/net/replica_of.h"
 #include "server/net/server_calls.h"
 #include "server/net/tls/certificates.h"
-#include "server/net/tls/handshakes.h"
 #include "server/net/wake_timer.h"
 #include "server/net/worker.h"
 #include "server/replica/disk/snapshot_files.h"
@@ -187,7 +187,7 @@ class Server final : public replica::Host, private ClientSink {
   Clients clients_;
   tls::Certificates certificates_;
   std::function<std::string()> proxy_error_;
-  tls::Handshakes handshakes_;
+  TlsHandshakes handshakes_;
   Ports ports_{main_loop_.get(), settings_, certificates_, clients_, handshakes_, peers_};
   BusyClients busy_clients_{clients_, ports_.listeners(), handshakes_};
   ServerCalls calls_;

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/net/clients.h"
+#include "server/net/clients/clients.h"
 #include "server/net/listener.h"
 
 // A fixture for client connections over real sockets, with a fake replica whose replies the test controls.

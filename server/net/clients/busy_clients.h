@@ -6,9 +6,9 @@
 #include <memory>
 #include <vector>
 
-#include "server/net/clients.h"
+#include "server/net/clients/clients.h"
+#include "server/net/clients/tls_handshakes.h"
 #include "server/net/listener.h"
-#include "server/net/tls/handshakes.h"
 
 namespace redraft::net {
 
@@ -18,7 +18,7 @@ namespace redraft::net {
 class BusyClients {
  public:
   // All outlive it.
-  BusyClients(Clients& clients, std::vector<std::unique_ptr<Listener>>& listeners, tls::Handshakes& handshakes)
+  BusyClients(Clients& clients, std::vector<std::unique_ptr<Listener>>& listeners, TlsHandshakes& handshakes)
       : clients_(clients), listeners_(listeners), handshakes_(handshakes) {}
 
   // Reads, and writes what came of it. Every hundredth of a second is enough for a person, and leaves the script its
@@ -28,7 +28,7 @@ class BusyClients {
  private:
   Clients& clients_;
   std::vector<std::unique_ptr<Listener>>& listeners_;
-  tls::Handshakes& handshakes_;
+  TlsHandshakes& handshakes_;
   std::uint64_t served_us_ = 0;
   std::vector<pollfd> polled_;  // the listeners, then `idle_`
   std::vector<Client*> idle_;

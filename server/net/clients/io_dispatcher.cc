@@ -1,4 +1,4 @@
-#include "server/net/io_dispatcher.h"
+#include "server/net/clients/io_dispatcher.h"
 
 #include <algorithm>
 #include <array>

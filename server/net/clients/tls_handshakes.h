@@ -8,25 +8,25 @@
 #include <list>
 #include <memory>
 
-#include "server/net/clients.h"
+#include "server/net/clients/clients.h"
 #include "server/net/handle.h"
 #include "server/net/tls/certificates.h"
 #include "server/net/tls/codec.h"
 #include "server/replica/settings.h"
 
-namespace redraft::net::tls {
+namespace redraft::net {
 
 // Runs the TLS handshakes of new clients. A handshake costs as much as a hundred commands or more, and thousands of
 // clients may connect at once. So each event loop iteration spends a few milliseconds on handshakes, in order of
 // arrival, with half-finished ones first. Use it only on the main loop's thread.
-class Handshakes {
+class TlsHandshakes {
  public:
   // All arguments must outlive this object. `clients` receives each established connection and starts event loop
   // iterations.
-  Handshakes(const replica::Settings& settings, const Certificates& certificates, Clients& clients)
+  TlsHandshakes(const replica::Settings& settings, const tls::Certificates& certificates, Clients& clients)
       : settings_(settings), certificates_(certificates), clients_(clients) {}
-  Handshakes(const Handshakes&) = delete;
-  Handshakes& operator=(const Handshakes&) = delete;
+  TlsHandshakes(const TlsHandshakes&) = delete;
+  TlsHandshakes& operator=(const TlsHandshakes&) = delete;
 
   void accept(UniqueStream socket);
   // Advances the pending handshakes for a limited time. Call it in every iteration that `ClientSink::begin_turn` has
@@ -41,23 +41,23 @@ class Handshakes {
 
  private:
   struct Handshake {
-    Handshakes* owner = nullptr;
+    TlsHandshakes* owner = nullptr;
     UniqueStream socket = {};
     std::list<Handshake>::iterator place = {};
-    std::unique_ptr<Codec> codec = {};  // created when the client first sends data
-    bool due = false;                   // the handshake is in one of the queues, and its socket is not being watched
+    std::unique_ptr<tls::Codec> codec = {};  // created when the client first sends data
+    bool due = false;  // the handshake is in one of the queues, and its socket is not being watched
     std::uint32_t quiet_s = 0;
   };
 
   void watch(Handshake& handshake);
   void ready(Handshake& handshake);
   void advance(Handshake& handshake);
-  void hand_over(UniqueStream socket, std::unique_ptr<Codec> codec);
+  void hand_over(UniqueStream socket, std::unique_ptr<tls::Codec> codec);
   void fail(const Handshake& handshake, const std::string& why);
   void drop(const Handshake& handshake);
 
   const replica::Settings& settings_;
-  const Certificates& certificates_;
+  const tls::Certificates& certificates_;
   Clients& clients_;
   std::list<Handshake> all_;
   std::deque<Handshake*> begun_;  // started handshakes that have more input
@@ -65,4 +65,4 @@ class Handshakes {
   std::array<char, 16384> input_{};
 };
 
-}  // namespace redraft::net::tls
+}  // namespace redraft::net

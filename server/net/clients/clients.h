@@ -13,11 +13,11 @@
 #include <unordered_map>
 #include <vector>
 
-#include "server/net/client.h"
-#include "server/net/client_eviction.h"
-#include "server/net/client_sink.h"
+#include "server/net/clients/client.h"
+#include "server/net/clients/client_eviction.h"
+#include "server/net/clients/client_sink.h"
+#include "server/net/clients/io_dispatcher.h"
 #include "server/net/handle.h"
-#include "server/net/io_dispatcher.h"
 #include "server/replica/settings.h"
 
 namespace redraft::net {

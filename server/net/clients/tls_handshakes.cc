@@ -1,4 +1,4 @@
-#include "server/net/tls/handshakes.h"
+#include "server/net/clients/tls_handshakes.h"
 
 #include <poll.h>
 #include <unistd.h>
@@ -13,12 +13,12 @@
 #include "server/net/say.h"
 #include "server/net/tls/directives.h"
 
-namespace redraft::net::tls {
+namespace redraft::net {
 namespace {
 
 // The time for handshakes in one event loop iteration. It is too short to affect peers, and hardly affects clients.
-constexpr std::uint64_t kTurn_ns = 2'000'000;
-constexpr std::uint32_t kPatience_s = 30;
+constexpr std::uint64_t kHandshakeBudget_ns = 2'000'000;
+constexpr std::uint32_t kHandshakeTimeout_s = 30;
 constexpr std::size_t kPastMaxclients = 16;
 
 int descriptor_of(const UniqueStream& socket) {
@@ -27,39 +27,39 @@ int descriptor_of(const UniqueStream& socket) {
 }
 
 // Returns true if the client has disconnected while it was queued, so that a handshake would be wasted.
-bool has_left(int fd) {
+bool has_disconnected(int fd) {
   pollfd polled{.fd = fd, .events = POLLRDHUP, .revents = 0};
   return poll(&polled, 1, 0) > 0;
 }
 
-struct Flight {
+struct PendingWrite {
   uv_write_t request{};
   std::string bytes;
 };
 
 // Sends all of the codec's output. libuv sends whatever the kernel does not accept at once, before any later data.
-void send(const UniqueStream& socket, Codec& codec) {
+void send_ciphertext(const UniqueStream& socket, tls::Codec& codec) {
   std::string& bytes = codec.unsent();
   if (bytes.empty()) return;
   const uv_buf_t all = uv_buf_init(bytes.data(), static_cast<unsigned>(bytes.size()));
   const int sent = uv_try_write(&socket->stream, &all, 1);
   if (sent == static_cast<int>(bytes.size())) return codec.sent_all();
-  auto flight = std::make_unique<Flight>();
-  flight->bytes = bytes.substr(sent > 0 ? static_cast<std::size_t>(sent) : 0);
+  auto write = std::make_unique<PendingWrite>();
+  write->bytes = bytes.substr(sent > 0 ? static_cast<std::size_t>(sent) : 0);
   codec.sent_all();
-  flight->request.data = flight.get();
-  const uv_buf_t rest = uv_buf_init(flight->bytes.data(), static_cast<unsigned>(flight->bytes.size()));
-  const int result = uv_write(&flight->request, &socket->stream, &rest, 1, [](uv_write_t* request, int) {
-    const std::unique_ptr<Flight> done(static_cast<Flight*>(request->data));
+  write->request.data = write.get();
+  const uv_buf_t rest = uv_buf_init(write->bytes.data(), static_cast<unsigned>(write->bytes.size()));
+  const int result = uv_write(&write->request, &socket->stream, &rest, 1, [](uv_write_t* request, int) {
+    const std::unique_ptr<PendingWrite> done(static_cast<PendingWrite*>(request->data));
   });
-  if (result == 0) static_cast<void>(flight.release());  // a failure shows up in the next read
+  if (result == 0) static_cast<void>(write.release());  // a failure shows up in the next read
 }
 
 }  // namespace
 
 // No error can be sent before the handshake. A few connections beyond maxclients are accepted, so that `Clients` can
 // admit them or refuse them with an error; any further ones are closed.
-void Handshakes::accept(UniqueStream socket) {
+void TlsHandshakes::accept(UniqueStream socket) {
   if (clients_.count() + all_.size() >= settings_.values().maxclients + kPastMaxclients) {
     return clients_.sink().count_rejected();
   }
@@ -71,7 +71,7 @@ void Handshakes::accept(UniqueStream socket) {
 }
 
 // The event loop only reports that the socket is readable. The data is read when the handshake is dequeued.
-void Handshakes::watch(Handshake& handshake) {
+void TlsHandshakes::watch(Handshake& handshake) {
   handshake.socket->handle.data = &handshake;
   const int result = uv_read_start(
       &handshake.socket->stream, [](uv_handle_t*, std::size_t, uv_buf_t* none) { *none = uv_buf_init(nullptr, 0); },
@@ -82,16 +82,16 @@ void Handshakes::watch(Handshake& handshake) {
   ensure(result == 0, "a connected socket can be read");
 }
 
-void Handshakes::ready(Handshake& handshake) {
+void TlsHandshakes::ready(Handshake& handshake) {
   uv_read_stop(&handshake.socket->stream);
   handshake.due = true;
   (handshake.codec != nullptr ? begun_ : new_).push_back(&handshake);
   clients_.sink().begin_turn();
 }
 
-void Handshakes::go_on() noexcept {
+void TlsHandshakes::go_on() noexcept {
   if (!has_work()) return;
-  const std::uint64_t end_ns = uv_hrtime() + kTurn_ns;
+  const std::uint64_t end_ns = uv_hrtime() + kHandshakeBudget_ns;
   while (has_work() && uv_hrtime() < end_ns) {
     std::deque<Handshake*>& queue = begun_.empty() ? new_ : begun_;
     Handshake& next = *queue.front();
@@ -101,39 +101,39 @@ void Handshakes::go_on() noexcept {
   }
 }
 
-void Handshakes::advance(Handshake& handshake) {
+void TlsHandshakes::advance(Handshake& handshake) {
   const int fd = descriptor_of(handshake.socket);
   const ssize_t size = ::read(fd, input_.data(), input_.size());
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return watch(handshake);
   if (size <= 0) return drop(handshake);
   if (handshake.codec == nullptr) {
-    const Context* context = certificates_.get();  // null if CONFIG SET has turned TLS off since the accept
-    if (context == nullptr || has_left(fd)) return drop(handshake);
-    UniqueSsl ssl = context->accept(Port::kClient, proof_of_clients(settings_));
+    const tls::Context* context = certificates_.get();  // null if CONFIG SET has turned TLS off since the accept
+    if (context == nullptr || has_disconnected(fd)) return drop(handshake);
+    tls::UniqueSsl ssl = context->accept(tls::Port::kClient, tls::proof_of_clients(settings_));
     if (ssl == nullptr) return drop(handshake);
-    handshake.codec = std::make_unique<Codec>(std::move(ssl));
+    handshake.codec = std::make_unique<tls::Codec>(std::move(ssl));
   }
-  Codec& codec = *handshake.codec;
+  tls::Codec& codec = *handshake.codec;
   handshake.quiet_s = 0;
   codec.feed({input_.data(), static_cast<std::size_t>(size)});
   codec.shake_hands();
-  send(handshake.socket, codec);
-  if (codec.state() == Codec::State::kShakingHands) return watch(handshake);
+  send_ciphertext(handshake.socket, codec);
+  if (codec.state() == tls::Codec::State::kShakingHands) return watch(handshake);
   if (!codec.open()) return fail(handshake, codec.trouble());
   UniqueStream socket = std::move(handshake.socket);
   socket->handle.data = nullptr;
-  std::unique_ptr<Codec> open = std::move(handshake.codec);
+  std::unique_ptr<tls::Codec> open = std::move(handshake.codec);
   drop(handshake);
   hand_over(std::move(socket), std::move(open));
 }
 
-void Handshakes::hand_over(UniqueStream socket, std::unique_ptr<Codec> codec) {
-  const auto field = user_field(settings_);
+void TlsHandshakes::hand_over(UniqueStream socket, std::unique_ptr<tls::Codec> codec) {
+  const auto field = tls::user_field(settings_);
   std::vector<std::string> users = field ? codec->certified(*field) : std::vector<std::string>();
   clients_.accept(std::move(socket), std::move(codec), std::move(users));
 }
 
-void Handshakes::fail(const Handshake& handshake, const std::string& why) {
+void TlsHandshakes::fail(const Handshake& handshake, const std::string& why) {
   sockaddr_storage name{};
   int size = sizeof(name);
   const bool known = handshake.socket != nullptr &&
@@ -142,11 +142,11 @@ void Handshakes::fail(const Handshake& handshake, const std::string& why) {
   drop(handshake);
 }
 
-void Handshakes::drop(const Handshake& handshake) {
+void TlsHandshakes::drop(const Handshake& handshake) {
   all_.erase(handshake.place);
 }
 
-void Handshakes::serve_now() noexcept {
+void TlsHandshakes::serve_now() noexcept {
   std::vector<pollfd> polled;
   std::vector<Handshake*> watched;
   for (Handshake& one : all_) {
@@ -162,14 +162,14 @@ void Handshakes::serve_now() noexcept {
   go_on();
 }
 
-void Handshakes::sweep() {
-  all_.remove_if([](Handshake& one) { return !one.due && ++one.quiet_s > kPatience_s; });
+void TlsHandshakes::sweep() {
+  all_.remove_if([](Handshake& one) { return !one.due && ++one.quiet_s > kHandshakeTimeout_s; });
 }
 
-void Handshakes::close_all() {
+void TlsHandshakes::close_all() {
   begun_.clear();
   new_.clear();
   all_.clear();
 }
 
-}  // namespace redraft::net::tls
+}  // namespace redraft::net

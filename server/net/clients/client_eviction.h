@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "server/net/client.h"
+#include "server/net/clients/client.h"
 
 namespace redraft::net {
 

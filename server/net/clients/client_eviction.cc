@@ -1,4 +1,4 @@
-#include "server/net/client_eviction.h"
+#include "server/net/clients/client_eviction.h"
 
 #include <algorithm>
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string_view>
 
-#include "server/net/client_sink.h"
+#include "server/net/clients/client_sink.h"
 #include "server/net/handle.h"
 #include "server/net/io/socket.h"
 #include "server/net/io/thread.h"

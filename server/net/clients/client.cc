@@ -1,4 +1,4 @@
-#include "server/net/client.h"
+#include "server/net/clients/client.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -12,7 +12,7 @@
 #include <string>
 #include <utility>
 
-#include "server/net/clients.h"
+#include "server/net/clients/clients.h"
 
 namespace redraft::net {
 namespace {

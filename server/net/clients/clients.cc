@@ -1,4 +1,4 @@
-#include "server/net/clients.h"
+#include "server/net/clients/clients.h"
 
 #include <algorithm>
 #include <string>

@@ -1,4 +1,4 @@
-#include "server/net/busy_clients.h"
+#include "server/net/clients/busy_clients.h"
 
 namespace redraft::net {
 

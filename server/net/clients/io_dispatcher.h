@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-#include "server/net/client.h"
+#include "server/net/clients/client.h"
 #include "server/net/io/threads.h"
 
 namespace redraft::net {
