@@ -120,16 +120,16 @@ Result<std::unique_ptr<redraft::http::HttpPort>> open_http_port(const redraft::r
                                                                 redraft::net::Server& server) {
   const auto port = static_cast<std::uint16_t>(std::stoul(*settings.find("http-port")));
   if (port == 0) return std::unique_ptr<redraft::http::HttpPort>();
-  std::vector<redraft::http::Door> doors;
+  std::vector<redraft::http::BindAddress> addresses;
   std::istringstream words(*settings.find("http-bind"));
   for (std::string word; words >> word;) {
     const auto address = redraft::net::parse_listen_address(word, port);
     if (!address.ok()) return address.error();
-    doors.push_back({redraft::net::format_address(address->address), address->address, address->optional});
+    addresses.push_back({redraft::net::format_address(address->address), address->address, address->optional});
   }
   const Result<std::string> node = server.listen_to_own_threads();
   if (!node.ok()) return node.error();
-  return redraft::http::HttpPort::open(doors, *node, *settings.find("http-show-arguments") == "yes");
+  return redraft::http::HttpPort::open(addresses, *node, *settings.find("http-show-arguments") == "yes");
 }
 
 // Nothing without a port or a socket for it, or `redirect-mode proxy`.

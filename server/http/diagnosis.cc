@@ -12,11 +12,11 @@
 namespace redraft::http {
 namespace {
 
-using Weight = Problem::Weight;
+using Severity = Problem::Severity;
 
-constexpr std::chrono::seconds kQuiet{6};
+constexpr std::chrono::seconds kNoReplyLimit{6};
 constexpr double kFullMemory = 0.9;
-constexpr double kLittleRoom_bytes = 256.0 * 1024 * 1024;
+constexpr double kLowDiskSpace_bytes = 256.0 * 1024 * 1024;
 constexpr double kSlowSync_s = 0.1;
 constexpr double kArchiveLate_s = 300;
 
@@ -54,255 +54,259 @@ std::string advice_for_halt(std::string_view waits_for) {
 class Diagnosis {
  public:
   Diagnosis(const History& history, History::Clock::time_point now)
-      : history_(history), info_(history.info()), members_(members_of(info_)), silence_(history.silence(now)) {
+      : history_(history),
+        info_(history.info()),
+        members_(members_of(info_)),
+        time_since_reply_(history.time_since_reply(now)) {
     voters_ = std::ranges::count_if(members_, &Member::votes);
     up_ = std::ranges::count_if(members_, [](const Member& m) { return m.votes && m.up; });
     spare_ = members_.empty() ? 0 : up_ - (voters_ / 2 + 1);
   }
 
   std::vector<Problem> run() {
-    if (silence_ >= kQuiet || info_.empty() || !history_.refusal().empty()) {
-      look_at_answers();
+    if (time_since_reply_ >= kNoReplyLimit || info_.empty() || !history_.last_error().empty()) {
+      check_responsiveness();
     } else {
-      look_at_life();
-      look_at_leadership();
-      look_at_poison();
-      look_at_members();
-      look_at_audit();
-      look_at_memory();
-      look_at_disk();
-      look_at_archive();
-      look_at_writes();
-      look_at_ports();
-      look_at_certificates();
-      look_at_readiness();
+      check_lifecycle();
+      check_leadership();
+      check_poison();
+      check_members();
+      check_audit();
+      check_memory();
+      check_disk();
+      check_archive();
+      check_write_availability();
+      check_ports();
+      check_certificates();
+      check_readiness();
     }
-    std::ranges::stable_sort(found_, std::ranges::greater(), &Problem::weight);
+    std::ranges::stable_sort(found_, std::ranges::greater(), &Problem::severity);
     return std::move(found_);
   }
 
  private:
-  void add(Weight weight, std::string what, std::string advice) {
+  void add(Severity severity, std::string what, std::string advice) {
     ensure(!what.empty() && !advice.empty(), "every problem has a description and advice");
-    found_.push_back({weight, std::move(what), std::move(advice)});
+    found_.push_back({severity, std::move(what), std::move(advice)});
   }
 
-  void look_at_answers() {
-    if (silence_ < kQuiet && history_.refusal().empty()) return;
-    if (silence_ < kQuiet) {
-      return add(Weight::kSevere, "This node is busy: " + history_.refusal(),
+  void check_responsiveness() {
+    if (time_since_reply_ < kNoReplyLimit && history_.last_error().empty()) return;
+    if (time_since_reply_ < kNoReplyLimit) {
+      return add(Severity::kSevere, "This node is busy: " + history_.last_error(),
                  "If a script runs for too long, SCRIPT KILL ends it.");
     }
-    add(Weight::kSevere, "This node has not answered for " + std::to_string(silence_.count() / 1000) + " seconds.",
+    add(Severity::kSevere,
+        "This node has not answered for " + std::to_string(time_since_reply_.count() / 1000) + " seconds.",
         "A long command may be running, or its disk hangs. Look at its log; the figures below are old.");
   }
 
-  void look_at_life() {
+  void check_lifecycle() {
     if (info_.text("loading") == "1") {
-      add(Weight::kNote, "This node is loading its data: " + std::string(info_.text("loading_loaded_perc")) + " %.",
+      add(Severity::kNote, "This node is loading its data: " + std::string(info_.text("loading_loaded_perc")) + " %.",
           "Nothing to do. It serves clients when it is done.");
     }
     const std::string_view role = info_.text("raft_role");
     if (role == "removed") {
-      add(Weight::kSevere, "This node was removed from its cluster and serves nobody.",
+      add(Severity::kSevere, "This node was removed from its cluster and serves nobody.",
           "Stop it. To bring it back, empty its directory and start it with join.");
     }
     if (role == "joining") {
-      add(Weight::kNote, "This node is joining a cluster.", "Nothing to do, if the address in its join is right.");
+      add(Severity::kNote, "This node is joining a cluster.", "Nothing to do, if the address in its join is right.");
     }
     if (info_.number("raft_stopping") != 0) {
-      add(Weight::kSevere, "This node is shutting down.", "Send its clients to another node.");
+      add(Severity::kSevere, "This node is shutting down.", "Send its clients to another node.");
     }
     if (info_.number("raft_repairing") != 0) {
-      add(Weight::kWarning, "This node has lost data, and does not vote until its peers have repaired it.",
+      add(Severity::kWarning, "This node has lost data, and does not vote until its peers have repaired it.",
           "Keep the other nodes running until then. The server log says what was lost.");
     }
   }
 
-  void look_at_leadership() {
+  void check_leadership() {
     if (spare_ < 0) {
-      add(Weight::kSevere,
+      add(Severity::kSevere,
           "There is no leader: " + std::to_string(up_) + " of " + std::to_string(voters_) + " nodes are reached, and " +
               std::to_string(up_ - spare_) + " are needed.",
           "Nothing is lost, but nothing can be read or written. Start the nodes that are down. If their disks are gone "
           "for good, see redraft-server --recover.");
     } else if (info_.number("raft_leader_id") == 0 && !members_.empty()) {
-      add(Weight::kSevere, "There is no leader: an election is under way.",
+      add(Severity::kSevere, "There is no leader: an election is under way.",
           "It takes a second or two. If this stays, look at the nodes' logs.");
     }
   }
 
-  void look_at_poison() {
+  void check_poison() {
     if (info_.number("raft_halted") != 0) {
-      add(Weight::kSevere,
+      add(Severity::kSevere,
           "This node is halted and serves no data: the command '" + std::string(info_.text("raft_halted_command")) +
               "' at log index " + std::string(info_.text("raft_halted_index")) + " crashes it.",
           advice_for_halt(info_.text("raft_halted_waits_for")));
     }
     if (info_.number("raft_refused_commands") > 0) {
-      add(Weight::kWarning,
+      add(Severity::kWarning,
           "The cluster has skipped a command that crashes nodes, at log index " +
               std::string(info_.text("raft_last_skipped_index")) + ", and refuses the same command for an hour.",
           "Please report the bug, with the server log and the skipped-*.resp file in the data directory.");
     }
   }
 
-  void look_at_members() {
+  void check_members() {
     if (spare_ < 0) return;  // the lost quorum is already reported
     for (const Member& member : members_) {
       if (!member.up) {
-        add(member.votes ? Weight::kWarning : Weight::kNote, name_of(member) + " is down or cut off.",
+        add(member.votes ? Severity::kWarning : Severity::kNote, name_of(member) + " is down or cut off.",
             "Start it; it catches up by itself. " +
                 (spare_ == 0 ? std::string("Until then, clients are not served if another node fails.")
                              : "Until then, " + count_text(static_cast<double>(spare_), "more node", "more nodes") +
                                    " may fail."));
       } else if (member.receives_snapshot) {
-        add(Weight::kNote, name_of(member) + " is being sent a snapshot of all data.",
+        add(Severity::kNote, name_of(member) + " is being sent a snapshot of all data.",
             "Nothing to do. It was away for longer than the log reaches back.");
       } else if (!member.self && member.applied_index < history_.settled_index()) {
-        add(Weight::kNote,
+        add(Severity::kNote,
             name_of(member) + " is catching up: " +
                 count_text(info_.number("raft_commit_index") - member.applied_index, "log entry", "log entries") +
                 " to go.",
             "Nothing to do, unless this stays: then its disk or its network is slower than the others'.");
       } else if (!member.votes) {
-        add(Weight::kNote, name_of(member) + " has no vote.",
+        add(Severity::kNote, name_of(member) + " has no vote.",
             "Nothing to do, if it is new: it gets one when it has caught up.");
       }
     }
   }
 
-  void look_at_audit() {
+  void check_audit() {
     if (info_.text("raft_audit_state") == "disputed") {
-      add(Weight::kSevere, "The nodes' copies of the data differ, and no majority agrees: writes are refused.",
+      add(Severity::kSevere, "The nodes' copies of the data differ, and no majority agrees: writes are refused.",
           "Start the nodes that are down, so that a majority can decide.");
     }
     if (info_.number("raft_audit_differences") > 0) {
-      add(Weight::kWarning,
+      add(Severity::kWarning,
           "Node " + std::string(info_.text("raft_audit_last_differed_node")) +
               " had another copy of the data than the majority, and has fetched theirs.",
           "Look for memory errors in that machine's kernel log.");
     }
   }
 
-  void look_at_memory() {
+  void check_memory() {
     const double limit = info_.number("maxmemory");
     const double machine = info_.number("total_system_memory");
     if (limit > 0 && info_.number("used_memory_dataset") > kFullMemory * limit) {
       const bool evicts = info_.text("maxmemory_policy") != "noeviction";
-      add(evicts ? Weight::kNote : Weight::kWarning, "The data take more than nine tenths of maxmemory.",
+      add(evicts ? Severity::kNote : Severity::kWarning, "The data take more than nine tenths of maxmemory.",
           evicts ? "Nothing to do: keys are evicted by " + std::string(info_.text("maxmemory_policy")) + "."
                  : "Writes are refused when it is full. Raise maxmemory, delete something, or choose a "
                    "maxmemory-policy.");
     }
     if (machine > 0 && info_.number("used_memory_rss") > kFullMemory * machine) {
-      add(Weight::kWarning, "This node takes more than nine tenths of its machine's memory.",
+      add(Severity::kWarning, "This node takes more than nine tenths of its machine's memory.",
           "The kernel ends it when there is no more. Set maxmemory, or move to a larger machine.");
     }
   }
 
-  void look_at_disk() {
+  void check_disk() {
     for (const Member& member : members_) {
       if (!member.up || member.disk_bytes == 0) continue;
-      if (member.disk_free_bytes > std::max(kLittleRoom_bytes, member.disk_bytes / 2)) continue;
-      add(Weight::kWarning, name_of(member) + " has only " + size_text(member.disk_free_bytes) + " of disk left.",
+      if (member.disk_free_bytes > std::max(kLowDiskSpace_bytes, member.disk_bytes / 2)) continue;
+      add(Severity::kWarning, name_of(member) + " has only " + size_text(member.disk_free_bytes) + " of disk left.",
           "Make room beside its directory, which takes " + size_text(member.disk_bytes) +
               " and needs more while a snapshot is written. On a full disk writes are refused.");
     }
     if (history_.sync_s() > kSlowSync_s) {
-      add(Weight::kWarning,
+      add(Severity::kWarning,
           "This node's disk takes " + std::to_string(static_cast<int>(history_.sync_s() * 1000)) + " ms for a sync.",
           "Every write waits for the disks of a majority. Look for what else uses this one.");
     }
   }
 
-  void look_at_writes() {
+  void check_write_availability() {
     const std::string_view refused = info_.text("raft_writes_refused");
     if (refused == "disk-full") {
-      add(Weight::kSevere, "This node's disk is full: it refuses writes.",
+      add(Severity::kSevere, "This node's disk is full: it refuses writes.",
           "Free some space. The node continues by itself.");
     } else if (refused == "no-commits") {
-      add(Weight::kSevere, "Writes are refused: no quorum of nodes writes the Raft log to disk.",
+      add(Severity::kSevere, "Writes are refused: no quorum of nodes writes the Raft log to disk.",
           "Look for full or stalled disks on the other nodes.");
     } else if (refused == "min-replicas") {
-      add(Weight::kSevere, "Writes are refused: fewer replicas are reachable than min-replicas-to-write.",
+      add(Severity::kSevere, "Writes are refused: fewer replicas are reachable than min-replicas-to-write.",
           "Start the nodes that are down, or lower min-replicas-to-write.");
     } else if (refused == "maxmemory") {
-      add(Weight::kWarning, "maxmemory is reached: writes that need memory are refused.",
+      add(Severity::kWarning, "maxmemory is reached: writes that need memory are refused.",
           "Raise maxmemory, delete keys, or choose a maxmemory-policy.");
     }
     if (info_.number("raft_disk_stalled") != 0) {
-      add(Weight::kSevere, "This node's disk is stalled: a sync of the Raft log is overdue.",
+      add(Severity::kSevere, "This node's disk is stalled: a sync of the Raft log is overdue.",
           "Look at the kernel log, and at what else uses the disk.");
     }
     if (info_.text("rdb_last_bgsave_status") == "err") {
-      add(Weight::kWarning, "The last snapshot failed.",
+      add(Severity::kWarning, "The last snapshot failed.",
           "The server log says why. The Raft log grows until a snapshot succeeds.");
     }
     if (const std::string_view paused = info_.text("paused_actions"); paused == "all" || paused == "write") {
-      add(paused == "all" ? Weight::kSevere : Weight::kWarning,
+      add(paused == "all" ? Severity::kSevere : Severity::kWarning,
           paused == "all" ? "All clients are paused by CLIENT PAUSE." : "Writes are paused by CLIENT PAUSE.",
           "Wait for the timeout, or run CLIENT UNPAUSE.");
     }
     if (info_.text("role") == "master" && info_.text("master_link_status") == "down") {
-      add(Weight::kWarning, "The replication link to the source Redis is not up, and clients cannot write.",
+      add(Severity::kWarning, "The replication link to the source Redis is not up, and clients cannot write.",
           "INFO replication shows the progress or the error. REPLICAOF NO ONE ends the replication.");
     }
   }
 
-  void look_at_ports() {
+  void check_ports() {
     if (reached_maxclients(info_)) {
-      add(Weight::kSevere, "maxclients is reached: new connections are refused.",
+      add(Severity::kSevere, "maxclients is reached: new connections are refused.",
           "Raise maxclients, or look in CLIENT LIST for idle connections.");
     }
     if (const std::string_view error = info_.text("proxy_error"); !error.empty()) {
-      add(Weight::kSevere, "The proxy port " + std::string(error) + ".",
+      add(Severity::kSevere, "The proxy port " + std::string(error) + ".",
           "It cannot serve new clients. Check maxclients, the network path to the leader's client port, and that the "
           "nodes accept each other's certificates.");
     }
   }
 
-  void look_at_certificates() {
+  void check_certificates() {
     for (const auto& [kind, directive] :
          {std::pair("server", "tls-cert-file"), std::pair("client", "tls-client-cert-file"),
           std::pair("ca", "tls-ca-cert-file")}) {
       const std::string_view error = certificate_error(info_, kind);
       if (error.empty()) continue;
       const bool clients_see_it = std::string_view(kind) == "server" && info_.number("tls_accepts_clients") != 0;
-      add(clients_see_it ? Weight::kSevere : Weight::kWarning,
+      add(clients_see_it ? Severity::kSevere : Severity::kWarning,
           std::string("A certificate in ") + directive + " " + std::string(error) + ".",
           "New TLS connections that rely on it fail. Install a valid one, or correct the clock.");
     }
     if (const std::string_view error = info_.text("tls_reload_error"); !error.empty()) {
-      add(Weight::kWarning, "The certificate files have changed and are not in force: " + std::string(error) + ".",
+      add(Severity::kWarning, "The certificate files have changed and are not in force: " + std::string(error) + ".",
           "The node uses the old ones, and tries again every tls-auto-reload-interval.");
     }
   }
 
   // Reports a failing readiness read that no other finding explains.
-  void look_at_readiness() {
+  void check_readiness() {
     const std::string error = history_.read_error().value_or("");
     const bool starts = info_.text("loading") == "1" || info_.text("raft_role") == "joining";
-    if (error.empty() || starts || std::ranges::count(found_, Weight::kSevere, &Problem::weight) > 0) return;
-    add(Weight::kSevere, "This node cannot serve reads: " + error + ".",
+    if (error.empty() || starts || std::ranges::count(found_, Severity::kSevere, &Problem::severity) > 0) return;
+    add(Severity::kSevere, "This node cannot serve reads: " + error + ".",
         "It may be catching up, or its link to the leader may be slow. If this lasts, look at the server log.");
   }
 
-  void look_at_archive() {
+  void check_archive() {
     const double lag_s = info_.number("archive_lag_seconds");
     if (info_.text("archive_status") == "err") {
-      add(Weight::kWarning, "The archive is failing: " + std::string(info_.text("archive_trouble")),
+      add(Severity::kWarning, "The archive is failing: " + std::string(info_.text("archive_trouble")),
           "Check that archive-dir is mounted, writable and has free space. The node then repairs the archive itself.");
     } else if (lag_s > kArchiveLate_s + 2 * info_.number("archive_interval_seconds")) {
-      add(Weight::kWarning, "The archive is " + count_text(lag_s / 60, "minute", "minutes") + " behind.",
+      add(Severity::kWarning, "The archive is " + count_text(lag_s / 60, "minute", "minutes") + " behind.",
           "Its volume is slower than the writes, or this node does not reach a leader.");
     }
     if (const double lost = info_.number("archive_lost_files"); lost > 0) {
-      add(Weight::kWarning, count_text(lost, "file", "files") + " of the archive became missing or corrupt.",
+      add(Severity::kWarning, count_text(lost, "file", "files") + " of the archive became missing or corrupt.",
           "Check the archive's volume. redraft-server --check lists the ranges that can still be restored.");
     }
     if (const double gaps = info_.number("archive_gaps"); gaps > 0) {
-      add(Weight::kNote, "The archive has " + count_text(gaps, "gap", "gaps") + " in its history.",
+      add(Severity::kNote, "The archive has " + count_text(gaps, "gap", "gaps") + " in its history.",
           "Another node's archive may cover those times.");
     }
   }
@@ -310,7 +314,7 @@ class Diagnosis {
   const History& history_;
   const Info& info_;
   const std::vector<Member> members_;
-  std::chrono::milliseconds silence_;
+  std::chrono::milliseconds time_since_reply_;
   std::ptrdiff_t voters_ = 0;
   std::ptrdiff_t up_ = 0;     // voters that are up
   std::ptrdiff_t spare_ = 0;  // how many more voters may fail; negative if quorum is lost

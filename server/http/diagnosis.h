@@ -10,12 +10,12 @@ namespace redraft::http {
 
 // A description of a problem, and advice for the operator.
 struct Problem {
-  enum class Weight : std::uint8_t {
+  enum class Severity : std::uint8_t {
     kNote,     // resolves by itself
     kWarning,  // clients are served, but the operator should act soon
     kSevere,   // clients are not served, or soon will not be
   };
-  Weight weight = Weight::kWarning;
+  Severity severity = Severity::kWarning;
   std::string what;
   std::string advice;
 };

@@ -9,7 +9,7 @@
 namespace redraft::http {
 namespace {
 
-constexpr std::chrono::seconds kStandstill{60};
+constexpr std::chrono::seconds kStallLimit{60};
 
 Check unlisted(std::string name, bool fails, std::string error) {
   return {.name = std::move(name), .error = fails ? std::move(error) : std::string(), .always_listed = false};
@@ -36,9 +36,10 @@ Check check_writes(const Info& info) {
 
 }  // namespace
 
-std::vector<Check> liveness(std::chrono::milliseconds silence) {
-  const bool stands = silence >= kStandstill;
-  return {{"loop", stands ? "nothing was answered for " + std::to_string(silence.count() / 1000) + " s" : ""}};
+std::vector<Check> liveness(std::chrono::milliseconds time_since_reply) {
+  const bool stalled = time_since_reply >= kStallLimit;
+  return {
+      {"loop", stalled ? "nothing was answered for " + std::to_string(time_since_reply.count() / 1000) + " s" : ""}};
 }
 
 std::vector<Check> readiness(const Info& info, std::string read_error) {

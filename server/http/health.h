@@ -20,7 +20,7 @@ struct Check {
 
 // Whether the process should be restarted: only if its event loop has stalled for a minute. A restart does not restore
 // a lost quorum, and a node that is loading or running a long command would have to start over.
-[[nodiscard]] std::vector<Check> liveness(std::chrono::milliseconds silence);
+[[nodiscard]] std::vector<Check> liveness(std::chrono::milliseconds time_since_reply);
 
 // Whether clients should be sent to this node. /readyz, the metrics and the page all use this one list. `read_error` is
 // the result of a linearizable read, which a follower can serve too.

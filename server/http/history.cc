@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::size_t kSettledAfter = 3;  // points
 // Tolerance for a reply that comes slightly before a full step has passed.
-constexpr std::chrono::milliseconds kHaste{500};
+constexpr std::chrono::milliseconds kStepTolerance{500};
 
 // Returns the increase of a counter, or 0 if the counter was reset.
 double growth(const Info::Field* before, const Info::Field* after, std::string_view part) {
@@ -19,22 +19,22 @@ double growth(const Info::Field* before, const Info::Field* after, std::string_v
 
 }  // namespace
 
-std::vector<Words> status_questions() {
+std::vector<Words> status_commands() {
   return {{"INFO", "EVERYTHING"}, {"SLOWLOG", "GET", "10"}};
 }
 
 void History::add(std::vector<Reply> replies, Clock::time_point now) {
   ensure(replies.empty() || replies.size() == 2, "the node answers all status questions or none");
   if (!replies.empty()) {
-    heard_ = now;
-    refusal_ = is_error(replies[0].get()) ? text_of(replies[0].get()) : std::string_view();
-    if (refusal_.empty()) {
+    replied_at_ = now;
+    last_error_ = is_error(replies[0].get()) ? text_of(replies[0].get()) : std::string_view();
+    if (last_error_.empty()) {
       info_ = Info(text_of(replies[0].get()));
       slow_log_ = std::move(replies[1]);
     }
   }
   if (now < next_point_) return;
-  next_point_ = now + kStep - kHaste;
+  next_point_ = now + kStep - kStepTolerance;
   add_point();
 }
 
@@ -45,11 +45,11 @@ void History::add_point() {
   double commits_us = 0;
   for (const Member& member : members_of(info_)) {
     const Info::Field* earlier = counted_.find("node" + member.id);
-    const double passed_us = growth(earlier, member.said, "time_usec");
+    const double passed_us = growth(earlier, member.report, "time_usec");
     if (!member.up || passed_us == 0) continue;
-    point.commands_per_s += growth(earlier, member.said, "commands") * 1e6 / passed_us;
-    commits += growth(earlier, member.said, "commits");
-    commits_us += growth(earlier, member.said, "commits_usec");
+    point.commands_per_s += growth(earlier, member.report, "commands") * 1e6 / passed_us;
+    commits += growth(earlier, member.report, "commits");
+    commits_us += growth(earlier, member.report, "commits_usec");
   }
   if (commits > 0) point.commit_s = commits_us / commits / 1e6;
   points_.push_back(point);
@@ -63,8 +63,8 @@ void History::add_point() {
   ensure(points_.size() <= kPoints && committed_.size() <= kSettledAfter, "the history has a bounded size");
 }
 
-std::chrono::milliseconds History::silence(Clock::time_point now) const {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(now - heard_);
+std::chrono::milliseconds History::time_since_reply(Clock::time_point now) const {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(now - replied_at_);
 }
 
 }  // namespace redraft::http

@@ -13,7 +13,7 @@
 namespace redraft::http {
 
 // Returns the commands whose replies `History::add` takes.
-[[nodiscard]] std::vector<Words> status_questions();
+[[nodiscard]] std::vector<Words> status_commands();
 
 // The status that the node has reported over the last few minutes.
 class History {
@@ -27,7 +27,7 @@ class History {
   static constexpr std::size_t kPoints = 150;
   static constexpr std::chrono::seconds kStep{2};
 
-  // Takes the replies to `status_questions`, or an empty vector if the node did not answer. Every call updates the
+  // Takes the replies to `status_commands`, or an empty vector if the node did not answer. Every call updates the
   // current status, but a point is added only once per kStep.
   void add(std::vector<Reply> replies, Clock::time_point now);
   // Records the result of a readiness read; an empty string is a success.
@@ -39,11 +39,11 @@ class History {
   [[nodiscard]] bool knows_leader() const { return info_.number("raft_leader_id") != 0; }
   // Returns the error with which the node refused the last query, because it is loading or running a script. Empty if
   // it answered.
-  [[nodiscard]] const std::string& refusal() const { return refusal_; }
+  [[nodiscard]] const std::string& last_error() const { return last_error_; }
   [[nodiscard]] const redisReply* slow_log() const { return slow_log_.get(); }
   [[nodiscard]] const std::deque<Point>& points() const { return points_; }
   // Returns the time since the node last replied.
-  [[nodiscard]] std::chrono::milliseconds silence(Clock::time_point now) const;
+  [[nodiscard]] std::chrono::milliseconds time_since_reply(Clock::time_point now) const;
   // Returns the commit index of a few seconds ago. A node that has not applied it is lagging.
   [[nodiscard]] double settled_index() const { return committed_.empty() ? 0 : committed_.front(); }
   // Returns the mean duration of a sync on this node's disk since the previous point, or 0 if there was no sync.
@@ -54,14 +54,14 @@ class History {
 
   Info info_;
   Info counted_;  // the INFO at the time of the newest point
-  std::string refusal_;
+  std::string last_error_;
   std::optional<std::string> read_error_;
   Reply slow_log_;
   std::deque<Point> points_;
   std::deque<double> committed_;
   double sync_s_ = 0;
   Clock::time_point next_point_;
-  Clock::time_point heard_ = Clock::now();
+  Clock::time_point replied_at_ = Clock::now();
 };
 
 }  // namespace redraft::http

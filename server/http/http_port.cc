@@ -27,9 +27,9 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr milliseconds kImpatience{250};  // short sampling interval, to notice the end of startup or of an election
-constexpr seconds kFactsTime{10};         // timeout for the node's status replies
-constexpr milliseconds kReadTime{1000};   // timeout for the readiness read
+constexpr milliseconds kShortInterval{250};  // short sampling interval, to notice the end of startup or of an election
+constexpr seconds kStatusTimeout{10};        // timeout for the node's status replies
+constexpr milliseconds kReadTimeout{1000};   // timeout for the readiness read
 constexpr int kAcceptedAtOnce = 64;
 
 bool is_missing(int error) {
@@ -54,13 +54,13 @@ UniqueFd listen_at(const sockaddr_storage& address) {
 
 class HttpPort::Thread {
  public:
-  Thread(std::vector<UniqueFd> doors, const std::string& node_socket, bool show_arguments)
-      : doors_(std::move(doors)),
+  Thread(std::vector<UniqueFd> listeners, const std::string& node_socket, bool show_arguments)
+      : listeners_(std::move(listeners)),
         show_arguments_(show_arguments),
         stop_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
-        facts_(node_socket),
-        reads_(node_socket),
-        server_([this](const Request& request) { asked(request); }) {}
+        status_link_(node_socket),
+        read_link_(node_socket),
+        server_([this](const Request& request) { route(request); }) {}
   ~Thread() {
     const std::uint64_t one = 1;
     [[maybe_unused]] const ssize_t written = write(stop_.get(), &one, sizeof(one));
@@ -83,17 +83,17 @@ class HttpPort::Thread {
 
  private:
   void run();
-  void accept_from(int door);
+  void accept_from(int listener);
   void sample();
-  void asked(const Request& request);
+  void route(const Request& request);
   void answer_metrics(std::uint64_t number);
   void answer_readiness(const Request& request);
 
-  std::vector<UniqueFd> doors_;
+  std::vector<UniqueFd> listeners_;
   bool show_arguments_;
   UniqueFd stop_;
-  NodeLink facts_;
-  NodeLink reads_;
+  NodeLink status_link_;
+  NodeLink read_link_;
   History history_;
   Clock::time_point now_ = Clock::now();
   Clock::time_point next_sample_;
@@ -107,29 +107,30 @@ void HttpPort::Thread::run() {
   for (;;) {
     if (now_ >= next_sample_) sample();
     std::vector<pollfd> polled{{stop_.get(), POLLIN, 0}, {server_.poll_fd(), POLLIN, 0}};
-    for (const NodeLink* link : {&facts_, &reads_}) polled.push_back({link->fd(), link->events(), 0});
-    for (const UniqueFd& door : doors_) polled.push_back({door.get(), POLLIN, 0});
+    for (const NodeLink* link : {&status_link_, &read_link_}) polled.push_back({link->fd(), link->events(), 0});
+    for (const UniqueFd& listener : listeners_) polled.push_back({listener.get(), POLLIN, 0});
     // The links check their timeouts whenever they are served, so an occasional wake-up is enough.
-    const milliseconds patience = std::min(
-        server_.patience(), reads_.waits() || !history_.knows_leader() ? milliseconds(100) : milliseconds(1000));
-    const int ready = poll(polled.data(), polled.size(), static_cast<int>(patience.count()));
-    if (ready < 0) std::this_thread::sleep_for(kImpatience);  // a signal, or the kernel lacks resources for now
+    const milliseconds timeout =
+        std::min(server_.poll_timeout(),
+                 read_link_.waits() || !history_.knows_leader() ? milliseconds(100) : milliseconds(1000));
+    const int ready = poll(polled.data(), polled.size(), static_cast<int>(timeout.count()));
+    if (ready < 0) std::this_thread::sleep_for(kShortInterval);  // a signal, or the kernel lacks resources for now
     now_ = Clock::now();
     if (polled[0].revents != 0) return;
-    for (std::size_t i = 0; i < doors_.size(); ++i) {
-      if (polled[4 + i].revents != 0) accept_from(doors_[i].get());
+    for (std::size_t i = 0; i < listeners_.size(); ++i) {
+      if (polled[4 + i].revents != 0) accept_from(listeners_[i].get());
     }
-    facts_.serve(now_);
-    reads_.serve(now_);
+    status_link_.serve(now_);
+    read_link_.serve(now_);
     server_.serve(now_);
   }
 }
 
-void HttpPort::Thread::accept_from(int door) {
+void HttpPort::Thread::accept_from(int listener) {
   for (int i = 0; i < kAcceptedAtOnce; ++i) {
     sockaddr_storage address{};
     socklen_t size = sizeof(address);
-    UniqueFd fd(accept4(door, reinterpret_cast<sockaddr*>(&address), &size, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    UniqueFd fd(accept4(listener, reinterpret_cast<sockaddr*>(&address), &size, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (!fd.valid()) return;
     server_.add(std::move(fd), address, size);
   }
@@ -139,30 +140,30 @@ void HttpPort::Thread::accept_from(int door) {
 // and still works when the node no longer answers.
 void HttpPort::Thread::sample() {
   const bool serves = history_.knows_leader() && history_.read_error() == "";
-  next_sample_ = now_ + (serves ? milliseconds(History::kStep) : kImpatience);
+  next_sample_ = now_ + (serves ? milliseconds(History::kStep) : kShortInterval);
   if (!std::exchange(reading_, true)) {
-    reads_.ask(readiness_read(), now_ + kReadTime, [this](const std::vector<Reply>& replies) {
+    read_link_.ask(readiness_read(), now_ + kReadTimeout, [this](const std::vector<Reply>& replies) {
       reading_ = false;
       history_.add_read(read_error_of(replies.empty() ? nullptr : replies.back().get()));
     });
   }
   if (std::exchange(sampling_, true)) return;
-  facts_.ask(status_questions(), now_ + kFactsTime, [this](std::vector<Reply> replies) {
+  status_link_.ask(status_commands(), now_ + kStatusTimeout, [this](std::vector<Reply> replies) {
     ensure(sampling_, "a sample is answered once");
     sampling_ = false;
     history_.add(std::move(replies), Clock::now());
   });
 }
 
-void HttpPort::Thread::asked(const Request& request) {
+void HttpPort::Thread::route(const Request& request) {
   if (request.path == "/") {
-    server_.answer(request.number, {.type = "text/html; charset=utf-8", .body = {}, .lasting_body = kPage});
+    server_.answer(request.number, {.type = "text/html; charset=utf-8", .body = {}, .static_body = kPage});
   } else if (request.path == "/status.json") {
     server_.answer(request.number, {.type = "application/json", .body = status_json(history_, now_, show_arguments_)});
   } else if (request.path == "/metrics") {
     answer_metrics(request.number);
   } else if (is_check(request.path, "/livez")) {
-    server_.answer(request.number, report("livez", liveness(history_.silence(now_)), request));
+    server_.answer(request.number, report("livez", liveness(history_.time_since_reply(now_)), request));
   } else if (is_check(request.path, "/readyz")) {
     answer_readiness(request);
   } else {
@@ -171,7 +172,7 @@ void HttpPort::Thread::asked(const Request& request) {
 }
 
 void HttpPort::Thread::answer_metrics(std::uint64_t number) {
-  facts_.ask(metrics_questions(), now_ + kFactsTime, [this, number](const std::vector<Reply>& replies) {
+  status_link_.ask(metrics_commands(), now_ + kStatusTimeout, [this, number](const std::vector<Reply>& replies) {
     const std::string read_error = history_.read_error().value_or(read_error_of(nullptr));
     server_.answer(number, {.type = "text/plain; version=0.0.4; charset=utf-8",
                             .body = metrics(replies, read_error, show_arguments_)});
@@ -180,9 +181,9 @@ void HttpPort::Thread::answer_metrics(std::uint64_t number) {
 
 // Uses the last sample of INFO only if the node gives no fresh one.
 void HttpPort::Thread::answer_readiness(const Request& request) {
-  std::vector<Words> questions = readiness_read();
-  questions.insert(questions.begin(), Words{"INFO", "DEFAULT", "TLS"});
-  reads_.ask(questions, now_ + kReadTime, [this, request](const std::vector<Reply>& replies) {
+  std::vector<Words> commands = readiness_read();
+  commands.insert(commands.begin(), Words{"INFO", "DEFAULT", "TLS"});
+  read_link_.ask(commands, now_ + kReadTimeout, [this, request](const std::vector<Reply>& replies) {
     const bool has_info = !replies.empty() && !is_error(replies.front().get());
     const Info info = has_info ? Info(text_of(replies.front().get())) : history_.info();
     const std::string read_error = read_error_of(replies.empty() ? nullptr : replies.back().get());
@@ -191,15 +192,15 @@ void HttpPort::Thread::answer_readiness(const Request& request) {
   });
 }
 
-Result<std::unique_ptr<HttpPort>> HttpPort::open(const std::vector<Door>& doors, std::string node_socket,
+Result<std::unique_ptr<HttpPort>> HttpPort::open(const std::vector<BindAddress>& addresses, std::string node_socket,
                                                  bool show_arguments) {
   std::vector<UniqueFd> sockets;
-  for (const Door& door : doors) {
-    UniqueFd socket = listen_at(door.address);
+  for (const BindAddress& address : addresses) {
+    UniqueFd socket = listen_at(address.address);
     if (socket.valid()) {
       sockets.push_back(std::move(socket));
-    } else if (!door.optional || !is_missing(errno)) {
-      return Error{ErrorCode::kInUse, "Failed opening the HTTP port at " + door.text + ": " + std::strerror(errno)};
+    } else if (!address.optional || !is_missing(errno)) {
+      return Error{ErrorCode::kInUse, "Failed opening the HTTP port at " + address.text + ": " + std::strerror(errno)};
     }
   }
   if (sockets.empty()) return Error{ErrorCode::kInvalid, "The HTTP port has no address: see http-bind"};

@@ -11,7 +11,7 @@
 namespace redraft::http {
 
 // An address to listen on. If it is `optional`, it is not an error when the machine does not have that address.
-struct Door {
+struct BindAddress {
   std::string text;  // as configured
   sockaddr_storage address{};
   bool optional = false;
@@ -23,8 +23,8 @@ struct Door {
 class HttpPort {
  public:
   // Errors are sentences for the operator. `show_arguments` is the directive http-show-arguments.
-  [[nodiscard]] static Result<std::unique_ptr<HttpPort>> open(const std::vector<Door>& doors, std::string node_socket,
-                                                              bool show_arguments);
+  [[nodiscard]] static Result<std::unique_ptr<HttpPort>> open(const std::vector<BindAddress>& addresses,
+                                                              std::string node_socket, bool show_arguments);
   ~HttpPort();
   HttpPort(const HttpPort&) = delete;
   HttpPort& operator=(const HttpPort&) = delete;

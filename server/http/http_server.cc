@@ -8,16 +8,16 @@
 namespace redraft::http {
 namespace {
 
-constexpr std::size_t kVisitorsMax = 64;  // fits into the file descriptors that server/net/process.cc reserves
-constexpr std::size_t kLeaving = 16;  // extra connections that are shut down but that the library has not closed yet
-constexpr std::size_t kMemoryPerVisitor = 16384;  // for the request line, the headers and pending output
+constexpr std::size_t kConnectionsMax = 64;  // fits into the file descriptors that server/net/process.cc reserves
+constexpr std::size_t kClosingMax = 16;  // extra connections that are shut down but that the library has not closed yet
+constexpr std::size_t kMemoryPerConnection = 16384;  // for the request line, the headers and pending output
 constexpr std::chrono::seconds kTimePerRequest{60};
 constexpr std::chrono::seconds kTimeToServe{2};  // a client that takes longer to read its answer may lose it
-constexpr std::chrono::seconds kLook{1};
+constexpr std::chrono::seconds kPollTimeoutMax{1};
 
 }  // namespace
 
-HttpServer::HttpServer(Asked asked) : asked_(std::move(asked)) {
+HttpServer::HttpServer(Handler handler) : handler_(std::move(handler)) {
   const auto handle = [](void* self, MHD_Connection* connection, const char* path, const char* method, const char*,
                          const char*, std::size_t* size, void** state) {
     *size = 0;  // request bodies are ignored
@@ -29,15 +29,15 @@ HttpServer::HttpServer(Asked asked) : asked_(std::move(asked)) {
   const auto noticed = [](void* self, MHD_Connection* connection, void**, MHD_ConnectionNotificationCode code) {
     auto* server = static_cast<HttpServer*>(self);
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-      server->visitors_[connection] = {fd_of(connection), server->now_, false};
+      server->connections_[connection] = {fd_of(connection), server->now_, false};
     } else {
-      server->visitors_.erase(connection);
+      server->connections_.erase(connection);
     }
   };
   daemon_ = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr, nullptr,
                              static_cast<MHD_AccessHandlerCallback>(handle), this, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-                             kMemoryPerVisitor, MHD_OPTION_CONNECTION_LIMIT,
-                             static_cast<unsigned>(kVisitorsMax + kLeaving), MHD_OPTION_NOTIFY_COMPLETED,
+                             kMemoryPerConnection, MHD_OPTION_CONNECTION_LIMIT,
+                             static_cast<unsigned>(kConnectionsMax + kClosingMax), MHD_OPTION_NOTIFY_COMPLETED,
                              static_cast<MHD_RequestCompletedCallback>(completed), this, MHD_OPTION_NOTIFY_CONNECTION,
                              static_cast<MHD_NotifyConnectionCallback>(noticed), this, MHD_OPTION_END);
 }
@@ -60,26 +60,26 @@ int HttpServer::poll_fd() const {
   return info == nullptr ? -1 : info->epoll_fd;
 }
 
-std::chrono::milliseconds HttpServer::patience() const {
+std::chrono::milliseconds HttpServer::poll_timeout() const {
   MHD_UNSIGNED_LONG_LONG milliseconds = 0;
-  const std::chrono::milliseconds look = kLook;
-  if (MHD_get_timeout(daemon_, &milliseconds) != MHD_YES) return look;
-  return std::min(look, std::chrono::milliseconds(milliseconds));
+  const std::chrono::milliseconds longest = kPollTimeoutMax;
+  if (MHD_get_timeout(daemon_, &milliseconds) != MHD_YES) return longest;
+  return std::min(longest, std::chrono::milliseconds(milliseconds));
 }
 
 void HttpServer::add(UniqueFd socket, const sockaddr_storage& address, socklen_t size) {
-  if (visitors_.size() >= kVisitorsMax) make_room();
+  if (connections_.size() >= kConnectionsMax) close_idlest();
   MHD_add_connection(daemon_, socket.release(), reinterpret_cast<const sockaddr*>(&address), size);
 }
 
 // Closes a connection by shutting down its socket, which the library treats as a close by the client.
-void HttpServer::make_room() {
+void HttpServer::close_idlest() {
   MHD_run(daemon_);  // first read new requests, so that their connections do not count as idle
   const auto is_older = [](const auto& one, const auto& other) {
     return std::pair(one.second.served, one.second.since) < std::pair(other.second.served, other.second.since);
   };
-  if (visitors_.size() < kVisitorsMax) return;
-  const auto oldest = std::ranges::min_element(visitors_, is_older);
+  if (connections_.size() < kConnectionsMax) return;
+  const auto oldest = std::ranges::min_element(connections_, is_older);
   if (oldest->second.served && now_ < oldest->second.since + kTimeToServe) return;
   shutdown(oldest->second.fd, SHUT_RDWR);
   MHD_run(daemon_);
@@ -87,8 +87,8 @@ void HttpServer::make_room() {
 
 void HttpServer::serve(Clock::time_point now) {
   now_ = now;
-  for (const auto& [connection, visitor] : visitors_) {
-    if (now >= visitor.since + kTimePerRequest) shutdown(visitor.fd, SHUT_RDWR);
+  for (const auto& [handle, connection] : connections_) {
+    if (now >= connection.since + kTimePerRequest) shutdown(connection.fd, SHUT_RDWR);
   }
   MHD_run(daemon_);
 }
@@ -96,8 +96,8 @@ void HttpServer::serve(Clock::time_point now) {
 MHD_Result HttpServer::request(MHD_Connection* connection, const char* path, std::string_view method, void** state) {
   auto* exchange = static_cast<Exchange*>(*state);
   if (exchange == nullptr) {
-    visitors_[connection].served = true;
-    visitors_[connection].since = now_;
+    connections_[connection].served = true;
+    connections_[connection].since = now_;
     auto made = std::make_unique<Exchange>();
     exchange = made.get();
     exchange->number = next_number_++;
@@ -114,7 +114,7 @@ MHD_Result HttpServer::request(MHD_Connection* connection, const char* path, std
         return MHD_YES;
       };
       MHD_get_connection_values(connection, MHD_GET_ARGUMENT_KIND, add, &request);
-      asked_(request);
+      handler_(request);
     }
   }
   ensure(exchange->connection == connection, "a request stays on its connection");
@@ -135,11 +135,11 @@ void HttpServer::answer(std::uint64_t number, Answer answer) {
 }
 
 MHD_Result HttpServer::send(MHD_Connection* connection, const Answer& answer) {
-  const bool lasts = !answer.lasting_body.empty();
-  ensure(!lasts || answer.body.empty(), "an answer has one body");
-  const std::string_view body = lasts ? answer.lasting_body : std::string_view(answer.body);
+  const bool is_static = !answer.static_body.empty();
+  ensure(!is_static || answer.body.empty(), "an answer has one body");
+  const std::string_view body = is_static ? answer.static_body : std::string_view(answer.body);
   MHD_Response* response = MHD_create_response_from_buffer(body.size(), const_cast<char*>(body.data()),
-                                                           lasts ? MHD_RESPMEM_PERSISTENT : MHD_RESPMEM_MUST_COPY);
+                                                           is_static ? MHD_RESPMEM_PERSISTENT : MHD_RESPMEM_MUST_COPY);
   if (response == nullptr) return MHD_NO;
   MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, answer.type);
   MHD_add_response_header(response, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store");
@@ -156,10 +156,10 @@ MHD_Result HttpServer::send(MHD_Connection* connection, const Answer& answer) {
 void HttpServer::completed(MHD_Connection* connection, void** state) {
   if (const auto* exchange = static_cast<Exchange*>(*state)) exchanges_.erase(exchange->number);
   *state = nullptr;
-  const auto visitor = visitors_.find(connection);
-  if (visitor == visitors_.end()) return;
-  visitor->second.since = now_;
-  visitor->second.served = false;
+  const auto found = connections_.find(connection);
+  if (found == connections_.end()) return;
+  found->second.since = now_;
+  found->second.served = false;
 }
 
 }  // namespace redraft::http

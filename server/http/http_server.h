@@ -27,9 +27,9 @@ class HttpServer {
  public:
   using Clock = std::chrono::steady_clock;
   // Called for each request. It must call `answer`, immediately or later.
-  using Asked = std::function<void(const Request& request)>;
+  using Handler = std::function<void(const Request& request)>;
 
-  explicit HttpServer(Asked asked);
+  explicit HttpServer(Handler handler);
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
@@ -42,11 +42,11 @@ class HttpServer {
   // Does all pending reads and writes, and closes the connections that have timed out.
   void serve(Clock::time_point now);
 
-  [[nodiscard]] int poll_fd() const;                         // readable when `serve` has work to do
-  [[nodiscard]] std::chrono::milliseconds patience() const;  // the longest time to wait before calling `serve`
+  [[nodiscard]] int poll_fd() const;                             // readable when `serve` has work to do
+  [[nodiscard]] std::chrono::milliseconds poll_timeout() const;  // the longest time to wait before calling `serve`
 
  private:
-  struct Visitor {
+  struct Connection {
     int fd = -1;
     Clock::time_point since;  // when the connection began, its request was complete, or its last answer ended
     bool served = false;      // its request is complete
@@ -61,13 +61,13 @@ class HttpServer {
   [[nodiscard]] static int fd_of(MHD_Connection* connection);
   MHD_Result request(MHD_Connection* connection, const char* path, std::string_view method, void** state);
   void completed(MHD_Connection* connection, void** state);
-  void make_room();
+  void close_idlest();
   [[nodiscard]] static MHD_Result send(MHD_Connection* connection, const Answer& answer);
 
-  Asked asked_;
+  Handler handler_;
   MHD_Daemon* daemon_ = nullptr;
   Clock::time_point now_ = Clock::now();
-  std::map<MHD_Connection*, Visitor> visitors_;
+  std::map<MHD_Connection*, Connection> connections_;
   std::map<std::uint64_t, std::unique_ptr<Exchange>> exchanges_;
   std::uint64_t next_number_ = 1;
 };

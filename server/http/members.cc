@@ -17,13 +17,13 @@ std::vector<Member> members_of(const Info& info) {
     member.up = field.part("link") == "up";
     member.receives_snapshot = !field.part("receiving_snapshot").empty();
     member.missing = field.part_number("missing");
-    member.said = info.find("node" + member.id);
-    if (member.said == nullptr) continue;
-    member.applied_index = member.said->part_number("applied_index");
-    member.memory_bytes = member.said->part_number("memory_bytes");
-    member.disk_bytes = member.said->part_number("disk_bytes");
-    member.disk_free_bytes = member.said->part_number("disk_free_bytes");
-    member.round_trip_s = member.said->part_number("round_trip_usec") / 1e6;
+    member.report = info.find("node" + member.id);
+    if (member.report == nullptr) continue;
+    member.applied_index = member.report->part_number("applied_index");
+    member.memory_bytes = member.report->part_number("memory_bytes");
+    member.disk_bytes = member.report->part_number("disk_bytes");
+    member.disk_free_bytes = member.report->part_number("disk_free_bytes");
+    member.round_trip_s = member.report->part_number("round_trip_usec") / 1e6;
   }
   return members;
 }

@@ -24,7 +24,7 @@ struct Member {
   double disk_bytes = 0;
   double disk_free_bytes = 0;
   double round_trip_s = 0;
-  const Info::Field* said = nullptr;  // the member's field in the Info, with its other figures
+  const Info::Field* report = nullptr;  // the member's field in the Info, with its other figures
 };
 
 // `info` must outlive the result.

@@ -5,11 +5,11 @@
 namespace redraft::http {
 namespace {
 
-enum Question : std::size_t { kInfo, kCluster, kConfig, kSpikes, kCommands, kStages, kSlowCount, kSlow, kQuestions };
+enum Command : std::size_t { kInfo, kCluster, kConfig, kSpikes, kCommands, kStages, kSlowCount, kSlow, kCommandCount };
 
 }  // namespace
 
-std::vector<Words> metrics_questions() {
+std::vector<Words> metrics_commands() {
   return {{"INFO", "EVERYTHING"},
           {"CLUSTER", "INFO"},
           {"CONFIG", "GET", "maxclients", "maxmemory", "io-threads", "repl-backlog-size", "client-output-buffer-limit"},
@@ -21,7 +21,7 @@ std::vector<Words> metrics_questions() {
 }
 
 std::string metrics(const std::vector<Reply>& replies, const std::string& read_error, bool show_arguments) {
-  ensure(replies.empty() || replies.size() == kQuestions, "the node answers all questions for the metrics or none");
+  ensure(replies.empty() || replies.size() == kCommandCount, "the node answers all questions for the metrics or none");
   Exposition page;
   const bool up = !replies.empty() && !is_error(replies[kInfo].get());
   page.family("redis_up", "gauge", "Whether the node answers.");
@@ -30,21 +30,21 @@ std::string metrics(const std::vector<Reply>& replies, const std::string& read_e
     add_health_metrics(Info(), read_error, page);
     return page.result();
   }
-  const auto said = [&](Question question) {
-    return is_error(replies[question].get()) ? nullptr : replies[question].get();
+  const auto reply_to = [&](Command command) {
+    return is_error(replies[command].get()) ? nullptr : replies[command].get();
   };
-  const Facts facts{.info = Info(text_of(said(kInfo))),
-                    .cluster = Info(text_of(said(kCluster))),
-                    .config = said(kConfig),
-                    .spikes = said(kSpikes),
-                    .commands = said(kCommands),
-                    .stages = said(kStages),
-                    .slow_count = said(kSlowCount),
-                    .slow = said(kSlow),
-                    .show_arguments = show_arguments};
-  add_redis_metrics(facts, page);
-  add_raft_metrics(facts, page);
-  add_health_metrics(facts.info, read_error, page);
+  const NodeReplies node{.info = Info(text_of(reply_to(kInfo))),
+                         .cluster = Info(text_of(reply_to(kCluster))),
+                         .config = reply_to(kConfig),
+                         .spikes = reply_to(kSpikes),
+                         .commands = reply_to(kCommands),
+                         .stages = reply_to(kStages),
+                         .slow_count = reply_to(kSlowCount),
+                         .slow = reply_to(kSlow),
+                         .show_arguments = show_arguments};
+  add_redis_metrics(node, page);
+  add_raft_metrics(node, page);
+  add_health_metrics(node.info, read_error, page);
   return page.result();
 }
 

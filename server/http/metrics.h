@@ -10,7 +10,7 @@
 namespace redraft::http {
 
 // Returns the commands whose replies `metrics` takes, in order.
-[[nodiscard]] std::vector<Words> metrics_questions();
+[[nodiscard]] std::vector<Words> metrics_commands();
 // The page for Prometheus. Without replies it says that the node does not answer. `read_error` is the result of the
 // last readiness read. Error codes that look like data are shown only with `show_arguments` (http-show-arguments).
 [[nodiscard]] std::string metrics(const std::vector<Reply>& replies, const std::string& read_error,
@@ -18,7 +18,7 @@ namespace redraft::http {
 
 // The node's replies, as input for the functions below. Metrics that oliver006/redis_exporter also has use its names
 // and labels, so that its dashboards and alerts work here. All other names begin with `redraft_`.
-struct Facts {
+struct NodeReplies {
   Info info;
   Info cluster;                        // CLUSTER INFO
   const redisReply* config = nullptr;  // these pointers are nullptr if the node refused the command
@@ -31,8 +31,8 @@ struct Facts {
 };
 // Extracts the buckets of one command from the reply of LATENCY HISTOGRAM. The bounds are in microseconds.
 [[nodiscard]] Exposition::Buckets buckets_of(const redisReply* details);
-void add_redis_metrics(const Facts& facts, Exposition& page);
-void add_raft_metrics(const Facts& facts, Exposition& page);
+void add_redis_metrics(const NodeReplies& replies, Exposition& page);
+void add_raft_metrics(const NodeReplies& replies, Exposition& page);
 void add_health_metrics(const Info& info, const std::string& read_error, Exposition& page);
 
 }  // namespace redraft::http

@@ -88,13 +88,13 @@ Exposition::Buckets in_seconds(const Exposition::Buckets& counted) {
   return buckets;
 }
 
-void add_stage(const Facts& facts, std::string_view stage, std::string_view metric, std::string_view help,
+void add_stage(const NodeReplies& replies, std::string_view stage, std::string_view metric, std::string_view help,
                Exposition& page) {
   Exposition::Buckets buckets;
-  for (std::size_t i = 0; i + 1 < size_of(facts.stages); i += 2) {
-    if (text_of(element(facts.stages, i)) == stage) buckets = buckets_of(element(facts.stages, i + 1));
+  for (std::size_t i = 0; i + 1 < size_of(replies.stages); i += 2) {
+    if (text_of(element(replies.stages, i)) == stage) buckets = buckets_of(element(replies.stages, i + 1));
   }
-  const Info::Field* sums = facts.info.find(stage);
+  const Info::Field* sums = replies.info.find(stage);
   if (sums == nullptr) return;
   page.family(metric, "histogram", help);
   page.histogram({}, in_seconds(buckets), sums->part_number("calls"), sums->part_number("usec") / 1e6);
@@ -124,8 +124,8 @@ void add_peers(const Info& info, Exposition& page) {
 
 }  // namespace
 
-void add_raft_metrics(const Facts& facts, Exposition& page) {
-  const Info& info = facts.info;
+void add_raft_metrics(const NodeReplies& replies, Exposition& page) {
+  const Info& info = replies.info;
   page.family("redraft_build_info", "gauge", "Version that runs here.");
   page.sample({{"version", info.text("redraft_version")}}, 1);
   page.family("redraft_has_leader", "gauge", "Whether this node knows a leader.");
@@ -141,11 +141,11 @@ void add_raft_metrics(const Facts& facts, Exposition& page) {
     page.family(name.metric, name.type, name.help);
     page.sample(info.number(name.field));
   }
-  add_stage(facts, "log-sync", "redraft_fsync_duration_seconds", "How long the disk took to make entries durable.",
+  add_stage(replies, "log-sync", "redraft_fsync_duration_seconds", "How long the disk took to make entries durable.",
             page);
-  add_stage(facts, "log-commit", "redraft_commit_duration_seconds",
+  add_stage(replies, "log-commit", "redraft_commit_duration_seconds",
             "How long entries of this node took from proposal to commit.", page);
-  add_stage(facts, "log-apply", "redraft_apply_duration_seconds", "How long the writes of an entry ran.", page);
+  add_stage(replies, "log-apply", "redraft_apply_duration_seconds", "How long the writes of an entry ran.", page);
   add_peers(info, page);
   add_archive(info, page);
 }

@@ -13,15 +13,15 @@ double value_of(std::string_view text) {
   return text == "ok" ? 1 : text == "err" || text == "fail" ? 0 : to_number(text);
 }
 
-void add_fields(const Facts& facts, Exposition& page) {
+void add_fields(const NodeReplies& replies, Exposition& page) {
   for (const RedisName& name : redis_names()) {
-    const Info::Field* field = facts.info.find(name.field);
+    const Info::Field* field = replies.info.find(name.field);
     if (field == nullptr) continue;
     page.family(name.metric, name.type, name.help);
     page.sample(value_of(field->value));
   }
   page.family("redis_start_time_seconds", "gauge", "When the node started.");
-  page.sample(facts.info.number("server_time_usec") / 1e6 - facts.info.number("uptime_in_seconds"));
+  page.sample(replies.info.number("server_time_usec") / 1e6 - replies.info.number("uptime_in_seconds"));
   page.family("redis_latest_fork_seconds", "gauge", "Always 0: nothing is forked.");
   page.sample(0);
 }
@@ -91,17 +91,17 @@ void add_commands(const Info& info, Exposition& page) {
 
 // A script can return any text as an error, a key or a value too. Words that do not look like an error code are
 // therefore counted together.
-void add_errors(const Facts& facts, Exposition& page) {
+void add_errors(const NodeReplies& replies, Exposition& page) {
   constexpr std::string_view kErrorPrefix = "errorstat_";
   constexpr std::size_t kCodeMax = 32;
   page.family("redis_errors_total", "counter", "Errors that clients were answered, by their first word.");
   double others = 0;
-  for (const Info::Field& field : facts.info.fields()) {
+  for (const Info::Field& field : replies.info.fields()) {
     if (!field.name.starts_with(kErrorPrefix)) continue;
     const std::string_view word = std::string_view(field.name).substr(kErrorPrefix.size());
     const bool is_code =
         word.size() <= kCodeMax && std::ranges::all_of(word, [](char c) { return (c >= 'A' && c <= 'Z') || c == '_'; });
-    if (is_code || facts.show_arguments) {
+    if (is_code || replies.show_arguments) {
       page.sample({{"err", word}}, field.part_number("count"));
     } else {
       others += field.part_number("count");
@@ -168,11 +168,11 @@ void add_config(const redisReply* config, Exposition& page) {
   }
 }
 
-void add_latency(const Facts& facts, Exposition& page) {
+void add_latency(const NodeReplies& replies, Exposition& page) {
   const auto spikes = [&](std::string_view metric, std::size_t place, double factor, std::string_view help) {
     page.family(metric, "gauge", help);
-    for (std::size_t i = 0; i < size_of(facts.spikes); ++i) {
-      const redisReply* spike = element(facts.spikes, i);
+    for (std::size_t i = 0; i < size_of(replies.spikes); ++i) {
+      const redisReply* spike = element(replies.spikes, i);
       page.sample({{"event_name", text_of(element(spike, 0))}}, number_of(element(spike, place)) * factor);
     }
   };
@@ -180,21 +180,21 @@ void add_latency(const Facts& facts, Exposition& page) {
   spikes("redis_latency_spike_duration_seconds", 2, 1e-3, "How long it took.");
 
   const auto spent = [&](std::string_view command) {
-    const Info::Field* field = facts.info.find("cmdstat_" + std::string(command));
+    const Info::Field* field = replies.info.find("cmdstat_" + std::string(command));
     return field == nullptr ? 0 : field->part_number("usec");
   };
   page.family("redis_commands_latencies_usec", "histogram", "How long commands run, in microseconds.");
-  for (std::size_t i = 0; i + 1 < size_of(facts.commands); i += 2) {
-    const std::string_view command = text_of(element(facts.commands, i));
-    const redisReply* details = element(facts.commands, i + 1);
+  for (std::size_t i = 0; i + 1 < size_of(replies.commands); i += 2) {
+    const std::string_view command = text_of(element(replies.commands, i));
+    const redisReply* details = element(replies.commands, i + 1);
     page.histogram({{"cmd", command}}, buckets_of(details), number_of(element(details, 1)), spent(command));
   }
   page.family("redis_latency_percentiles_usec", "summary", "How long commands run, in microseconds.");
   constexpr std::string_view kPrefix = "latency_percentiles_usec_";
-  for (const Info::Field& field : facts.info.fields()) {
+  for (const Info::Field& field : replies.info.fields()) {
     if (!field.name.starts_with(kPrefix)) continue;
     const std::string_view command = std::string_view(field.name).substr(kPrefix.size());
-    const Info::Field* calls = facts.info.find("cmdstat_" + std::string(command));
+    const Info::Field* calls = replies.info.find("cmdstat_" + std::string(command));
     if (calls == nullptr) continue;
     Exposition::Buckets quantiles;
     for (std::string_view rest = field.value; !rest.empty();) {
@@ -207,10 +207,10 @@ void add_latency(const Facts& facts, Exposition& page) {
   }
 }
 
-void add_slow_log(const Facts& facts, Exposition& page) {
-  const redisReply* newest = element(facts.slow, 0);
+void add_slow_log(const NodeReplies& replies, Exposition& page) {
+  const redisReply* newest = element(replies.slow, 0);
   page.family("redis_slowlog_length", "gauge", "Entries that SLOWLOG has.");
-  page.sample(number_of(facts.slow_count));
+  page.sample(number_of(replies.slow_count));
   page.family("redis_slowlog_last_id", "gauge", "Number of SLOWLOG's newest entry.");
   page.sample(number_of(element(newest, 0)));
   page.family("redis_last_slow_execution_duration_seconds", "gauge", "How long the command of that entry ran.");
@@ -228,17 +228,17 @@ Exposition::Buckets buckets_of(const redisReply* details) {
   return buckets;
 }
 
-void add_redis_metrics(const Facts& facts, Exposition& page) {
-  add_instance(facts.info, page);
-  add_fields(facts, page);
-  add_replication(facts.info, page);
-  add_keyspace(facts.info, page);
-  add_commands(facts.info, page);
-  add_errors(facts, page);
-  add_latency(facts, page);
-  add_slow_log(facts, page);
-  add_config(facts.config, page);
-  add_cluster(facts.cluster, page);
+void add_redis_metrics(const NodeReplies& replies, Exposition& page) {
+  add_instance(replies.info, page);
+  add_fields(replies, page);
+  add_replication(replies.info, page);
+  add_keyspace(replies.info, page);
+  add_commands(replies.info, page);
+  add_errors(replies, page);
+  add_latency(replies, page);
+  add_slow_log(replies, page);
+  add_config(replies.config, page);
+  add_cluster(replies.cluster, page);
 }
 
 }  // namespace redraft::http

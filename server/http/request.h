@@ -18,7 +18,7 @@ struct Answer {
   unsigned status = 200;
   const char* type = "text/plain; charset=utf-8";
   std::string body = {};
-  std::string_view lasting_body = {};  // used instead of `body` for text that outlives the server
+  std::string_view static_body = {};  // used instead of `body` for text that outlives the server
 };
 
 }  // namespace redraft::http

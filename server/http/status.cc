@@ -41,11 +41,11 @@ void add_nodes(const History& history, Json& json) {
 }
 
 void add_problems(const History& history, History::Clock::time_point now, Json& json) {
-  constexpr std::string_view kWeights[] = {"note", "warning", "severe"};
+  constexpr std::string_view kSeverities[] = {"note", "warning", "severe"};
   json.name("problems").begin_array();
   for (const Problem& problem : diagnose(history, now)) {
     json.begin_object();
-    json.name("weight").text(kWeights[static_cast<std::size_t>(problem.weight)]);
+    json.name("weight").text(kSeverities[static_cast<std::size_t>(problem.severity)]);
     json.name("what").text(problem.what);
     json.name("advice").text(problem.advice);
     json.end_object();
@@ -103,7 +103,7 @@ std::string status_json(const History& history, History::Clock::time_point now, 
   json.name("keys").number(static_cast<std::uint64_t>(keys));
   json.name("clients").number(static_cast<std::uint64_t>(info.number("connected_clients")));
   json.name("uptime_s").number(static_cast<std::uint64_t>(info.number("uptime_in_seconds")));
-  json.name("silence_ms").number(history.silence(now).count());
+  json.name("silence_ms").number(history.time_since_reply(now).count());
   json.name("ready").boolean(all_passed(readiness(info, history.read_error().value_or(read_error_of(nullptr)))));
   add_nodes(history, json);
   add_problems(history, now, json);

@@ -11,10 +11,10 @@
 
 namespace redraft::net {
 
-// Archives a node's log and snapshots as long as it lives. Nobody waits for it but its destructor.
+// A thread that archives the node's Raft log and snapshots while this object exists. Only the destructor waits for it.
 class ArchiveThread {
  public:
-  // Both outlive it.
+  // `files` and `feed` must outlive this object.
   ArchiveThread(FileSystem& files, replica::ArchiveFeed& feed, const replica::Archiver::Options& options);
   ~ArchiveThread();
   ArchiveThread(const ArchiveThread&) = delete;

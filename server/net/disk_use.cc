@@ -33,8 +33,8 @@ std::uint64_t blocks_below(const std::string& directory) {
 
 struct DiskUse::Shared {
   std::string directory;
-  std::atomic<std::uint64_t> looked_us = 0;
-  std::atomic<bool> looking = false;
+  std::atomic<std::uint64_t> measured_us = 0;
+  std::atomic<bool> measuring = false;
   std::atomic<std::uint64_t> directory_bytes = 0;
   std::atomic<std::uint64_t> snapshot_bytes = 0;
   std::atomic<std::uint64_t> free_bytes = 0;
@@ -45,29 +45,29 @@ DiskUse::DiskUse(const std::string& directory) : shared_(std::make_shared<Shared
 }
 
 void DiskUse::show(replica::local::ProcessView& view) const {
-  look_again();
+  refresh();
   view.disk_bytes = shared_->directory_bytes;
   view.snapshot_bytes = shared_->snapshot_bytes;
   view.disk_free_bytes = shared_->free_bytes;
 }
 
-void DiskUse::look_again() const {
+void DiskUse::refresh() const {
   const std::uint64_t now_us = read_clocks().monotonic_us;
-  const bool known = shared_->looked_us != 0;
-  if ((known && now_us < shared_->looked_us + kInterval_us) || shared_->looking.exchange(true)) return;
-  shared_->looked_us = now_us;
-  const auto look = [shared = shared_] {
+  const bool known = shared_->measured_us != 0;
+  if ((known && now_us < shared_->measured_us + kInterval_us) || shared_->measuring.exchange(true)) return;
+  shared_->measured_us = now_us;
+  const auto measure = [shared = shared_] {
     std::error_code error;
     const std::filesystem::space_info space = std::filesystem::space(shared->directory, error);
     if (!error) shared->free_bytes = space.available;
     shared->directory_bytes = blocks_below(shared->directory);
     shared->snapshot_bytes = blocks_below(shared->directory + "/snapshot");
-    shared->looking = false;
+    shared->measuring = false;
   };
   try {
-    std::thread(look).detach();  // never joined: a call to a hanging disk cannot be interrupted
+    std::thread(measure).detach();  // never joined: a call to a hanging disk cannot be interrupted
   } catch (const std::system_error&) {
-    shared_->looking = false;
+    shared_->measuring = false;
   }
 }
 

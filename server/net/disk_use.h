@@ -19,7 +19,7 @@ class DiskUse {
  private:
   struct Shared;
 
-  void look_again() const;
+  void refresh() const;
 
   std::shared_ptr<Shared> shared_;  // shared with the measuring thread
 };

@@ -12,12 +12,12 @@
 
 namespace {
 
-constexpr std::size_t kLargePage = std::size_t{2} << 20;
+constexpr std::size_t kHugePage = std::size_t{2} << 20;
 
-void ask_for_large_pages(void* block, std::size_t size) noexcept {
+void request_huge_pages(void* block, std::size_t size) noexcept {
   const auto begin = reinterpret_cast<std::uintptr_t>(block);
-  const std::uintptr_t first = (begin + kLargePage - 1) & ~(kLargePage - 1);
-  const std::uintptr_t end = (begin + size) & ~(kLargePage - 1);
+  const std::uintptr_t first = (begin + kHugePage - 1) & ~(kHugePage - 1);
+  const std::uintptr_t end = (begin + size) & ~(kHugePage - 1);
   if (first < end) madvise(reinterpret_cast<void*>(first), end - first, MADV_HUGEPAGE);  // only a hint
 }
 
@@ -30,8 +30,8 @@ void* operator new(std::size_t size) {
     if (handler == nullptr) throw std::bad_alloc();
     handler();
   }
-  if (size >= 2 * kLargePage) [[unlikely]]
-    ask_for_large_pages(block, size);
+  if (size >= 2 * kHugePage) [[unlikely]]
+    request_huge_pages(block, size);
   return block;
 }
 

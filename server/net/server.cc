@@ -374,7 +374,7 @@ void Server::own_sync_done(std::vector<replica::DiskDone> done) {
 
 void Server::end_turn() {
   if (!in_turn_) return;
-  handshakes_.go_on();
+  handshakes_.run_pending();
   if (now_.monotonic_us >= next_second_us_) each_second();
   send_out();
   // A follower's leader waits for this sync, nobody for what is applied: that comes after it.

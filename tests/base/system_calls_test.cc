@@ -123,7 +123,7 @@ class SystemCalls : public ::testing::Test {
   std::unique_ptr<File> file_;
 };
 
-TEST_F(SystemCalls, AListingThatFailsIsNoShorterOne) {
+TEST_F(SystemCalls, AFailedListingIsAnErrorNotAPartialList) {
   for (const int before : {0, 1, 2, 3}) {
     planned()["readdir"] = {before, EIO};
     const auto names = files_->list(directory_);
@@ -133,7 +133,7 @@ TEST_F(SystemCalls, AListingThatFailsIsNoShorterOne) {
   EXPECT_EQ(files_->list(directory_).value(), std::vector<std::string>{"file"});
 }
 
-TEST_F(SystemCalls, ASignalInterruptsNothing) {
+TEST_F(SystemCalls, InterruptedCallsAreRetried) {
   const std::map<std::string, std::function<bool()>> calls = {
       {"open", [&] { return files_->open(directory_ + "/file", OpenMode::kReadWrite).ok(); }},
       {"pwritev", [&] { return write("abc").ok(); }},
@@ -150,7 +150,7 @@ TEST_F(SystemCalls, ASignalInterruptsNothing) {
   }
 }
 
-TEST_F(SystemCalls, OnlyAFileSystemWithoutSyncsOfDirectoriesIsForgiven) {
+TEST_F(SystemCalls, ADirectorySyncErrorIsIgnoredOnlyIfUnsupported) {
   planned()["fsync"] = {0, EINVAL};
   EXPECT_TRUE(files_->sync_directory(directory_).ok());
   planned()["fsync"] = {0, EIO};
@@ -159,14 +159,14 @@ TEST_F(SystemCalls, OnlyAFileSystemWithoutSyncsOfDirectoriesIsForgiven) {
   EXPECT_FALSE(file_->sync_data().ok());
 }
 
-TEST_F(SystemCalls, ShortWritesAndReadsGoOn) {
+TEST_F(SystemCalls, ShortWritesAndReadsContinue) {
   std::string bytes(5000, 'x');
   for (std::size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<char>('a' + i % 23);
   ASSERT_TRUE(write(bytes).ok());
   EXPECT_EQ(read(bytes.size()), bytes);
 }
 
-TEST_F(SystemCalls, WhatCannotBeWrittenDirectlyAnyMoreGoesThroughTheCache) {
+TEST_F(SystemCalls, ARefusedDirectWriteFallsBackToThePageCache) {
   file_->write_directly();
   alignas(4096) static std::array<char, 8192> block;
   block.fill('d');
@@ -176,7 +176,7 @@ TEST_F(SystemCalls, WhatCannotBeWrittenDirectlyAnyMoreGoesThroughTheCache) {
   EXPECT_EQ(read(block.size()), std::string(block.size(), 'd'));
 }
 
-TEST_F(SystemCalls, NoRoomIsToldFromFailure) {
+TEST_F(SystemCalls, AFullDiskIsDistinguishedFromAnIoError) {
   for (const int error : {ENOSPC, EDQUOT}) {
     planned()["pwritev"] = {0, error};
     EXPECT_EQ(write("abc").error().code, ErrorCode::kNoSpace);
@@ -187,7 +187,7 @@ TEST_F(SystemCalls, NoRoomIsToldFromFailure) {
   }
 }
 
-TEST_F(SystemCalls, AnErrorSaysWhatTheFileIsCalledNow) {
+TEST_F(SystemCalls, AnErrorUsesTheCurrentFileName) {
   ASSERT_TRUE(files_->rename(directory_ + "/file", directory_ + "/final").ok());
   planned()["pwritev"] = {0, EIO};
   const std::string message = write("abc").error().message;
@@ -195,7 +195,7 @@ TEST_F(SystemCalls, AnErrorSaysWhatTheFileIsCalledNow) {
 }
 
 // If the data directory is removed under a running node, the next write must report an error.
-TEST_F(SystemCalls, WhatHasNoNameAnyMoreIsNotDurable) {
+TEST_F(SystemCalls, SyncOfADeletedFileFails) {
   ASSERT_TRUE(write("abc").ok());
   ASSERT_TRUE(file_->sync_data().ok());
   ASSERT_TRUE(files_->remove(directory_ + "/file").ok());
@@ -204,7 +204,7 @@ TEST_F(SystemCalls, WhatHasNoNameAnyMoreIsNotDurable) {
   EXPECT_FALSE(file_->sync_data().ok());
 }
 
-TEST_F(SystemCalls, AnUnknownNameIsNoMissingOne) {
+TEST_F(SystemCalls, APathThatCannotBeCheckedCountsAsExisting) {
   for (const int error : {EIO, EACCES, ELOOP}) {
     planned()["access"] = {0, error};
     EXPECT_TRUE(files_->exists(directory_ + "/file"));

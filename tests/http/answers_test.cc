@@ -65,7 +65,7 @@ std::vector<std::string> problems(const std::string& info, std::size_t times = 1
   return found;
 }
 
-TEST(PlainText, IsValidWhateverTheBytes) {
+TEST(PlainText, IsValidUtf8ForAnyInput) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {"a \"b\" <c> \\", "a \"b\" <c> \\"},
       {"\r\n\t\x7f", "\\x0d\\x0a\\x09\\x7f"},
@@ -86,7 +86,7 @@ TEST(Json, NestsAndQuotes) {
   EXPECT_EQ(json.result(), R"({"a\"":[1,"x\\\\x0a",true,{}],"b":0.25})");
 }
 
-TEST(Exposition, LabelsHoldAnythingAndNoSeriesComesTwice) {
+TEST(Exposition, EscapesLabelsAndDropsDuplicateSeries) {
   Exposition page;
   page.family("nothing", "gauge", "Is left out.");
   page.family("errors_total", "counter", "Errors.");
@@ -105,7 +105,7 @@ TEST(Metrics, ANodeThatDoesNotAnswerIsDown) {
   EXPECT_THAT(metrics({}, "", false), HasSubstr("redraft_ready 0\n"));
 }
 
-TEST(Health, OnlyALoopThatStandsStillIsDead) {
+TEST(Health, LivenessFailsOnlyForAStalledEventLoop) {
   EXPECT_EQ(report("livez", liveness(seconds(59)), {.path = "/livez"}).status, 200U);
   EXPECT_EQ(report("livez", liveness(seconds(61)), {.path = "/livez"}).body,
             "[-]loop failed: nothing was answered for 61 s\nlivez check failed\n");
@@ -113,8 +113,8 @@ TEST(Health, OnlyALoopThatStandsStillIsDead) {
 
 TEST(Health, ReadinessNeedsARead) {
   const Info info(three_nodes());
-  const auto probe = [](const Info& facts, const redisReply* read) {
-    return report("readyz", readiness(facts, read_error_of(read)), {.path = "/readyz"});
+  const auto probe = [](const Info& replies, const redisReply* read) {
+    return report("readyz", readiness(replies, read_error_of(read)), {.path = "/readyz"});
   };
   EXPECT_EQ(probe(info, nullptr).status, 503U);
   EXPECT_THAT(probe(info, reply("-CLUSTERDOWN\r\n").get()).body, HasSubstr("[-]read failed: CLUSTERDOWN"));
@@ -161,12 +161,12 @@ TEST(Health, ProbeMetricsAndPageAgreeOnEveryState) {
   }
 }
 
-TEST(Diagnosis, NothingIsWrongWithHealthyNodes) {
+TEST(Diagnosis, HealthyNodesHaveNoProblems) {
   // The third node lags only briefly. Lag is measured against the commit index of a few seconds ago.
   EXPECT_EQ(problems(three_nodes("raft_commit_index:100\r\n"), 5), std::vector<std::string>{});
 }
 
-TEST(Diagnosis, SaysWhatIsWrong) {
+TEST(Diagnosis, DescribesEachProblem) {
   const std::pair<std::vector<std::string>, const char*> cases[] = {
       {problems(three_nodes({}, "link=down")), "Node 3 (10.0.0.3:7003) is down or cut off."},
       {problems(three_nodes(), 5), "Node 3 (10.0.0.3:7003) is catching up: 400 log entries to go."},
@@ -187,7 +187,7 @@ TEST(Diagnosis, SaysWhatIsWrong) {
   for (const auto& [found, expected] : cases) EXPECT_THAT(found, ::testing::Contains(expected));
 }
 
-TEST(History, RatesAreByTheClockOfEachNode) {
+TEST(History, RatesUseEachNodesOwnClock) {
   History history;
   const auto now = History::Clock::now();
   history.add(answers(three_nodes()), now);

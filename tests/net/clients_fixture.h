@@ -78,9 +78,9 @@ class ClientsTest : public testing::TestWithParam<std::size_t> {
  protected:
   static constexpr int kTurnsMax = 20'000'000;  // far more than any test takes
 
-  explicit ClientsTest(std::uint64_t crowd = 0) {
+  explicit ClientsTest(std::uint64_t active_min = 0) {
     replica_.clients = &clients_;
-    clients_.start_threads(loop_.get(), GetParam(), crowd);
+    clients_.start_threads(loop_.get(), GetParam(), active_min);
     const auto address = parse_listen_address("127.0.0.1", 0);
     auto listener = Listener::tcp(loop_.get(), *address, 511,
                                   [this](UniqueStream socket) { clients_.accept(std::move(socket), {}); });

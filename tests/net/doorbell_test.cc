@@ -12,7 +12,7 @@
 namespace redraft::net {
 namespace {
 
-TEST(Doorbell, IsHeardOnceForAllRingsSoFar) {
+TEST(Doorbell, CoalescesRingsIntoOneCallback) {
   Loop loop;
   int heard = 0;
   const Doorbell bell(loop.get(), [&] { ++heard; });
@@ -46,7 +46,7 @@ std::int64_t usual_ns(Work work) {
 
 // Both threads share one CPU, and the ringing thread is preempted at once, so it is still in its system call when the
 // loop runs.
-TEST(Doorbell, TheLoopDoesNotSpinWhileWhoRangWaitsForItsProcessor) {
+TEST(Doorbell, TheLoopDoesNotSpinWhileTheSenderWaitsForTheCpu) {
   std::thread([] {
     cpu_set_t one{};
     CPU_SET(static_cast<std::size_t>(sched_getcpu()), &one);

@@ -10,7 +10,7 @@
 namespace redraft::net {
 namespace {
 
-TEST(Input, GivesAndTakesBytesInTheirOrder) {
+TEST(Input, KeepsBytesInOrder) {
   replica::Input input;
   EXPECT_TRUE(input.received(0));
   EXPECT_FALSE(input.received(1));

@@ -70,7 +70,7 @@ struct Ends {
   std::string client_got;
 };
 
-TEST_F(TlsTest, CarriesBytesHoweverTheyAreCut) {
+TEST_F(TlsTest, TransfersDataSplitAtAnyByte) {
   const auto context = read(server());
   for (const std::size_t piece : {1UL, 7UL, 4096UL, 1UL << 20}) {
     Ends ends(*context, *context);
@@ -105,7 +105,7 @@ TEST_F(TlsTest, KeepsInputInOrder) {
   EXPECT_FALSE(ends.server.has_input());
 }
 
-TEST_F(TlsTest, OneEndMayStopSpeakingAndListen) {
+TEST_F(TlsTest, AHalfClosedEndStillReceives) {
   const auto context = read(server());
   Ends ends(*context, *context);
   ends.talk();
@@ -119,7 +119,7 @@ TEST_F(TlsTest, OneEndMayStopSpeakingAndListen) {
   EXPECT_EQ(ends.client_got, "answer");
 }
 
-TEST_F(TlsTest, BytesThatAreNoTlsEndTheConnection) {
+TEST_F(TlsTest, InputThatIsNotTlsFailsTheConnection) {
   const auto context = read(server());
   for (const std::string& bytes :
        {std::string("PING\r\nPING\r\n"), std::string(70'000, '\x16'), std::string(9, '\0')}) {
@@ -138,7 +138,7 @@ TEST_F(TlsTest, BytesThatAreNoTlsEndTheConnection) {
   EXPECT_EQ(ends.server_got, "");
 }
 
-TEST_F(TlsTest, ACertificateIsAskedForAsTheSettingSays) {
+TEST_F(TlsTest, ClientCertificatesAreVerifiedAsConfigured) {
   TestAuthority other;
   other.sign("server", {.common_name = "server"});
   authority_.sign("old", {.common_name = "old", .lasts_s = -60});
@@ -162,7 +162,7 @@ TEST_F(TlsTest, ACertificateIsAskedForAsTheSettingSays) {
 }
 
 // A name with a NUL byte would look like a shorter name to code that treats it as a C string.
-TEST_F(TlsTest, NamesUsersByACertificatesFields) {
+TEST_F(TlsTest, ReadsUserNamesFromCertificateFields) {
   using Names = std::vector<std::string>;
   authority_.sign("alice", {.common_name = "alice", .uri = "spiffe://shop/cart"});
   authority_.sign("forged", {.common_name = std::string("alice\0.evil", 11)});
@@ -179,7 +179,7 @@ TEST_F(TlsTest, NamesUsersByACertificatesFields) {
   EXPECT_EQ(names("forged", Codec::Field::kCommonName), Names{});
 }
 
-TEST_F(TlsTest, SaysWhatIsWrongWithTheSettings) {
+TEST_F(TlsTest, ReportsInvalidSettings) {
   authority_.sign("other", {.common_name = "other"});
   const auto with = [&](auto change) {
     Options options = server();
@@ -198,7 +198,7 @@ TEST_F(TlsTest, SaysWhatIsWrongWithTheSettings) {
   EXPECT_EQ(with([](Options& o) { o.protocols = "tlsv1.2  TLSv1.3"; }), "");
 }
 
-TEST_F(TlsTest, KnowsWhenItsCertificatesEnd) {
+TEST_F(TlsTest, ReportsCertificateExpiry) {
   authority_.sign("old", {.common_name = "old", .lasts_s = -60});
   const std::int64_t now_s = std::time(nullptr);
   const auto context = read(server());

@@ -17,10 +17,10 @@ void BusyClients::serve(std::uint64_t now_us) {
   clients_.collect_idle(idle_);
   // What they were answered before the script began would have left at the end of this turn.
   for (Client* client : idle_) clients_.flush_now(*client);
-  clients_.serve_away();
+  clients_.serve_idle_on_io_threads();
   for (const std::unique_ptr<Listener>& listener : listeners_) polled_.push_back({listener->descriptor(), POLLIN, 0});
   for (const Client* client : idle_) {
-    polled_.push_back({client->closed() || client->away() ? -1 : client->descriptor(), POLLIN, 0});
+    polled_.push_back({client->closed() || client->on_io_thread() ? -1 : client->descriptor(), POLLIN, 0});
   }
   if (poll(polled_.data(), polled_.size(), 0) <= 0) return;
   // Clients that go are kept until the next turn, so none of these pointers dangles.

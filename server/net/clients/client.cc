@@ -28,7 +28,7 @@ constexpr std::size_t kOutputKept = 16384;  // every client may keep an emptied 
 constexpr std::size_t kTlsAnswersMax = std::size_t{64} << 10;
 // Up to this many reply bytes may be in flight to the I/O thread. Further replies wait in the session, where the output
 // limits count them.
-constexpr std::size_t kOnTheWay = std::size_t{64} << 10;
+constexpr std::size_t kInFlightMax = std::size_t{64} << 10;
 
 }  // namespace
 
@@ -69,8 +69,9 @@ void Client::read_or_stop() {
   const bool reading = wants_input();
   if (closed() || allocating_ || reading == reading_) return;
   reading_ = reading;
-  if (away()) {
-    clients_.threads().order(*away_, reading ? io::Order::Kind::kRead : io::Order::Kind::kStop);
+  if (on_io_thread()) {
+    clients_.threads().request(*io_socket_,
+                               reading ? io::IoRequest::Kind::kStartReading : io::IoRequest::Kind::kStopReading);
   } else if (reading) {
     ensure(uv_read_start(&socket_->stream, &Client::allocate, &Client::read) == 0, "a connected socket can be read");
   } else {
@@ -129,7 +130,7 @@ void Client::read_now() {
 }
 
 void Client::begin() {
-  if (away()) return;  // nothing came
+  if (on_io_thread()) return;  // nothing came
   guard([&] { take_sealed(); });
 }
 
@@ -203,7 +204,7 @@ void Client::close_after_output() {
 
 void Client::close() {
   reading_ = false;
-  if (away()) return clients_.threads().close(std::move(away_), std::move(socket_));
+  if (on_io_thread()) return clients_.threads().close(std::move(io_socket_), std::move(socket_));
   if (tls_ != nullptr && !closed() && all_written()) {
     tls_->end();
     const uv_buf_t farewell = uv_buf_init(tls_->unsent().data(), static_cast<unsigned>(tls_->unsent().size()));
@@ -222,13 +223,14 @@ std::unique_ptr<PassedClient> Client::pass() {
   return passed;
 }
 
-void Client::rest() {
-  if (tls_ != nullptr) tls_->rest();
-  if (away() && session_.address().tls) clients_.threads().order(*away_, io::Order::Kind::kRest);
+void Client::shrink_buffers() {
+  if (tls_ != nullptr) tls_->shrink_buffers();
+  if (on_io_thread() && session_.address().tls)
+    clients_.threads().request(*io_socket_, io::IoRequest::Kind::kShrinkBuffers);
 }
 
 void Client::flush() {
-  if (away()) return flush_away();
+  if (on_io_thread()) return flush_to_io_thread();
   if (closed() || session_.output_at_host > 0) return;
   std::string& output = session_.output();
   if (session_.deaf) return empty_output();
@@ -372,61 +374,62 @@ bool Client::over_limit(const replica::OutputLimit& limit, std::uint64_t now_us)
 // All policy stays on the main loop: flow control and its time limits are decided as for other clients, based on the
 // events from the I/O thread.
 
-void Client::move() {
-  if (away()) return clients_.threads().order(*away_, io::Order::Kind::kGiveBack);
+void Client::switch_thread() {
+  if (on_io_thread()) return clients_.threads().request(*io_socket_, io::IoRequest::Kind::kReturn);
   const bool speaks_tls = tls_ != nullptr && (tls_->has_input() || !tls_->unsent().empty());
   if (closed() || closing_ || session_.hung_up || session_.deaf || !all_written() || speaks_tls) return;
   if (session_.address().own_process || session_.may_pass) return;
   if (reading_) uv_read_stop(&socket_->stream);
   reading_ = false;
-  away_ = clients_.threads().adopt(*this, descriptor(), std::move(tls_));
+  io_socket_ = clients_.threads().adopt(*this, descriptor(), std::move(tls_));
   read_or_stop();
 }
 
-void Client::come_home() {
-  tls_ = away_->take_tls();
-  clients_.threads().returned(*std::exchange(away_, nullptr));
+void Client::return_to_main_loop() {
+  tls_ = io_socket_->take_tls();
+  clients_.threads().returned(*std::exchange(io_socket_, nullptr));
   reading_ = false;
   read_or_stop();
   clients_.output_ready(*this);
 }
 
-void Client::flush_away() {
+void Client::flush_to_io_thread() {
   if (session_.deaf) return empty_output();
-  if (unsent_in_session() > 0 && !away_->asked_back && session_.output_at_host <= kOnTheWay) {
+  if (unsent_in_session() > 0 && !io_socket_->return_requested && session_.output_at_host <= kInFlightMax) {
     session_.output_at_host += unsent_in_session();
-    clients_.threads().write(*away_, session_.output());
+    clients_.threads().write(*io_socket_, session_.output());
     empty_output();
   }
-  if (closing_ || session_.hung_up) hurry();
+  if (closing_ || session_.hung_up) request_flush_notice();
 }
 
-void Client::hurry() {
-  if (away() && session_.output_at_host > 0) clients_.threads().order(*away_, io::Order::Kind::kTell);
+void Client::request_flush_notice() {
+  if (on_io_thread() && session_.output_at_host > 0)
+    clients_.threads().request(*io_socket_, io::IoRequest::Kind::kNotifyWhenFlushed);
 }
 
-void Client::take_news(const io::News& news, std::string_view bytes) {
-  if (news.written > 0) take_written(news.written);
-  switch (news.kind) {
-    case io::News::Kind::kInput:
+void Client::handle_event(const io::IoEvent& event, std::string_view bytes) {
+  if (event.written > 0) take_written(event.written);
+  switch (event.kind) {
+    case io::IoEvent::Kind::kInput:
       return take_input(bytes);
-    case io::News::Kind::kMore:
+    case io::IoEvent::Kind::kReadPaused:
       reading_ = false;
       return read_or_stop();
-    case io::News::Kind::kEnd:
+    case io::IoEvent::Kind::kEndOfInput:
       return hang_up();
-    case io::News::Kind::kDeaf:
+    case io::IoEvent::Kind::kWriteFailed:
       session_.output_at_host = 0;
       return lose_reader();
-    case io::News::Kind::kGivenBack:
-      return come_home();
-    case io::News::Kind::kStays:
-      away_->asked_back = false;
+    case io::IoEvent::Kind::kReturned:
+      return return_to_main_loop();
+    case io::IoEvent::Kind::kReturnDeclined:
+      io_socket_->return_requested = false;
       reading_ = !wants_input();  // the I/O thread missed any change meanwhile, so force read_or_stop to tell it
       read_or_stop();
       return clients_.output_ready(*this);
-    case io::News::Kind::kWritten:
-    case io::News::Kind::kClosed:
+    case io::IoEvent::Kind::kWritten:
+    case io::IoEvent::Kind::kClosed:
       return;
   }
 }
@@ -446,7 +449,7 @@ void Client::take_written(std::size_t size) {
   session_.output_at_host -= size;
   wrote(size);
   if (unsent_in_session() > 0 || closing_ || session_.hung_up || session_.held() || paused(Pause::kFull) ||
-      counted_unsent > kOnTheWay) {
+      counted_unsent > kInFlightMax) {
     clients_.output_ready(*this);
   } else {
     clients_.count_unsent(*this);

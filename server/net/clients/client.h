@@ -59,14 +59,14 @@ class Client {
 
   [[nodiscard]] bool closed() const { return socket_ == nullptr; }
 
-  // Its socket is another thread's (io/threads.h).
-  [[nodiscard]] bool away() const { return away_ != nullptr; }
-  // Gives it to one, or asks for it back, unless there is something that has to be finished first.
-  void move();
-  // What its thread tells.
-  void take_news(const io::News& news, std::string_view bytes);
-  // Whoever waits for `all_written` is to hear of it at once.
-  void hurry();
+  // Whether an I/O thread reads and writes the socket (io/threads.h).
+  [[nodiscard]] bool on_io_thread() const { return io_socket_ != nullptr; }
+  // Moves the socket to an I/O thread, or asks for its return. Does nothing if the connection is not ready to move.
+  void switch_thread();
+  // Handles an event from the socket's I/O thread.
+  void handle_event(const io::IoEvent& event, std::string_view bytes);
+  // Asks the I/O thread to report as soon as all output is written.
+  void request_flush_notice();
   // Everything the replica has answered is in the kernel's hands.
   [[nodiscard]] bool all_written() const { return session_.output_at_host == 0 && unsent_in_session() == 0; }
   [[nodiscard]] std::size_t unsent_bytes() const { return session_.unsent(); }
@@ -78,7 +78,7 @@ class Client {
 
   // A large buffer that was kept for its next output is not needed, as it seems.
   void give_back_output();
-  void rest();
+  void shrink_buffers();
 
   [[nodiscard]] std::size_t unparsed_bytes() const { return session_.input.size(); }
 
@@ -116,10 +116,10 @@ class Client {
   void keep_output();
   void empty_output();
   void flush_sealed();
-  void flush_away();
+  void flush_to_io_thread();
   void take_input(std::string_view bytes);
   void take_written(std::size_t size);
-  void come_home();
+  void return_to_main_loop();
   void write_rest(std::unique_ptr<Write> write);
   void write_more(std::unique_ptr<Write> write);
   [[nodiscard]] bool seal(Write& write);
@@ -127,7 +127,7 @@ class Client {
 
   Clients& clients_;
   UniqueStream socket_;
-  std::unique_ptr<io::Socket> away_;  // while another thread reads and writes `socket_`
+  std::unique_ptr<io::Socket> io_socket_;  // while another thread reads and writes `socket_`
   replica::Session& session_;
   std::uint64_t number_;  // position in the order of connections, never reused
   std::unique_ptr<tls::Codec> tls_;

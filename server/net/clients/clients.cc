@@ -141,7 +141,7 @@ Client* Clients::add(UniqueStream socket, replica::Session& session, std::unique
   if (by_fd_.size() <= static_cast<std::size_t>(fd)) by_fd_.resize(static_cast<std::size_t>(fd) + 1);
   by_fd_[static_cast<std::size_t>(fd)] = client;
   by_number_.emplace(number, std::move(owned));
-  if (io_.offloading()) client->move();
+  if (io_.offloading()) client->switch_thread();
   return client;
 }
 
@@ -346,7 +346,7 @@ void Clients::serve(Client& client, std::uint64_t now_us) {
   if (had_unsent || client.unsent_bytes() > 0) {
     check_output(client, now_us);  // also when all is written: the time of a soft limit ends then
   }
-  if (client.away() != io_.offloading()) client.move();
+  if (client.on_io_thread() != io_.offloading()) client.switch_thread();
 }
 
 // All of them in this turn, or a publisher could outrun its subscribers. Who gets output during a breath comes in the
@@ -437,7 +437,7 @@ void Clients::sweep(std::uint64_t now_us) {
   io_.update_offloading();
   for (const auto& [number, client] : by_number_) {
     const replica::Session& session = client->session();
-    client->rest();
+    client->shrink_buffers();
     if (client->finished() || is_stuck(*client)) {
       leaving_.push_back(number);
     } else if (timeout_ms != 0 && !session.held(replica::Hold::kBlocked) && !session.monitor && !session.subscribed() &&
@@ -469,7 +469,7 @@ bool Clients::all_written() {
   bool all = true;
   for (const auto& [number, client] : by_number_) {
     if (client->all_written()) continue;
-    client->hurry();
+    client->request_flush_notice();
     all = false;
   }
   io_.send_requests();

@@ -75,7 +75,7 @@ class Clients {
 
   // Those that may be read outside their turn (busy_clients.h).
   void collect_idle(std::vector<Client*>& idle);
-  void serve_away() {
+  void serve_idle_on_io_threads() {
     io_.serve_idle_clients([this](Client& client) { flush_now(client); });
   }
   // What one of them got to read leaves at once.

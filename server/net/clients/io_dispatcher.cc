@@ -21,17 +21,17 @@ constexpr std::size_t kUsualRequest = 256;  // bytes
 // A client's state has dropped out of the CPU cache since its last request. Prefetch it in stages, because each object
 // holds the address of the next.
 void prefetch_clients(const io::Threads& threads) {
-  std::array<io::News, kPrefetchedAtOnce> space{};
-  const std::span<const io::News> coming = threads.peek(space);
-  for (const io::News& news : coming) prefetch(news.socket);
-  for (const io::News& news : coming) prefetch(news.socket->client, sizeof(Client));
-  for (const io::News& news : coming) {
-    if (news.socket->client != nullptr) prefetch(&news.socket->client->session(), sizeof(replica::Session));
+  std::array<io::IoEvent, kPrefetchedAtOnce> space{};
+  const std::span<const io::IoEvent> next = threads.peek(space);
+  for (const io::IoEvent& event : next) prefetch(event.socket);
+  for (const io::IoEvent& event : next) prefetch(event.socket->client, sizeof(Client));
+  for (const io::IoEvent& event : next) {
+    if (event.socket->client != nullptr) prefetch(&event.socket->client->session(), sizeof(replica::Session));
   }
-  for (const io::News& news : coming) {
-    if (news.socket->client == nullptr) continue;
-    replica::Session& session = news.socket->client->session();
-    prefetch(session.input.space().data(), std::min<std::size_t>(news.size, kUsualRequest));
+  for (const io::IoEvent& event : next) {
+    if (event.socket->client == nullptr) continue;
+    replica::Session& session = event.socket->client->session();
+    prefetch(session.input.space().data(), std::min<std::size_t>(event.size, kUsualRequest));
     session.parser.prefetch();
     prefetch(session.pending.next_slot(), sizeof(replica::Pending));
     prefetch(session.arena.data());
@@ -59,51 +59,51 @@ void IoDispatcher::update_offloading() {
 void IoDispatcher::deliver_events() {
   if (threads_ == nullptr) return;
   threads_->fetch();
-  io::News news{};
+  io::IoEvent event{};
   while (!deferred_.empty()) {
-    const std::string_view bytes = deferred_.take(news);
-    Client* client = news.socket->client;
-    if (--news.socket->put_off == 0 && client != nullptr) client->resume(Client::Pause::kScript);
-    deliver(news, bytes);
+    const std::string_view bytes = deferred_.take(event);
+    Client* client = event.socket->client;
+    if (--event.socket->deferred_events == 0 && client != nullptr) client->resume(Client::Pause::kScript);
+    deliver(event, bytes);
   }
   std::string_view bytes;
   for (std::size_t delivered = 0;; ++delivered) {
     if (delivered % kPrefetchedAtOnce == 0) prefetch_clients(*threads_);
-    if (!threads_->next(news, bytes)) return;
-    news.socket->put_off > 0 ? defer(news, bytes) : deliver(news, bytes);
+    if (!threads_->next(event, bytes)) return;
+    event.socket->deferred_events > 0 ? defer(event, bytes) : deliver(event, bytes);
   }
 }
 
-void IoDispatcher::deliver(const io::News& news, std::string_view bytes) {
-  Client* client = news.socket->client;
-  if (client == nullptr) return threads_->finish(news);
+void IoDispatcher::deliver(const io::IoEvent& event, std::string_view bytes) {
+  Client* client = event.socket->client;
+  if (client == nullptr) return threads_->finish(event);
   try {
-    client->take_news(news, bytes);
+    client->handle_event(event, bytes);
   } catch (const std::exception& error) {
     failed_(*client, error.what());
   }
 }
 
 // Defers an event to the next event loop iteration, keeping the order of events.
-void IoDispatcher::defer(const io::News& news, std::string_view bytes) {
-  Client* client = news.socket->client;
-  if (news.socket->put_off++ == 0 && client != nullptr) client->pause(Client::Pause::kScript);
-  deferred_.add(news, bytes);
+void IoDispatcher::defer(const io::IoEvent& event, std::string_view bytes) {
+  Client* client = event.socket->client;
+  if (event.socket->deferred_events++ == 0 && client != nullptr) client->pause(Client::Pause::kScript);
+  deferred_.add(event, bytes);
 }
 
 void IoDispatcher::serve_idle_clients(const std::function<void(Client&)>& flush) {
   if (threads_ == nullptr) return;
   threads_->fetch();
-  io::News news{};
+  io::IoEvent event{};
   std::string_view bytes;
-  while (threads_->next(news, bytes)) {
-    Client* client = news.socket->client;
+  while (threads_->next(event, bytes)) {
+    Client* client = event.socket->client;
     const bool served = client == nullptr || (client->reading() && client->session().idle());
-    if (!served || news.socket->put_off > 0) {
-      defer(news, bytes);
+    if (!served || event.socket->deferred_events > 0) {
+      defer(event, bytes);
       continue;
     }
-    deliver(news, bytes);
+    deliver(event, bytes);
     if (client != nullptr) flush(*client);
   }
   threads_->send();

@@ -55,16 +55,16 @@ class IoDispatcher {
   [[nodiscard]] bool fall_asleep() { return threads_ == nullptr || threads_->fall_asleep(); }
 
  private:
-  void deliver(const io::News& news, std::string_view bytes);
-  void defer(const io::News& news, std::string_view bytes);
+  void deliver(const io::IoEvent& event, std::string_view bytes);
+  void defer(const io::IoEvent& event, std::string_view bytes);
 
   Failed failed_;
   std::unique_ptr<io::Threads> threads_;
   std::uint64_t active_min_ = 0;
   bool offloading_ = false;
-  std::uint64_t turns_ = 0;      // event loop iterations with output in this second
-  std::uint64_t served_ = 0;     // sum of the clients that they served
-  io::Mail<io::News> deferred_;  // events that arrived for busy clients while a script ran
+  std::uint64_t turns_ = 0;          // event loop iterations with output in this second
+  std::uint64_t served_ = 0;         // sum of the clients that they served
+  io::Queue<io::IoEvent> deferred_;  // events that arrived for busy clients while a script ran
 };
 
 }  // namespace redraft::net

@@ -77,26 +77,26 @@ void TlsHandshakes::watch(Handshake& handshake) {
       &handshake.socket->stream, [](uv_handle_t*, std::size_t, uv_buf_t* none) { *none = uv_buf_init(nullptr, 0); },
       [](uv_stream_t* stream, ssize_t, const uv_buf_t*) noexcept {
         auto* self = static_cast<Handshake*>(stream->data);
-        if (self != nullptr && !self->due) self->owner->ready(*self);
+        if (self != nullptr && !self->queued) self->owner->ready(*self);
       });
   ensure(result == 0, "a connected socket can be read");
 }
 
 void TlsHandshakes::ready(Handshake& handshake) {
   uv_read_stop(&handshake.socket->stream);
-  handshake.due = true;
+  handshake.queued = true;
   (handshake.codec != nullptr ? begun_ : new_).push_back(&handshake);
   clients_.sink().begin_turn();
 }
 
-void TlsHandshakes::go_on() noexcept {
+void TlsHandshakes::run_pending() noexcept {
   if (!has_work()) return;
   const std::uint64_t end_ns = uv_hrtime() + kHandshakeBudget_ns;
   while (has_work() && uv_hrtime() < end_ns) {
     std::deque<Handshake*>& queue = begun_.empty() ? new_ : begun_;
     Handshake& next = *queue.front();
     queue.pop_front();
-    next.due = false;
+    next.queued = false;
     advance(next);
   }
 }
@@ -114,7 +114,7 @@ void TlsHandshakes::advance(Handshake& handshake) {
     handshake.codec = std::make_unique<tls::Codec>(std::move(ssl));
   }
   tls::Codec& codec = *handshake.codec;
-  handshake.quiet_s = 0;
+  handshake.idle_s = 0;
   codec.feed({input_.data(), static_cast<std::size_t>(size)});
   codec.shake_hands();
   send_ciphertext(handshake.socket, codec);
@@ -124,10 +124,10 @@ void TlsHandshakes::advance(Handshake& handshake) {
   socket->handle.data = nullptr;
   std::unique_ptr<tls::Codec> open = std::move(handshake.codec);
   drop(handshake);
-  hand_over(std::move(socket), std::move(open));
+  admit_client(std::move(socket), std::move(open));
 }
 
-void TlsHandshakes::hand_over(UniqueStream socket, std::unique_ptr<tls::Codec> codec) {
+void TlsHandshakes::admit_client(UniqueStream socket, std::unique_ptr<tls::Codec> codec) {
   const auto field = tls::user_field(settings_);
   std::vector<std::string> users = field ? codec->certified(*field) : std::vector<std::string>();
   clients_.accept(std::move(socket), std::move(codec), std::move(users));
@@ -150,7 +150,7 @@ void TlsHandshakes::serve_now() noexcept {
   std::vector<pollfd> polled;
   std::vector<Handshake*> watched;
   for (Handshake& one : all_) {
-    if (one.due) continue;
+    if (one.queued) continue;
     polled.push_back({.fd = descriptor_of(one.socket), .events = POLLIN, .revents = 0});
     watched.push_back(&one);
   }
@@ -159,11 +159,11 @@ void TlsHandshakes::serve_now() noexcept {
       if (polled[i].revents != 0) ready(*watched[i]);
     }
   }
-  go_on();
+  run_pending();
 }
 
 void TlsHandshakes::sweep() {
-  all_.remove_if([](Handshake& one) { return !one.due && ++one.quiet_s > kHandshakeTimeout_s; });
+  all_.remove_if([](Handshake& one) { return !one.queued && ++one.idle_s > kHandshakeTimeout_s; });
 }
 
 void TlsHandshakes::close_all() {

@@ -31,7 +31,7 @@ class TlsHandshakes {
   void accept(UniqueStream socket);
   // Advances the pending handshakes for a limited time. Call it in every iteration that `ClientSink::begin_turn` has
   // begun.
-  void go_on() noexcept;
+  void run_pending() noexcept;
   [[nodiscard]] bool has_work() const { return !begun_.empty() || !new_.empty(); }
   // Polls the sockets and advances the handshakes from outside the event loop (busy_clients.h).
   void serve_now() noexcept;
@@ -45,14 +45,14 @@ class TlsHandshakes {
     UniqueStream socket = {};
     std::list<Handshake>::iterator place = {};
     std::unique_ptr<tls::Codec> codec = {};  // created when the client first sends data
-    bool due = false;  // the handshake is in one of the queues, and its socket is not being watched
-    std::uint32_t quiet_s = 0;
+    bool queued = false;  // the handshake is in one of the queues, and its socket is not being watched
+    std::uint32_t idle_s = 0;
   };
 
   void watch(Handshake& handshake);
   void ready(Handshake& handshake);
   void advance(Handshake& handshake);
-  void hand_over(UniqueStream socket, std::unique_ptr<tls::Codec> codec);
+  void admit_client(UniqueStream socket, std::unique_ptr<tls::Codec> codec);
   void fail(const Handshake& handshake, const std::string& why);
   void drop(const Handshake& handshake);
 

@@ -25,18 +25,17 @@ class Thread;
 class Socket {
  public:
   // `fd` must stay open for the lifetime of this object.
-  Socket(Client& its_client, int fd, std::unique_ptr<tls::Codec> tls)
-      : client(&its_client), fd_(fd), tls_(std::move(tls)) {}
+  Socket(Client& owner, int fd, std::unique_ptr<tls::Codec> tls) : client(&owner), fd_(fd), tls_(std::move(tls)) {}
   Socket(const Socket&) = delete;
   Socket& operator=(const Socket&) = delete;
 
   // ---- Used by the main loop
 
-  Client* client;             // nullptr if the client is gone but the I/O thread still uses the socket
-  UniqueStream handle = {};   // in that case, the handle that closes the socket later
-  std::size_t thread = 0;     // index of the I/O thread
-  std::uint32_t put_off = 0;  // number of this socket's events that are deferred until a script ends
-  bool asked_back = false;    // kGiveBack was sent and is unanswered; no other request may be sent
+  Client* client;                     // nullptr if the client is gone but the I/O thread still uses the socket
+  UniqueStream handle = {};           // in that case, the handle that closes the socket later
+  std::size_t thread = 0;             // index of the I/O thread
+  std::uint32_t deferred_events = 0;  // number of this socket's events that are deferred until a script ends
+  bool return_requested = false;      // kReturn was sent and is unanswered; no other request may be sent
 
   // Call this only after the I/O thread has given the socket back.
   [[nodiscard]] std::unique_ptr<tls::Codec> take_tls() { return std::move(tls_); }
@@ -45,7 +44,7 @@ class Socket {
   friend class Thread;
 
   [[nodiscard]] std::string_view unsent() const { return std::string_view(output_).substr(sent_); }
-  [[nodiscard]] bool has_output() const { return sent_ < output_.size() || !sealed_.empty(); }
+  [[nodiscard]] bool has_output() const { return sent_ < output_.size() || !ciphertext_.empty(); }
 
   // ---- Used by the I/O thread, on cache lines that the main loop does not touch
 
@@ -55,16 +54,16 @@ class Socket {
   std::unique_ptr<tls::Codec> tls_;
   std::string output_;  // replies; the kernel has not accepted the bytes from `sent_` on
   std::size_t sent_ = 0;
-  std::string sealed_;  // TLS ciphertext of the next `sealing_` bytes of output_
-  std::size_t sealed_sent_ = 0;
-  std::size_t sealing_ = 0;
-  std::size_t written_ = 0;       // bytes written since the last report to the main loop
-  bool in_debt_ = false;          // the socket is listed as having unreported writes
-  bool asked_ = false;            // the main loop wants a report as soon as everything is written
-  std::size_t read_size_ = 1024;  // size of the next read, adapted to recent input
-  bool wanted_ = false;           // the main loop wants the client's input
-  bool ended_ = false;            // the client will send no more input
-  bool deaf_ = false;             // the socket cannot be written to any more
+  std::string ciphertext_;  // TLS ciphertext of the next `plaintext_size_` bytes of output_
+  std::size_t ciphertext_sent_ = 0;
+  std::size_t plaintext_size_ = 0;
+  std::size_t written_ = 0;            // bytes written since the last report to the main loop
+  bool listed_as_unreported_ = false;  // the socket is listed as having unreported writes
+  bool notify_when_flushed_ = false;   // the main loop wants a report as soon as everything is written
+  std::size_t read_size_ = 1024;       // size of the next read, adapted to recent input
+  bool input_wanted_ = false;          // the main loop wants the client's input
+  bool input_ended_ = false;           // the client will send no more input
+  bool write_failed_ = false;          // the socket cannot be written to any more
 };
 
 }  // namespace redraft::net::io

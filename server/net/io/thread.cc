@@ -16,52 +16,54 @@ constexpr std::size_t kReadMin = 1024;
 constexpr std::size_t kReadMax = std::size_t{256} << 10;
 constexpr std::size_t kWriteMax = std::size_t{1} << 20;
 // Stop reading sockets while this many bytes are queued for the main loop.
-constexpr std::size_t kNewsMax = std::size_t{1} << 20;
+constexpr std::size_t kQueuedEventBytesMax = std::size_t{1} << 20;
 // The main loop pauses a client that has this many reply bytes unwritten, so writes of this size are reported at once.
 constexpr std::size_t kLargeWrite = std::size_t{16} << 10;
 // Small writes are reported together with the client's next request, or after this delay.
-constexpr std::uint64_t kDebtsDue_ms = 10;
+constexpr std::uint64_t kReportDelay_ms = 10;
 constexpr std::size_t kOutputKept = 16384;
 // The limit on output that TLS generates itself, such as key updates, for a client that does not read it.
-constexpr std::size_t kTlsAnswersMax = std::size_t{64} << 10;
+constexpr std::size_t kTlsControlOutputMax = std::size_t{64} << 10;
 
 }  // namespace
 
-Thread::Thread(const std::string& name, Mailbox<News>& news) : orders_(loop_.get(), [] {}), news_box_(news) {
-  debts_due_ = make_handle<uv_timer_t>(this, [this](uv_timer_t* timer) { return uv_timer_init(loop_.get(), timer); });
+Thread::Thread(const std::string& name, Channel<IoEvent>& events)
+    : request_channel_(loop_.get(), [] {}), event_channel_(events) {
+  report_timer_ =
+      make_handle<uv_timer_t>(this, [this](uv_timer_t* timer) { return uv_timer_init(loop_.get(), timer); });
   loop_.get()->data = this;
   thread_ = std::thread([this] { run(); });
   pthread_setname_np(thread_.native_handle(), name.c_str());
 }
 
 Thread::~Thread() {
-  orders_.close();
-  news_box_.close();
+  request_channel_.close();
+  event_channel_.close();
   thread_.join();
-  for (Socket* socket : mine_) socket->poll_.reset();
+  for (Socket* socket : sockets_) socket->poll_.reset();
 }
 
 void Thread::run() {
-  while (!orders_.closed()) {
-    uv_run(loop_.get(), orders_.fall_asleep() ? UV_RUN_ONCE : UV_RUN_NOWAIT);
-    if (urgent_) send_news();  // before writing, so that the main loop can start on the input
-    carry_out_orders();
-    if (urgent_) send_news();
-    if (debts_.empty() || uv_is_active(reinterpret_cast<uv_handle_t*>(debts_due_.get())) != 0) continue;
+  while (!request_channel_.closed()) {
+    uv_run(loop_.get(), request_channel_.fall_asleep() ? UV_RUN_ONCE : UV_RUN_NOWAIT);
+    if (has_events_) send_events();  // before writing, so that the main loop can start on the input
+    execute_requests();
+    if (has_events_) send_events();
+    if (unreported_writes_.empty() || uv_is_active(reinterpret_cast<uv_handle_t*>(report_timer_.get())) != 0) continue;
     uv_timer_start(
-        debts_due_.get(), [](uv_timer_t* timer) noexcept { static_cast<Thread*>(timer->data)->tell_written(); },
-        kDebtsDue_ms, 0);
+        report_timer_.get(), [](uv_timer_t* timer) noexcept { static_cast<Thread*>(timer->data)->report_writes(); },
+        kReportDelay_ms, 0);
   }
 }
 
 // ---- Requests from the main loop
 
-void Thread::carry_out_orders() {
-  if (!orders_.take(taken_)) return;
-  while (!taken_.empty()) {
-    Order order{};
-    const std::string_view bytes = taken_.take(order);
-    guard(*order.socket, [&] { carry_out(order, bytes); });
+void Thread::execute_requests() {
+  if (!request_channel_.take(requests_)) return;
+  while (!requests_.empty()) {
+    IoRequest request{};
+    const std::string_view bytes = requests_.take(request);
+    guard(*request.socket, [&] { execute(request, bytes); });
   }
 }
 
@@ -71,63 +73,65 @@ void Thread::guard(Socket& socket, Work work) noexcept {
   try {
     work();
   } catch (const std::exception&) {
-    lose_reader(socket);
-    end(socket);
+    fail_writes(socket);
+    end_input(socket);
   }
 }
 
-void Thread::carry_out(const Order& order, std::string_view bytes) {
-  Socket& socket = *order.socket;
-  switch (order.kind) {
-    case Order::Kind::kAdopt:
+void Thread::execute(const IoRequest& request, std::string_view bytes) {
+  Socket& socket = *request.socket;
+  switch (request.kind) {
+    case IoRequest::Kind::kAdopt:
       return adopt(socket);
-    case Order::Kind::kRead:
-    case Order::Kind::kStop:
-      socket.wanted_ = order.kind == Order::Kind::kRead;
+    case IoRequest::Kind::kStartReading:
+    case IoRequest::Kind::kStopReading:
+      socket.input_wanted_ = request.kind == IoRequest::Kind::kStartReading;
       return watch(socket);
-    case Order::Kind::kWrite:
+    case IoRequest::Kind::kWrite:
       return write(socket, bytes);
-    case Order::Kind::kWriteText:
-      return write_text(socket, taken_.take_text());
-    case Order::Kind::kTell:
-      socket.asked_ = true;
-      if (!socket.has_output()) tell(socket, News::Kind::kWritten);
+    case IoRequest::Kind::kWriteString:
+      return write_string(socket, requests_.take_string());
+    case IoRequest::Kind::kNotifyWhenFlushed:
+      socket.notify_when_flushed_ = true;
+      if (!socket.has_output()) add_event(socket, IoEvent::Kind::kWritten);
       return;
-    case Order::Kind::kRest:
-      if (socket.tls_ != nullptr) socket.tls_->rest();
+    case IoRequest::Kind::kShrinkBuffers:
+      if (socket.tls_ != nullptr) socket.tls_->shrink_buffers();
       return;
-    case Order::Kind::kGiveBack:
-      return socket.has_output() ? tell(socket, News::Kind::kStays) : leave(socket, News::Kind::kGivenBack);
-    case Order::Kind::kClose:
-      return leave(socket, News::Kind::kClosed);
+    case IoRequest::Kind::kReturn:
+      return socket.has_output() ? add_event(socket, IoEvent::Kind::kReturnDeclined)
+                                 : release(socket, IoEvent::Kind::kReturned);
+    case IoRequest::Kind::kClose:
+      return release(socket, IoEvent::Kind::kClosed);
   }
 }
 
 void Thread::adopt(Socket& socket) {
   socket.poll_ =
       make_handle<uv_poll_t>(&socket, [&](uv_poll_t* poll) { return uv_poll_init(loop_.get(), poll, socket.fd_); });
-  mine_.insert(&socket);
-  if (socket.tls_ != nullptr) sealed_input_.resize(kReadMax);
+  sockets_.insert(&socket);
+  if (socket.tls_ != nullptr) ciphertext_input_.resize(kReadMax);
 }
 
-void Thread::leave(Socket& socket, News::Kind how) {
+void Thread::release(Socket& socket, IoEvent::Kind how) {
   uv_poll_stop(socket.poll_.get());  // remove the file descriptor before it is closed or watched by another loop
   socket.poll_.reset();
-  if (how == News::Kind::kClosed) {
-    if (socket.tls_ != nullptr && !socket.has_output() && !socket.deaf_) {
+  if (how == IoEvent::Kind::kClosed) {
+    if (socket.tls_ != nullptr && !socket.has_output() && !socket.write_failed_) {
       socket.tls_->end();
       static_cast<void>(send(socket, socket.tls_->unsent()));
     }
   }
-  tell(socket, how);
-  if (socket.in_debt_) std::erase(debts_, &socket);
-  mine_.erase(&socket);
+  add_event(socket, how);
+  if (socket.listed_as_unreported_) std::erase(unreported_writes_, &socket);
+  sockets_.erase(&socket);
 }
 
 // ---- Reading
 
 void Thread::watch(Socket& socket) {
-  const int events = (socket.wanted_ && !socket.ended_ ? UV_READABLE : 0) | (socket.has_output() ? UV_WRITABLE : 0);
+  const int events =
+      (socket.input_wanted_ && !socket.input_ended_ ? UV_READABLE : 0) | (socket.has_output() ? UV_WRITABLE : 0);
   if (events == socket.watched_) return;
   socket.watched_ = events;
   if (events == 0) {
@@ -153,99 +157,100 @@ void Thread::ready(Socket& socket, bool failed, int events) {
 
 void Thread::read(Socket& socket) {
   const std::size_t wanted = socket.read_size_;
-  const std::span<char> space = socket.tls_ != nullptr ? std::span(sealed_input_).first(wanted) : news_.space(wanted);
+  const std::span<char> space =
+      socket.tls_ != nullptr ? std::span(ciphertext_input_).first(wanted) : events_.space(wanted);
   const ssize_t size = recv(socket.fd_, space.data(), space.size(), MSG_DONTWAIT);
   if (size < 0) {
     if (errno == EAGAIN || errno == EINTR) return;
-    lose_reader(socket);
+    fail_writes(socket);
   }
-  if (size <= 0) return end(socket);
+  if (size <= 0) return end_input(socket);
   if (socket.tls_ == nullptr) {
-    tell(socket, News::Kind::kInput, static_cast<std::size_t>(size));
+    add_event(socket, IoEvent::Kind::kInput, static_cast<std::size_t>(size));
   } else {
     socket.tls_->feed({space.data(), static_cast<std::size_t>(size)});
-    unseal(socket);
+    decrypt(socket);
   }
   if (static_cast<std::size_t>(size) == wanted) {
     // Stop reading until the main loop has checked that there is memory for more input (client-memory-max).
     socket.read_size_ = std::min(wanted * 4, kReadMax);
-    socket.wanted_ = false;
-    tell(socket, News::Kind::kMore);
+    socket.input_wanted_ = false;
+    add_event(socket, IoEvent::Kind::kReadPaused);
   } else if (static_cast<std::size_t>(size) < wanted / 4) {
     socket.read_size_ = std::max(wanted / 2, kReadMin);
   }
-  if (news_.size() > kNewsMax) send_news();
+  if (events_.size() > kQueuedEventBytesMax) send_events();
 }
 
-void Thread::unseal(Socket& socket) {
+void Thread::decrypt(Socket& socket) {
   tls::Codec& tls = *socket.tls_;
   while (tls.has_input()) {
-    const std::size_t size = tls.read(news_.space(std::max(tls.input_size(), kReadMin)));
+    const std::size_t size = tls.read(events_.space(std::max(tls.input_size(), kReadMin)));
     if (size == 0) break;
-    tell(socket, News::Kind::kInput, size);
+    add_event(socket, IoEvent::Kind::kInput, size);
   }
   tls.keep_input();
-  if (tls.unsent().size() > kTlsAnswersMax || tls.state() == tls::Codec::State::kFailed) lose_reader(socket);
+  if (tls.unsent().size() > kTlsControlOutputMax || tls.state() == tls::Codec::State::kFailed) fail_writes(socket);
   if (!tls.unsent().empty()) write_more(socket);
-  if (tls.state() != tls::Codec::State::kOpen || socket.deaf_) end(socket);
+  if (tls.state() != tls::Codec::State::kOpen || socket.write_failed_) end_input(socket);
 }
 
-void Thread::end(Socket& socket) {
-  if (std::exchange(socket.ended_, true)) return;
-  tell(socket, News::Kind::kEnd);
+void Thread::end_input(Socket& socket) {
+  if (std::exchange(socket.input_ended_, true)) return;
+  add_event(socket, IoEvent::Kind::kEndOfInput);
 }
 
 // ---- Writing
 
-void Thread::lose_reader(Socket& socket) {
-  if (std::exchange(socket.deaf_, true)) return;
-  tell(socket, News::Kind::kDeaf);
+void Thread::fail_writes(Socket& socket) {
+  if (std::exchange(socket.write_failed_, true)) return;
+  add_event(socket, IoEvent::Kind::kWriteFailed);
   socket.output_.clear();
-  socket.sealed_.clear();
-  socket.sent_ = socket.sealed_sent_ = socket.sealing_ = 0;
+  socket.ciphertext_.clear();
+  socket.sent_ = socket.ciphertext_sent_ = socket.plaintext_size_ = 0;
 }
 
 void Thread::write(Socket& socket, std::string_view bytes) {
-  if (socket.tls_ == nullptr && !socket.has_output() && !socket.deaf_) {
+  if (socket.tls_ == nullptr && !socket.has_output() && !socket.write_failed_) {
     const std::size_t size = send(socket, bytes);
     wrote(socket, size);
     bytes.remove_prefix(size);
   }
-  if (bytes.empty() || socket.deaf_) return;
+  if (bytes.empty() || socket.write_failed_) return;
   socket.output_.append(bytes);
-  if (socket.tls_ != nullptr && socket.sealed_.empty()) write_sealed(socket);
+  if (socket.tls_ != nullptr && socket.ciphertext_.empty()) write_encrypted(socket);
   watch(socket);
 }
 
-void Thread::write_text(Socket& socket, std::string text) {
-  if (socket.deaf_) return;
+void Thread::write_string(Socket& socket, std::string text) {
+  if (socket.write_failed_) return;
   socket.has_output() ? void(socket.output_ += text) : void(socket.output_ = std::move(text));
-  if (socket.sealed_.empty()) write_more(socket);
+  if (socket.ciphertext_.empty()) write_more(socket);
   watch(socket);
 }
 
 void Thread::write_more(Socket& socket) {
-  if (socket.deaf_) return;
-  if (socket.tls_ != nullptr) return write_sealed(socket);
+  if (socket.write_failed_) return;
+  if (socket.tls_ != nullptr) return write_encrypted(socket);
   const std::size_t size = send(socket, socket.unsent());
   socket.sent_ += size;
   wrote(socket, size);
 }
 
 // Plaintext counts as written once its TLS records are completely sent.
-void Thread::write_sealed(Socket& socket) {
+void Thread::write_encrypted(Socket& socket) {
   tls::Codec& tls = *socket.tls_;
-  if (socket.sealed_.empty()) {
-    socket.sealing_ = std::min(socket.unsent().size(), kWriteMax);
-    if (!tls.write(socket.unsent().substr(0, socket.sealing_))) return lose_reader(socket);
-    socket.sealed_.swap(tls.unsent());
+  if (socket.ciphertext_.empty()) {
+    socket.plaintext_size_ = std::min(socket.unsent().size(), kWriteMax);
+    if (!tls.write(socket.unsent().substr(0, socket.plaintext_size_))) return fail_writes(socket);
+    socket.ciphertext_.swap(tls.unsent());
     tls.sent_all();
   }
-  socket.sealed_sent_ += send(socket, std::string_view(socket.sealed_).substr(socket.sealed_sent_));
-  if (socket.sealed_sent_ < socket.sealed_.size()) return;
-  socket.sealed_.clear();
-  socket.sealed_sent_ = 0;
-  const std::size_t size = std::exchange(socket.sealing_, 0);
+  socket.ciphertext_sent_ += send(socket, std::string_view(socket.ciphertext_).substr(socket.ciphertext_sent_));
+  if (socket.ciphertext_sent_ < socket.ciphertext_.size()) return;
+  socket.ciphertext_.clear();
+  socket.ciphertext_sent_ = 0;
+  const std::size_t size = std::exchange(socket.plaintext_size_, 0);
   socket.sent_ += size;
   wrote(socket, size);
 }
@@ -254,46 +259,46 @@ std::size_t Thread::send(Socket& socket, std::string_view bytes) {
   if (bytes.empty()) return 0;
   const ssize_t sent = ::send(socket.fd_, bytes.data(), std::min(bytes.size(), kWriteMax), MSG_NOSIGNAL | MSG_DONTWAIT);
   if (sent >= 0) return static_cast<std::size_t>(sent);
-  if (errno != EAGAIN && errno != EINTR) lose_reader(socket);
+  if (errno != EAGAIN && errno != EINTR) fail_writes(socket);
   return 0;
 }
 
 void Thread::wrote(Socket& socket, std::size_t size) {
-  if (socket.deaf_) return;
+  if (socket.write_failed_) return;
   if (socket.sent_ == socket.output_.size()) {
     socket.output_.clear();
     socket.sent_ = 0;
     if (socket.output_.capacity() > kOutputKept) socket.output_.shrink_to_fit();
   }
   socket.written_ += size;
-  if (socket.written_ >= kLargeWrite || (socket.asked_ && !socket.has_output())) {
-    tell(socket, News::Kind::kWritten);
-  } else if (socket.written_ > 0 && !std::exchange(socket.in_debt_, true)) {
-    debts_.push_back(&socket);
+  if (socket.written_ >= kLargeWrite || (socket.notify_when_flushed_ && !socket.has_output())) {
+    add_event(socket, IoEvent::Kind::kWritten);
+  } else if (socket.written_ > 0 && !std::exchange(socket.listed_as_unreported_, true)) {
+    unreported_writes_.push_back(&socket);
   }
 }
 
 // ---- Events for the main loop
 
-void Thread::tell(Socket& socket, News::Kind kind, std::size_t size) {
-  news_.add({.socket = &socket,
-             .kind = kind,
-             .size = static_cast<std::uint32_t>(size),
-             .written = std::exchange(socket.written_, 0)});
-  urgent_ = true;
+void Thread::add_event(Socket& socket, IoEvent::Kind kind, std::size_t size) {
+  events_.add({.socket = &socket,
+               .kind = kind,
+               .size = static_cast<std::uint32_t>(size),
+               .written = std::exchange(socket.written_, 0)});
+  has_events_ = true;
 }
 
-void Thread::tell_written() {
-  for (Socket* socket : debts_) {
-    socket->in_debt_ = false;
-    if (socket->written_ > 0) tell(*socket, News::Kind::kWritten);
+void Thread::report_writes() {
+  for (Socket* socket : unreported_writes_) {
+    socket->listed_as_unreported_ = false;
+    if (socket->written_ > 0) add_event(*socket, IoEvent::Kind::kWritten);
   }
-  debts_.clear();
+  unreported_writes_.clear();
 }
 
-void Thread::send_news() {
-  urgent_ = false;
-  if (news_box_.post(news_) > kNewsMax) news_box_.wait_for_room(kNewsMax);
+void Thread::send_events() {
+  has_events_ = false;
+  if (event_channel_.post(events_) > kQueuedEventBytesMax) event_channel_.wait_until_drained(kQueuedEventBytesMax);
 }
 
 }  // namespace redraft::net::io

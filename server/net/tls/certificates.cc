@@ -46,15 +46,15 @@ bool names_files(std::span<const std::string_view> directives) {
 
 }  // namespace
 
-Certificates::Found Certificates::read_files(const Options& options) {
+Certificates::Loaded Certificates::read_files(const Options& options) {
   std::string files = state_of_files(options);  // first, so that a file that changes during the read is reloaded later
   return {options, std::move(files), Context::read(options)};
 }
 
-void Certificates::take(Found found) {
-  options_ = std::move(found.options);
-  files_ = std::move(found.files);
-  context_ = std::move(found.context).value();
+void Certificates::install(Loaded loaded) {
+  options_ = std::move(loaded.options);
+  files_ = std::move(loaded.files);
+  context_ = std::move(loaded.context).value();
   reload_error_.clear();
 }
 
@@ -62,13 +62,13 @@ Status Certificates::read() {
   const bool needed = wanted(settings_);
   const Options options = options_of(settings_);
   if (!needed && options.cert_file.empty()) return Done{};
-  Found found = read_files(options);
-  if (!found.context) {
-    if (needed) return found.context.error();
-    say::warning("Peers that speak TLS are refused: {}", found.context.error().message);
+  Loaded loaded = read_files(options);
+  if (!loaded.context) {
+    if (needed) return loaded.context.error();
+    say::warning("Peers that speak TLS are refused: {}", loaded.context.error().message);
     return Done{};
   }
-  take(std::move(found));
+  install(std::move(loaded));
   if (const std::string expired = context_->expired(std::time(nullptr)); !expired.empty()) {
     say::warning("Others may refuse this node: {}", expired);
   }
@@ -85,21 +85,21 @@ Status Certificates::read_changed(std::span<const std::string_view> changed) {
     return Done{};
   }
   if (context_ != nullptr && !new_names && options == options_) return Done{};
-  Found found = read_files(options);
-  if (!found.context) return found.context.error();
+  Loaded loaded = read_files(options);
+  if (!loaded.context) return loaded.context.error();
   // A certificate that is in force already may have expired. That must not block a change of other directives.
-  if (new_names || found.files != files_) {
-    const std::string expired = (*found.context)->expired(std::time(nullptr));
+  if (new_names || loaded.files != files_) {
+    const std::string expired = (*loaded.context)->expired(std::time(nullptr));
     if (!expired.empty()) return Error{ErrorCode::kInvalid, expired};
   }
-  take(std::move(found));
+  install(std::move(loaded));
   return Done{};
 }
 
 void Certificates::watch_files() {
   if (reloading_ && reader_->ready()) {
     reloading_ = false;
-    for (std::optional<Found>& found : reader_->take()) finish_reload(std::move(found));
+    for (std::optional<Loaded>& loaded : reader_->take()) finish_reload(std::move(loaded));
   }
   const std::uint32_t interval = reload_interval_s(settings_);
   if (interval == 0 || ++seconds_ < interval || reloading_) return;
@@ -109,9 +109,9 @@ void Certificates::watch_files() {
   if (!reader_) {
     reader_.emplace("certificates", nullptr, [](std::vector<Reload>&& reloads, Reader::Results& results) {
       for (const Reload& reload : reloads) {
-        std::vector<std::optional<Found>> found(1);
-        if (state_of_files(reload.options) != reload.files) found.front().emplace(read_files(reload.options));
-        results.post(std::move(found));
+        std::vector<std::optional<Loaded>> loaded(1);
+        if (state_of_files(reload.options) != reload.files) loaded.front().emplace(read_files(reload.options));
+        results.post(std::move(loaded));
       }
       return Reader::Again{};
     });
@@ -120,13 +120,13 @@ void Certificates::watch_files() {
   reader_->post(request);
 }
 
-void Certificates::finish_reload(std::optional<Found> found) {
-  if (!found) return reload_error_.clear();
-  if (found->options != options_of(settings_)) return;  // CONFIG SET has changed them meanwhile
+void Certificates::finish_reload(std::optional<Loaded> loaded) {
+  if (!loaded) return reload_error_.clear();
+  if (loaded->options != options_of(settings_)) return;  // CONFIG SET has changed them meanwhile
   const std::string error =
-      found->context ? (*found->context)->expired(std::time(nullptr)) : found->context.error().message;
+      loaded->context ? (*loaded->context)->expired(std::time(nullptr)) : loaded->context.error().message;
   if (error.empty()) {
-    take(std::move(*found));
+    install(std::move(*loaded));
     say::notice("The certificates were read again");
   } else if (std::exchange(reload_error_, error) != error) {
     say::warning("The certificates have changed and are not used: {}", error);

@@ -42,16 +42,16 @@ class Certificates {
     Options options;
     std::string files;  // the state of the files in force
   };
-  struct Found {
+  struct Loaded {
     Options options;
     std::string files;
     Result<std::unique_ptr<const Context>> context;
   };
-  using Reader = Worker<Reload, std::optional<Found>>;  // no result if the files are unchanged
+  using Reader = Worker<Reload, std::optional<Loaded>>;  // no result if the files are unchanged
 
-  [[nodiscard]] static Found read_files(const Options& options);
-  void take(Found found);
-  void finish_reload(std::optional<Found> found);
+  [[nodiscard]] static Loaded read_files(const Options& options);
+  void install(Loaded loaded);
+  void finish_reload(std::optional<Loaded> loaded);
 
   const replica::Settings& settings_;
   Options options_;    // `context_` was loaded with these options

@@ -14,7 +14,7 @@ namespace redraft::net::tls {
 
 // The BIO that OpenSSL uses as its connection (openssl.org/docs/man3.0/man3/BIO_meth_new.html). It reads from the
 // codec's input and writes to its `unsent` buffer.
-struct Wire {
+struct MemoryBio {
   static Codec& of(BIO* bio) { return *static_cast<Codec*>(BIO_get_data(bio)); }
 
   static int read(BIO* bio, char* into, std::size_t size, std::size_t* got) {
@@ -58,7 +58,7 @@ constexpr std::size_t kUnsentKept = std::size_t{64} << 10;
 
 // SSL_get_error also reports stale errors from OpenSSL's queue. Peek first: clearing the queue costs as much as
 // encrypting.
-void forget_old_errors() {
+void clear_stale_errors() {
   if (ERR_peek_error() != 0) ERR_clear_error();
 }
 
@@ -91,7 +91,7 @@ void add_uris(const X509* certificate, std::vector<std::string>& into) {
 }  // namespace
 
 Codec::Codec(UniqueSsl ssl) : ssl_(std::move(ssl)) {
-  BIO* bio = BIO_new(Wire::method());
+  BIO* bio = BIO_new(MemoryBio::method());
   ensure(ssl_ != nullptr && bio != nullptr, "a connection has memory to begin with");
   BIO_set_data(bio, this);
   BIO_set_init(bio, 1);
@@ -120,13 +120,13 @@ void Codec::keep_input() {
 
 void Codec::shake_hands() {
   if (state_ != State::kShakingHands) return;
-  forget_old_errors();
+  clear_stale_errors();
   const int result = SSL_do_handshake(ssl_.get());
   if (result == 1) {
     state_ = State::kOpen;
-    SSL_clear_mode(ssl_.get(), SSL_MODE_RELEASE_BUFFERS);  // from now on `rest` releases the buffers
+    SSL_clear_mode(ssl_.get(), SSL_MODE_RELEASE_BUFFERS);  // from now on `shrink_buffers` releases the buffers
   } else {
-    take_result(result);
+    handle_error(result);
   }
 }
 
@@ -134,10 +134,10 @@ std::size_t Codec::read(std::span<char> into) {
   std::size_t total = 0;
   while (total < into.size() && state_ == State::kOpen) {
     std::size_t got = 0;
-    forget_old_errors();
+    clear_stale_errors();
     const int result = SSL_read_ex(ssl_.get(), into.data() + total, into.size() - total, &got);
     if (result != 1) {
-      take_result(result);
+      handle_error(result);
       break;
     }
     total += got;
@@ -150,7 +150,7 @@ bool Codec::has_input() const {
   return state_ == State::kOpen && (!input_.empty() || SSL_pending(ssl_.get()) > 0);
 }
 
-void Codec::take_result(int result) {
+void Codec::handle_error(int result) {
   switch (SSL_get_error(ssl_.get(), result)) {
     case SSL_ERROR_WANT_READ:
       return;
@@ -160,18 +160,18 @@ void Codec::take_result(int result) {
     default:
       break;
   }
-  const long verdict = SSL_get_verify_result(ssl_.get());
+  const long verify_result = SSL_get_verify_result(ssl_.get());
   trouble_ = last_error();
-  if (verdict != X509_V_OK) trouble_ += std::string(" (") + X509_verify_cert_error_string(verdict) + ")";
+  if (verify_result != X509_V_OK) trouble_ += std::string(" (") + X509_verify_cert_error_string(verify_result) + ")";
   state_ = State::kFailed;
 }
 
 bool Codec::write(std::string_view plain) {
   if (plain.empty()) return true;
   std::size_t written = 0;
-  forget_old_errors();
+  clear_stale_errors();
   const int result = SSL_write_ex(ssl_.get(), plain.data(), plain.size(), &written);
-  if (result != 1) take_result(result);
+  if (result != 1) handle_error(result);
   return result == 1;
 }
 
@@ -179,7 +179,7 @@ void Codec::end() {
   if (open()) static_cast<void>(SSL_shutdown(ssl_.get()));
 }
 
-void Codec::rest() {
+void Codec::shrink_buffers() {
   if (unsent_.empty()) unsent_.shrink_to_fit();
   if (input_.empty()) std::string().swap(kept_);
   SSL_free_buffers(ssl_.get());

@@ -53,7 +53,7 @@ class Codec {
   [[nodiscard]] std::string& unsent() { return unsent_; }
   void sent_all();  // use instead of clearing `unsent`; also frees a large buffer
   // Frees the buffers, about 35 KB, if the connection is idle. Call it periodically.
-  void rest();
+  void shrink_buffers();
 
   // `certified` returns the values of this field in the other end's certificate, if that was verified. Values with a
   // NUL byte are left out, because they could pass for a different name (CVE-2009-2408).
@@ -61,9 +61,9 @@ class Codec {
   [[nodiscard]] std::vector<std::string> certified(Field field) const;
 
  private:
-  friend struct Wire;
+  friend struct MemoryBio;
 
-  void take_result(int result);
+  void handle_error(int result);
 
   UniqueSsl ssl_;
   State state_ = State::kShakingHands;

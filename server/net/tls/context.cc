@@ -19,8 +19,8 @@
 namespace redraft::net::tls {
 namespace {
 
-Error refuse(std::string sentence) {
-  return {ErrorCode::kInvalid, std::move(sentence)};
+Error invalid(std::string message) {
+  return {ErrorCode::kInvalid, std::move(message)};
 }
 
 const char* or_null(const std::string& text) {
@@ -53,7 +53,7 @@ Result<std::uint64_t> unwanted_protocols(std::string_view words) {
     const auto* found =
         std::ranges::find_if(kProtocols, [&](const Protocol& one) { return same_word(one.name, word); });
     if (found == kProtocols.end()) {
-      return refuse(
+      return invalid(
           "Invalid tls-protocols specified. Use a combination of 'TLSv1', 'TLSv1.1', 'TLSv1.2' and 'TLSv1.3'.");
     }
     unwanted &= ~found->unwanted;
@@ -62,7 +62,7 @@ Result<std::uint64_t> unwanted_protocols(std::string_view words) {
 }
 
 // Supplies the key's password. Unlike OpenSSL's default callback, it never prompts on a terminal.
-int give_password(char* into, int size, int, void* password) {
+int supply_password(char* into, int size, int, void* password) {
   const auto* text = static_cast<const std::string*>(password);
   if (text->size() > static_cast<std::size_t>(size)) return -1;
   text->copy(into, text->size());
@@ -85,7 +85,7 @@ Certificate describe(X509* certificate) {
   return shown;
 }
 
-std::optional<Certificate> first_to_end(const SSL_CTX* context) {
+std::optional<Certificate> first_to_expire(const SSL_CTX* context) {
   std::optional<Certificate> first;
   const STACK_OF(X509_OBJECT)* all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
   for (int i = 0; i < sk_X509_OBJECT_num(all); ++i) {
@@ -105,45 +105,45 @@ Status read_dh_params(SSL_CTX* context, const std::string& path) {
   const bool read = file != nullptr && decoder != nullptr && OSSL_DECODER_from_bio(decoder.get(), file.get()) == 1;
   if (read && SSL_CTX_set0_tmp_dh_pkey(context, params) == 1) return Done{};  // the context now owns `params`
   EVP_PKEY_free(params);
-  return refuse("Failed to load DH params file: " + path + ": " + last_error());
+  return invalid("Failed to load DH params file: " + path + ": " + last_error());
 }
 
-struct Pair {
+struct KeyPair {
   const std::string& cert_file;
   const std::string& key_file;
   const std::string& password;
 };
 
 // Applies the settings that are common to incoming and outgoing connections.
-Status fill(SSL_CTX* context, const Options& options, const Pair& pair) {
+Status configure(SSL_CTX* context, const Options& options, const KeyPair& pair) {
   const Result<std::uint64_t> unwanted = unwanted_protocols(options.protocols);
   if (!unwanted) return unwanted.error();
   SSL_CTX_set_options(context, SSL_OP_NO_SSLv3 | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION | *unwanted);
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // saves memory when thousands of handshakes are waiting
-  SSL_CTX_set_default_passwd_cb(context, give_password);
+  SSL_CTX_set_default_passwd_cb(context, supply_password);
   SSL_CTX_set_default_passwd_cb_userdata(context, const_cast<std::string*>(&pair.password));
   if (!pair.cert_file.empty() && SSL_CTX_use_certificate_chain_file(context, pair.cert_file.c_str()) != 1) {
-    return refuse("Failed to load certificate: " + pair.cert_file + ": " + last_error());
+    return invalid("Failed to load certificate: " + pair.cert_file + ": " + last_error());
   }
   const int key_read =
       pair.key_file.empty() ? 1 : SSL_CTX_use_PrivateKey_file(context, pair.key_file.c_str(), SSL_FILETYPE_PEM);
   SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
-  if (key_read != 1) return refuse("Failed to load private key: " + pair.key_file + ": " + last_error());
+  if (key_read != 1) return invalid("Failed to load private key: " + pair.key_file + ": " + last_error());
   // OpenSSL compares a key only with a certificate of the same algorithm.
   if (!pair.key_file.empty() && SSL_CTX_check_private_key(context) != 1) {
     ERR_clear_error();
-    return refuse("Failed to load private key: " + pair.key_file + ": it does not match the certificate");
+    return invalid("Failed to load private key: " + pair.key_file + ": it does not match the certificate");
   }
   if ((!options.ca_cert_file.empty() || !options.ca_cert_dir.empty()) &&
       SSL_CTX_load_verify_locations(context, or_null(options.ca_cert_file), or_null(options.ca_cert_dir)) != 1) {
-    return refuse("Failed to configure CA certificate(s) file/directory: " + options.ca_cert_file +
-                  options.ca_cert_dir + ": " + last_error());
+    return invalid("Failed to configure CA certificate(s) file/directory: " + options.ca_cert_file +
+                   options.ca_cert_dir + ": " + last_error());
   }
   if (!options.ciphers.empty() && SSL_CTX_set_cipher_list(context, options.ciphers.c_str()) != 1) {
-    return refuse("Failed to configure ciphers: " + options.ciphers);
+    return invalid("Failed to configure ciphers: " + options.ciphers);
   }
   if (!options.ciphersuites.empty() && SSL_CTX_set_ciphersuites(context, options.ciphersuites.c_str()) != 1) {
-    return refuse("Failed to configure ciphersuites: " + options.ciphersuites);
+    return invalid("Failed to configure ciphersuites: " + options.ciphersuites);
   }
   return Done{};
 }
@@ -157,9 +157,10 @@ void set_sessions(SSL_CTX* context, const Options& options) {
   SSL_CTX_set_num_tickets(context, 0);
 }
 
-Status fill_server(SSL_CTX* context, const Options& options) {
-  if (Status filled = fill(context, options, {options.cert_file, options.key_file, options.key_file_pass}); !filled) {
-    return filled;
+Status configure_server(SSL_CTX* context, const Options& options) {
+  if (Status configured = configure(context, options, {options.cert_file, options.key_file, options.key_file_pass});
+      !configured) {
+    return configured;
   }
   set_sessions(context, options);
   if (options.prefer_server_ciphers) SSL_CTX_set_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE);
@@ -185,7 +186,7 @@ std::uint64_t next_context_id() {
   return ++last;
 }
 
-std::string judge(std::string_view name, const Certificate& certificate, std::int64_t now_s) {
+std::string validity_error(std::string_view name, const Certificate& certificate, std::int64_t now_s) {
   if (now_s > certificate.ends_s) return "the " + std::string(name) + " has expired";
   if (now_s < certificate.begins_s) return "the " + std::string(name) + " is not valid yet";
   return {};
@@ -205,25 +206,27 @@ std::string last_error() {
 Context::Context() : id_(next_context_id()) {}
 
 Result<std::unique_ptr<const Context>> Context::read(const Options& options) {
-  if (options.cert_file.empty()) return refuse("No tls-cert-file configured!");
-  if (options.key_file.empty()) return refuse("No tls-key-file configured!");
+  if (options.cert_file.empty()) return invalid("No tls-cert-file configured!");
+  if (options.key_file.empty()) return invalid("No tls-key-file configured!");
   if (options.needs_ca && options.ca_cert_file.empty() && options.ca_cert_dir.empty()) {
-    return refuse(
+    return invalid(
         "Either tls-ca-cert-file or tls-ca-cert-dir must be specified when tls-cluster, tls-replication or "
         "tls-auth-clients are enabled!");
   }
   ERR_clear_error();
   std::unique_ptr<Context> context(new Context);
   context->server_.reset(SSL_CTX_new(TLS_method()));
-  if (context->server_ == nullptr) return refuse("No TLS context: " + last_error());
-  if (const Status filled = fill_server(context->server_.get(), options); !filled) return filled.error();
+  if (context->server_ == nullptr) return invalid("No TLS context: " + last_error());
+  if (const Status configured = configure_server(context->server_.get(), options); !configured)
+    return configured.error();
   context->server_certificate_ = describe(SSL_CTX_get0_certificate(context->server_.get()));
-  context->ca_certificate_ = first_to_end(context->server_.get());
+  context->ca_certificate_ = first_to_expire(context->server_.get());
   if (!options.client_cert_file.empty() && !options.client_key_file.empty()) {
     context->client_.reset(SSL_CTX_new(TLS_method()));
-    if (context->client_ == nullptr) return refuse("No TLS context: " + last_error());
-    const Pair pair{options.client_cert_file, options.client_key_file, options.client_key_file_pass};
-    if (const Status filled = fill(context->client_.get(), options, pair); !filled) return filled.error();
+    if (context->client_ == nullptr) return invalid("No TLS context: " + last_error());
+    const KeyPair pair{options.client_cert_file, options.client_key_file, options.client_key_file_pass};
+    if (const Status configured = configure(context->client_.get(), options, pair); !configured)
+      return configured.error();
     context->client_certificate_ = describe(SSL_CTX_get0_certificate(context->client_.get()));
   }
   return std::unique_ptr<const Context>(std::move(context));
@@ -234,9 +237,9 @@ Result<std::unique_ptr<const Context>> Context::read_for_client(const Options& o
   std::unique_ptr<Context> context(new Context);
   context->client_.reset(SSL_CTX_new(TLS_method()));
   SSL_CTX* client = context->client_.get();
-  if (client == nullptr) return refuse("No TLS context: " + last_error());
-  const Status filled = fill(client, options, {options.cert_file, options.key_file, options.key_file_pass});
-  if (!filled) return filled.error();
+  if (client == nullptr) return invalid("No TLS context: " + last_error());
+  const Status configured = configure(client, options, {options.cert_file, options.key_file, options.key_file_pass});
+  if (!configured) return configured.error();
   if (options.ca_cert_file.empty() && options.ca_cert_dir.empty()) {
     SSL_CTX_set_default_verify_paths(client);
     context->checks_host_name_ = true;
@@ -270,11 +273,11 @@ UniqueSsl Context::connect(const std::string& host) const {
 }
 
 std::string Context::expired(std::int64_t now_s) const {
-  std::string objection = judge("certificate of tls-cert-file", server_certificate_, now_s);
-  if (objection.empty() && client_certificate_) {
-    objection = judge("certificate of tls-client-cert-file", *client_certificate_, now_s);
+  std::string error = validity_error("certificate of tls-cert-file", server_certificate_, now_s);
+  if (error.empty() && client_certificate_) {
+    error = validity_error("certificate of tls-client-cert-file", *client_certificate_, now_s);
   }
-  return objection;
+  return error;
 }
 
 }  // namespace redraft::net::tls

@@ -25,21 +25,21 @@ namespace redraft::net::io {
 // its payload, back to back in a reused buffer, so no message needs an allocation. `Record` is plain data whose `size`
 // is the length of its payload.
 template <class Record>
-class Mail {
+class Queue {
  public:
   static_assert(std::is_trivially_copyable_v<Record>);
 
   [[nodiscard]] bool empty() const { return bytes_->empty(); }
-  [[nodiscard]] std::size_t size() const { return bytes_->size() + text_bytes_; }
+  [[nodiscard]] std::size_t size() const { return bytes_->size() + string_bytes_; }
 
   // Returns the space in which the next record's payload may be written before `add`. Valid until the queue is next
   // modified.
   [[nodiscard]] std::span<char> space(std::size_t size) {
-    make_room(sizeof(Record) + size);
+    reserve(sizeof(Record) + size);
     return bytes_->space().subspan(sizeof(Record), size);
   }
   void add(const Record& record) {
-    make_room(sizeof(Record) + record.size);
+    reserve(sizeof(Record) + record.size);
     std::memcpy(bytes_->space().data(), &record, sizeof(Record));
     ensure(bytes_->received(sizeof(Record) + record.size), "there is room for a record");
   }
@@ -47,10 +47,10 @@ class Mail {
     bytes.copy(space(record.size).data(), record.size);
     add(record);
   }
-  // Adds a long string, which is kept outside the buffer. A record tells the receiver when to call `take_text`.
-  void add_text(std::string text) {
-    text_bytes_ += text.size();
-    texts_.push_back(std::move(text));
+  // Adds a long string, which is kept outside the buffer. A record tells the receiver when to call `take_string`.
+  void add_string(std::string text) {
+    string_bytes_ += text.size();
+    strings_.push_back(std::move(text));
   }
 
   // Removes the first record and returns its payload, which is valid until the queue is next modified.
@@ -69,61 +69,61 @@ class Mail {
     }
     return count;
   }
-  [[nodiscard]] std::string take_text() {
-    std::string text = std::move(texts_[next_text_++]);
-    text_bytes_ -= text.size();
+  [[nodiscard]] std::string take_string() {
+    std::string text = std::move(strings_[next_string_++]);
+    string_bytes_ -= text.size();
     return text;
   }
 
   // Moves the content of `other` to the end of this queue, leaving `other` empty.
-  void append(Mail& other) {
+  void append(Queue& other) {
     if (empty()) return std::swap(*this, other);
     const std::string_view more = other.bytes_->unparsed();
-    make_room(more.size());
+    reserve(more.size());
     more.copy(bytes_->space().data(), more.size());
     ensure(bytes_->received(more.size()), "there is room for more records");
-    for (std::string& text : other.texts_) add_text(std::move(text));
+    for (std::string& text : other.strings_) add_string(std::move(text));
     other.clear();
   }
   // Empties the queue for the next event loop iteration. The memory is kept unless it is large.
   void clear() {
     bytes_->consume(bytes_->size());
-    if (bytes_->capacity() > kKept) bytes_->reset();
-    texts_.clear();
-    next_text_ = text_bytes_ = 0;
+    if (bytes_->capacity() > kCapacityKept) bytes_->reset();
+    strings_.clear();
+    next_string_ = string_bytes_ = 0;
   }
 
  private:
-  static constexpr std::size_t kKept = std::size_t{4} << 20;
+  static constexpr std::size_t kCapacityKept = std::size_t{4} << 20;
 
-  void make_room(std::size_t size) {
+  void reserve(std::size_t size) {
     if (bytes_->space().size() < size) bytes_->reserve(std::max(size, bytes_->size()));
   }
 
   std::unique_ptr<replica::Input> bytes_ = std::make_unique<replica::Input>();
-  std::vector<std::string> texts_;
-  std::size_t next_text_ = 0;
-  std::size_t text_bytes_ = 0;
+  std::vector<std::string> strings_;
+  std::size_t next_string_ = 0;
+  std::size_t string_bytes_ = 0;
 };
 
 // Passes messages from one other thread to an event loop. The messages of one iteration are handed over under one short
 // lock, and the loop is woken only if it is sleeping.
 template <class Record>
-class Mailbox {
+class Channel {
  public:
   // `woken` runs on the loop's thread.
-  Mailbox(uv_loop_t* loop, std::function<void()> woken) : bell_(loop, std::move(woken)) {}
+  Channel(uv_loop_t* loop, std::function<void()> woken) : bell_(loop, std::move(woken)) {}
 
   // ---- Called on the loop's thread
 
   // Replaces `into` with the waiting messages. Returns false, leaving `into` empty, if there are none.
-  bool take(Mail<Record>& into) {
+  bool take(Queue<Record>& into) {
     into.clear();
     {
       const std::lock_guard lock(mutex_);
       asleep_ = false;
-      if (mail_.empty()) return false;
-      std::swap(mail_, into);
+      if (waiting_.empty()) return false;
+      std::swap(waiting_, into);
     }
     taken_.notify_one();
     return true;
@@ -131,29 +131,29 @@ class Mailbox {
   // Returns true if no messages are waiting. The next message then wakes the loop.
   [[nodiscard]] bool fall_asleep() {
     const std::lock_guard lock(mutex_);
-    asleep_ = mail_.empty() && !closed_;
+    asleep_ = waiting_.empty() && !closed_;
     return asleep_;
   }
 
   // ---- Called on the sending thread
 
   // Posts `mail` and leaves it empty, with memory for the next iteration. Returns the number of bytes now waiting.
-  std::size_t post(Mail<Record>& mail) {
+  std::size_t post(Queue<Record>& messages) {
     bool wake = false;
     std::size_t size = 0;
     {
       const std::lock_guard lock(mutex_);
-      mail_.append(mail);
-      size = mail_.size();
+      waiting_.append(messages);
+      size = waiting_.size();
       wake = std::exchange(asleep_, false);
     }
     if (wake) bell_.ring();
     return size;
   }
   // Blocks until at most `bytes_max` bytes are waiting, or the mailbox is closed.
-  void wait_for_room(std::size_t bytes_max) {
+  void wait_until_drained(std::size_t bytes_max) {
     std::unique_lock lock(mutex_);
-    taken_.wait(lock, [&] { return closed_ || mail_.size() <= bytes_max; });
+    taken_.wait(lock, [&] { return closed_ || waiting_.size() <= bytes_max; });
   }
 
   // ---- Called on either thread
@@ -177,7 +177,7 @@ class Mailbox {
 
   std::mutex mutex_;  // guards the members below
   std::condition_variable taken_;
-  Mail<Record> mail_;
+  Queue<Record> waiting_;
   bool asleep_ = false;
   bool closed_ = false;
 };
