@@ -57,7 +57,7 @@ class PosixFile final : public File {
         if (errno == EINVAL && std::exchange(directly, false)) continue;
         return error("write", errno);
       }
-      if (written == 0) return Error{ErrorCode::kIo, "write " + path_ + ": nothing was written"};
+      if (written == 0) return Error{ErrorCode::kIo, "write " + path_ + ": the system call wrote 0 bytes"};
       offset += static_cast<std::uint64_t>(written);
       auto left = static_cast<std::size_t>(written);
       while (first < rest.size() && left >= rest[first].iov_len) left -= rest[first++].iov_len;

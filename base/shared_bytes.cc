@@ -11,7 +11,7 @@ namespace redraft {
 
 SharedBytes::Block* SharedBytes::allocate(std::size_t capacity) {
   void* memory = std::malloc(sizeof(Block) + capacity);
-  ensure(memory != nullptr, "memory for a shared buffer is there");
+  ensure(memory != nullptr, "a shared buffer can be allocated");
   return new (memory) Block{.references = 1, .capacity = capacity};
 }
 

@@ -54,20 +54,20 @@ constexpr const char* kUsage =
     "       redraft-server -                (read the configuration from standard input)\n"
     "       redraft-server -v | --version\n"
     "       redraft-server -h | --help\n"
-    "       redraft-server --import FILE HOST:PORT   (load what a Redis has saved into a running cluster)\n"
-    "       redraft-server --export HOST:PORT dump.rdb   (a running node's data as a file for Redis)\n"
-    "       redraft-server --backup HOST:PORT FILE   (a running node's data, to be restored)\n"
-    "       redraft-server --restore FILE|ARCHIVE|- --dir DIR   (a new cluster's first node)\n"
+    "       redraft-server --import FILE HOST:PORT   (load Redis data into a running cluster)\n"
+    "       redraft-server --export HOST:PORT dump.rdb   (write a running node's data as an RDB file)\n"
+    "       redraft-server --backup HOST:PORT FILE   (back up a running node)\n"
+    "       redraft-server --restore FILE|ARCHIVE|- --dir DIR   (create a new cluster's first node)\n"
     "       redraft-server --check DIR|FILE (verify a stopped node's directory, a backup or an archive)\n"
-    "       redraft-server --dump-log DIR|ARCHIVE\n"
-    "       redraft-server --recover DIR... (when a majority is lost for good)\n"
+    "       redraft-server --dump-log DIR|ARCHIVE   (print the Raft log)\n"
+    "       redraft-server --recover DIR... (after quorum is permanently lost)\n"
     "\n"
-    "Directives are redis.conf's. One node alone:\n"
+    "Directives are written as in redis.conf. A single node:\n"
     "       redraft-server --port 6379 --dir /var/lib/redraft\n"
-    "One of three, each started with its own id, port and directory and the same list:\n"
+    "One of three nodes, each with its own id, port and directory, and the same member list:\n"
     "       redraft-server --port 7001 --dir node-1 --node-id 1 \\\n"
     "         --initial-cluster 1=127.0.0.1:7001@17001,2=127.0.0.1:7002@17002,3=127.0.0.1:7003@17003\n"
-    "One more for a cluster that runs, by the address of any of its nodes:\n"
+    "A node that joins a running cluster, through the address of any member:\n"
     "       redraft-server --port 7004 --dir node-4 --join 127.0.0.1:7001\n";
 
 int refuse(const Error& error, ExitStatus status) {
@@ -77,29 +77,31 @@ int refuse(const Error& error, ExitStatus status) {
 
 static_assert(static_cast<int>(ExitStatus::kRebuild) == redraft::replica::kRebuildStatus);
 
-// A Redis's data may lie where this node begins; nothing of it is read by itself, and nothing is written into it.
+void warn_not_loaded(const std::string& path) {
+  say::warning(
+      "{0} holds Redis data, which redraft does not load at startup. To import it once this node is running: "
+      "redraft-server --import {0} HOST:PORT",
+      path);
+}
+
+// The data directory may contain files from Redis. The node neither loads nor updates them.
 void tell_of_foreign_data(redraft::FileSystem& files, const redraft::replica::Settings& settings, bool is_new) {
   const std::string& directory = settings.values().dir;
   const std::string dump = directory + "/" + *settings.find("dbfilename");
-  if (is_new) say::notice("The directory {} is new: this node begins without data", directory);
+  if (is_new) say::notice("The data directory {} is new: this node starts without data", directory);
   if (files.exists(dump)) {
     if (is_new) {
-      say::warning(
-          "{} is a Redis's data. To bring them in, when this node serves: redraft-server --import {} HOST:PORT", dump,
-          dump);
+      warn_not_loaded(dump);
     } else {
       if (!settings.values().save_points.empty()) return;
-      say::warning("{} is not written by this node, so it is no backup of it: SAVE and BGSAVE write to {}/snapshot",
+      say::warning("{} is not updated by this node, so do not use it as a backup: SAVE and BGSAVE write to {}/snapshot",
                    dump, directory);
     }
   }
   if (!is_new) return;
   const std::array<std::string, 2> logs{*settings.find("appenddirname"), *settings.find("appendfilename")};
   for (const std::string& name : logs) {
-    if (!files.exists(directory + "/" + name)) continue;
-    say::warning(
-        "{}/{} is a Redis's data. To bring them in, when this node serves: redraft-server --import {}/{} HOST:PORT",
-        directory, name, directory, name);
+    if (const std::string path = directory + "/" + name; files.exists(path)) warn_not_loaded(path);
   }
 }
 
@@ -199,7 +201,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
     }
   }
   redraft::net::free_memory_in_background();
-  say::notice("redraft {} (speaks Redis {}), pid {}, is starting", redraft::replica::kRedraftVersion,
+  say::notice("redraft {} (compatible with Redis {}), pid {}, is starting", redraft::replica::kRedraftVersion,
               redraft::replica::kRedisVersion, getpid());
   for (const std::string& warning : warnings) say::warning("{}", warning);
   auto pid_file = std::make_unique<redraft::net::PidFile>(settings.values().pid_file);
@@ -297,7 +299,7 @@ int main(int argc, char** argv) {
   if (status == static_cast<int>(ExitStatus::kRebuild) && can_start_again) {
     // Whoever watches this process sees it go on; everything in it begins anew.
     execv("/proc/self/exe", argv);
-    std::perror("redraft-server cannot start itself again");
+    std::perror("redraft-server cannot restart itself to rebuild its data");
   }
   return status;
 }

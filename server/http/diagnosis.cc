@@ -1,5 +1,7 @@
 #include "server/http/diagnosis.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -41,14 +43,14 @@ std::string name_of(const Member& member) {
 
 std::string advice_for_halt(std::string_view waits_for) {
   if (waits_for == "snapshot")
-    return "Nothing to do: it fetches the snapshot of a member that has applied the command.";
+    return "No action is needed: the node fetches the snapshot of a member that has applied the command.";
   if (waits_for == "members") return "Start the nodes that are down. The command is skipped once all have reported.";
   if (waits_for == "upgrade") return "Upgrade all members, and unset feature-level-max.";
   if (waits_for == "operator") {
     return "The command may have been acknowledged. Remove the cause and restart the nodes, or run CLUSTER POISON "
            "SHOW.";
   }
-  return "Nothing to do while a majority is up: the next leader decides whether the command is skipped.";
+  return "No action is needed while a quorum is up: the next leader decides whether the command is skipped.";
 }
 
 class Diagnosis {
@@ -96,23 +98,24 @@ class Diagnosis {
       return add(Severity::kSevere, "This node is busy: " + history_.last_error(),
                  "If a script runs for too long, SCRIPT KILL ends it.");
     }
-    add(Severity::kSevere,
-        "This node has not answered for " + std::to_string(time_since_reply_.count() / 1000) + " seconds.",
-        "A long command may be running, or its disk hangs. Look at its log; the figures below are old.");
+    add(Severity::kSevere, fmt::format("This node has not answered for {} seconds.", time_since_reply_.count() / 1000),
+        "A long command may be running, or the disk may be stalled. Check the server log. The figures below are "
+        "stale.");
   }
 
   void check_lifecycle() {
     if (info_.text("loading") == "1") {
-      add(Severity::kNote, "This node is loading its data: " + std::string(info_.text("loading_loaded_perc")) + " %.",
-          "Nothing to do. It serves clients when it is done.");
+      add(Severity::kNote, fmt::format("This node is loading its data: {} %.", info_.text("loading_loaded_perc")),
+          "No action is needed. The node serves clients when it has finished loading.");
     }
     const std::string_view role = info_.text("raft_role");
     if (role == "removed") {
-      add(Severity::kSevere, "This node was removed from its cluster and serves nobody.",
-          "Stop it. To bring it back, empty its directory and start it with join.");
+      add(Severity::kSevere, "This node was removed from its cluster and serves no clients.",
+          "Stop the node. To add it again, empty its data directory and start it with --join.");
     }
     if (role == "joining") {
-      add(Severity::kNote, "This node is joining a cluster.", "Nothing to do, if the address in its join is right.");
+      add(Severity::kNote, "This node is joining a cluster.",
+          "If this takes long, check the address given with --join.");
     }
     if (info_.number("raft_stopping") != 0) {
       add(Severity::kSevere, "This node is shutting down.", "Send its clients to another node.");
@@ -126,27 +129,28 @@ class Diagnosis {
   void check_leadership() {
     if (spare_ < 0) {
       add(Severity::kSevere,
-          "There is no leader: " + std::to_string(up_) + " of " + std::to_string(voters_) + " nodes are reached, and " +
-              std::to_string(up_ - spare_) + " are needed.",
-          "Nothing is lost, but nothing can be read or written. Start the nodes that are down. If their disks are gone "
-          "for good, see redraft-server --recover.");
+          fmt::format("There is no leader: quorum is lost. {} of {} voters are reachable, and {} are needed.", up_,
+                      voters_, up_ - spare_),
+          "No data is lost, but reads and writes fail. Start the nodes that are down. If their disks are permanently "
+          "lost, see redraft-server --recover.");
     } else if (info_.number("raft_leader_id") == 0 && !members_.empty()) {
-      add(Severity::kSevere, "There is no leader: an election is under way.",
-          "It takes a second or two. If this stays, look at the nodes' logs.");
+      add(Severity::kSevere, "There is no leader: an election is in progress.",
+          "An election takes a second or two. If it takes longer, check the server logs.");
     }
   }
 
   void check_poison() {
     if (info_.number("raft_halted") != 0) {
       add(Severity::kSevere,
-          "This node is halted and serves no data: the command '" + std::string(info_.text("raft_halted_command")) +
-              "' at log index " + std::string(info_.text("raft_halted_index")) + " crashes it.",
+          fmt::format("This node is halted and serves no data: the command '{}' at log index {} crashes it.",
+                      info_.text("raft_halted_command"), info_.text("raft_halted_index")),
           advice_for_halt(info_.text("raft_halted_waits_for")));
     }
     if (info_.number("raft_refused_commands") > 0) {
       add(Severity::kWarning,
-          "The cluster has skipped a command that crashes nodes, at log index " +
-              std::string(info_.text("raft_last_skipped_index")) + ", and refuses the same command for an hour.",
+          fmt::format("The cluster has skipped a command that crashes nodes, at log index {}, and refuses the same "
+                      "command for an hour.",
+                      info_.text("raft_last_skipped_index")),
           "Please report the bug, with the server log and the skipped-*.resp file in the data directory.");
     }
   }
@@ -155,36 +159,37 @@ class Diagnosis {
     if (spare_ < 0) return;  // the lost quorum is already reported
     for (const Member& member : members_) {
       if (!member.up) {
-        add(member.votes ? Severity::kWarning : Severity::kNote, name_of(member) + " is down or cut off.",
-            "Start it; it catches up by itself. " +
-                (spare_ == 0 ? std::string("Until then, clients are not served if another node fails.")
-                             : "Until then, " + count_text(static_cast<double>(spare_), "more node", "more nodes") +
-                                   " may fail."));
+        add(member.votes ? Severity::kWarning : Severity::kNote, name_of(member) + " is down or unreachable.",
+            spare_ == 0
+                ? "Start the node; it catches up automatically. Until then, quorum is lost if another node fails."
+                : fmt::format("Start the node; it catches up automatically. Until then, the cluster tolerates {}.",
+                              count_text(static_cast<double>(spare_), "more failure", "more failures")));
       } else if (member.receives_snapshot) {
-        add(Severity::kNote, name_of(member) + " is being sent a snapshot of all data.",
-            "Nothing to do. It was away for longer than the log reaches back.");
+        add(Severity::kNote, name_of(member) + " is receiving a snapshot.",
+            "No action is needed. The Raft log no longer has the entries that the node lacks.");
       } else if (!member.self && member.applied_index < history_.settled_index()) {
         add(Severity::kNote,
-            name_of(member) + " is catching up: " +
-                count_text(info_.number("raft_commit_index") - member.applied_index, "log entry", "log entries") +
-                " to go.",
-            "Nothing to do, unless this stays: then its disk or its network is slower than the others'.");
+            fmt::format(
+                "{} is catching up: {} to go.", name_of(member),
+                count_text(info_.number("raft_commit_index") - member.applied_index, "log entry", "log entries")),
+            "If the lag persists, check whether that node's disk or network is slower than those of the others.");
       } else if (!member.votes) {
-        add(Severity::kNote, name_of(member) + " has no vote.",
-            "Nothing to do, if it is new: it gets one when it has caught up.");
+        add(Severity::kNote, name_of(member) + " is a learner and does not vote.",
+            "No action is needed for a new node: it becomes a voter when it has caught up.");
       }
     }
   }
 
   void check_audit() {
     if (info_.text("raft_audit_state") == "disputed") {
-      add(Severity::kSevere, "The nodes' copies of the data differ, and no majority agrees: writes are refused.",
-          "Start the nodes that are down, so that a majority can decide.");
+      add(Severity::kSevere, "The nodes' data have diverged, and no quorum agrees on one copy: writes are refused.",
+          "Start the nodes that are down, so that a quorum can decide which copy is correct.");
     }
     if (info_.number("raft_audit_differences") > 0) {
       add(Severity::kWarning,
-          "Node " + std::string(info_.text("raft_audit_last_differed_node")) +
-              " had another copy of the data than the majority, and has fetched theirs.",
+          fmt::format(
+              "The consistency check found that node {} had diverged. The node has replaced its data with a peer's.",
+              info_.text("raft_audit_last_differed_node")),
           "Look for memory errors in that machine's kernel log.");
     }
   }
@@ -194,14 +199,13 @@ class Diagnosis {
     const double machine = info_.number("total_system_memory");
     if (limit > 0 && info_.number("used_memory_dataset") > kFullMemory * limit) {
       const bool evicts = info_.text("maxmemory_policy") != "noeviction";
-      add(evicts ? Severity::kNote : Severity::kWarning, "The data take more than nine tenths of maxmemory.",
-          evicts ? "Nothing to do: keys are evicted by " + std::string(info_.text("maxmemory_policy")) + "."
-                 : "Writes are refused when it is full. Raise maxmemory, delete something, or choose a "
-                   "maxmemory-policy.");
+      add(evicts ? Severity::kNote : Severity::kWarning, "The data use more than 90 % of maxmemory.",
+          evicts ? fmt::format("No action is needed: keys are evicted by {}.", info_.text("maxmemory_policy"))
+                 : "Writes are refused at the limit. Raise maxmemory, delete keys, or choose a maxmemory-policy.");
     }
     if (machine > 0 && info_.number("used_memory_rss") > kFullMemory * machine) {
-      add(Severity::kWarning, "This node takes more than nine tenths of its machine's memory.",
-          "The kernel ends it when there is no more. Set maxmemory, or move to a larger machine.");
+      add(Severity::kWarning, "This node uses more than 90 % of its machine's memory.",
+          "The kernel kills the process when memory runs out. Set maxmemory, or move to a larger machine.");
     }
   }
 
@@ -209,14 +213,16 @@ class Diagnosis {
     for (const Member& member : members_) {
       if (!member.up || member.disk_bytes == 0) continue;
       if (member.disk_free_bytes > std::max(kLowDiskSpace_bytes, member.disk_bytes / 2)) continue;
-      add(Severity::kWarning, name_of(member) + " has only " + size_text(member.disk_free_bytes) + " of disk left.",
-          "Make room beside its directory, which takes " + size_text(member.disk_bytes) +
-              " and needs more while a snapshot is written. On a full disk writes are refused.");
+      add(Severity::kWarning,
+          fmt::format("{} has only {} of free disk space.", name_of(member), size_text(member.disk_free_bytes)),
+          fmt::format("Free some space on that volume. The data directory uses {}, and needs more while a snapshot is "
+                      "written. A node with a full disk refuses writes.",
+                      size_text(member.disk_bytes)));
     }
     if (history_.sync_s() > kSlowSync_s) {
       add(Severity::kWarning,
-          "This node's disk takes " + std::to_string(static_cast<int>(history_.sync_s() * 1000)) + " ms for a sync.",
-          "Every write waits for the disks of a majority. Look for what else uses this one.");
+          fmt::format("This node's disk takes {} ms per fsync.", static_cast<int>(history_.sync_s() * 1000)),
+          "Every write waits for an fsync on a quorum of nodes. Check what else uses this disk.");
     }
   }
 
@@ -224,7 +230,7 @@ class Diagnosis {
     const std::string_view refused = info_.text("raft_writes_refused");
     if (refused == "disk-full") {
       add(Severity::kSevere, "This node's disk is full: it refuses writes.",
-          "Free some space. The node continues by itself.");
+          "Free some space. The node then accepts writes again automatically.");
     } else if (refused == "no-commits") {
       add(Severity::kSevere, "Writes are refused: no quorum of nodes writes the Raft log to disk.",
           "Look for full or stalled disks on the other nodes.");
@@ -260,7 +266,7 @@ class Diagnosis {
           "Raise maxclients, or look in CLIENT LIST for idle connections.");
     }
     if (const std::string_view error = info_.text("proxy_error"); !error.empty()) {
-      add(Severity::kSevere, "The proxy port " + std::string(error) + ".",
+      add(Severity::kSevere, fmt::format("The proxy port {}.", error),
           "It cannot serve new clients. Check maxclients, the network path to the leader's client port, and that the "
           "nodes accept each other's certificates.");
     }
@@ -274,12 +280,12 @@ class Diagnosis {
       if (error.empty()) continue;
       const bool clients_see_it = std::string_view(kind) == "server" && info_.number("tls_accepts_clients") != 0;
       add(clients_see_it ? Severity::kSevere : Severity::kWarning,
-          std::string("A certificate in ") + directive + " " + std::string(error) + ".",
-          "New TLS connections that rely on it fail. Install a valid one, or correct the clock.");
+          fmt::format("A certificate in {} {}.", directive, error),
+          "New TLS connections that rely on the certificate fail. Install a valid one, or correct the clock.");
     }
     if (const std::string_view error = info_.text("tls_reload_error"); !error.empty()) {
-      add(Severity::kWarning, "The certificate files have changed and are not in force: " + std::string(error) + ".",
-          "The node uses the old ones, and tries again every tls-auto-reload-interval.");
+      add(Severity::kWarning, fmt::format("The changed certificate files could not be loaded: {}.", error),
+          "The node keeps the old certificates, and tries again every tls-auto-reload-interval.");
     }
   }
 
@@ -288,7 +294,7 @@ class Diagnosis {
     const std::string error = history_.read_error().value_or("");
     const bool starts = info_.text("loading") == "1" || info_.text("raft_role") == "joining";
     if (error.empty() || starts || std::ranges::count(found_, Severity::kSevere, &Problem::severity) > 0) return;
-    add(Severity::kSevere, "This node cannot serve reads: " + error + ".",
+    add(Severity::kSevere, fmt::format("This node cannot serve reads: {}.", error),
         "It may be catching up, or its link to the leader may be slow. If this lasts, look at the server log.");
   }
 
@@ -298,15 +304,15 @@ class Diagnosis {
       add(Severity::kWarning, "The archive is failing: " + std::string(info_.text("archive_trouble")),
           "Check that archive-dir is mounted, writable and has free space. The node then repairs the archive itself.");
     } else if (lag_s > kArchiveLate_s + 2 * info_.number("archive_interval_seconds")) {
-      add(Severity::kWarning, "The archive is " + count_text(lag_s / 60, "minute", "minutes") + " behind.",
-          "Its volume is slower than the writes, or this node does not reach a leader.");
+      add(Severity::kWarning, fmt::format("The archive is {} behind.", count_text(lag_s / 60, "minute", "minutes")),
+          "The archive's volume is too slow for the write rate, or this node cannot reach the leader.");
     }
     if (const double lost = info_.number("archive_lost_files"); lost > 0) {
       add(Severity::kWarning, count_text(lost, "file", "files") + " of the archive became missing or corrupt.",
           "Check the archive's volume. redraft-server --check lists the ranges that can still be restored.");
     }
     if (const double gaps = info_.number("archive_gaps"); gaps > 0) {
-      add(Severity::kNote, "The archive has " + count_text(gaps, "gap", "gaps") + " in its history.",
+      add(Severity::kNote, fmt::format("The archive has {} in its history.", count_text(gaps, "gap", "gaps")),
           "Another node's archive may cover those times.");
     }
   }

@@ -1,5 +1,7 @@
 #include "server/http/health.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -23,13 +25,13 @@ Check check_writes(const Info& info) {
   if (refused == "maxmemory") {
     check.warning = "maxmemory is reached";
   } else if (!refused.empty() && refused != "no") {
-    check.error = "writes are refused (" + std::string(refused) + ")";
+    check.error = fmt::format("writes are refused ({})", refused);
   } else if (info.text("cluster_enabled") == "0" && info.text("role") == "slave") {
-    check.error = "this node does not lead, and clients are not redirected";
+    check.error = "this node is not the leader, and with cluster-enabled no it does not redirect writes";
   } else if (info.text("paused_actions") == "write") {
     check.warning = "writes are paused";
   } else if (info.text("role") == "master" && !info.text("master_host").empty()) {
-    check.warning = "the cluster is a read-only replica of a Redis";
+    check.warning = "the cluster is a read-only replica of a Redis server";
   }
   return check;
 }
@@ -38,8 +40,8 @@ Check check_writes(const Info& info) {
 
 std::vector<Check> liveness(std::chrono::milliseconds time_since_reply) {
   const bool stalled = time_since_reply >= kStallLimit;
-  return {
-      {"loop", stalled ? "nothing was answered for " + std::to_string(time_since_reply.count() / 1000) + " s" : ""}};
+  return {{"loop",
+           stalled ? fmt::format("the event loop has not responded for {} s", time_since_reply.count() / 1000) : ""}};
 }
 
 std::vector<Check> readiness(const Info& info, std::string read_error) {
@@ -47,14 +49,14 @@ std::vector<Check> readiness(const Info& info, std::string read_error) {
   const std::string certificate(certificate_error(info, "server"));
   const std::string proxy_error(info.text("proxy_error"));
   return {
-      {"loaded", info.empty() || info.text("loading") == "1" ? "the data are being loaded" : ""},
+      {"loaded", info.empty() || info.text("loading") == "1" ? "this node is loading its data" : ""},
       {"leader", info.number("raft_leader_id") == 0 ? "no leader is known" : ""},
       {"read", std::move(read_error)},
       unlisted("member", removed || info.text("raft_role") == "joining",
                removed ? "this node was removed from its cluster" : "this node has not joined a cluster yet"),
       unlisted("running", info.number("raft_stopping") != 0, "this node is shutting down"),
       unlisted("apply", info.number("raft_halted") != 0,
-               "halted before log index " + std::string(info.text("raft_halted_index")) + ", which crashes this node"),
+               fmt::format("halted before log index {}, which crashes this node", info.text("raft_halted_index"))),
       check_writes(info),
       unlisted("disk", info.number("raft_disk_stalled") != 0, "a sync of the Raft log is overdue"),
       unlisted("clients", reached_maxclients(info), "maxclients is reached"),
@@ -75,7 +77,7 @@ std::vector<Words> readiness_read() {
 }
 
 std::string read_error_of(const redisReply* reply) {
-  if (reply == nullptr) return "no answer in time";
+  if (reply == nullptr) return "the read timed out";
   return is_error(reply) ? plain_text(text_of(reply)) : std::string();
 }
 

@@ -20,7 +20,7 @@ void add_certificate_metrics(const Info& info, Exposition& page) {
     page.sample({{"certificate", kind}},
                 exists ? info.number(prefix + "expires_in_seconds") : std::numeric_limits<double>::infinity());
   }
-  page.family("redraft_tls_reload_failed", "gauge", "Whether changed certificate files could not be put in force.");
+  page.family("redraft_tls_reload_failed", "gauge", "Whether changed certificate files could not be loaded.");
   page.sample(info.text("tls_reload_error").empty() ? 0 : 1);
 }
 
@@ -37,7 +37,7 @@ void add_health_metrics(const Info& info, const std::string& read_error, Exposit
   for (const std::string_view reason : {"disk-full", "no-commits", "diverged", "min-replicas", "maxmemory"}) {
     page.sample({{"reason", reason}}, info.text("raft_writes_refused") == reason ? 1 : 0);
   }
-  page.family("redraft_clients_paused", "gauge", "Whether CLIENT PAUSE holds writes, or all commands.");
+  page.family("redraft_clients_paused", "gauge", "Whether CLIENT PAUSE has paused writes or all commands.");
   page.sample(info.text("paused_actions") == "none" ? 0 : 1);
   page.family("redraft_repairing", "gauge", "Whether this node is non-voting until its peers have repaired its data.");
   page.sample(info.number("raft_repairing"));

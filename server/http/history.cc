@@ -24,7 +24,7 @@ std::vector<Words> status_commands() {
 }
 
 void History::add(std::vector<Reply> replies, Clock::time_point now) {
-  ensure(replies.empty() || replies.size() == 2, "the node answers all status questions or none");
+  ensure(replies.empty() || replies.size() == 2, "the node answers all status commands or none");
   if (!replies.empty()) {
     replied_at_ = now;
     last_error_ = is_error(replies[0].get()) ? text_of(replies[0].get()) : std::string_view();

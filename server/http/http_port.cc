@@ -1,5 +1,6 @@
 #include "server/http/http_port.h"
 
+#include <fmt/core.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -167,7 +168,9 @@ void HttpPort::Thread::route(const Request& request) {
   } else if (is_check(request.path, "/readyz")) {
     answer_readiness(request);
   } else {
-    server_.answer(request.number, {.status = 404, .body = "here are /, /metrics, /livez, /readyz and /status.json\n"});
+    server_.answer(
+        request.number,
+        {.status = 404, .body = "not found; this port serves /, /metrics, /livez, /readyz and /status.json\n"});
   }
 }
 
@@ -200,12 +203,15 @@ Result<std::unique_ptr<HttpPort>> HttpPort::open(const std::vector<BindAddress>&
     if (socket.valid()) {
       sockets.push_back(std::move(socket));
     } else if (!address.optional || !is_missing(errno)) {
-      return Error{ErrorCode::kInUse, "Failed opening the HTTP port at " + address.text + ": " + std::strerror(errno)};
+      return Error{ErrorCode::kInUse,
+                   fmt::format("Failed opening the HTTP port at {}: {}", address.text, std::strerror(errno))};
     }
   }
-  if (sockets.empty()) return Error{ErrorCode::kInvalid, "The HTTP port has no address: see http-bind"};
+  if (sockets.empty())
+    return Error{ErrorCode::kInvalid, "Cannot open the HTTP port: this machine has none of the addresses in http-bind"};
   auto thread = std::make_unique<Thread>(std::move(sockets), node_socket, show_arguments);
-  if (!thread->start()) return Error{ErrorCode::kIo, "The HTTP port's thread could not start"};
+  if (!thread->start())
+    return Error{ErrorCode::kIo, "Cannot start the HTTP server: check the limits on threads and open files"};
   return std::unique_ptr<HttpPort>(new HttpPort(std::move(thread)));
 }
 

@@ -21,7 +21,7 @@ std::vector<Words> metrics_commands() {
 }
 
 std::string metrics(const std::vector<Reply>& replies, const std::string& read_error, bool show_arguments) {
-  ensure(replies.empty() || replies.size() == kCommandCount, "the node answers all questions for the metrics or none");
+  ensure(replies.empty() || replies.size() == kCommandCount, "the node answers all commands for the metrics or none");
   Exposition page;
   const bool up = !replies.empty() && !is_error(replies[kInfo].get());
   page.family("redis_up", "gauge", "Whether the node answers.");

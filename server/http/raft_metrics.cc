@@ -17,25 +17,27 @@ struct Name {
 };
 
 constexpr auto kRaftNames = std::to_array<Name>({
-    {"raft_term", "redraft_term", "gauge", "Newest term that this node knows."},
-    {"raft_leader_changes", "redraft_leader_changes_total", "counter", "Elections that this node has seen the end of."},
-    {"raft_commit_index", "redraft_proposals_committed_total", "counter", "Newest log index known to be committed."},
-    {"raft_applied_index", "redraft_proposals_applied_total", "counter", "Newest log index whose writes are executed."},
+    {"raft_term", "redraft_term", "gauge", "Current Raft term of this node."},
+    {"raft_leader_changes", "redraft_leader_changes_total", "counter", "Leader changes that this node has seen."},
+    {"raft_commit_index", "redraft_proposals_committed_total", "counter", "Commit index of the Raft log."},
+    {"raft_applied_index", "redraft_proposals_applied_total", "counter", "Index of the last applied log entry."},
     {"raft_lost_writes", "redraft_proposals_failed_total", "counter",
-     "Writes that were proposed here and then refused or in doubt."},
-    {"raft_batches_total", "redraft_batches_total", "counter", "Log entries with clients' writes, proposed here."},
-    {"raft_batched_commands_total", "redraft_batched_commands_total", "counter", "Writes in those entries."},
-    {"raft_read_rounds_total", "redraft_read_rounds_total", "counter", "Questions to a majority on behalf of reads."},
-    {"raft_log_bytes", "redraft_log_size_bytes", "gauge", "Disk that the log takes."},
-    {"raft_snapshot_bytes", "redraft_snapshot_size_bytes", "gauge", "Disk that snapshots take."},
+     "Writes that this node proposed and that then failed or had an unknown outcome."},
+    {"raft_batches_total", "redraft_batches_total", "counter", "Group commit batches that this node proposed."},
+    {"raft_batched_commands_total", "redraft_batched_commands_total", "counter", "Writes in group commit batches."},
+    {"raft_read_rounds_total", "redraft_read_rounds_total", "counter", "ReadIndex rounds for linearizable reads."},
+    {"raft_log_bytes", "redraft_log_size_bytes", "gauge", "Disk space used by the Raft log."},
+    {"raft_snapshot_bytes", "redraft_snapshot_size_bytes", "gauge", "Disk space used by snapshots."},
     {"raft_snapshot_index", "redraft_snapshot_index", "gauge", "Log index of the newest snapshot."},
-    {"raft_disk_bytes", "redraft_disk_used_bytes", "gauge", "Disk that the data directory takes."},
-    {"raft_disk_free_bytes", "redraft_disk_free_bytes", "gauge", "Disk that is free beside it."},
-    {"raft_cluster_level", "redraft_cluster_level", "gauge", "Level of features that all nodes know."},
-    {"raft_audit_passes", "redraft_audit_passes_total", "counter", "Comparisons of all nodes' data."},
-    {"raft_audit_ranges", "redraft_audit_ranges_total", "counter", "Ranges of keys that were compared."},
-    {"raft_audit_undecided", "redraft_audit_undecided_total", "counter", "Ranges that too few nodes reported."},
-    {"raft_audit_differences", "redraft_audit_differences_total", "counter", "Copies that were unlike the majority's."},
+    {"raft_disk_bytes", "redraft_disk_used_bytes", "gauge", "Disk space used by the data directory."},
+    {"raft_disk_free_bytes", "redraft_disk_free_bytes", "gauge", "Free space on the data directory's volume."},
+    {"raft_cluster_level", "redraft_cluster_level", "gauge", "Feature level that all nodes support."},
+    {"raft_audit_passes", "redraft_audit_passes_total", "counter", "Complete passes of the consistency check."},
+    {"raft_audit_ranges", "redraft_audit_ranges_total", "counter", "Key ranges compared by the consistency check."},
+    {"raft_audit_undecided", "redraft_audit_undecided_total", "counter",
+     "Key ranges for which too few nodes reported a digest to the consistency check."},
+    {"raft_audit_differences", "redraft_audit_differences_total", "counter",
+     "Times that the consistency check found a node's data to differ from the majority's."},
     {"raft_halted", "redraft_halted", "gauge", "Whether this node has stopped applying at a command that crashes it."},
     {"raft_skipped_commands", "redraft_skipped_commands_total", "counter",
      "Commands that the cluster has skipped because they crash nodes."},
@@ -44,7 +46,8 @@ constexpr auto kRaftNames = std::to_array<Name>({
 });
 
 constexpr auto kArchiveNames = std::to_array<Name>({
-    {"archive_behind_bytes", "redraft_archive_behind_bytes", "gauge", "Log that the archive cannot restore yet."},
+    {"archive_behind_bytes", "redraft_archive_behind_bytes", "gauge",
+     "Bytes of the Raft log that are not restorable from the archive yet."},
     {"archive_lag_seconds", "redraft_archive_lag_seconds", "gauge", "Age of the newest restorable point."},
     {"archive_interval_seconds", "redraft_archive_interval_seconds", "gauge", "The directive archive-interval."},
     {"archive_restorable_from", "redraft_archive_restorable_from_timestamp_seconds", "gauge",
@@ -109,16 +112,16 @@ void add_peers(const Info& info, Exposition& page) {
       if (!member.self) page.sample({{"peer", member.id}, {"address", member.address}}, value(member));
     }
   };
-  page.family("redraft_members", "gauge", "Nodes of the cluster.");
+  page.family("redraft_members", "gauge", "Number of cluster members.");
   page.sample(static_cast<double>(members.size()));
-  peers("redraft_peer_up", "Whether another node is reached.", [](const Member& m) { return m.up ? 1 : 0; });
-  peers("redraft_peer_round_trip_seconds", "How long a message to another node and back took last.",
+  peers("redraft_peer_up", "Whether a peer is reachable.", [](const Member& m) { return m.up ? 1 : 0; });
+  peers("redraft_peer_round_trip_seconds", "Last measured round-trip time to a peer.",
         [](const Member& m) { return m.round_trip_s; });
-  peers("redraft_peer_lag_entries", "Committed log entries that another node had not applied a second ago.",
+  peers("redraft_peer_lag_entries", "Committed log entries that a peer had not applied a second ago.",
         [&](const Member& m) { return std::max(0.0, committed - m.applied_index); });
-  peers("redraft_peer_receiving_snapshot", "On the leader: whether another node is sent a snapshot.",
+  peers("redraft_peer_receiving_snapshot", "On the leader: whether a peer is receiving a snapshot.",
         [](const Member& m) { return m.receives_snapshot ? 1 : 0; });
-  peers("redraft_peer_catch_up_missing_entries", "On the leader: log entries that a new node lacks before it votes.",
+  peers("redraft_peer_catch_up_missing_entries", "On the leader: log entries that a learner lacks to become a voter.",
         [](const Member& m) { return m.missing; });
 }
 
@@ -126,26 +129,26 @@ void add_peers(const Info& info, Exposition& page) {
 
 void add_raft_metrics(const NodeReplies& replies, Exposition& page) {
   const Info& info = replies.info;
-  page.family("redraft_build_info", "gauge", "Version that runs here.");
+  page.family("redraft_build_info", "gauge", "Always 1; the label has the redraft version.");
   page.sample({{"version", info.text("redraft_version")}}, 1);
   page.family("redraft_has_leader", "gauge", "Whether this node knows a leader.");
   page.sample(info.number("raft_leader_id") != 0 ? 1 : 0);
-  page.family("redraft_is_leader", "gauge", "Whether this node leads.");
+  page.family("redraft_is_leader", "gauge", "Whether this node is the leader.");
   page.sample(info.text("raft_role") == "leader" ? 1 : 0);
-  page.family("redraft_proposals_pending", "gauge", "Log entries here that are not known to be committed.");
+  page.family("redraft_proposals_pending", "gauge", "Entries in this node's Raft log after the commit index.");
   page.sample(std::max(0.0, info.number("raft_last_index") - info.number("raft_commit_index")));
-  page.family("redraft_audit_disputed", "gauge", "Whether writes are refused, since no majority of copies agrees.");
+  page.family("redraft_audit_disputed", "gauge",
+              "Whether writes are refused because the nodes' data have diverged and no quorum agrees.");
   page.sample(info.text("raft_audit_state") == "disputed" ? 1 : 0);
   for (const Name& name : kRaftNames) {
     if (info.find(name.field) == nullptr) continue;
     page.family(name.metric, name.type, name.help);
     page.sample(info.number(name.field));
   }
-  add_stage(replies, "log-sync", "redraft_fsync_duration_seconds", "How long the disk took to make entries durable.",
-            page);
+  add_stage(replies, "log-sync", "redraft_fsync_duration_seconds", "Time to write and fsync Raft log entries.", page);
   add_stage(replies, "log-commit", "redraft_commit_duration_seconds",
-            "How long entries of this node took from proposal to commit.", page);
-  add_stage(replies, "log-apply", "redraft_apply_duration_seconds", "How long the writes of an entry ran.", page);
+            "Time from proposal to commit of the entries that this node proposed.", page);
+  add_stage(replies, "log-apply", "redraft_apply_duration_seconds", "Time to apply a log entry.", page);
   add_peers(info, page);
   add_archive(info, page);
 }

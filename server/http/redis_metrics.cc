@@ -20,14 +20,14 @@ void add_fields(const NodeReplies& replies, Exposition& page) {
     page.family(name.metric, name.type, name.help);
     page.sample(value_of(field->value));
   }
-  page.family("redis_start_time_seconds", "gauge", "When the node started.");
+  page.family("redis_start_time_seconds", "gauge", "Unix time at which the node started.");
   page.sample(replies.info.number("server_time_usec") / 1e6 - replies.info.number("uptime_in_seconds"));
-  page.family("redis_latest_fork_seconds", "gauge", "Always 0: nothing is forked.");
+  page.family("redis_latest_fork_seconds", "gauge", "Always 0: the server does not fork.");
   page.sample(0);
 }
 
 void add_instance(const Info& info, Exposition& page) {
-  page.family("redis_instance_info", "gauge", "What runs here.");
+  page.family("redis_instance_info", "gauge", "Always 1; the labels describe this node.");
   page.sample({{"role", info.text("role")},
                {"redis_version", info.text("redis_version")},
                {"redis_build_id", info.text("redis_build_id")},
@@ -45,7 +45,7 @@ void add_replication(const Info& info, Exposition& page) {
   const std::string_view host = info.text("master_host");
   const std::string_view port = info.text("master_port");
   if (info.text("role") == "slave") {
-    page.family("redis_slave_info", "gauge", "A follower, and whom it follows.");
+    page.family("redis_slave_info", "gauge", "Always 1 on a follower; the labels name its leader.");
     page.sample({{"master_host", host}, {"master_port", port}, {"read_only", info.text("slave_read_only")}}, 1);
     page.family("redis_master_link_up", "gauge", "Whether a leader is known.");
     page.sample({{"master_host", host}, {"master_port", port}}, info.text("master_link_status") == "up" ? 1 : 0);
@@ -66,7 +66,7 @@ void add_replication(const Info& info, Exposition& page) {
     }
   };
   followers("redis_connected_slave_offset_bytes", "offset", "Newest log index that a follower has.");
-  followers("redis_connected_slave_lag_seconds", "lag", "Seconds since a follower was heard.");
+  followers("redis_connected_slave_lag_seconds", "lag", "Seconds since the last message from a follower.");
 }
 
 // Adds one sample for each field whose name begins with `prefix`. The rest of the name is the label's value.
@@ -94,7 +94,7 @@ void add_commands(const Info& info, Exposition& page) {
 void add_errors(const NodeReplies& replies, Exposition& page) {
   constexpr std::string_view kErrorPrefix = "errorstat_";
   constexpr std::size_t kCodeMax = 32;
-  page.family("redis_errors_total", "counter", "Errors that clients were answered, by their first word.");
+  page.family("redis_errors_total", "counter", "Error replies, by error code.");
   double others = 0;
   for (const Info::Field& field : replies.info.fields()) {
     if (!field.name.starts_with(kErrorPrefix)) continue;
@@ -118,8 +118,8 @@ void add_keyspace(const Info& info, Exposition& page) {
     }
     page.sample({{"db", "db0"}}, 0);  // ignored as a duplicate if db0 was listed above
   };
-  databases("redis_db_keys", "keys", 1, "Keys of a database.");
-  databases("redis_db_keys_expiring", "expires", 1, "Keys of a database that expire.");
+  databases("redis_db_keys", "keys", 1, "Keys in a database.");
+  databases("redis_db_keys_expiring", "expires", 1, "Keys with a TTL in a database.");
   databases("redis_db_avg_ttl_seconds", "avg_ttl", 1e-3, "Always 0.");
 }
 
@@ -145,7 +145,7 @@ void add_config(const redisReply* config, Exposition& page) {
       continue;
     }
     std::ranges::replace(name, '-', '_');
-    page.family("redis_config_" + name, "gauge", "Setting of that name.");
+    page.family("redis_config_" + name, "gauge", "Value of the directive with this name.");
     page.sample(to_number(value));
   }
   // The setting has four words per client class: the class, a hard limit, a soft limit, and how long the soft limit may
@@ -156,13 +156,14 @@ void add_config(const redisReply* config, Exposition& page) {
     words.push_back(limits.substr(0, end));
     limits.remove_prefix(std::min(end + 1, limits.size()));
   }
-  page.family("redis_config_client_output_buffer_limit_bytes", "gauge", "Setting client-output-buffer-limit.");
+  page.family("redis_config_client_output_buffer_limit_bytes", "gauge",
+              "Hard and soft limits of client-output-buffer-limit.");
   for (std::size_t i = 0; i + 3 < words.size(); i += 4) {
     page.sample({{"class", words[i]}, {"limit", "hard"}}, to_number(words[i + 1]));
     page.sample({{"class", words[i]}, {"limit", "soft"}}, to_number(words[i + 2]));
   }
   page.family("redis_config_client_output_buffer_limit_overcome_seconds", "gauge",
-              "Setting client-output-buffer-limit: how long the soft limit may be passed.");
+              "How long the soft limit of client-output-buffer-limit may be exceeded.");
   for (std::size_t i = 0; i + 3 < words.size(); i += 4) {
     page.sample({{"class", words[i]}, {"limit", "soft"}}, to_number(words[i + 3]));
   }
@@ -176,8 +177,8 @@ void add_latency(const NodeReplies& replies, Exposition& page) {
       page.sample({{"event_name", text_of(element(spike, 0))}}, number_of(element(spike, place)) * factor);
     }
   };
-  spikes("redis_latency_spike_last", 1, 1, "When something took longer than latency-monitor-threshold.");
-  spikes("redis_latency_spike_duration_seconds", 2, 1e-3, "How long it took.");
+  spikes("redis_latency_spike_last", 1, 1, "Unix time of an event's last spike above latency-monitor-threshold.");
+  spikes("redis_latency_spike_duration_seconds", 2, 1e-3, "Duration of an event's last latency spike.");
 
   const auto spent = [&](std::string_view command) {
     const Info::Field* field = replies.info.find("cmdstat_" + std::string(command));
@@ -209,11 +210,11 @@ void add_latency(const NodeReplies& replies, Exposition& page) {
 
 void add_slow_log(const NodeReplies& replies, Exposition& page) {
   const redisReply* newest = element(replies.slow, 0);
-  page.family("redis_slowlog_length", "gauge", "Entries that SLOWLOG has.");
+  page.family("redis_slowlog_length", "gauge", "Number of entries in the slow log.");
   page.sample(number_of(replies.slow_count));
-  page.family("redis_slowlog_last_id", "gauge", "Number of SLOWLOG's newest entry.");
+  page.family("redis_slowlog_last_id", "gauge", "Id of the newest slow log entry.");
   page.sample(number_of(element(newest, 0)));
-  page.family("redis_last_slow_execution_duration_seconds", "gauge", "How long the command of that entry ran.");
+  page.family("redis_last_slow_execution_duration_seconds", "gauge", "Duration of the newest command in the slow log.");
   page.sample(number_of(element(newest, 2)) / 1e6);
 }
 

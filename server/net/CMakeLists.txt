@@ -1,6 +1,6 @@
 # TLS without sockets, which the proxy and the tools use too.
 add_library(net_tls tls/context.cc tls/codec.cc)
-target_link_libraries(net_tls PUBLIC warnings basics OpenSSL::SSL)
+target_link_libraries(net_tls PUBLIC warnings basics OpenSSL::SSL PRIVATE fmt::fmt)
 
 add_library(log log.cc log_line.cc)
 target_link_libraries(log PUBLIC warnings basics fmt::fmt PRIVATE spdlog::spdlog)

@@ -54,8 +54,10 @@ static_assert(std::is_trivially_copyable_v<replica::ApplyRecord>);
 ApplyRecordFile::ApplyRecordFile(const std::string& directory) : path_(directory + "/applying") {
   void* mapping = map_shared(path_, sizeof(Contents));
   if (mapping == MAP_FAILED) {
-    say::warning("Cannot map {}: {}. Until its next start, this node cannot tell which command has crashed it", path_,
-                 std::strerror(errno));
+    say::warning(
+        "Cannot memory-map {}: {}. If a command crashes this process, the node will not be able to identify that "
+        "command afterwards",
+        path_, std::strerror(errno));
     mapping = map_private(nullptr, sizeof(Contents));
     ensure(mapping != MAP_FAILED, "there is memory for the apply record");
   }

@@ -77,7 +77,7 @@ void write_report(std::string_view signal_name) {
     write_line(fd, {"Applying the command '", replica::logged_name(command->id), "' at log index ",
                     command->place.index, ", position ", command->place.position});
   } else {
-    write_line(fd, {"No command of the log was being applied"});
+    write_line(fd, {"No command from the Raft log was being applied"});
   }
   write_line(fd, {"Stack trace:"});
   std::array<void*, 64> frames{};

@@ -1,5 +1,7 @@
 #include "server/net/dialer.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -27,7 +29,7 @@ bool Dialer::advance(std::uint64_t now_us) {
       break;
     case State::kLookingUp:
       if (addresses_.empty()) {
-        trouble_ = "its name is still being looked up; does the name server answer?";
+        trouble_ = "the DNS lookup of its host name is taking too long; check the name server";
         fail(UV_EAI_AGAIN);
       } else {
         connect();
@@ -63,7 +65,7 @@ void Dialer::looked_up(Addresses found, const std::string& error) {
   if (!found.empty()) addresses_ = std::move(found);
   if (state_ != State::kLookingUp) return;
   if (addresses_.empty()) {
-    trouble_ = "its name leads nowhere: " + error;
+    trouble_ = fmt::format("cannot resolve its host name: {}", error);
     fail(UV_EAI_NONAME);
     return;
   }
@@ -99,7 +101,7 @@ void Dialer::finished(int status, UniqueStream socket) {
 
 void Dialer::fail(int status) {
   const bool refused = status == UV_ECONNREFUSED;
-  if (attempt_) trouble_ = refused ? "nobody listens there" : uv_strerror(status);
+  if (attempt_) trouble_ = uv_strerror(status);
   attempt_.reset();
   wait(backoff_us_);
   backoff_us_ = std::min(backoff_us_ * 2, kBackoffMax_us);

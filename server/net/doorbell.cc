@@ -8,7 +8,7 @@ namespace redraft::net {
 
 Doorbell::Doorbell(uv_loop_t* loop, std::function<void()> rung)
     : fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)), rung_(std::move(rung)) {
-  ensure(fd_.valid(), "the kernel gave an event counter");
+  ensure(fd_.valid(), "an eventfd can be created");
   poll_ = make_handle<uv_poll_t>(this, [&](uv_poll_t* poll) { return uv_poll_init(loop, poll, fd_.get()); });
   uv_poll_start(poll_.get(), UV_READABLE, [](uv_poll_t* poll, int, int) noexcept {
     auto* self = static_cast<Doorbell*>(poll->data);
@@ -23,7 +23,7 @@ Doorbell::~Doorbell() {
 }
 
 void Doorbell::ring() const {
-  ensure(eventfd_write(fd_.get(), 1) == 0, "an event counter can be raised");
+  ensure(eventfd_write(fd_.get(), 1) == 0, "an eventfd can be written");
 }
 
 }  // namespace redraft::net

@@ -14,7 +14,7 @@ void random_bytes(std::span<char> into) {
   while (!into.empty()) {
     const ssize_t got = getrandom(into.data(), into.size(), 0);
     if (got < 0 && errno == EINTR) continue;  // a signal, in the middle of many
-    ensure(got > 0, "the system has random bytes");
+    ensure(got > 0, "getrandom succeeds");
     into = into.subspan(static_cast<std::size_t>(got));
   }
 }

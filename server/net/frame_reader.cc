@@ -30,7 +30,7 @@ std::span<char> FrameReader::space(std::span<char> scratch) {
 
 bool FrameReader::received(std::span<const char> scratch, std::size_t size, std::vector<SharedBytes>& frames) {
   if (missing_ > 0) {
-    ensure(size <= missing_, "no more arrives than there is space for");
+    ensure(size <= missing_, "a read does not exceed the rest of the frame");
     static_cast<void>(frame_.extend(size));
     missing_ -= size;
     if (missing_ == 0) frames.push_back(frame_.finish());

@@ -10,11 +10,11 @@ Loop::~Loop() {
   uv_walk(
       &loop_,
       [](uv_handle_t* handle, void*) {
-        ensure(uv_is_closing(handle) != 0, "the owner of every handle is gone before its loop");
+        ensure(uv_is_closing(handle) != 0, "every libuv handle is closed before its event loop");
       },
       nullptr);
   uv_run(&loop_, UV_RUN_DEFAULT);  // close callbacks, and requests that close with their handles
-  ensure(uv_loop_close(&loop_) == 0, "a loop is closed when nothing is left in it");
+  ensure(uv_loop_close(&loop_) == 0, "an event loop has no handles or requests when it is closed");
 }
 
 }  // namespace redraft::net

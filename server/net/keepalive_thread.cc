@@ -72,11 +72,13 @@ void KeepaliveThread::run() {
       next_send_us = now.now_us + options_.interval_us;
       covering = true;
     } else if (state == State::kServing && std::exchange(covering, false) && stalled_us >= options_.report_us) {
-      say::notice("The event loop did not serve its peers for {} ms; keepalives were sent while it was busy",
-                  stalled_us / 1000);
+      say::notice(
+          "The event loop was busy for {} ms without handling Raft messages; keepalives were sent meanwhile to prevent "
+          "an election",
+          stalled_us / 1000);
     } else if (state == State::kOverLimit && std::exchange(covering, false)) {
       say::warning(
-          "The event loop has not served its peers for {} ms (busy-keepalive-limit): no more keepalives are sent, "
+          "The event loop has not handled Raft messages for {} ms (busy-keepalive-limit): no more keepalives are sent, "
           "and the other nodes will treat this node as failed",
           options_.limit_us / 1000);
     }

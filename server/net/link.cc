@@ -1,5 +1,6 @@
 #include "server/net/link.h"
 
+#include <fmt/core.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 
@@ -147,7 +148,7 @@ void Link::received(std::size_t size) {
   arrived_.clear();
   if (sound) return;
   garbled_ = true;
-  fail("a frame of " + std::to_string(reader_.bad_length()) + " bytes was announced");
+  fail(fmt::format("the peer sent an invalid frame length of {} bytes", reader_.bad_length()));
 }
 
 void Link::close() {

@@ -1,6 +1,7 @@
 #include "server/net/listen_address.h"
 
 #include <arpa/inet.h>
+#include <fmt/core.h>
 #include <netdb.h>
 #include <uv.h>
 
@@ -29,7 +30,7 @@ Result<ListenAddress> parse_listen_address(std::string_view word, std::uint16_t 
   auto* v6 = reinterpret_cast<sockaddr_in6*>(&result.address);
   if (numeric.find(':') != std::string::npos) {
     if (uv_ip6_addr(numeric.c_str(), port, v6) != 0) {
-      return Error{ErrorCode::kInvalid, "'" + result.text + "' is not an address to bind to"};
+      return Error{ErrorCode::kInvalid, fmt::format("Cannot bind to '{}': not a valid IPv6 address", result.text)};
     }
     result.bind_flags = UV_TCP_IPV6ONLY;
     return result;
@@ -40,7 +41,8 @@ Result<ListenAddress> parse_listen_address(std::string_view word, std::uint16_t 
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   if (const int failed = getaddrinfo(numeric.c_str(), nullptr, &hints, &found); failed != 0) {
-    return Error{ErrorCode::kInvalid, "'" + result.text + "' cannot be resolved: " + gai_strerror(failed)};
+    return Error{ErrorCode::kInvalid,
+                 fmt::format("Cannot resolve the bind address '{}': {}", result.text, gai_strerror(failed))};
   }
   std::memcpy(v4, found->ai_addr, sizeof(sockaddr_in));
   v4->sin_port = htons(port);

@@ -1,5 +1,6 @@
 #include "server/net/listener.h"
 
+#include <fmt/core.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -87,8 +88,8 @@ Result<std::unique_ptr<Listener>> Listener::unix_socket(uv_loop_t* loop, const s
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (path.size() >= sizeof(address.sun_path)) {
-    return Error{ErrorCode::kInUse, path + ": the path of a unix socket has at most " +
-                                        std::to_string(sizeof(address.sun_path) - 1) + " bytes"};
+    return Error{ErrorCode::kInUse, fmt::format("{}: the path of a Unix socket may have at most {} bytes", path,
+                                                sizeof(address.sun_path) - 1)};
   }
   path.copy(address.sun_path, path.size());
   unlink(path.c_str());
@@ -97,7 +98,8 @@ Result<std::unique_ptr<Listener>> Listener::unix_socket(uv_loop_t* loop, const s
   if (!listener.ok()) return Error{ErrorCode::kInUse, path + ": " + listener.error().message};
   (*listener)->path_ = path;
   if (permissions != 0 && chmod(path.c_str(), static_cast<mode_t>(permissions)) != 0) {
-    return Error{ErrorCode::kInUse, path + ": " + uv_strerror(uv_translate_sys_error(errno))};
+    return Error{ErrorCode::kInUse,
+                 fmt::format("{}: cannot set the permissions: {}", path, uv_strerror(uv_translate_sys_error(errno)))};
   }
   return listener;
 }
@@ -114,10 +116,13 @@ Result<std::unique_ptr<Listener>> Listener::own_threads(uv_loop_t* loop, std::st
   address.sun_family = AF_UNIX;
   // The kernel chooses the name (man 7 unix, "Autobind feature").
   auto listener = open(loop, reinterpret_cast<const sockaddr*>(&address), sizeof(sa_family_t), SOMAXCONN, check);
-  if (!listener.ok()) return listener;
+  if (!listener.ok())
+    return Error{listener.error().code,
+                 fmt::format("Cannot open the node's internal socket: {}", listener.error().message)};
   socklen_t size = sizeof(address);
   if (getsockname((*listener)->descriptor(), reinterpret_cast<sockaddr*>(&address), &size) != 0) {
-    return Error{ErrorCode::kInUse, uv_strerror(uv_translate_sys_error(errno))};
+    return Error{ErrorCode::kInUse, fmt::format("Cannot get the name of the node's internal socket: {}",
+                                                uv_strerror(uv_translate_sys_error(errno)))};
   }
   name.assign(address.sun_path, size - offsetof(sockaddr_un, sun_path));
   return listener;

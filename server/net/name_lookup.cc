@@ -25,7 +25,7 @@ std::string look_up(const std::string& host, std::uint16_t port, Addresses& foun
     if (one->ai_addrlen <= sizeof(sockaddr_storage)) std::memcpy(&found.emplace_back(), one->ai_addr, one->ai_addrlen);
   }
   freeaddrinfo(list);
-  return found.empty() ? "it has no address" : std::string();
+  return found.empty() ? "the name has no address" : std::string();
 }
 
 }  // namespace

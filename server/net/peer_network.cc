@@ -88,14 +88,14 @@ bool PeerNetwork::drop_a_stranger() {
   const auto silent = std::ranges::find_if(
       connections_, [](const auto& one) { return one.second.dialer == nullptr && !one.second.link->heard(); });
   if (silent == connections_.end()) return false;
-  down(*silent->second.link, "it said nothing, and others wait");
+  down(*silent->second.link, "it sent no handshake, and the peer port has too many connections");
   return true;
 }
 
 void PeerNetwork::accepted(UniqueStream socket) {
   if (inbound_ >= kInboundMax) {
     if (told_full_us_ == 0 || now_us_ >= told_full_us_ + kTellFull_us) {
-      say::warning("{} connections are open at the port of the peers: those that say nothing go", inbound_);
+      say::warning("Too many connections on the peer port ({}): closing those that sent no handshake", inbound_);
       told_full_us_ = now_us_;
     }
     if (!drop_a_stranger()) return;
@@ -106,9 +106,9 @@ void PeerNetwork::accepted(UniqueStream socket) {
 }
 
 std::string PeerNetwork::answer(bool speaks_tls, std::unique_ptr<tls::Codec>& tls) {
-  if (!speaks_tls) return only_encrypted() ? "it does not speak TLS, which tls-cluster demands" : "";
-  if (certificates() == nullptr) return "it speaks TLS, for which this node has no certificates";
-  if (handshakes_left_ == 0) return "others shake hands by TLS, and it may come again";
+  if (!speaks_tls) return only_encrypted() ? "the peer does not use TLS, which tls-cluster requires" : "";
+  if (certificates() == nullptr) return "the peer uses TLS, but this node has no certificates";
+  if (handshakes_left_ == 0) return "too many TLS handshakes at once; the peer will reconnect";
   --handshakes_left_;
   tls = std::make_unique<tls::Codec>(certificates()->accept(tls::Port::kPeer, tls::Proof::kRequired));
   return {};
@@ -167,7 +167,7 @@ void PeerNetwork::drop_plain_links() {
   for (const auto& [id, connection] : connections_) {
     if (!connection.link->encrypted()) plain.push_back(connection.link.get());
   }
-  for (Link* link : plain) down(*link, "tls-cluster demands TLS now");
+  for (Link* link : plain) down(*link, "the link is not encrypted, and tls-cluster now requires TLS");
 }
 
 bool PeerNetwork::send(replica::LinkId id, replica::Frame frame) {

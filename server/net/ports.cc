@@ -1,5 +1,7 @@
 #include "server/net/ports.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <limits>
 #include <string>
@@ -76,16 +78,18 @@ void Ports::close_ports_except(std::span<const std::uint16_t> wanted) {
 Status Ports::try_settings(std::span<const std::string_view> changed) {
   const replica::Values& values = settings_.values();
   if (values.port == 0 && values.tls_port == 0 && values.unix_socket.empty()) {
-    return Error{ErrorCode::kInvalid, "no client could connect any more"};
+    return Error{ErrorCode::kInvalid,
+                 "port, tls-port and unixsocket would all be disabled, so no client could connect"};
   }
   if (std::ranges::find(changed, "maxclients") != changed.end()) {
     const Result<std::uint32_t> fits =
         raise_descriptor_limit(values.maxclients, std::stoull(*settings_.find("io-threads")));
     if (!fits.ok()) return fits.error();
     if (*fits != values.maxclients) {
-      return Error{ErrorCode::kInvalid,
-                   "The operating system is not able to handle the specified number of clients, try with " +
-                       std::to_string(*fits)};
+      return Error{
+          ErrorCode::kInvalid,
+          fmt::format("The operating system is not able to handle the specified number of clients, try with {}",
+                      *fits)};
     }
   }
   std::vector<std::uint16_t> wanted;
@@ -115,8 +119,8 @@ Status Ports::listen_to_clients(std::uint16_t port, const Listener::Accepted& ac
     if (!listener.ok()) {
       say::warning("Warning: Could not create server TCP listening socket {}", listener.error().message);
       if (address->optional && listener.error().code == ErrorCode::kNotFound) continue;
-      return Error{ErrorCode::kInUse, "Failed listening on port " + std::to_string(port) + " (" +
-                                          listener.error().message + "), aborting."};
+      return Error{ErrorCode::kInUse,
+                   fmt::format("Failed listening on port {} ({}), aborting.", port, listener.error().message)};
     }
     ports_.push_back({port, listener->get()});
     listeners_.push_back(std::move(listener).value());
@@ -173,8 +177,8 @@ Status Ports::listen_to_peers() {
     const Status listening = peers_.listen(*address, values.tcp_backlog);
     if (listening.ok()) continue;
     if (address->optional && listening.error().code == ErrorCode::kNotFound) continue;
-    return Error{ErrorCode::kInUse, "Failed listening on peer port " + std::to_string(port) + " (" +
-                                        listening.error().message + "), aborting."};
+    return Error{ErrorCode::kInUse,
+                 fmt::format("Failed listening on peer port {} ({}), aborting.", port, listening.error().message)};
   }
   peer_port_ = static_cast<std::uint16_t>(port);
   return Done{};

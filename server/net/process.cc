@@ -1,6 +1,7 @@
 #include "server/net/process.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <pthread.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -27,19 +28,19 @@ namespace {
 constexpr rlim_t kReservedDescriptors = 64 + PeerNetwork::kInboundMax;
 constexpr rlim_t kDescriptorsPerIoThread = 6;  // four of its loop, and two doorbells
 
-Error system_error(const std::string& what) {
-  return Error{ErrorCode::kIo, what + ": " + std::strerror(errno)};
+Error cannot_daemonize(const char* call) {
+  return Error{ErrorCode::kIo, fmt::format("Cannot daemonize: {}: {}", call, std::strerror(errno))};
 }
 
 }  // namespace
 
 Status daemonize() {
   const pid_t child = fork();
-  if (child < 0) return system_error("fork");
+  if (child < 0) return cannot_daemonize("fork");
   if (child > 0) _exit(0);
   setsid();
   UniqueFd null(open("/dev/null", O_RDWR | O_CLOEXEC));
-  if (!null.valid()) return system_error("/dev/null");
+  if (!null.valid()) return cannot_daemonize("open /dev/null");
   for (const int standard : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) dup2(null.get(), standard);
   if (null.get() <= STDERR_FILENO) null.release();  // it is one of the standard streams itself
   return Done{};
@@ -168,10 +169,10 @@ Result<std::uint32_t> raise_descriptor_limit(std::uint32_t maxclients, std::uint
     return maxclients;
   }
   if (limit.rlim_cur <= reserved) {
-    return Error{ErrorCode::kInvalid, "Your current 'ulimit -n' of " + std::to_string(before) +
-                                          " is not enough for the server to start. Please increase your open file "
-                                          "limit to at least " +
-                                          std::to_string(wanted) + ". Exiting."};
+    return Error{ErrorCode::kInvalid,
+                 fmt::format("Your current 'ulimit -n' of {} is not enough for the server to start. Please increase "
+                             "your open file limit to at least {}. Exiting.",
+                             before, wanted)};
   }
   const auto fits = static_cast<std::uint32_t>(limit.rlim_cur - reserved);
   say::warning("You requested maxclients of {} requiring at least {} max file descriptors.", maxclients, wanted);

@@ -12,7 +12,7 @@ void ReplicaOf::follow(const std::string& source, std::uint32_t databases) {
   if (internal_socket_.empty()) {
     Result<std::string> name = ports_.listen_to_own_threads();
     if (!name) {
-      say::warning("REPLICAOF: {}", name.error().message);
+      say::warning("REPLICAOF: cannot start the replication link: {}", name.error().message);
       return;
     }
     internal_socket_ = std::move(*name);

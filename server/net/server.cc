@@ -437,7 +437,7 @@ void Server::serve_busy_clients() {
   if (!stopping_) return;
   // SHUTDOWN NOSAVE: half of a command is done in memory, so nothing may be done with that any more. To the log this is
   // a crash, after which the command's entry is applied from its beginning.
-  say::warning("Leaving in the middle of a script, as SHUTDOWN NOSAVE demands. Bye bye...");
+  say::warning("SHUTDOWN NOSAVE: exiting in the middle of a script. Bye bye...");
   _exit(*stopping_);
 }
 

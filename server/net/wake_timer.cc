@@ -10,7 +10,7 @@ namespace redraft::net {
 
 WakeTimer::WakeTimer(uv_loop_t* loop, std::function<void()> expired)
     : fd_(timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC)), expired_(std::move(expired)) {
-  ensure(fd_.valid(), "the kernel gave a timer");
+  ensure(fd_.valid(), "a timerfd can be created");
   poll_ = make_handle<uv_poll_t>(this, [&](uv_poll_t* poll) { return uv_poll_init(loop, poll, fd_.get()); });
   uv_poll_start(poll_.get(), UV_READABLE, [](uv_poll_t* poll, int, int) noexcept {
     auto* self = static_cast<WakeTimer*>(poll->data);
@@ -31,7 +31,7 @@ void WakeTimer::arm(std::uint64_t at_us) {
   itimerspec when{};
   when.it_value.tv_sec = static_cast<time_t>(at_us / 1000000);
   when.it_value.tv_nsec = static_cast<long>(at_us % 1000000) * 1000;
-  ensure(timerfd_settime(fd_.get(), TFD_TIMER_ABSTIME, &when, nullptr) == 0, "the kernel takes a deadline");
+  ensure(timerfd_settime(fd_.get(), TFD_TIMER_ABSTIME, &when, nullptr) == 0, "a timerfd can be armed");
   armed_us_ = at_us;
 }
 

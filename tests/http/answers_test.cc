@@ -108,7 +108,7 @@ TEST(Metrics, ANodeThatDoesNotAnswerIsDown) {
 TEST(Health, LivenessFailsOnlyForAStalledEventLoop) {
   EXPECT_EQ(report("livez", liveness(seconds(59)), {.path = "/livez"}).status, 200U);
   EXPECT_EQ(report("livez", liveness(seconds(61)), {.path = "/livez"}).body,
-            "[-]loop failed: nothing was answered for 61 s\nlivez check failed\n");
+            "[-]loop failed: the event loop has not responded for 61 s\nlivez check failed\n");
 }
 
 TEST(Health, ReadinessNeedsARead) {
@@ -139,7 +139,7 @@ TEST(Health, ProbeMetricsAndPageAgreeOnEveryState) {
       {"raft_halted:1", "apply", "is halted"},
       {"raft_writes_refused:disk-full", "writes", "disk is full"},
       {"raft_writes_refused:no-commits", "writes", "no quorum"},
-      {"raft_writes_refused:diverged\r\nraft_audit_state:disputed", "writes", "copies of the data differ"},
+      {"raft_writes_refused:diverged\r\nraft_audit_state:disputed", "writes", "data have diverged"},
       {"raft_writes_refused:min-replicas", "writes", "min-replicas-to-write"},
       {"raft_disk_stalled:1", "disk", "disk is stalled"},
       {"maxclients:5\r\nconnected_clients:5", "clients", "maxclients is reached"},
@@ -168,21 +168,20 @@ TEST(Diagnosis, HealthyNodesHaveNoProblems) {
 
 TEST(Diagnosis, DescribesEachProblem) {
   const std::pair<std::vector<std::string>, const char*> cases[] = {
-      {problems(three_nodes({}, "link=down")), "Node 3 (10.0.0.3:7003) is down or cut off."},
+      {problems(three_nodes({}, "link=down")), "Node 3 (10.0.0.3:7003) is down or unreachable."},
       {problems(three_nodes(), 5), "Node 3 (10.0.0.3:7003) is catching up: 400 log entries to go."},
-      {problems(three_nodes({}, "link=up,receiving_snapshot=1")),
-       "Node 3 (10.0.0.3:7003) is being sent a snapshot of all data."},
-      {problems(three_nodes("raft_leader_id:0\r\n")), "There is no leader: an election is under way."},
+      {problems(three_nodes({}, "link=up,receiving_snapshot=1")), "Node 3 (10.0.0.3:7003) is receiving a snapshot."},
+      {problems(three_nodes("raft_leader_id:0\r\n")), "There is no leader: an election is in progress."},
       {problems(three_nodes(), 1, seconds(20)), "This node has not answered for 20 seconds."},
       {problems(three_nodes("raft_audit_state:disputed\r\n")),
-       "The nodes' copies of the data differ, and no majority agrees: writes are refused."},
+       "The nodes' data have diverged, and no quorum agrees on one copy: writes are refused."},
       {problems(three_nodes("archive_status:err\r\narchive_trouble:no space\r\n")), "The archive is failing: no space"},
       {problems(three_nodes("archive_status:ok\r\narchive_lag_seconds:600\r\n")), "The archive is 10 minutes behind."},
       {problems(three_nodes("archive_status:ok\r\narchive_gaps:2\r\n")), "The archive has 2 gaps in its history."},
       {problems(three_nodes("maxmemory:100\r\nused_memory_dataset:95\r\nmaxmemory_policy:noeviction\r\n")),
-       "The data take more than nine tenths of maxmemory."},
+       "The data use more than 90 % of maxmemory."},
       {problems(three_nodes("node2:applied_index=500,disk_bytes=4000000000,disk_free_bytes=1500000000\r\n")),
-       "Node 2 (10.0.0.2:7002) has only 1.5 GB of disk left."},
+       "Node 2 (10.0.0.2:7002) has only 1.5 GB of free disk space."},
   };
   for (const auto& [found, expected] : cases) EXPECT_THAT(found, ::testing::Contains(expected));
 }

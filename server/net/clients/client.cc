@@ -149,7 +149,7 @@ void Client::received(ssize_t size, const uv_buf_t& buffer) {
     clients_.check_input(*this);
   } else if (size == UV_ENOBUFS) {
     read_or_stop();
-    if (reading_) clients_.give_up(*this, "no memory for what it sends");
+    if (reading_) clients_.give_up(*this, "out of memory for its query buffer");
   } else if (size == UV_EOF) {
     hang_up();
   } else if (size != 0 && size != UV_EAGAIN && size != UV_EINTR) {
@@ -169,7 +169,8 @@ void Client::take_sealed() {
     clients_.check_input(*this);
   }
   if (closed()) return;
-  if (tls_->unsent().size() > kTlsAnswersMax) return clients_.give_up(*this, "it reads no answer of TLS");
+  if (tls_->unsent().size() > kTlsAnswersMax)
+    return clients_.give_up(*this, "it does not read the TLS control messages that it causes");
   if (!tls_->unsent().empty()) clients_.output_ready(*this);
   if (tls_->state() == tls::Codec::State::kFailed) lose_reader();
   if (tls_->state() != tls::Codec::State::kOpen) hang_up();

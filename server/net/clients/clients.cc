@@ -232,8 +232,8 @@ bool Clients::is_stuck(Client& client) {
   client.stuck_s = waits && session.bytes_out == client.stuck_at ? client.stuck_s + 1 : 0;
   client.stuck_at = session.bytes_out;
   if (client.stuck_s < kCrowdPatience_s) return false;
-  say::warning("Closing client id={} addr={}: it sends ever more requests and reads no reply", session.id(),
-               session.address().peer);
+  say::warning("Closing client id={} addr={}: its query buffer is full and it has read no reply for {} seconds",
+               session.id(), session.address().peer, kCrowdPatience_s);
   return true;
 }
 
@@ -282,8 +282,10 @@ void Clients::watch_crowd() {
   first_idle_s_ = moves || crowd_.size() == 1 ? 0 : first_idle_s_ + 1;
   first_bytes_ = first.counted_bytes;
   if (first_idle_s_ < kCrowdPatience_s) return;
-  say::warning("Evicting client: id={} addr={} ({} bytes of a request that does not go on, while others wait)",
-               first.session().id(), first.session().address().peer, first.counted_bytes);
+  say::warning(
+      "Evicting client: id={} addr={} (stalled after {} bytes of a request, while other clients wait for "
+      "client-memory-max)",
+      first.session().id(), first.session().address().peer, first.counted_bytes);
   drop(first);
 }
 

@@ -41,7 +41,7 @@ class Queue {
   void add(const Record& record) {
     reserve(sizeof(Record) + record.size);
     std::memcpy(bytes_->space().data(), &record, sizeof(Record));
-    ensure(bytes_->received(sizeof(Record) + record.size), "there is room for a record");
+    ensure(bytes_->received(sizeof(Record) + record.size), "the queue has reserved space for the record");
   }
   void add(const Record& record, std::string_view bytes) {
     bytes.copy(space(record.size).data(), record.size);
@@ -81,7 +81,7 @@ class Queue {
     const std::string_view more = other.bytes_->unparsed();
     reserve(more.size());
     more.copy(bytes_->space().data(), more.size());
-    ensure(bytes_->received(more.size()), "there is room for more records");
+    ensure(bytes_->received(more.size()), "the queue has reserved space for the records");
     for (std::string& text : other.strings_) add_string(std::move(text));
     other.clear();
   }

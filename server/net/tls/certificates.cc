@@ -65,12 +65,13 @@ Status Certificates::read() {
   Loaded loaded = read_files(options);
   if (!loaded.context) {
     if (needed) return loaded.context.error();
-    say::warning("Peers that speak TLS are refused: {}", loaded.context.error().message);
+    say::warning("Cannot load the TLS certificates, so TLS connections from peers are refused: {}",
+                 loaded.context.error().message);
     return Done{};
   }
   install(std::move(loaded));
   if (const std::string expired = context_->expired(std::time(nullptr)); !expired.empty()) {
-    say::warning("Others may refuse this node: {}", expired);
+    say::warning("Clients and peers may refuse TLS connections with this node: {}", expired);
   }
   return Done{};
 }
@@ -127,9 +128,9 @@ void Certificates::finish_reload(std::optional<Loaded> loaded) {
       loaded->context ? (*loaded->context)->expired(std::time(nullptr)) : loaded->context.error().message;
   if (error.empty()) {
     install(std::move(*loaded));
-    say::notice("The certificates were read again");
+    say::notice("Reloaded the TLS certificates");
   } else if (std::exchange(reload_error_, error) != error) {
-    say::warning("The certificates have changed and are not used: {}", error);
+    say::warning("Cannot reload the changed TLS certificates, keeping the old ones: {}", error);
   }
 }
 

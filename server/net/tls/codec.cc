@@ -42,7 +42,7 @@ struct MemoryBio {
   static const BIO_METHOD* method() {
     static const BIO_METHOD* const kMethod = [] {
       BIO_METHOD* made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "redraft");
-      ensure(made != nullptr, "OpenSSL has memory at the first connection");
+      ensure(made != nullptr, "OpenSSL can allocate a BIO method");
       BIO_meth_set_read_ex(made, read);
       BIO_meth_set_write_ex(made, write);
       BIO_meth_set_ctrl(made, control);
@@ -92,7 +92,7 @@ void add_uris(const X509* certificate, std::vector<std::string>& into) {
 
 Codec::Codec(UniqueSsl ssl) : ssl_(std::move(ssl)) {
   BIO* bio = BIO_new(MemoryBio::method());
-  ensure(ssl_ != nullptr && bio != nullptr, "a connection has memory to begin with");
+  ensure(ssl_ != nullptr && bio != nullptr, "OpenSSL can allocate a new connection");
   BIO_set_data(bio, this);
   BIO_set_init(bio, 1);
   SSL_set_bio(ssl_.get(), bio, bio);

@@ -1,6 +1,7 @@
 #include "server/net/tls/context.h"
 
 #include <arpa/inet.h>
+#include <fmt/core.h>
 #include <netinet/in.h>
 #include <openssl/bn.h>
 #include <openssl/decoder.h>
@@ -105,7 +106,7 @@ Status read_dh_params(SSL_CTX* context, const std::string& path) {
   const bool read = file != nullptr && decoder != nullptr && OSSL_DECODER_from_bio(decoder.get(), file.get()) == 1;
   if (read && SSL_CTX_set0_tmp_dh_pkey(context, params) == 1) return Done{};  // the context now owns `params`
   EVP_PKEY_free(params);
-  return invalid("Failed to load DH params file: " + path + ": " + last_error());
+  return invalid(fmt::format("Failed to load DH params file: {}: {}", path, last_error()));
 }
 
 struct KeyPair {
@@ -123,21 +124,21 @@ Status configure(SSL_CTX* context, const Options& options, const KeyPair& pair) 
   SSL_CTX_set_default_passwd_cb(context, supply_password);
   SSL_CTX_set_default_passwd_cb_userdata(context, const_cast<std::string*>(&pair.password));
   if (!pair.cert_file.empty() && SSL_CTX_use_certificate_chain_file(context, pair.cert_file.c_str()) != 1) {
-    return invalid("Failed to load certificate: " + pair.cert_file + ": " + last_error());
+    return invalid(fmt::format("Failed to load certificate: {}: {}", pair.cert_file, last_error()));
   }
   const int key_read =
       pair.key_file.empty() ? 1 : SSL_CTX_use_PrivateKey_file(context, pair.key_file.c_str(), SSL_FILETYPE_PEM);
   SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
-  if (key_read != 1) return invalid("Failed to load private key: " + pair.key_file + ": " + last_error());
+  if (key_read != 1) return invalid(fmt::format("Failed to load private key: {}: {}", pair.key_file, last_error()));
   // OpenSSL compares a key only with a certificate of the same algorithm.
   if (!pair.key_file.empty() && SSL_CTX_check_private_key(context) != 1) {
     ERR_clear_error();
-    return invalid("Failed to load private key: " + pair.key_file + ": it does not match the certificate");
+    return invalid(fmt::format("Failed to load private key: {}: it does not match the certificate", pair.key_file));
   }
   if ((!options.ca_cert_file.empty() || !options.ca_cert_dir.empty()) &&
       SSL_CTX_load_verify_locations(context, or_null(options.ca_cert_file), or_null(options.ca_cert_dir)) != 1) {
-    return invalid("Failed to configure CA certificate(s) file/directory: " + options.ca_cert_file +
-                   options.ca_cert_dir + ": " + last_error());
+    return invalid(fmt::format("Failed to configure CA certificate(s) file/directory: {}{}: {}", options.ca_cert_file,
+                               options.ca_cert_dir, last_error()));
   }
   if (!options.ciphers.empty() && SSL_CTX_set_cipher_list(context, options.ciphers.c_str()) != 1) {
     return invalid("Failed to configure ciphers: " + options.ciphers);
@@ -186,9 +187,9 @@ std::uint64_t next_context_id() {
   return ++last;
 }
 
-std::string validity_error(std::string_view name, const Certificate& certificate, std::int64_t now_s) {
-  if (now_s > certificate.ends_s) return "the " + std::string(name) + " has expired";
-  if (now_s < certificate.begins_s) return "the " + std::string(name) + " is not valid yet";
+std::string validity_error(std::string_view directive, const Certificate& certificate, std::int64_t now_s) {
+  if (now_s > certificate.ends_s) return fmt::format("the certificate of {} has expired", directive);
+  if (now_s < certificate.begins_s) return fmt::format("the certificate of {} is not valid yet", directive);
   return {};
 }
 
@@ -197,10 +198,10 @@ std::string validity_error(std::string_view name, const Certificate& certificate
 std::string last_error() {
   const unsigned long code = ERR_peek_error();
   ERR_clear_error();
-  if (code == 0) return "no reason given";
+  if (code == 0) return "unknown OpenSSL error";
   if (ERR_SYSTEM_ERROR(code)) return std::strerror(ERR_GET_REASON(code));
   const char* reason = ERR_reason_error_string(code);
-  return reason != nullptr ? reason : "error " + std::to_string(code);
+  return reason != nullptr ? reason : "OpenSSL error " + std::to_string(code);
 }
 
 Context::Context() : id_(next_context_id()) {}
@@ -216,14 +217,14 @@ Result<std::unique_ptr<const Context>> Context::read(const Options& options) {
   ERR_clear_error();
   std::unique_ptr<Context> context(new Context);
   context->server_.reset(SSL_CTX_new(TLS_method()));
-  if (context->server_ == nullptr) return invalid("No TLS context: " + last_error());
+  if (context->server_ == nullptr) return invalid("Cannot create a TLS context: " + last_error());
   if (const Status configured = configure_server(context->server_.get(), options); !configured)
     return configured.error();
   context->server_certificate_ = describe(SSL_CTX_get0_certificate(context->server_.get()));
   context->ca_certificate_ = first_to_expire(context->server_.get());
   if (!options.client_cert_file.empty() && !options.client_key_file.empty()) {
     context->client_.reset(SSL_CTX_new(TLS_method()));
-    if (context->client_ == nullptr) return invalid("No TLS context: " + last_error());
+    if (context->client_ == nullptr) return invalid("Cannot create a TLS context: " + last_error());
     const KeyPair pair{options.client_cert_file, options.client_key_file, options.client_key_file_pass};
     if (const Status configured = configure(context->client_.get(), options, pair); !configured)
       return configured.error();
@@ -237,7 +238,7 @@ Result<std::unique_ptr<const Context>> Context::read_for_client(const Options& o
   std::unique_ptr<Context> context(new Context);
   context->client_.reset(SSL_CTX_new(TLS_method()));
   SSL_CTX* client = context->client_.get();
-  if (client == nullptr) return invalid("No TLS context: " + last_error());
+  if (client == nullptr) return invalid("Cannot create a TLS context: " + last_error());
   const Status configured = configure(client, options, {options.cert_file, options.key_file, options.key_file_pass});
   if (!configured) return configured.error();
   if (options.ca_cert_file.empty() && options.ca_cert_dir.empty()) {
@@ -273,9 +274,9 @@ UniqueSsl Context::connect(const std::string& host) const {
 }
 
 std::string Context::expired(std::int64_t now_s) const {
-  std::string error = validity_error("certificate of tls-cert-file", server_certificate_, now_s);
+  std::string error = validity_error("tls-cert-file", server_certificate_, now_s);
   if (error.empty() && client_certificate_) {
-    error = validity_error("certificate of tls-client-cert-file", *client_certificate_, now_s);
+    error = validity_error("tls-client-cert-file", *client_certificate_, now_s);
   }
   return error;
 }

@@ -9,7 +9,7 @@ namespace {
 
 const std::string& text(const replica::Settings& settings, std::string_view name) {
   const std::string* found = settings.find(name);
-  ensure(found != nullptr, "the directives of TLS are in the table");
+  ensure(found != nullptr, "every TLS directive is in the settings table");
   return *found;
 }
 

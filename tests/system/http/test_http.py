@@ -108,7 +108,7 @@ class HttpPort(unittest.TestCase):
         with left.connect() as connection:
             self.assertEqual(connection.ask("PING"), b"PONG")
         problems = self.wait_status(left, lambda status: status["leader"] == "", "lost majority")["problems"]
-        self.assertEqual(problems[0]["what"], "There is no leader: 1 of 3 nodes are reached, and 2 are needed.")
+        self.assertEqual(problems[0]["what"], "quorum is lost. 1 of 3 voters are reachable, and 2 are needed.")
 
     def test_what_clients_name_stays_text(self):
         name = b'<script>alert("1")</script>\\\n\xff\xc3\xa9'
@@ -185,7 +185,7 @@ class HttpPort(unittest.TestCase):
         self.wait_status(self.leader, lambda status: "down" in [node["role"] for node in status["nodes"]], "loss")
         text = self.text_of_page()
         self.assertIn("Clients are served, with a node missing", text)
-        self.assertIn(f"(127.0.0.1:{follower.port}) is down or cut off.", text)
+        self.assertIn(f"(127.0.0.1:{follower.port}) is down or unreachable.", text)
 
     def text_of_page(self):
         profile = self.cluster.directory / "chromium"

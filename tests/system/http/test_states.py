@@ -130,7 +130,7 @@ def certificate_has_expired(directory):
         node = cluster.nodes[0]
         expect_failing(node, "tls", "tls-cert-file has expired")
         shutil.copy(authority.certificate("renewed"), authority.certificate("server"))
-        expect(node, 503, "has expired", "redraft_tls_reload_failed 1", "are not in force")
+        expect(node, 503, "has expired", "redraft_tls_reload_failed 1", "could not be loaded")
         shutil.copy(authority.key("renewed"), authority.key("server"))
         expect(node, 200, "check passed", "redraft_tls_reload_failed 0", "")
 

@@ -126,7 +126,7 @@ class Foreign(SingleNode):
 
     def test_a_new_directory_says_so(self):
         node = self.start()
-        self.assertIn(f"The directory {self.directory}/data is new", node.log_tail())
+        self.assertIn(f"The data directory {self.directory}/data is new", node.log_tail())
         node.stop()
         node.log.unlink()
         node.start()
@@ -140,13 +140,13 @@ class Foreign(SingleNode):
         node = self.start()
         log = node.log_tail()
         for name in ("dump.rdb", "appendonlydir", "appendonly.aof"):
-            self.assertIn(f"{self.directory}/data/{name} is a Redis's data", log)
+            self.assertIn(f"{self.directory}/data/{name} holds Redis data", log)
         self.assertIn(f"redraft-server --import {self.directory}/data/dump.rdb", log)
         node.stop()
         node.log.unlink()
         node.start()
         node.wait_ready()
-        self.assertIn("dump.rdb is not written by this node", node.log_tail())
+        self.assertIn("dump.rdb is not updated by this node", node.log_tail())
 
 
 class Stock(SingleNode):

@@ -212,7 +212,7 @@ class Ports(unittest.TestCase):
         self.restart({"tls-ca-cert-dir": authorities, "tls-auto-reload-interval": 1})
         self.assert_everywhere(with_certificate("foreign"), "accepted")
         shutil.copy(ours.certificate(), authorities / "ca.pem")
-        wait_for(lambda: "were read again" in self.node.log_tail(), "reload")
+        wait_for(lambda: "Reloaded the TLS certificates" in self.node.log_tail(), "reload")
         self.assert_everywhere(with_certificate("foreign"), REFUSED)
 
     def test_certificate_that_becomes_valid_later(self):

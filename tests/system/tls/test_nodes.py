@@ -80,7 +80,7 @@ class Certificates(unittest.TestCase):
         self.connection.ask("CONFIG", "SET", "tls-auto-reload-interval", "1")
         before = serial(self.node)
         shutil.copy(authority.certificate("expired"), authority.certificate("watched"))
-        wait_for(lambda: "are not used" in self.node.log_tail(), "word of certificates that do not fit")
+        wait_for(lambda: "keeping the old ones" in self.node.log_tail(), "word of certificates that do not fit")
         self.assertEqual(serial(self.node), before)
         shutil.copy(authority.key("newest"), authority.key("watched"))
         shutil.copy(authority.certificate("newest"), authority.certificate("watched"))
