@@ -1,6 +1,8 @@
 #include <algorithm>
-#include <array>
+#include <string_view>
+#include <vector>
 
+#include "server/http/field_metrics.h"
 #include "server/http/members.h"
 #include "server/http/metrics.h"
 
@@ -9,72 +11,13 @@
 namespace redraft::http {
 namespace {
 
-struct Name {
-  std::string_view field;  // the INFO field
-  std::string_view metric;
-  std::string_view type;
-  std::string_view help;
-};
-
-constexpr auto kRaftNames = std::to_array<Name>({
-    {"raft_term", "redraft_term", "gauge", "Current Raft term of this node."},
-    {"raft_leader_changes", "redraft_leader_changes_total", "counter", "Leader changes that this node has seen."},
-    {"raft_commit_index", "redraft_proposals_committed_total", "counter", "Commit index of the Raft log."},
-    {"raft_applied_index", "redraft_proposals_applied_total", "counter", "Index of the last applied log entry."},
-    {"raft_lost_writes", "redraft_proposals_failed_total", "counter",
-     "Writes that this node proposed and that then failed or had an unknown outcome."},
-    {"raft_batches_total", "redraft_batches_total", "counter", "Group commit batches that this node proposed."},
-    {"raft_batched_commands_total", "redraft_batched_commands_total", "counter", "Writes in group commit batches."},
-    {"raft_read_rounds_total", "redraft_read_rounds_total", "counter", "ReadIndex rounds for linearizable reads."},
-    {"raft_log_bytes", "redraft_log_size_bytes", "gauge", "Disk space used by the Raft log."},
-    {"raft_snapshot_bytes", "redraft_snapshot_size_bytes", "gauge", "Disk space used by snapshots."},
-    {"raft_snapshot_index", "redraft_snapshot_index", "gauge", "Log index of the newest snapshot."},
-    {"raft_disk_bytes", "redraft_disk_used_bytes", "gauge", "Disk space used by the data directory."},
-    {"raft_disk_free_bytes", "redraft_disk_free_bytes", "gauge", "Free space on the data directory's volume."},
-    {"raft_cluster_level", "redraft_cluster_level", "gauge", "Feature level that all nodes support."},
-    {"raft_audit_passes", "redraft_audit_passes_total", "counter", "Complete passes of the consistency check."},
-    {"raft_audit_ranges", "redraft_audit_ranges_total", "counter", "Key ranges compared by the consistency check."},
-    {"raft_audit_undecided", "redraft_audit_undecided_total", "counter",
-     "Key ranges for which too few nodes reported a digest to the consistency check."},
-    {"raft_audit_differences", "redraft_audit_differences_total", "counter",
-     "Times that the consistency check found a node's data to differ from the majority's."},
-    {"raft_halted", "redraft_halted", "gauge", "Whether this node has stopped applying at a command that crashes it."},
-    {"raft_skipped_commands", "redraft_skipped_commands_total", "counter",
-     "Commands that the cluster has skipped because they crash nodes."},
-    {"raft_refused_commands", "redraft_refused_commands", "gauge",
-     "Commands that were skipped within the last hour and are still refused."},
-});
-
-constexpr auto kArchiveNames = std::to_array<Name>({
-    {"archive_behind_bytes", "redraft_archive_behind_bytes", "gauge",
-     "Bytes of the Raft log that are not restorable from the archive yet."},
-    {"archive_lag_seconds", "redraft_archive_lag_seconds", "gauge", "Age of the newest restorable point."},
-    {"archive_interval_seconds", "redraft_archive_interval_seconds", "gauge", "The directive archive-interval."},
-    {"archive_restorable_from", "redraft_archive_restorable_from_timestamp_seconds", "gauge",
-     "Start of the newest restorable range."},
-    {"archive_restorable_to", "redraft_archive_restorable_to_timestamp_seconds", "gauge",
-     "End of the newest restorable range."},
-    {"archive_gaps", "redraft_archive_gaps", "gauge", "Periods between restorable ranges."},
-    {"archive_timeline", "redraft_archive_timeline", "gauge", "Number of the timeline that is being archived."},
-    {"archive_files", "redraft_archive_files_total", "counter", "Files written to the archive."},
-    {"archive_lost_files", "redraft_archive_lost_files_total", "counter", "Archived files found missing or corrupt."},
-    {"archive_lost_segments", "redraft_archive_lost_segments_total", "counter",
-     "Log segments deleted before they were archived."},
-});
-
-// Without an archive, all archive metrics are 0. With one, the metrics about ranges are absent while nothing can be
-// restored.
 void add_archive(const Info& info, Exposition& page) {
   const std::string_view status = info.text("archive_status");
   page.family("redraft_archive_enabled", "gauge", "Whether this node has an archive-dir.");
   page.sample(status.empty() ? 0 : 1);
   page.family("redraft_archive_failing", "gauge", "Whether the newest state cannot be archived or restored.");
   page.sample(status == "err" ? 1 : 0);
-  for (const Name& name : kArchiveNames) {
-    if (!status.empty() && info.find(name.field) == nullptr) continue;
-    page.family(name.metric, name.type, name.help);
-    page.sample(info.number(name.field));
-  }
+  add_archive_fields(info, page);
 }
 
 // Converts to a fixed set of bounds in seconds. The node itself lists only the buckets that have samples.
@@ -140,11 +83,7 @@ void add_raft_metrics(const NodeReplies& replies, Exposition& page) {
   page.family("redraft_audit_disputed", "gauge",
               "Whether writes are refused because the nodes' data have diverged and no quorum agrees.");
   page.sample(info.text("raft_audit_state") == "disputed" ? 1 : 0);
-  for (const Name& name : kRaftNames) {
-    if (info.find(name.field) == nullptr) continue;
-    page.family(name.metric, name.type, name.help);
-    page.sample(info.number(name.field));
-  }
+  add_raft_fields(info, page);
   add_stage(replies, "log-sync", "redraft_fsync_duration_seconds", "Time to write and fsync Raft log entries.", page);
   add_stage(replies, "log-commit", "redraft_commit_duration_seconds",
             "Time from proposal to commit of the entries that this node proposed.", page);

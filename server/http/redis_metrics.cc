@@ -1,25 +1,16 @@
 #include <algorithm>
 #include <charconv>
 
+#include "server/http/field_metrics.h"
 #include "server/http/metrics.h"
-#include "server/http/redis_names.h"
 
 // The metrics that oliver006/redis_exporter shows for a Redis, with its names and labels.
 
 namespace redraft::http {
 namespace {
 
-double value_of(std::string_view text) {
-  return text == "ok" ? 1 : text == "err" || text == "fail" ? 0 : to_number(text);
-}
-
 void add_fields(const NodeReplies& replies, Exposition& page) {
-  for (const RedisName& name : redis_names()) {
-    const Info::Field* field = replies.info.find(name.field);
-    if (field == nullptr) continue;
-    page.family(name.metric, name.type, name.help);
-    page.sample(value_of(field->value));
-  }
+  add_redis_fields(replies.info, page);
   page.family("redis_start_time_seconds", "gauge", "Unix time at which the node started.");
   page.sample(replies.info.number("server_time_usec") / 1e6 - replies.info.number("uptime_in_seconds"));
   page.family("redis_latest_fork_seconds", "gauge", "Always 0: the server does not fork.");
@@ -131,7 +122,7 @@ void add_cluster(const Info& cluster, Exposition& page) {
     if (field.name == "cluster_stats_messages_sent") metric = "redis_cluster_messages_sent_total";
     if (field.name == "cluster_stats_messages_received") metric = "redis_cluster_messages_received_total";
     page.family(metric, metric.ends_with("_total") ? "counter" : "gauge", "CLUSTER INFO's " + field.name + ".");
-    page.sample(value_of(field.value));
+    page.sample(sample_value(field.value));
   }
 }
 

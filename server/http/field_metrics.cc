@@ -1,11 +1,22 @@
-#include "server/http/redis_names.h"
+#include "server/http/field_metrics.h"
 
 #include <array>
+#include <span>
 
 namespace redraft::http {
 namespace {
 
-constexpr auto kNames = std::to_array<RedisName>({
+struct FieldMetric {
+  std::string_view field;
+  std::string_view name;
+  std::string_view type;
+  std::string_view help;
+};
+
+// `promtool check metrics` requires the suffix `_total` on counters and only on them, so metrics whose names break that
+// rule have no type. It also rejects abbreviated units, so the exporter's metrics whose names end in `_sec` or contain
+// `_ms` are left out; none of them is meaningful here.
+constexpr auto kRedisFields = std::to_array<FieldMetric>({
     {"uptime_in_seconds", "redis_uptime_in_seconds", "gauge", "Seconds since the node's start."},
     {"process_id", "redis_process_id", "gauge", "Process id of the node."},
     {"io_threads_active", "redis_io_threads_active", "gauge", "Whether I/O threads are enabled."},
@@ -161,10 +172,77 @@ constexpr auto kNames = std::to_array<RedisName>({
     {"cluster_enabled", "redis_cluster_enabled", "gauge", "Whether the node speaks the Redis Cluster protocol."},
 });
 
+constexpr auto kRaftFields = std::to_array<FieldMetric>({
+    {"raft_term", "redraft_term", "gauge", "Current Raft term of this node."},
+    {"raft_leader_changes", "redraft_leader_changes_total", "counter", "Leader changes that this node has seen."},
+    {"raft_commit_index", "redraft_proposals_committed_total", "counter", "Commit index of the Raft log."},
+    {"raft_applied_index", "redraft_proposals_applied_total", "counter", "Index of the last applied log entry."},
+    {"raft_lost_writes", "redraft_proposals_failed_total", "counter",
+     "Writes that this node proposed and that then failed or had an unknown outcome."},
+    {"raft_batches_total", "redraft_batches_total", "counter", "Group commit batches that this node proposed."},
+    {"raft_batched_commands_total", "redraft_batched_commands_total", "counter", "Writes in group commit batches."},
+    {"raft_read_rounds_total", "redraft_read_rounds_total", "counter", "ReadIndex rounds for linearizable reads."},
+    {"raft_log_bytes", "redraft_log_size_bytes", "gauge", "Disk space used by the Raft log."},
+    {"raft_snapshot_bytes", "redraft_snapshot_size_bytes", "gauge", "Disk space used by snapshots."},
+    {"raft_snapshot_index", "redraft_snapshot_index", "gauge", "Log index of the newest snapshot."},
+    {"raft_disk_bytes", "redraft_disk_used_bytes", "gauge", "Disk space used by the data directory."},
+    {"raft_disk_free_bytes", "redraft_disk_free_bytes", "gauge", "Free space on the data directory's volume."},
+    {"raft_cluster_level", "redraft_cluster_level", "gauge", "Feature level that all nodes support."},
+    {"raft_audit_passes", "redraft_audit_passes_total", "counter", "Complete passes of the consistency check."},
+    {"raft_audit_ranges", "redraft_audit_ranges_total", "counter", "Key ranges compared by the consistency check."},
+    {"raft_audit_undecided", "redraft_audit_undecided_total", "counter",
+     "Key ranges for which too few nodes reported a digest to the consistency check."},
+    {"raft_audit_differences", "redraft_audit_differences_total", "counter",
+     "Times that the consistency check found a node's data to differ from the majority's."},
+    {"raft_halted", "redraft_halted", "gauge", "Whether this node has stopped applying at a command that crashes it."},
+    {"raft_skipped_commands", "redraft_skipped_commands_total", "counter",
+     "Commands that the cluster has skipped because they crash nodes."},
+    {"raft_refused_commands", "redraft_refused_commands", "gauge",
+     "Commands that were skipped within the last hour and are still refused."},
+});
+
+constexpr auto kArchiveFields = std::to_array<FieldMetric>({
+    {"archive_behind_bytes", "redraft_archive_behind_bytes", "gauge",
+     "Bytes of the Raft log that are not restorable from the archive yet."},
+    {"archive_lag_seconds", "redraft_archive_lag_seconds", "gauge", "Age of the newest restorable point."},
+    {"archive_interval_seconds", "redraft_archive_interval_seconds", "gauge", "The directive archive-interval."},
+    {"archive_restorable_from", "redraft_archive_restorable_from_timestamp_seconds", "gauge",
+     "Start of the newest restorable range."},
+    {"archive_restorable_to", "redraft_archive_restorable_to_timestamp_seconds", "gauge",
+     "End of the newest restorable range."},
+    {"archive_gaps", "redraft_archive_gaps", "gauge", "Periods between restorable ranges."},
+    {"archive_timeline", "redraft_archive_timeline", "gauge", "Number of the timeline that is being archived."},
+    {"archive_files", "redraft_archive_files_total", "counter", "Files written to the archive."},
+    {"archive_lost_files", "redraft_archive_lost_files_total", "counter", "Archived files found missing or corrupt."},
+    {"archive_lost_segments", "redraft_archive_lost_segments_total", "counter",
+     "Log segments deleted before they were archived."},
+});
+
+void add_field_metrics(std::span<const FieldMetric> table, const Info& info, bool missing_is_zero, Exposition& page) {
+  for (const FieldMetric& metric : table) {
+    if (!missing_is_zero && info.find(metric.field) == nullptr) continue;
+    page.family(metric.name, metric.type, metric.help);
+    page.sample(sample_value(info.text(metric.field)));
+  }
+}
+
 }  // namespace
 
-std::span<const RedisName> redis_names() {
-  return kNames;
+double sample_value(std::string_view text) {
+  return text == "ok" ? 1 : to_number(text);
+}
+
+void add_redis_fields(const Info& info, Exposition& page) {
+  add_field_metrics(kRedisFields, info, false, page);
+}
+
+void add_raft_fields(const Info& info, Exposition& page) {
+  add_field_metrics(kRaftFields, info, false, page);
+}
+
+void add_archive_fields(const Info& info, Exposition& page) {
+  const bool has_no_archive = info.text("archive_status").empty();
+  add_field_metrics(kArchiveFields, info, has_no_archive, page);
 }
 
 }  // namespace redraft::http
