@@ -17,7 +17,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parent))
 
-import rude  # noqa: E402
+import misbehaving  # noqa: E402
 from cluster import SANITIZED, THREADS, Proxied, RedisServer  # noqa: E402
 from resp import command  # noqa: E402
 
@@ -59,21 +59,22 @@ class Edge(unittest.TestCase):
         """Plays one seed and returns a list of error messages."""
         self.node, self.path = clusters[seed % 2].nodes[0], paths[seed % 2]
         rng = random.Random(seed)
-        scripts = [rude.script(rng, f"{seed}:{number}") for number in range(rng.choice((1, 1, 2, 5)))]
+        scripts = [misbehaving.script(rng, f"{seed}:{number}") for number in range(rng.choice((1, 1, 2, 5)))]
         moving, staying, wrong = [], [], []
         for script in scripts:
-            moving.append((script, rude.play(self.address_for(script), script, rude.politely(oracle.port, script))))
+            expected = misbehaving.expected_replies(oracle.port, script)
+            moving.append((script, misbehaving.play(self.address_for(script), script, expected)))
         while moving:
             script, steps = one = rng.choice(moving)
             try:
-                found = next(steps, rude.STAYS)
+                found = next(steps, misbehaving.STAYS)
             except OSError as error:
                 found = repr(error)
-            if found == rude.GOES_ON:
+            if found == misbehaving.CONTINUES:
                 continue
             moving.remove(one)
             staying.append(steps)
-            if found != rude.STAYS:
+            if found != misbehaving.STAYS:
                 wrong.append(f"{script}: {found}")
         wrong += self.differences(scripts)
         for steps in staying:
@@ -82,20 +83,20 @@ class Edge(unittest.TestCase):
 
     def differences(self, scripts):
         """Returns the differences between the two servers' data, after all commands have had time to run."""
-        looks = b"".join(command(*look) for script in scripts for look in script.looks)
+        read_backs = b"".join(command(*words) for script in scripts for words in script.read_backs)
         with oracle.connect() as connection:
-            connection.send_raw(looks + command("ECHO", rude.TOKEN))
-            expected = rude.read_until(connection.socket, rude.TOKEN + b"\r\n")
+            connection.send_raw(read_backs + command("ECHO", misbehaving.TOKEN))
+            expected = misbehaving.read_until(connection.socket, misbehaving.TOKEN + b"\r\n")
         with self.node.connect() as connection:
-            deadline = time.monotonic() + rude.PATIENCE
+            deadline = time.monotonic() + misbehaving.TIMEOUT
             while True:
-                connection.send_raw(looks + command("ECHO", rude.TOKEN))
-                got = rude.read_until(connection.socket, rude.TOKEN + b"\r\n")
+                connection.send_raw(read_backs + command("ECHO", misbehaving.TOKEN))
+                got = misbehaving.read_until(connection.socket, misbehaving.TOKEN + b"\r\n")
                 if got == expected:
                     return []
                 if time.monotonic() > deadline:
                     return [f"the data differ after {[str(script) for script in scripts]}: "
-                            + rude.difference(got, expected)]
+                            + misbehaving.difference(got, expected)]
                 time.sleep(0.002)
 
     def test_seeds(self):

@@ -1,7 +1,7 @@
 """Runs many misbehaving clients against three nodes under load: eight at a time, and 100,000 in total with `--long`.
 
-Each client pushes numbers onto its own list and disconnects in one of the ways in `rude`. No process may exit, term and
-leader must not change, and every complete command must have run once and in order.
+Each client pushes numbers onto its own list and disconnects in one of the ways in `misbehaving`. No process may exit,
+term and leader must not change, and every complete command must have run once and in order.
 """
 
 import contextlib
@@ -18,7 +18,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parent))
 
-import rude  # noqa: E402
+import misbehaving  # noqa: E402
 from cluster import THREADS, Cluster  # noqa: E402
 from resp import Connection, command  # noqa: E402
 
@@ -28,15 +28,15 @@ GROUP = 50  # the number of clients that a process runs between two checks of th
 PASSWORD = "open sesame"
 
 
-class Rude:
+class MisbehavingClient:
     """One client: the bytes that it sends, and the expected content of its list."""
 
     def __init__(self, rng, name, leads, password):
-        self.name, self.ending = name, rng.choice(rude.ENDINGS)
-        self.greets, self.hurries = rng.random() < 0.5, rng.random() < 0.7
-        knows = not password or rng.random() < 0.8
+        self.name, self.ending = name, rng.choice(misbehaving.ENDINGS)
+        self.pings_first, self.closes_early = rng.random() < 0.5, rng.random() < 0.7
+        has_password = not password or rng.random() < 0.8
         pushes = rng.choice((1, 2, 5, 20, 100))
-        parts = [command("AUTH", PASSWORD)] if password and knows else []
+        parts = [command("AUTH", PASSWORD)] if password and has_password else []
         for number in range(pushes):
             parts.append(command("RPUSH", name, number))
             if rng.random() < 0.2:
@@ -45,27 +45,27 @@ class Rude:
         self.stream = b"".join(parts) + last[:rng.randrange(len(last))]
         self.cut = rng.randrange(len(self.stream))
         self.pause = rng.choice((0, 0, 0.0005, 0.002))
-        self.expected = [str(number).encode() for number in range(pushes)] if leads and knows else []
+        self.expected = [str(number).encode() for number in range(pushes)] if leads and has_password else []
 
     def play(self, port):
         """Runs the client. Returns its socket if that stays open."""
-        connection = rude.connect(("127.0.0.1", port))
-        if self.greets:
+        connection = misbehaving.connect(("127.0.0.1", port))
+        if self.pings_first:
             connection.sendall(b"PING\r\n")
             connection.recv(1, socket.MSG_PEEK)
         connection.sendall(self.stream[:self.cut])
         if self.pause:
             time.sleep(self.pause)
         connection.sendall(self.stream[self.cut:])
-        if self.ending in (rude.READS, rude.HALF_CLOSES, rude.IS_DEAF):
+        if self.ending in (misbehaving.READS, misbehaving.HALF_CLOSES, misbehaving.NEVER_READS):
             connection.shutdown(socket.SHUT_WR)
-            if self.ending == rude.IS_DEAF:
+            if self.ending == misbehaving.NEVER_READS:
                 return connection
-            rude.read_until(connection, b"")
-        elif not self.hurries:
+            misbehaving.read_until(connection, b"")
+        elif not self.closes_early:
             connection.recv(1, socket.MSG_PEEK)
-        rude.wait_until_sent(connection)
-        if self.ending == rude.RESETS:
+        misbehaving.wait_until_sent(connection)
+        if self.ending == misbehaving.RESETS:
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         connection.close()
         return None
@@ -81,22 +81,22 @@ def play_many(seed, count, leader, followers, password, wrong):
     """Runs in its own process. Puts error messages into the queue `wrong`, and None at the end."""
     rng = random.Random(seed)
     try:
-        with Connection(leader, timeout=60) as looks:
+        with Connection(leader, timeout=60) as checker:
             if password:
-                looks.ask("AUTH", PASSWORD)
+                checker.ask("AUTH", PASSWORD)
             for begin in range(0, count, GROUP):
                 group, staying = [], []
                 for number in range(begin, min(begin + GROUP, count)):
                     leads = rng.random() < 0.9
-                    client = Rude(rng, f"rude:{seed}:{number}", leads, password)
+                    client = MisbehavingClient(rng, f"misbehaving:{seed}:{number}", leads, password)
                     staying.append(client.play(leader if leads else rng.choice(followers)))
                     group.append(client)
                 deadline = time.monotonic() + 30
-                while (different := what_differs(looks, group)) and time.monotonic() < deadline:
+                while (different := what_differs(checker, group)) and time.monotonic() < deadline:
                     time.sleep(0.01)
                 for client, got in different:
                     wrong.put(f"seed {seed}, {client.name}, {client.ending}: {got} instead of {client.expected}")
-                looks.ask("DEL", *(client.name for client in group))
+                checker.ask("DEL", *(client.name for client in group))
                 for connection in filter(None, staying):
                     connection.close()
     except Exception as error:
@@ -136,7 +136,7 @@ class Storm(unittest.TestCase):
             operator.ask("CONFIG", "SET", "requirepass", "")
             self.assertEqual(cluster.term_and_leader(), before, "term or leader changed")
             clients = count * AT_A_TIME
-            print(f"  {clients} rude clients in {seconds:.1f} s, {clients / seconds:.0f}/s", flush=True)
+            print(f"  {clients} misbehaving clients in {seconds:.1f} s, {clients / seconds:.0f}/s", flush=True)
 
     def play(self, count, leader, followers, password):
         """Returns an error message for each client that failed."""

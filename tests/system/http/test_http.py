@@ -75,7 +75,7 @@ class HttpPort(unittest.TestCase):
                 self.assertLessEqual(labels, ours[name], name)
 
     @tool("promtool")
-    def test_alerts_and_dashboard_ask_for_what_there_is(self):
+    def test_alerts_and_dashboard_use_existing_metrics(self):
         rules = MONITORING / "alerts.yml"
         checked = subprocess.run(["promtool", "check", "rules", rules], capture_output=True, text=True)
         self.assertEqual(checked.returncode, 0, checked.stdout + checked.stderr)
@@ -89,7 +89,7 @@ class HttpPort(unittest.TestCase):
         self.assertGreater(len(names), 20)
         self.assertEqual(names - there, set())
 
-    def test_health_tells_a_lost_majority_from_a_dead_process(self):
+    def test_probes_distinguish_lost_quorum_from_a_dead_process(self):
         for node in self.cluster.nodes:
             self.assertEqual(get(node, "/livez"), (200, "ok\n"))
             wait_for(lambda: get(node, "/readyz")[0] == 200, "readiness")  # pylint: disable=cell-var-from-loop
@@ -110,7 +110,7 @@ class HttpPort(unittest.TestCase):
         problems = self.wait_status(left, lambda status: status["leader"] == "", "lost majority")["problems"]
         self.assertEqual(problems[0]["what"], "quorum is lost. 1 of 3 voters are reachable, and 2 are needed.")
 
-    def test_what_clients_name_stays_text(self):
+    def test_text_from_clients_is_escaped(self):
         name = b'<script>alert("1")</script>\\\n\xff\xc3\xa9'
         self.leader = self.cluster.hand_over(self.cluster.nodes[0])
         with self.leader.connect() as connection:
@@ -139,7 +139,7 @@ class HttpPort(unittest.TestCase):
         self.assertLessEqual(shown, {slow["command"] for slow in json.loads(get(leader, "/status.json")[1])["slow"]})
         self.assertIn('redis_errors_total{err="other"} 1', get(leader, "/metrics")[1])
 
-    def test_bad_clients_hold_up_nothing(self):
+    def test_misbehaving_clients_block_nothing(self):
         address = ("127.0.0.1", self.leader.http_port)
         idle = []
         self.addCleanup(lambda: [client.close() for client in idle])
@@ -161,7 +161,7 @@ class HttpPort(unittest.TestCase):
                 client.sendall(request)
                 self.assertIn(status, client.recv(100))
 
-    def test_the_port_is_no_client(self):
+    def test_the_port_does_not_count_as_a_client(self):
         with self.leader.connect() as connection:
             wait_for(lambda: len(connection.ask("CLIENT", "LIST").splitlines()) == 1, "list of this client alone")
             self.assertEqual(connection.info("clients")["connected_clients"], "1")

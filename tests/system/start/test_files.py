@@ -11,10 +11,10 @@ from cluster import wait_for  # noqa: E402
 from single import SingleNode  # noqa: E402
 
 
-class Saved(SingleNode):
+class Encodings(SingleNode):
     """The same file as different editors save it."""
 
-    def test_marks_and_line_ends(self):
+    def test_byte_order_marks_and_line_endings(self):
         lines = ["# cache of the shop", "maxmemory 100mb", 'requirepass "se cret"', "timeout 7"]
         for name, text in (("mark", "\ufeff" + "\n".join(lines) + "\n"), ("windows", "\r\n".join(lines) + "\r\n"),
                            ("both", "\ufeff" + "\r\n".join(lines) + "\r\n"), ("no end", "\n".join(lines)),
@@ -29,11 +29,11 @@ class Saved(SingleNode):
                 self.assertEqual(wait_for(settings, "settings"), [b"maxmemory", b"104857600", b"timeout", b"7"])
                 self.assertEqual(node.stop(), 0)
 
-    def test_utf16_is_named(self):
+    def test_utf16_is_reported(self):
         for encoding in ("utf-16", "utf-16-le", "utf-16-be"):
             self.assertIn("UTF-16", self.refused(config="maxmemory 100mb\n".encode(encoding)))
 
-    def test_included_files_without_a_last_line_end(self):
+    def test_included_files_without_a_final_newline(self):
         self.write("conf.d/1.conf", "timeout 7")
         self.write("conf.d/2.conf", "\ufeffmaxclients 99")
         node = self.start(config=f"include {self.directory}/conf.d/*.conf\n")
@@ -42,10 +42,10 @@ class Saved(SingleNode):
                              [b"maxclients", b"99", b"timeout", b"7"])
 
 
-class Names(SingleNode):
+class Paths(SingleNode):
     """Relative paths are resolved against `dir`, as if the server changed to that directory when it reads the line."""
 
-    def test_relative_names(self):
+    def test_relative_paths(self):
         self.write("data/users.acl", "user default on nopass ~* &* +@all\nuser bob on nopass +ping\n")
         self.write("data/more.conf", "timeout 7\n")
         node = self.start(config="include more.conf\naclfile users.acl\nlogfile server.log\npidfile server.pid\n"
@@ -82,10 +82,10 @@ class Names(SingleNode):
         return super().command(*options, config=config)
 
 
-class Commands(SingleNode):
+class RenamedCommands(SingleNode):
     """Tests rename-command."""
 
-    def test_taken_away_and_renamed(self):
+    def test_disabled_and_renamed(self):
         node = self.start(config='rename-command FLUSHDB ""\nrename-command FLUSHALL ""\n'
                                  "rename-command CONFIG admin-config\nrename-command GET fetch\n")
         with node.connect() as connection:
@@ -107,13 +107,13 @@ class Commands(SingleNode):
             connection.ask("FETCH", "k")
             self.assertEqual(connection.ask("EXEC"), [b"v"])
 
-    def test_wrong_ones(self):
+    def test_invalid_renames(self):
         self.assertIn("No such command in rename-command", self.refused(config="rename-command NOSUCH x\n"))
         self.assertIn("Target command name already exists", self.refused(config="rename-command GET set\n"))
 
 
-class Doors(SingleNode):
-    def test_nowhere_to_connect(self):
+class Listeners(SingleNode):
+    def test_no_listener_is_an_error(self):
         for config in ("port 0\n", 'bind ""\n', "bind -192.0.2.1\n"):
             with self.subTest(config):
                 self.assertIn("Configured to not listen anywhere, exiting.", self.refused(config=config))
@@ -121,10 +121,10 @@ class Doors(SingleNode):
         self.assertIn("Failed to configure TLS: No tls-key-file configured!", output)
 
 
-class Foreign(SingleNode):
+class RedisFiles(SingleNode):
     """Tests a data directory that contains the files of a Redis."""
 
-    def test_a_new_directory_says_so(self):
+    def test_a_new_directory_is_logged(self):
         node = self.start()
         self.assertIn(f"The data directory {self.directory}/data is new", node.log_tail())
         node.stop()
@@ -133,7 +133,7 @@ class Foreign(SingleNode):
         node.wait_ready()
         self.assertNotIn("is new", node.log_tail())
 
-    def test_what_a_redis_left_is_named(self):
+    def test_redis_files_are_reported(self):
         self.write("data/dump.rdb", b"REDIS0011")
         self.write("data/appendonlydir/appendonly.aof.manifest", "")
         self.write("data/appendonly.aof", "")
@@ -161,7 +161,7 @@ protected-mode no
 bind 127.0.0.1 -::1
 """
 
-    def test_a_chart(self):
+    def test_helm_chart(self):
         self.start(config=self.CHART)
 
     def test_debian(self):

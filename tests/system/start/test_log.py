@@ -32,7 +32,7 @@ class Log(SingleNode):
     def say(self, connection, text):
         return self.said(connection, "EVAL", "redis.log(redis.LOG_WARNING, ARGV[1])", 0, text)
 
-    def test_form(self):
+    def test_formats(self):
         every_byte = bytes(range(256))
         node = self.start("--log-format", "json", "--log-timestamp-format", "iso8601")
         for line in self.path.read_text().splitlines():
@@ -57,7 +57,7 @@ class Log(SingleNode):
             connection.ask("CONFIG", "SET", "loglevel", "warning")
             self.assertIn("heard", self.say(connection, "heard"))
 
-    def test_administration(self):
+    def test_administrative_commands_are_logged(self):
         node = self.start()
         with node.connect() as connection:
             for words, line in (("CONFIG SET timeout 7 maxmemory 1gb", "CONFIG SET timeout 7 maxmemory 1gb"),

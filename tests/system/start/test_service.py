@@ -15,7 +15,7 @@ from single import LIMIT_S, SingleNode  # noqa: E402
 
 
 class Log(SingleNode):
-    def test_a_log_file_that_was_moved_away(self):
+    def test_log_rotation(self):
         path, moved = self.directory / "server.log", self.directory / "server.log.1"
         node = self.start("--logfile", path)
         with node.connect() as connection:
@@ -37,12 +37,12 @@ class Log(SingleNode):
             say("after truncate")
             self.assertEqual(path.read_text().count("\n"), 1)
 
-    def test_one_that_cannot_be_opened(self):
+    def test_a_log_file_that_cannot_be_opened(self):
         self.assertIn("Can't open the log file: No such file or directory",
                       self.refused("--logfile", self.directory / "nowhere/server.log"))
 
 
-class Manager(SingleNode):
+class ServiceManager(SingleNode):
     """A socket stands in for systemd."""
 
     def setUp(self):
@@ -74,7 +74,7 @@ class Manager(SingleNode):
                 self.hear("STOPPING=1")
                 self.assertEqual(node.process.wait(LIMIT_S), 0)
 
-    def test_a_manager_that_is_not_there(self):
+    def test_missing_service_manager(self):
         node = self.start("--supervised", "systemd")
         self.assertIn("NOTIFY_SOCKET not found", node.log_tail())
         node.stop()
@@ -92,7 +92,7 @@ class Manager(SingleNode):
         node.wait_ready()
 
 
-class Mistakes(SingleNode):
+class StartupErrors(SingleNode):
     def test_port_in_use(self):
         self.start()
         output = self.refused("--dir", self.directory / "other")
@@ -104,17 +104,17 @@ class Mistakes(SingleNode):
         output = self.refused("--port", 0, "--unixsocket", self.directory / "other.sock", status=2)
         self.assertIn(str(self.directory / "data"), output)
 
-    def test_directory_that_cannot_be(self):
+    def test_directory_that_cannot_be_created(self):
         self.write("file", "")
         output = self.refused("--dir", self.directory / "file", status=5)
         self.assertIn(str(self.directory / "file"), output)
 
-    def test_a_pid_file_that_cannot_be_written_is_no_reason_to_stay_away(self):
+    def test_an_unwritable_pid_file_does_not_prevent_startup(self):
         node = self.start("--pidfile", self.directory / "nowhere/pid")
         self.assertIn("Failed to write PID file: No such file or directory", node.log_tail())
 
 
-class Descriptors(SingleNode):
+class FileDescriptors(SingleNode):
     def limited(self, soft, hard, *options):
         """Returns the command line and a function that lowers `ulimit -n`, as for a user who may not raise the
         limit."""
@@ -124,7 +124,7 @@ class Descriptors(SingleNode):
             resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
         return command, limit
 
-    def test_too_few(self):
+    def test_limit_is_too_low(self):
         command, limit = self.limited(32, 32)
         if os.geteuid() == 0:
             command = ["setpriv", "--bounding-set=-sys_resource", "--inh-caps=-sys_resource", *command]
@@ -133,7 +133,7 @@ class Descriptors(SingleNode):
         self.assertEqual(done.returncode, 1, done.stdout)
         self.assertIn(b"Your current 'ulimit -n' of 32 is not enough for the server to start.", done.stdout)
 
-    def test_io_threads_leave_room_for_all_clients(self):
+    def test_io_threads_do_not_reduce_maxclients(self):
         command = ["prlimit", "--nofile=400:", *self.command("--io-threads", 128, "--maxclients", 300)]
         node = Process(self.directory / "data", self.port, command)
         node.start()

@@ -12,7 +12,7 @@ from resp import Closed
 LIMIT_S = 30
 
 
-class Lonely(unittest.TestCase):
+class WithoutCluster(unittest.TestCase):
     """Nodes that have no cluster."""
 
     def setUp(self):
@@ -66,7 +66,7 @@ class Lonely(unittest.TestCase):
                         self.assertRaises((Closed, ConnectionError), connection.call, "SHUTDOWN", *words)
                     self.ended(node)
 
-    def test_what_is_no_shutdown(self):
+    def test_requests_that_do_not_shut_down(self):
         node = self.waiting_for_members()
         with node.connect() as connection:
             self.assertEqual(connection.call("SHUTDOWN", "ABORT").value, b"ERR No shutdown in progress.")
@@ -76,7 +76,7 @@ class Lonely(unittest.TestCase):
 
 
 class Aborted(unittest.TestCase):
-    def test_goes_on_serving(self):
+    def test_continues_serving(self):
         """A leader whose followers are paused waits for them at shutdown, and the shutdown can be aborted meanwhile."""
         with Cluster(options=["--election-timeout", "20000", "--shutdown-timeout", "60"]) as cluster:
             leader = cluster.wait_leader()
@@ -102,7 +102,7 @@ class Aborted(unittest.TestCase):
                 self.assertRaises((Closed, ConnectionError), connection.call, "SHUTDOWN", "NOW")
             self.assertEqual(leader.process.wait(LIMIT_S), 0, leader.log_tail())
 
-    def test_now_as_a_signals_flag(self):
+    def test_shutdown_on_signal_now(self):
         for number, name in ((signal.SIGTERM, "shutdown-on-sigterm"), (signal.SIGINT, "shutdown-on-sigint")):
             options = ["--election-timeout", "600000", "--shutdown-timeout", "600", f"--{name}", "nosave now"]
             with self.subTest(name), Cluster(2, options) as cluster:
@@ -126,7 +126,7 @@ class Members(unittest.TestCase):
                 def connected():
                     with node.connect(timeout=1):
                         return True
-                wait_for(connected, "open door")
+                wait_for(connected, "open port")
                 node.signal(number)
                 self.assertEqual(node.process.wait(LIMIT_S), 0, node.log_tail())
             cluster.start()

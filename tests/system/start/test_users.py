@@ -12,8 +12,9 @@ from cluster import SERVER, Cluster, Process, free_ports, wait_for  # noqa: E402
 from resp import Closed  # noqa: E402
 from single import SingleNode  # noqa: E402
 
-STRANGERS = (("PING",), ("CONFIG", "SET", "maxclients", "77"), ("CONFIG", "GET", "*"), ("SUBSCRIBE", "news"),
-             ("MONITOR",), ("INFO",), ("CLIENT", "LIST"), ("ACL", "LIST"), ("SET", "k", "v"), ("SHUTDOWN", "NOSAVE"))
+UNAUTHENTICATED_COMMANDS = (
+    ("PING",), ("CONFIG", "SET", "maxclients", "77"), ("CONFIG", "GET", "*"), ("SUBSCRIBE", "news"),
+    ("MONITOR",), ("INFO",), ("CLIENT", "LIST"), ("ACL", "LIST"), ("SET", "k", "v"), ("SHUTDOWN", "NOSAVE"))
 REFUSALS = (b"NOAUTH", b"LOADING")
 LOADING_INFO = b"# Persistence\r\nloading:1\r\n"
 
@@ -49,7 +50,7 @@ class OwnUsers(SingleNode):
         path.chmod(0)
         self.assertIn("Permission denied", self.refused("--aclfile", path))
 
-    def test_the_node_of_a_cluster_that_founds_nothing(self):
+    def test_a_node_that_does_not_bootstrap_the_cluster(self):
         with Cluster(3) as cluster:
             node = cluster.followers()[0]
             node.stop()
@@ -59,7 +60,7 @@ class OwnUsers(SingleNode):
             self.assertIn("Aborting Redis startup because of ACL errors", node.log_tail())
             del node.command[-2:]
 
-    def test_wrong_user_lines(self):
+    def test_invalid_user_lines(self):
         self.assertIn("Error loading ACL rule '+nosuch' for the user named 'bob': Unknown command",
                       self.refused(config="user bob on +nosuch\n"))
         self.assertIn("Syntax error", self.refused(config="user bob on hello\n"))
@@ -82,7 +83,7 @@ class OwnUsers(SingleNode):
                 for path in sorted((self.directory / "data").rglob("*"), reverse=True):
                     path.rmdir() if path.is_dir() else path.unlink()
 
-    def test_default_has_what_its_line_says(self):
+    def test_the_default_user_gets_its_configured_rules(self):
         node = self.start(config="requirepass other\nuser default on >secret +ping\n")
         self.assertFalse(self.lets_in(node, "default", "other"))
         with node.connect() as connection:
@@ -98,11 +99,11 @@ class OwnUsers(SingleNode):
 
 
 class WhileStarting(SingleNode):
-    def ask_as_strangers(self, node, until):
+    def ask_unauthenticated(self, node, until):
         """Opens connections as fast as possible from the moment of startup, and keeps them open."""
         sessions, replies = [], set()
         while not until():
-            for words in STRANGERS:
+            for words in UNAUTHENTICATED_COMMANDS:
                 try:
                     connection = node.connect(timeout=5)
                     replies.add((words, connection.call(*words).value))
@@ -128,9 +129,9 @@ class WhileStarting(SingleNode):
     def test_a_new_directory(self):
         path = self.write("users.acl", "user default on >secret ~* &* +@all\n")
         node = self.start("--aclfile", path, ready=False)
-        self.ask_as_strangers(node, self.serves(node, "secret"))
+        self.ask_unauthenticated(node, self.serves(node, "secret"))
 
-    def test_a_password_that_only_the_log_knows(self):
+    def test_a_password_that_is_only_in_the_raft_log(self):
         """The password in the log applies even if the configuration has an outdated one."""
         node = self.start("--requirepass", "old")
         wait_for(self.serves(node, "old"), "service")
@@ -155,7 +156,7 @@ class WhileStarting(SingleNode):
                     except (Closed, OSError):
                         pass
                 return served()
-            self.ask_as_strangers(node, until)
+            self.ask_unauthenticated(node, until)
             self.assertNotIn(b"OK", tried)
 
     def test_a_node_that_waits_for_its_cluster_is_open_to_its_own_users(self):
@@ -169,7 +170,7 @@ class WhileStarting(SingleNode):
             connection.ask("AUTH", "secret")
             self.assertEqual(connection.ask("PING"), b"PONG")
 
-    def test_a_session_from_before_the_cluster_is_judged_anew(self):
+    def test_a_session_from_before_joining_is_checked_again(self):
         member = self.start("--requirepass", "secret", ready=False)
         wait_for(self.serves(member, "secret"), "service")
         self.port = free_ports(1)[0]

@@ -22,15 +22,15 @@ from resp import Closed, command  # noqa: E402
 
 
 def setUpModule():
-    global directory, authority, stranger, cluster
+    global directory, authority, other_ca, cluster
     directory = Path(tempfile.mkdtemp(prefix="tls-"))
     authority = Authority(directory)
     (directory / "other").mkdir()
-    stranger = Authority(directory / "other")
+    other_ca = Authority(directory / "other")
     authority.sign("server")
     authority.sign("client")
     authority.sign("expired", days=-1)
-    stranger.sign("client")
+    other_ca.sign("client")
     cluster = SecureCluster(authority)
     cluster.__enter__()
 
@@ -65,15 +65,15 @@ class Admission(unittest.TestCase):
     """Tests each kind of certificate under each setting, against redis-server with the same files."""
 
     def contexts(self):
-        strange = authority.context()
-        strange.load_cert_chain(stranger.certificate("client"), stranger.key("client"))
+        untrusted = authority.context()
+        untrusted.load_cert_chain(other_ca.certificate("client"), other_ca.key("client"))
         old = authority.context()
         old.minimum_version = old.maximum_version = ssl.TLSVersion.TLSv1_2
         old.load_cert_chain(authority.certificate("client"), authority.key("client"))
         return {"ours": authority.context("client"), "none": authority.context(),
-                "expired": authority.context("expired"), "of another authority": strange, "TLS 1.2": old}
+                "expired": authority.context("expired"), "of another authority": untrusted, "TLS 1.2": old}
 
-    def test_beside_redis_server(self):
+    def test_matches_redis_server(self):
         tls_port = free_ports(1)[0]
         node = cluster.wait_leader()
         with RedisServer("--tls-port", tls_port, *authority.server_options()) as oracle, \
@@ -200,19 +200,19 @@ class Import(unittest.TestCase):
                                *map(str, options)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               timeout=90)
 
-    def test_by_tls(self):
+    def test_over_tls(self):
         certificate = ["--cert", authority.certificate("client"), "--key", authority.key("client")]
         done = self.load("--tls", "--cacert", authority.certificate(), *certificate)
         self.assertEqual(done.returncode, 0, done.stdout)
         with connect() as connection:
             self.assertEqual(connection.ask("GET", f"{self.KEYS - 1:08}"), b"value")
-        done = self.load("--tls", "--cacert", stranger.certificate(), *certificate)
+        done = self.load("--tls", "--cacert", other_ca.certificate(), *certificate)
         self.assertEqual(done.returncode, 1)
         self.assertIn("certificate verify failed", done.stdout)
 
 
 class ReplicaOf(unittest.TestCase):
-    def test_by_tls(self):
+    def test_over_tls(self):
         port = free_ports(1)[0]
         with RedisServer("--tls-port", port, *authority.server_options()) as source, \
                 SecureCluster(authority, 1, ["--tls-replication", "yes"]) as follower:

@@ -93,13 +93,13 @@ class Peers(unittest.TestCase):
         """Returns whether the peer port closes a connection that presents no certificate from the cluster's CA."""
         try:
             with socket.create_connection(("127.0.0.1", port), 10) as plain:
-                stranger = context.wrap_socket(plain, server_hostname="127.0.0.1") if context else plain
-                stranger.sendall(b"\x05\0\0\0hello")
-                return stranger.recv(100) == b""
+                client = context.wrap_socket(plain, server_hostname="127.0.0.1") if context else plain
+                client.sendall(b"\x05\0\0\0hello")
+                return client.recv(100) == b""
         except (ConnectionResetError, ssl.SSLError):
             return True
 
-    def test_node_by_node(self):
+    def test_rolling_switch_to_tls(self):
         """`tls-cluster yes` is set on one node after the other while a client writes: no write is lost or late."""
         before = cluster.term_and_leader()
         written, stop = [], threading.Event()
@@ -124,7 +124,7 @@ class Peers(unittest.TestCase):
         self.assertTrue(self.refused(cluster.nodes[0].port + 10000))
         self.assertTrue(self.refused(cluster.nodes[0].port + 10000, authority.context()))
 
-    def test_stranger_is_told_of(self):
+    def test_a_node_of_another_ca_is_reported(self):
         """A node whose certificate is from another CA cannot connect, and logs the reason."""
         (directory / "other").mkdir()
         other = Authority(directory / "other")

@@ -62,7 +62,7 @@ class Ports(unittest.TestCase):
             self.closed(second)
             self.assertEqual(stays.ask("PING"), b"PONG")
 
-    def test_both_change_places(self):
+    def test_port_and_tls_port_are_swapped(self):
         certificates = [str(word).removeprefix("--") for word in authority.server_options()]
         plain, encrypted = self.node.port, free_ports(1)[0]
         self.assertFalse(self.set("tls-port", encrypted, *certificates).is_error)
@@ -71,7 +71,7 @@ class Ports(unittest.TestCase):
         with Connection(encrypted) as connection:
             self.assertEqual(connection.ask("PING"), b"PONG")
 
-    def test_refused_as_a_whole(self):
+    def test_a_failed_change_is_rolled_back(self):
         before, free = self.ports(), free_ports(1)[0]
         with RedisServer() as other:
             refusal = self.set("port", free, "tls-port", other.port)
@@ -84,7 +84,7 @@ class Ports(unittest.TestCase):
 
 
 class Member(unittest.TestCase):
-    def test_others_hear_of_its_new_port(self):
+    def test_peers_learn_the_new_port(self):
         with Cluster() as cluster:
             node, port = cluster.followers()[0], free_ports(1)[0]
             with node.connect() as connection:

@@ -38,7 +38,7 @@ class Proxy(unittest.TestCase):
         reply = connection.call("INCR", "x")
         return None if reply.is_error else int(reply.value)
 
-    def test_clients_come_by_tls_and_leave_by_tls(self):
+    def test_tls_to_the_client_and_to_the_leader(self):
         def listens(node):
             with socket.socket() as tried:
                 return tried.connect_ex(("127.0.0.1", node.proxy_port)) == 0

@@ -31,7 +31,7 @@ def first_flight(context):
 
 
 class Storm(unittest.TestCase):
-    def test_costs_no_leadership(self):
+    def test_causes_no_election(self):
         directory = Path(tempfile.mkdtemp(prefix="tls-"))
         self.addCleanup(shutil.rmtree, directory, ignore_errors=True)
         authority = Authority(directory)

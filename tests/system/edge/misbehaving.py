@@ -1,7 +1,7 @@
 """Clients that behave as real ones do: input split at any byte, pipelines of any length, and every way to disconnect.
 
 A script depends only on its seed. `play` sends it to one server. The expected replies are those that another server
-gives when the script is sent with `politely`.
+gives to a well-behaved client (`expected_replies`).
 """
 
 import fcntl
@@ -18,13 +18,13 @@ from resp import Connection, command
 # The ways in which a client disconnects after sending its bytes.
 READS = "reads all replies, then closes"
 HALF_CLOSES = "shuts its side, then reads to the end"
-IS_DEAF = "shuts its side and reads nothing"
+NEVER_READS = "shuts its side and reads nothing"
 CLOSES = "closes with the replies unread"
 RESETS = "resets the connection"
-ENDINGS = (READS, HALF_CLOSES, IS_DEAF, CLOSES, RESETS)
+ENDINGS = (READS, HALF_CLOSES, NEVER_READS, CLOSES, RESETS)
 TOKEN = b"that was all"
-GOES_ON, STAYS = "goes on", "stays connected until it is closed"
-PATIENCE = 20.0 * SLOWDOWN
+CONTINUES, STAYS = "continues", "stays connected until it is closed"
+TIMEOUT = 20.0 * SLOWDOWN
 
 
 class Script(NamedTuple):
@@ -33,18 +33,18 @@ class Script(NamedTuple):
     commands: list[bytes]
     tail: bytes  # the start of a command that is never completed
     cuts: list[int]  # the offsets at which the stream is split into sends
-    greets: bool  # sends PING first, and the rest once the reply has arrived, without reading it
-    hurries: bool  # disconnects without waiting for any reply
+    pings_first: bool  # sends PING first, and the rest once the reply has arrived, without reading it
+    closes_early: bool  # disconnects without waiting for any reply
     ending: str
-    looks: list[tuple[str, ...]]  # commands that read back the script's effects
+    read_backs: list[tuple[str, ...]]  # commands that read back the script's effects
 
     def __str__(self) -> str:
         way = "unix" if self.unix else "TCP"
         return (f"{way}, RESP{self.protocol}, {len(self.commands)} commands, {sum(map(len, self.commands))} bytes in "
-                f"{len(self.cuts) + 1} pieces, {'greets, ' if self.greets else ''}{self.ending}")
+                f"{len(self.cuts) + 1} pieces, {'pings first, ' if self.pings_first else ''}{self.ending}")
 
 
-def _spoken(rng: random.Random, *words: object) -> bytes:
+def _encode(rng: random.Random, *words: object) -> bytes:
     """Encodes a command in RESP as a library does, or inline as a person types it."""
     if rng.random() < 0.8 or any(len(str(word)) > 1000 or " " in str(word) for word in words):
         return command(*words)
@@ -80,20 +80,20 @@ def script(rng: random.Random, name: str) -> Script:
     commands: list[bytes] = []
     steps = _steps(rng, name)
     while len(commands) < length:
-        commands += [_spoken(rng, *words) for words in next(steps)]
+        commands += [_encode(rng, *words) for words in next(steps)]
     last = command("SET", f"{name}:text", "never")
     tail = last[:rng.randrange(len(last))] if rng.random() < 0.5 else b""
     size = sum(map(len, commands)) + len(tail)
     cuts = sorted(rng.sample(range(1, size), min(size - 1, rng.choice((0, 0, 1, 2, 8)))))
-    looks = [("GET", f"{name}:text"), ("GET", f"{name}:number"), ("LRANGE", f"{name}:list", "0", "-1"),
-             ("HLEN", f"{name}:hash")]
+    read_backs = [("GET", f"{name}:text"), ("GET", f"{name}:number"), ("LRANGE", f"{name}:list", "0", "-1"),
+                  ("HLEN", f"{name}:hash")]
     return Script(rng.choice((2, 2, 3)), rng.random() < 0.4, commands, tail, cuts, rng.random() < 0.5,
-                  rng.random() < 0.7, rng.choice(ENDINGS), looks)
+                  rng.random() < 0.7, rng.choice(ENDINGS), read_backs)
 
 
 def connect(address: str | tuple[str, int]) -> socket.socket:
     made = socket.socket(socket.AF_UNIX if isinstance(address, str) else socket.AF_INET)
-    made.settimeout(PATIENCE)
+    made.settimeout(TIMEOUT)
     made.connect(address)
     if not isinstance(address, str):
         made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -111,9 +111,9 @@ def read_until(connection: socket.socket, end: bytes) -> bytes:
     return bytes(got)
 
 
-def politely(port: int, played: Script) -> bytes:
+def expected_replies(port: int, played: Script) -> bytes:
     """Sends the script as a well-behaved client, and returns all of the server's replies."""
-    with Connection(port, timeout=PATIENCE, protocol=played.protocol) as connection:
+    with Connection(port, timeout=TIMEOUT, protocol=played.protocol) as connection:
         connection.send_raw(b"".join(played.commands) + command("ECHO", TOKEN))
         end = b"$%d\r\n%b\r\n" % (len(TOKEN), TOKEN)
         return read_until(connection.socket, end)[:-len(end)]
@@ -124,7 +124,7 @@ def wait_until_sent(connection: socket.socket) -> None:
     rest."""
     if connection.family == socket.AF_UNIX:
         return
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while struct.unpack("i", fcntl.ioctl(connection.fileno(), termios.TIOCOUTQ, b"\0" * 4))[0] > 0:
         if time.monotonic() > deadline:
             raise TimeoutError("the server does not read")
@@ -132,30 +132,30 @@ def wait_until_sent(connection: socket.socket) -> None:
 
 
 def play(address: str | tuple[str, int], played: Script, expected: bytes) -> Iterator[str]:
-    """Plays the script in steps, so that several scripts can be interleaved. Yields GOES_ON, STAYS or an error
+    """Plays the script in steps, so that several scripts can be interleaved. Yields CONTINUES, STAYS or an error
     message."""
     connection = connect(address)
     try:
         if played.protocol == 3:
             connection.sendall(command("HELLO", 3) + command("ECHO", TOKEN))
             read_until(connection, TOKEN + b"\r\n")
-        if played.greets:
+        if played.pings_first:
             connection.sendall(b"PING\r\n")
             connection.recv(1, socket.MSG_PEEK)
             expected = b"+PONG\r\n" + expected
-        yield GOES_ON
+        yield CONTINUES
         stream = b"".join(played.commands) + played.tail
         for begin, end in zip([0, *played.cuts], [*played.cuts, len(stream)]):
             connection.sendall(stream[begin:end])
-            yield GOES_ON
+            yield CONTINUES
         if played.ending == READS:
             got = _read(connection, len(expected))
-        elif played.ending in (HALF_CLOSES, IS_DEAF):
+        elif played.ending in (HALF_CLOSES, NEVER_READS):
             connection.shutdown(socket.SHUT_WR)
-            yield GOES_ON
+            yield CONTINUES
             got = read_until(connection, b"") if played.ending == HALF_CLOSES else b""
         else:
-            if not played.hurries and expected:
+            if not played.closes_early and expected:
                 connection.recv(1, socket.MSG_PEEK)
             wait_until_sent(connection)
             if played.ending == RESETS:
@@ -163,7 +163,7 @@ def play(address: str | tuple[str, int], played: Script, expected: bytes) -> Ite
             got = b""
         if played.ending in (READS, HALF_CLOSES) and got != expected:
             yield difference(got, expected)
-        if played.ending == IS_DEAF:
+        if played.ending == NEVER_READS:
             yield STAYS
     finally:
         connection.close()
