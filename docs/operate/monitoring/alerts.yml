@@ -9,14 +9,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node knows a leader, so clients are not served
-          description: Start the nodes that are down. A majority has to reach each other.
+          description: Start the nodes that are down. A quorum of nodes must be able to reach each other.
       - alert: RedraftCopiesDisputed
         expr: max by (job) (redraft_audit_disputed) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The nodes' copies of the data differ and no majority agrees, so writes are refused
-          description: Start the nodes that are down, so that a majority can decide.
+          summary: The nodes' data have diverged and no quorum agrees, so writes are refused
+          description: Start the nodes that are down, so that a quorum can decide which copy is correct.
       - alert: RedraftNodeHalted
         expr: redraft_halted == 1
         for: 1m
@@ -49,7 +49,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The certificate files of {{ $labels.instance }} have changed and are not in force
+          summary: The certificate files of {{ $labels.instance }} have changed and could not be loaded
           description: INFO tls says why.
       - alert: RedraftCommandSkipped
         expr: max by (job) (redraft_refused_commands) > 0 or max by (job) (increase(redraft_skipped_commands_total[1h])) > 0
@@ -63,13 +63,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: The others go on while they are a majority. Start it again; it catches up by itself.
+          description: The other nodes keep serving while they have quorum. Restart the node; it catches up automatically.
       - alert: RedraftNodeCutOff
         expr: redraft_peer_up == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not reach {{ $labels.address }}"
+          summary: "{{ $labels.instance }} cannot reach {{ $labels.address }}"
           description: That node is down, or the network between the two is.
       - alert: RedraftNodeBehind
         expr: max by (job, address) (redraft_peer_lag_entries) > 10000 and on (job, address) redraft_peer_up == 1
@@ -83,28 +83,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The leader has changed {{ $value | printf "%.0f" }} times within an hour
-          description: Look in the nodes' logs for why; often a machine stands still or the network drops packets.
+          description: Check the server logs; often a machine stalls or the network drops packets.
       - alert: RedraftWritesFail
         expr: rate(redraft_proposals_failed_total[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: Writes to {{ $labels.instance }} are refused or in doubt
-          description: It has lost its leadership again and again.
+          description: The node has repeatedly lost leadership.
       - alert: RedraftDiskSlow
         expr: histogram_quantile(0.99, rate(redraft_fsync_duration_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: One sync in a hundred takes the disk of {{ $labels.instance }} {{ $value | humanizeDuration }}
-          description: Writes wait for the disks of a majority. Look for what else uses this one.
+          summary: The 99th percentile of fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}
+          description: Every write waits for an fsync on a quorum of nodes. Check what else uses this disk.
       - alert: RedraftDiskFillsUp
         expr: redraft_disk_free_bytes < 0.5 * redraft_disk_used_bytes or predict_linear(redraft_disk_free_bytes[6h], 86400) < 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The disk of {{ $labels.instance }} has too little room left for a snapshot, or will be full in a day
-          description: On a full disk writes are refused until there is room again.
+          summary: The disk of {{ $labels.instance }} has too little free space for a snapshot, or will be full in a day
+          description: On a full disk writes are refused until space is freed.
       - alert: RedraftArchiveFailing
         expr: redraft_archive_failing == 1
         for: 5m
@@ -118,7 +118,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The archive of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind
-          description: Its volume is slower than the writes, or the node does not reach a leader.
+          description: The archive's volume is too slow for the write rate, or the node cannot reach the leader.
       - alert: RedraftArchiveGap
         expr: >-
           redraft_archive_gaps > min_over_time(redraft_archive_gaps[1h])
@@ -134,24 +134,24 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The data on {{ $labels.instance }} take more than nine tenths of maxmemory
-          description: By maxmemory-policy keys are evicted, or writes refused, when it is full.
+          summary: The data on {{ $labels.instance }} use more than 90 % of maxmemory
+          description: At the limit, keys are evicted or writes are refused, depending on maxmemory-policy.
       - alert: RedraftMachineMemoryFull
         expr: redis_memory_used_rss_bytes > 0.9 * redis_total_system_memory_bytes
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} takes more than nine tenths of its machine's memory"
-          description: The kernel ends it when there is no more. Set maxmemory, or move to a larger machine.
+          summary: "{{ $labels.instance }} uses more than 90 % of its machine's memory"
+          description: The kernel kills the process when memory runs out. Set maxmemory, or move to a larger machine.
       - alert: RedraftCopyDiffered
         expr: increase(redraft_audit_differences_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: A node had another copy of the data than the majority, and has fetched theirs
+          summary: The consistency check found a diverged node, which has replaced its data with a peer's
           description: INFO raft names it. Look for memory errors in its machine's kernel log.
       - alert: RedraftClientsRefused
         expr: increase(redis_rejected_connections_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses clients, since maxclients are connected"
-          description: Raise maxclients, or look in CLIENT LIST for connections that nobody uses.
+          summary: "{{ $labels.instance }} refuses clients, because maxclients is reached"
+          description: Raise maxclients, or look in CLIENT LIST for idle connections.
