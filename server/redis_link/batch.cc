@@ -4,9 +4,12 @@
 
 #include "base/check.h"
 #include "resp/parser.h"
-#include "server/redis_link/node_door.h"
+#include "resp/request.h"
 
 namespace redraft::net {
+
+using resp::encode_request;
+
 namespace {
 
 constexpr std::string_view kLeftOutWord = "LEFT-OUT";

@@ -1,19 +1,24 @@
 #include "server/redis_link/blocking_client.h"
 
+#include <fmt/core.h>
 #include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
-#include <unistd.h>
+#include <sys/un.h>
 
 #include <array>
 #include <cerrno>
 #include <cstring>
 #include <utility>
 
+#include "base/check.h"
+#include "resp/request.h"
+
 namespace redraft::net {
 namespace {
 
 constexpr int kTimeout_ms = 30'000;
+constexpr int kBackgroundInterval_ms = 1000;
 constexpr std::size_t kReadSize = std::size_t{64} << 10;
 
 }  // namespace
@@ -21,157 +26,207 @@ constexpr std::size_t kReadSize = std::size_t{64} << 10;
 Result<ServerAddress> ServerAddress::parse(std::string_view text) {
   const std::size_t colon = text.rfind(':');
   if (colon == std::string_view::npos || colon == 0 || colon + 1 == text.size()) {
-    return Error{ErrorCode::kInvalid, "an address is host:port, not '" + std::string(text) + "'"};
+    return Error{ErrorCode::kInvalid, fmt::format("invalid address '{}': expected HOST:PORT", text)};
   }
   return ServerAddress{std::string(text.substr(0, colon)), std::string(text.substr(colon + 1))};
 }
 
-Error BlockingClient::broken(std::string_view what) {
+Error BlockingClient::fail(std::string message) {
   close();
-  return {ErrorCode::kIo, std::string(what)};
+  return {ErrorCode::kIo, std::move(message)};
 }
 
 void BlockingClient::close() {
-  if (socket_ >= 0) ::close(socket_);
-  socket_ = -1;
+  socket_.reset();
   codec_.reset();
   input_.clear();
 }
 
 Status BlockingClient::connect(const ServerAddress& address) {
   close();
-  if (tls_ != nullptr) sealed_.resize(kReadSize);
+  server_ = address.host + ":" + address.port;
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   if (const int code = getaddrinfo(address.host.c_str(), address.port.c_str(), &hints, &found); code != 0) {
-    return Error{ErrorCode::kNotFound, address.host + ": " + gai_strerror(code)};
+    return Error{ErrorCode::kNotFound, fmt::format("cannot resolve {}: {}", server_, gai_strerror(code))};
   }
-  int last_error = 0;
-  for (const addrinfo* one = found; one != nullptr && socket_ < 0; one = one->ai_next) {
-    last_error = open(*one);
-    if (last_error != 0) close();
+  int error = EADDRNOTAVAIL;
+  for (const addrinfo* one = found; one != nullptr && error != 0; one = one->ai_next) {
+    error = open(one->ai_family, one->ai_addr, one->ai_addrlen);
   }
   freeaddrinfo(found);
-  if (socket_ >= 0) return tls_ == nullptr ? Status(Done{}) : shake_hands(address.host);
-  return Error{ErrorCode::kIo, address.host + ":" + address.port + ": " + std::strerror(last_error)};
+  if (error != 0) return fail(fmt::format("cannot connect to {}: {}", server_, std::strerror(error)));
+  return tls_ == nullptr ? Status(Done{}) : tls_handshake(address.host);
 }
 
-// 0 or an errno.
-int BlockingClient::open(const addrinfo& address) {
-  socket_ = ::socket(address.ai_family, address.ai_socktype | SOCK_CLOEXEC | SOCK_NONBLOCK, address.ai_protocol);
-  if (socket_ < 0) return errno;
-  if (::connect(socket_, address.ai_addr, address.ai_addrlen) == 0) return 0;
+Status BlockingClient::connect_internal(std::string_view socket_name) {
+  close();
+  server_ = "this node's internal socket";
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  const std::size_t length = socket_name.copy(address.sun_path, sizeof(address.sun_path));
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length);
+  const int error = open(AF_UNIX, reinterpret_cast<const sockaddr*>(&address), size);
+  if (error != 0) return fail(fmt::format("cannot connect to {}: {}", server_, std::strerror(error)));
+  return Done{};
+}
+
+// Returns 0 or an errno.
+int BlockingClient::open(int family, const sockaddr* address, socklen_t size) {
+  socket_.reset(::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!socket_.valid()) return errno;
+  if (::connect(fd(), address, size) == 0) return 0;
   if (errno != EINPROGRESS) return errno;
-  if (!wait(POLLOUT)) return ETIMEDOUT;
-  int error = 0;
-  socklen_t size = sizeof error;
-  return getsockopt(socket_, SOL_SOCKET, SO_ERROR, &error, &size) == 0 ? error : errno;
+  int error = wait(POLLOUT);
+  if (error != 0) return error;
+  socklen_t error_size = sizeof error;
+  return getsockopt(fd(), SOL_SOCKET, SO_ERROR, &error, &error_size) == 0 ? error : errno;
 }
 
-// False when it took too long, or was interrupted.
-bool BlockingClient::wait(short events) const {
-  std::array<pollfd, 2> polled{{{socket_, events, 0}, {interrupt_, POLLIN, 0}}};
+// Returns 0 when the socket is ready, and otherwise an errno.
+int BlockingClient::wait(short events) const {
+  std::array<pollfd, 2> polled{{{fd(), events, 0}, {interrupt_, POLLIN, 0}}};
   int ready = -1;
   do {
     ready = poll(polled.data(), polled.size(), kTimeout_ms);
   } while (ready < 0 && errno == EINTR);
-  return ready > 0 && polled[1].revents == 0;
+  if (ready <= 0) return ready == 0 ? ETIMEDOUT : errno;
+  return polled[1].revents == 0 ? 0 : ECANCELED;
 }
 
-// kInvalid: the certificates do not fit, and trying again is of no use.
-Status BlockingClient::shake_hands(const std::string& host) {
+Status BlockingClient::wait_readable() {
+  const int error = wait(POLLIN);
+  if (error != 0) return fail(fmt::format("cannot read from {}: {}", server_, std::strerror(error)));
+  return Done{};
+}
+
+Status BlockingClient::tls_handshake(const std::string& host) {
+  ciphertext_.resize(kReadSize);
   codec_ = std::make_unique<tls::Codec>(tls_->connect(host));
   for (;;) {
     codec_->shake_hands();
     codec_->keep_input();
-    if (Status sent = send_unsent(); !sent) return sent;
+    if (Status sent = send_all(std::exchange(codec_->unsent(), {})); !sent) return sent;
     if (codec_->open()) return Done{};
     if (codec_->state() == tls::Codec::State::kFailed) {
-      const std::string trouble = codec_->trouble();
+      const Error error{ErrorCode::kInvalid,
+                        fmt::format("TLS handshake with {} failed: {}", server_, codec_->trouble())};
       close();
-      return Error{ErrorCode::kInvalid, "no TLS with " + host + ": " + trouble};
+      return error;
     }
-    const std::size_t size = wait_for_bytes(sealed_);
-    if (size == 0) return broken("the connection broke in the TLS handshake");
-    codec_->feed({sealed_.data(), size});
+    const Status readable = wait_readable();
+    const Result<std::size_t> got = readable ? recv_now(ciphertext_) : readable.error();
+    if (!got) return fail(fmt::format("TLS handshake failed: {}", got.error().message));
+    codec_->feed({ciphertext_.data(), *got});
   }
 }
 
 Status BlockingClient::send(std::string_view bytes) {
   if (codec_ == nullptr) return send_all(bytes);
-  return codec_->write(bytes) ? send_unsent() : Status(broken("TLS: " + codec_->trouble()));
-}
-
-Status BlockingClient::send_unsent() {
-  const std::string bytes = std::exchange(codec_->unsent(), {});
-  return send_all(bytes);
+  if (!codec_->write(bytes)) return fail(fmt::format("TLS connection to {} failed: {}", server_, codec_->trouble()));
+  return send_all(std::exchange(codec_->unsent(), {}));
 }
 
 Status BlockingClient::send_all(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t sent = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-    if (sent < 0 && (errno == EINTR || (errno == EAGAIN && wait(POLLOUT)))) continue;
-    if (sent <= 0) return broken("the connection broke while sending");
+  for (;;) {
+    if (Status sent = send_now(bytes); !sent || bytes.empty()) return sent;
+    const int error = wait(POLLOUT);
+    if (error != 0) return fail(fmt::format("cannot write to {}: {}", server_, std::strerror(error)));
+  }
+}
+
+// Sends as much as the socket accepts without blocking, and removes that from `bytes`.
+Status BlockingClient::send_now(std::string_view& bytes) {
+  if (bytes.empty()) return Done{};
+  const ssize_t sent = ::send(fd(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  if (sent >= 0) {
     bytes.remove_prefix(static_cast<std::size_t>(sent));
+  } else if (errno != EAGAIN && errno != EINTR) {
+    return fail(fmt::format("cannot write to {}: {}", server_, std::strerror(errno)));
   }
   return Done{};
 }
 
-Result<resp::Reply> BlockingClient::receive() {
-  for (;;) {
-    resp::ReplyRead read = resp::read_reply(input_);
-    if (read.outcome == resp::ReplyRead::Outcome::kReply) {
-      input_.erase(0, read.consumed);
-      return std::move(read.reply);
-    }
-    if (read.outcome == resp::ReplyRead::Outcome::kError) return broken("this is no RESP: " + read.error);
-    const std::size_t before = input_.size();
-    input_.resize(before + kReadSize);
-    const std::size_t got = read_plain(std::span(input_).subspan(before));
-    input_.resize(before + got);
-    if (got > 0) continue;
-    const std::string trouble = codec_ == nullptr ? std::string() : codec_->trouble();
-    return broken(trouble.empty() ? "the connection broke while waiting for a reply" : "TLS: " + trouble);
-  }
+// Returns 0 if the socket has no bytes now.
+Result<std::size_t> BlockingClient::recv_now(std::span<char> into) {
+  const ssize_t got = ::recv(fd(), into.data(), into.size(), 0);
+  if (got > 0) return static_cast<std::size_t>(got);
+  if (got == 0) return fail(fmt::format("{} closed the connection", server_));
+  if (errno == EAGAIN || errno == EINTR) return std::size_t{0};
+  return fail(fmt::format("cannot read from {}: {}", server_, std::strerror(errno)));
 }
 
-std::size_t BlockingClient::read_plain(std::span<char> into) {
-  if (codec_ == nullptr) return wait_for_bytes(into);
+Result<std::size_t> BlockingClient::read_now(std::span<char> into) {
+  if (codec_ == nullptr) return recv_now(into);
   for (;;) {
     if (const std::size_t got = codec_->read(into); got > 0) return got;
-    const std::size_t size = codec_->state() == tls::Codec::State::kOpen ? wait_for_bytes(sealed_) : 0;
-    if (size == 0) return 0;
-    codec_->feed({sealed_.data(), size});
-  }
-}
-
-std::size_t BlockingClient::wait_for_bytes(std::span<char> into) const {
-  for (;;) {
-    const ssize_t got = ::recv(socket_, into.data(), into.size(), 0);
-    if (got >= 0) return static_cast<std::size_t>(got);
-    if (errno != EINTR && (errno != EAGAIN || !wait(POLLIN))) return 0;
+    if (codec_->state() == tls::Codec::State::kEnded) return fail(fmt::format("{} closed the connection", server_));
+    if (!codec_->open()) return fail(fmt::format("TLS connection to {} failed: {}", server_, codec_->trouble()));
+    Result<std::size_t> got = recv_now(ciphertext_);
+    if (!got || *got == 0) return got;
+    codec_->feed({ciphertext_.data(), *got});
   }
 }
 
 Result<std::size_t> BlockingClient::read(std::span<char> into) {
-  const std::size_t got = read_plain(into);
-  return got == 0 ? Result<std::size_t>(broken("the connection broke, or nothing came for too long")) : got;
+  for (;;) {
+    if (Result<std::size_t> got = read_now(into); !got || *got > 0) return got;
+    if (Status readable = wait_readable(); !readable) return readable.error();
+  }
 }
 
-Result<std::size_t> BlockingClient::read_now(std::span<char> into) {
-  for (;;) {
-    if (codec_ != nullptr) {
-      if (const std::size_t got = codec_->read(into); got > 0) return got;
-      if (codec_->state() != tls::Codec::State::kOpen) return broken("TLS: " + codec_->trouble());
+// Moves complete replies from the input to `replies`, until that has `count`.
+Status BlockingClient::parse_replies(std::size_t count, std::vector<resp::Reply>& replies) {
+  std::string_view rest = input_;
+  while (replies.size() < count) {
+    resp::ReplyRead parsed = resp::read_reply(rest);
+    if (parsed.outcome == resp::ReplyRead::Outcome::kIncomplete) break;
+    if (parsed.outcome == resp::ReplyRead::Outcome::kError) {
+      return fail(fmt::format("the reply from {} is not valid RESP: {}", server_, parsed.error));
     }
-    const std::span<char> space = codec_ == nullptr ? into : std::span<char>(sealed_);
-    const ssize_t got = ::recv(socket_, space.data(), space.size(), 0);
-    if (got < 0 && (errno == EAGAIN || errno == EINTR)) return std::size_t{0};
-    if (got <= 0) return broken("the connection broke");
-    if (codec_ == nullptr) return static_cast<std::size_t>(got);
-    codec_->feed({space.data(), static_cast<std::size_t>(got)});
+    rest.remove_prefix(parsed.consumed);
+    replies.push_back(std::move(parsed.reply));
   }
+  input_.erase(0, input_.size() - rest.size());
+  return Done{};
+}
+
+Result<resp::Reply> BlockingClient::receive() {
+  std::array<char, kReadSize> buffer;
+  for (std::vector<resp::Reply> replies;;) {
+    if (Status parsed = parse_replies(1, replies); !parsed) return parsed.error();
+    if (!replies.empty()) return std::move(replies.front());
+    const Result<std::size_t> got = read(buffer);
+    if (!got) return got.error();
+    input_.append(buffer.data(), *got);
+  }
+}
+
+Result<resp::Reply> BlockingClient::call(const std::vector<std::string_view>& words) {
+  if (Status sent = send(resp::encode_request(words)); !sent) return sent.error();
+  return receive();
+}
+
+Result<std::vector<resp::Reply>> BlockingClient::exchange(std::string_view pipeline, std::size_t count,
+                                                          const BackgroundTask& background) {
+  ensure(connected() && codec_ == nullptr, "a pipeline is exchanged on an open connection without TLS");
+  std::array<char, kReadSize> buffer;
+  std::vector<resp::Reply> replies;
+  while (replies.size() < count) {
+    const short events = static_cast<short>(POLLIN | (pipeline.empty() ? 0 : POLLOUT));
+    std::array<pollfd, 3> polled{{{fd(), events, 0}, {interrupt_, POLLIN, 0}, {background.fd(), POLLIN, 0}}};
+    const int ready = poll(polled.data(), polled.size(), kBackgroundInterval_ms);
+    if (polled[1].revents != 0) return fail(fmt::format("cannot read from {}: {}", server_, std::strerror(ECANCELED)));
+    if (ready == 0 || polled[2].revents != 0) background.run();
+    if (polled[0].revents == 0) continue;
+    if (Status sent = send_now(pipeline); !sent) return sent.error();
+    const Result<std::size_t> got = recv_now(buffer);
+    if (!got) return got.error();
+    input_.append(buffer.data(), *got);
+    if (Status parsed = parse_replies(count, replies); !parsed) return parsed.error();
+  }
+  return replies;
 }
 
 }  // namespace redraft::net

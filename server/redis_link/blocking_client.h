@@ -2,7 +2,8 @@
 
 #include <netdb.h>
 
-#include <cstdint>
+#include <cstddef>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/unique_fd.h"
 #include "resp/reply_reader.h"
 #include "server/net/tls/codec.h"
 #include "server/net/tls/context.h"
@@ -19,49 +21,65 @@ namespace redraft::net {
 struct ServerAddress {
   std::string host;
   std::string port;
-  // "host:port", the port behind the last colon; kInvalid otherwise.
+  // Splits "host:port" at the last colon. Returns kInvalid for any other text.
   [[nodiscard]] static Result<ServerAddress> parse(std::string_view text);
 };
 
-// A connection of a tool that has nothing else to do but wait for it.
+// A Redis client for a thread that can wait: that of a tool, or of the replication link. Every error closes the
+// connection.
 class BlockingClient {
  public:
-  // `tls` outlives it; null: it speaks plainly. Once `interrupt` can be read, nothing waits any more.
+  // Other work to do during `exchange`. `run` is called whenever `fd` is readable, and after each idle second.
+  struct BackgroundTask {
+    std::function<int()> fd;
+    std::function<void()> run;
+  };
+
+  // `tls` outlives this object, and is null for plaintext. All waiting ends once `interrupt` is readable.
   explicit BlockingClient(const tls::Context* tls = nullptr, int interrupt = -1) : tls_(tls), interrupt_(interrupt) {}
-  BlockingClient(const BlockingClient&) = delete;
-  BlockingClient& operator=(const BlockingClient&) = delete;
-  ~BlockingClient() { close(); }
 
+  // Returns kInvalid if the TLS handshake is rejected, in which case a retry is of no use.
   [[nodiscard]] Status connect(const ServerAddress& address);
+  // Connects to the abstract unix socket on which the node serves the threads of its own process, without TLS.
+  [[nodiscard]] Status connect_internal(std::string_view socket_name);
   void close();
-  [[nodiscard]] bool connected() const { return socket_ >= 0; }
-  [[nodiscard]] int fd() const { return socket_; }
+  [[nodiscard]] bool connected() const { return socket_.valid(); }
+  [[nodiscard]] int fd() const { return socket_.get(); }
 
-  // Errors close the connection.
+  // These fail after 30 seconds without progress. `call` sends one command and receives its reply.
   [[nodiscard]] Status send(std::string_view bytes);
   [[nodiscard]] Result<resp::Reply> receive();
-  // Bytes that are no replies, once `receive` is not used any more. The first waits for at least one; the second does
-  // not, and 0 is nothing.
+  [[nodiscard]] Result<resp::Reply> call(const std::vector<std::string_view>& words);
+
+  // Sends a pipeline of `count` commands and returns their replies. It receives while it sends, so a pipeline of any
+  // size cannot deadlock. It has no timeout, and needs a connection without TLS. After an error, it is unknown whether
+  // the commands ran.
+  [[nodiscard]] Result<std::vector<resp::Reply>> exchange(std::string_view pipeline, std::size_t count,
+                                                          const BackgroundTask& background);
+
+  // These read raw bytes, and must not be mixed with `receive`. `read` waits for at least one byte, and `read_now`
+  // returns 0 if none is available.
   [[nodiscard]] Result<std::size_t> read(std::span<char> into);
   [[nodiscard]] Result<std::size_t> read_now(std::span<char> into);
 
  private:
-  [[nodiscard]] Error broken(std::string_view what);
-  [[nodiscard]] Status shake_hands(const std::string& host);
+  [[nodiscard]] int open(int family, const sockaddr* address, socklen_t size);
+  [[nodiscard]] Status tls_handshake(const std::string& host);
+  [[nodiscard]] int wait(short events) const;
+  [[nodiscard]] Status wait_readable();
   [[nodiscard]] Status send_all(std::string_view bytes);
-  [[nodiscard]] Status send_unsent();
-  // These wait for at least one byte; 0: the connection is broken.
-  [[nodiscard]] std::size_t read_plain(std::span<char> into);
-  [[nodiscard]] std::size_t wait_for_bytes(std::span<char> into) const;
-  [[nodiscard]] bool wait(short events) const;
-  [[nodiscard]] int open(const addrinfo& address);
+  [[nodiscard]] Status send_now(std::string_view& bytes);
+  [[nodiscard]] Result<std::size_t> recv_now(std::span<char> into);
+  [[nodiscard]] Status parse_replies(std::size_t count, std::vector<resp::Reply>& replies);
+  [[nodiscard]] Error fail(std::string message);
 
   const tls::Context* tls_;
   int interrupt_;
-  std::unique_ptr<tls::Codec> codec_;  // of this connection
-  std::vector<char> sealed_;           // what came and is not plain yet
-  int socket_ = -1;
-  std::string input_;
+  std::string server_;  // names the other end in error messages
+  UniqueFd socket_;
+  std::unique_ptr<tls::Codec> codec_;  // null without TLS
+  std::vector<char> ciphertext_;       // received, and not yet decrypted
+  std::string input_;                  // received, and not yet parsed
 };
 
 }  // namespace redraft::net

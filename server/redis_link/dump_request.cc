@@ -4,9 +4,9 @@
 #include <vector>
 
 #include "base/check.h"
+#include "resp/request.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/rdb/values.h"
-#include "server/redis_link/node_door.h"
 
 namespace redraft::net {
 
@@ -29,7 +29,7 @@ bool holds_no_data(std::span<const std::string_view> words) {
 
 std::string request_for(const RdbItem& item) {
   if (item.kind == RdbItem::Kind::kFunctions) {
-    return encode_request({"FUNCTION", "LOAD", "REPLACE", RdbItem::text(item.value)});
+    return resp::encode_request({"FUNCTION", "LOAD", "REPLACE", RdbItem::text(item.value)});
   }
   const std::string key = RdbItem::text(item.key);
   const std::string payload = payload_of(item);
@@ -40,7 +40,7 @@ std::string request_for(const RdbItem& item) {
     words.push_back(item.idle_seconds >= 0 ? "IDLETIME" : "FREQ");
     words.push_back(use);
   }
-  return encode_request(words);
+  return resp::encode_request(words);
 }
 
 }  // namespace redraft::net

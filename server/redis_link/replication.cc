@@ -9,12 +9,16 @@
 
 #include "base/check.h"
 #include "resp/number.h"
+#include "resp/request.h"
 #include "server/commands/letter_case.h"
 #include "server/net/say.h"
 #include "server/redis_link/dump_request.h"
 #include "server/redis_link/info_field.h"
 
 namespace redraft::net {
+
+using resp::encode_request;
+
 namespace {
 
 constexpr std::size_t kTakenAtOnce = std::size_t{1} << 20;
@@ -42,8 +46,15 @@ Replication::Replication(const Options& options, int interrupt, Report report)
       interrupt_(interrupt),
       report_(std::move(report)),
       source_(options_.source, interrupt),
-      node_(options_.node_door, interrupt),
-      beside_{.fd = [this] { return source_.fd(); }, .look = [this] { look(); }} {}
+      node_(nullptr, interrupt) {}
+
+// Keeps reading from the source while the node works, because a Redis disconnects a replica that does not read.
+Result<std::vector<resp::Reply>> Replication::call_node(std::string_view pipeline, std::size_t count) {
+  if (!node_.connected()) {
+    if (Status connected = node_.connect_internal(options_.node_door); !connected) return connected.error();
+  }
+  return node_.exchange(pipeline, count, {.fd = [this] { return source_.fd(); }, .run = [this] { look(); }});
+}
 
 Error Replication::run() {
   const Result<std::string> there = ask_position();
@@ -51,7 +62,7 @@ Error Replication::run() {
   logged_ = *there;
   position_ = StreamPosition::parse(logged_);
   if (position_) view_.offset = position_->offset;
-  const auto info = node_.ask(encode_request({"INFO", "replication"}), 1, {});
+  const auto info = call_node(encode_request({"INFO", "replication"}), 1);
   if (!info) return info.error();
   own_id_ = info_field(info->front().text, "master_replid");
   Result<bool> attached = synchronize();
@@ -104,7 +115,7 @@ Result<bool> Replication::detach_if_idle() {
 // The query goes through the Raft log, so that any batch that was in flight has either been applied or never will be.
 Result<std::string> Replication::ask_position() {
   for (;;) {
-    const auto replies = node_.ask(encode_request({"CLUSTER", "REPLICATED"}), 1, beside_);
+    const auto replies = call_node(encode_request({"CLUSTER", "REPLICATED"}), 1);
     if (replies && replies->front().type == resp::Reply::Type::kBulk) return replies->front().text;
     if (!pause(-1, kMoment)) return Error{ErrorCode::kIo, "this node does not lead any more"};
   }
@@ -264,7 +275,7 @@ Status Replication::log_batch(const std::string& to) {
   std::vector<std::string> failures;
   bool warned = false;
   for (;;) {
-    const auto replies = node_.ask(batch_.encode(logged_, to), batch_.replies(), beside_);
+    const auto replies = call_node(batch_.encode(logged_, to), batch_.replies());
     const Batch::Outcome outcome = replies ? batch_.judge(*replies, failures) : Batch::Outcome::kUnknown;
     if (outcome == Batch::Outcome::kCommitted) break;
     if (outcome == Batch::Outcome::kRewritten) continue;

@@ -12,7 +12,7 @@
 #include "base/result.h"
 #include "resp/parser.h"
 #include "server/redis_link/batch.h"
-#include "server/redis_link/node_door.h"
+#include "server/redis_link/blocking_client.h"
 #include "server/redis_link/rdb_file.h"
 #include "server/redis_link/source.h"
 #include "server/replica/source_view.h"
@@ -43,6 +43,7 @@ class Replication {
  private:
   using Clock = std::chrono::steady_clock;
 
+  [[nodiscard]] Result<std::vector<resp::Reply>> call_node(std::string_view pipeline, std::size_t count);
   [[nodiscard]] Result<std::string> ask_position();
   [[nodiscard]] std::string source_name() const;
   [[nodiscard]] Result<bool> synchronize();
@@ -63,8 +64,7 @@ class Replication {
   int interrupt_;
   Report report_;
   Source source_;
-  NodeDoor node_;
-  NodeDoor::Beside beside_;
+  BlockingClient node_;
   std::string own_id_;                      // this cluster's master_replid
   std::string logged_;                      // the position that the Raft log has, as text
   std::optional<StreamPosition> position_;  // the position up to which the stream was read

@@ -11,7 +11,7 @@
 
 #include "base/check.h"
 #include "resp/number.h"
-#include "server/redis_link/node_door.h"
+#include "resp/request.h"
 
 namespace redraft::net {
 namespace {
@@ -75,7 +75,7 @@ Result<std::string> Source::read_line() {
 }
 
 Result<std::string> Source::ask(const std::vector<std::string_view>& words) {
-  if (Status sent = client_.send(encode_request(words)); !sent) return sent.error();
+  if (Status sent = client_.send(resp::encode_request(words)); !sent) return sent.error();
   return read_line();
 }
 
@@ -225,7 +225,7 @@ void Source::acknowledge(std::uint64_t offset, bool now) {
   acknowledged_ = offset;
   if (!client_.connected() || (!now && Clock::now() - last_told_ < kTellInterval)) return;
   last_told_ = Clock::now();
-  const Status sent = client_.send(encode_request({"REPLCONF", "ACK", std::to_string(offset)}));
+  const Status sent = client_.send(resp::encode_request({"REPLCONF", "ACK", std::to_string(offset)}));
   if (!sent) trouble_ = sent.error().message;
 }
 

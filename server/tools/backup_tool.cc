@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "resp/number.h"
+#include "resp/request.h"
 #include "server/tools/output_file.h"
 #include "server/tools/sync_error.h"
 #include "server/tools/tool_options.h"
@@ -38,11 +39,10 @@ class Pace {
 Status ask_for_snapshot(BlockingClient& client, bool allow_stale) {
   std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "snapshot-only", "1"};
   if (allow_stale) words.insert(words.end(), {"capa", "stale"});
-  if (Status sent = client.send(encode_request(words)); !sent) return sent;
-  const Result<resp::Reply> reply = client.receive();
+  const Result<resp::Reply> reply = client.call(words);
   if (!reply) return reply.error();
   if (reply->type == resp::Reply::Type::kError) return Error{ErrorCode::kInvalid, "the server says: " + reply->text};
-  return client.send(encode_request({"SYNC"}));
+  return client.send(resp::encode_request({"SYNC"}));
 }
 
 // The node sends empty status replies as keepalives while it takes its snapshot.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/little_endian.h"
+#include "resp/request.h"
 #include "server/commands/rdb/crc64.h"
 #include "server/tools/output_file.h"
 #include "server/tools/sync_error.h"
@@ -36,7 +37,7 @@ Status receive_dump(BlockingClient& client, std::string_view reader, bool allow_
   std::vector<std::string_view> wishes{"REPLCONF", "capa", "pieces", "rdb-only", "1"};
   if (!reader.empty()) wishes.insert(wishes.end(), {"rdb-for", reader});
   if (allow_stale) wishes.insert(wishes.end(), {"capa", "stale"});
-  if (Status sent = client.send(encode_request(wishes) + encode_request({"SYNC"})); !sent) return sent;
+  if (Status sent = client.send(resp::encode_request(wishes) + resp::encode_request({"SYNC"})); !sent) return sent;
   Checked checked;
   for (;;) {
     const Result<resp::Reply> reply = client.receive();

@@ -10,8 +10,6 @@
 #include "resp/number.h"
 #include "server/redis_link/dump_request.h"
 #include "server/redis_link/info_field.h"
-#include "server/redis_link/node_door.h"
-#include "server/tools/tool_options.h"
 
 namespace redraft::net {
 namespace {
@@ -91,13 +89,13 @@ Status Importer::check_server(const Items& items) {
 }
 
 std::optional<std::uint64_t> Importer::setting(std::string_view name) {
-  const Result<resp::Reply> reply = ask({"CONFIG", "GET", name});
+  const Result<resp::Reply> reply = client_.call({"CONFIG", "GET", name});
   return reply && reply->elements.size() == 2 ? resp::parse_uint64(reply->elements[1].text) : std::nullopt;
 }
 
 // The data are no smaller here than their dump, but for the most unusual ones.
 Status Importer::check_room(std::uint64_t bytes) {
-  const Result<resp::Reply> reply = ask({"INFO", "memory", "raft"});
+  const Result<resp::Reply> reply = client_.call({"INFO", "memory", "raft"});
   if (!reply || reply->type == resp::Reply::Type::kError) return Done{};
   const auto number = [&](std::string_view name) {
     return resp::parse_uint64(info_field(reply->text, name)).value_or(0);
@@ -119,7 +117,7 @@ Status Importer::check_room(std::uint64_t bytes) {
 // Returns the number of keys that the node has evicted since the first call that reached it. A user who may not run
 // INFO gets 0.
 Result<std::uint64_t> Importer::count_evictions() {
-  const Result<resp::Reply> reply = ask({"INFO", "server", "stats"});
+  const Result<resp::Reply> reply = client_.call({"INFO", "server", "stats"});
   if (!reply) return reply.error();
   const std::uint64_t evicted = resp::parse_uint64(info_field(reply->text, "evicted_keys")).value_or(0);
   const std::uint64_t before = evicted_before_.emplace(info_field(reply->text, "run_id"), evicted).first->second;
@@ -178,33 +176,17 @@ Status Importer::settle(std::size_t bytes_max) {
   }
 }
 
-Result<resp::Reply> Importer::ask(const std::vector<std::string_view>& words) {
-  if (Status sent = client_.send(encode_request(words)); !sent) return sent.error();
-  return client_.receive();
-}
-
 Status Importer::connect() {
   sent_ = 0;
   db_.reset();
-  if (Status connected = client_.connect(address_); !connected) return connected;
-  if (Status authenticated = authenticate(); !authenticated) return authenticated;
+  if (Status connected = options_.login.log_in(client_, address_); !connected) return connected;
   const Result<std::uint64_t> evicted = count_evictions();
   return evicted ? Status(Done{}) : Status(evicted.error());
 }
 
-Status Importer::authenticate() {
-  if (options_.password.empty()) return Done{};
-  std::vector<std::string_view> words{"AUTH", options_.password};
-  if (!options_.user.empty()) words.insert(words.begin() + 1, options_.user);
-  const Result<resp::Reply> reply = ask(words);
-  if (!reply) return reply.error();
-  if (reply->type != resp::Reply::Type::kError) return Done{};
-  return Error{ErrorCode::kInvalid, "the server refuses: " + reply->text};
-}
-
 // Nothing may leave for a database before the server has said that it is selected.
 Status Importer::select(std::uint64_t db) {
-  const Result<resp::Reply> reply = ask({"SELECT", std::to_string(db)});
+  const Result<resp::Reply> reply = client_.call({"SELECT", std::to_string(db)});
   if (!reply) return reply.error();
   if (reply->type != resp::Reply::Type::kError) {
     db_ = db;
@@ -257,7 +239,7 @@ void Importer::take_reply(const resp::Reply& reply) {
 
 void Importer::find_leader() {
   if (!connect()) return client_.close();
-  const Result<resp::Reply> role = ask({"ROLE"});
+  const Result<resp::Reply> role = client_.call({"ROLE"});
   client_.close();
   if (!role || role->elements.size() < 3 || role->elements[0].text != "slave") return;
   address_ = {role->elements[1].text, role->elements[2].text};
@@ -305,9 +287,7 @@ std::optional<int> run_import_tool(std::span<const std::string> arguments) {
     std::fprintf(stderr, "%s\n", given.error().message.c_str());
     return usage();
   }
-  options.user = std::move(given->user);
-  options.password = std::move(given->password);
-  options.tls = std::move(given->tls);
+  options.login = std::move(*given);
   return Importer(std::move(options)).run();
 }
 

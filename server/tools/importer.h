@@ -4,15 +4,15 @@
 #include <cstdint>
 #include <deque>
 #include <map>
-#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
+#include <utility>
 
 #include "server/redis_link/blocking_client.h"
 #include "server/redis_link/items.h"
+#include "server/tools/tool_options.h"
 
 namespace redraft::net {
 
@@ -25,12 +25,10 @@ class Importer {
   struct Options {
     std::string path;
     ServerAddress server;
-    std::string user;
-    std::string password;
-    std::unique_ptr<const tls::Context> tls;  // null: without TLS
+    ToolOptions login;
   };
   explicit Importer(Options options)
-      : options_(std::move(options)), address_(options_.server), client_(options_.tls.get()) {}
+      : options_(std::move(options)), address_(options_.server), client_(options_.login.tls.get()) {}
 
   // The exit status: 0 when everything of the file is there.
   [[nodiscard]] int run();
@@ -53,12 +51,10 @@ class Importer {
   void add(const RdbItem& item);
   // Until no more than so many bytes are unanswered.
   [[nodiscard]] Status settle(std::size_t bytes_max);
-  // For these four, kInvalid is a refusal by the server and ends the import. Other errors are retried.
+  // For these three, kInvalid is a refusal by the server and ends the import. Other errors are retried.
   [[nodiscard]] Status connect();
-  [[nodiscard]] Status authenticate();
   [[nodiscard]] Status select(std::uint64_t db);
   [[nodiscard]] Status send_new();
-  [[nodiscard]] Result<resp::Reply> ask(const std::vector<std::string_view>& words);
   void take_reply(const resp::Reply& reply);
   [[nodiscard]] Error give_up() const;
   // Goes on with `address_` after a moment.
@@ -74,12 +70,12 @@ class Importer {
   std::size_t sent_ = 0;          // of those, on this connection
   std::size_t bytes_ = 0;
   std::uint64_t request_max_ = ~std::uint64_t{0};  // that the server takes
-  std::optional<std::uint64_t> db_;  // selected on this connection
+  std::optional<std::uint64_t> db_;                // selected on this connection
   std::chrono::steady_clock::time_point last_answer_;
   std::chrono::steady_clock::time_point last_shown_;
   std::string trouble_;  // why the last try failed; told once
   std::uint64_t sent_bytes_ = 0;
-  std::uint64_t shown_bytes_ = 0;  // of those, when progress was shown last
+  std::uint64_t shown_bytes_ = 0;                        // of those, when progress was shown last
   std::map<std::string, std::uint64_t> evicted_before_;  // by the run_id of each node that was reached
   std::uint64_t added_ = 0;                              // requests in all
   std::uint64_t keys_ = 0;

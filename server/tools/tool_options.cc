@@ -38,10 +38,8 @@ Result<ToolOptions> ToolOptions::read(std::span<const std::string> arguments, Te
 
 Status ToolOptions::log_in(BlockingClient& client, const ServerAddress& address) const {
   if (Status connected = client.connect(address); !connected || password.empty()) return connected;
-  const std::string request =
-      user.empty() ? encode_request({"AUTH", password}) : encode_request({"AUTH", user, password});
-  if (Status sent = client.send(request); !sent) return sent;
-  const Result<resp::Reply> reply = client.receive();
+  const Result<resp::Reply> reply =
+      user.empty() ? client.call({"AUTH", password}) : client.call({"AUTH", user, password});
   if (!reply) return reply.error();
   if (reply->type != resp::Reply::Type::kError) return Done{};
   return Error{ErrorCode::kInvalid, "the server refuses: " + reply->text};

@@ -6,7 +6,6 @@
 #include <string>
 
 #include "base/result.h"
-#include "resp/request.h"
 #include "server/net/tls/context.h"
 #include "server/redis_link/blocking_client.h"
 
@@ -29,7 +28,5 @@ struct ToolOptions {
   // Connects and logs in. Returns kInvalid if the server refuses.
   [[nodiscard]] Status log_in(BlockingClient& client, const ServerAddress& address) const;
 };
-
-using resp::encode_request;
 
 }  // namespace redraft::net

@@ -5,11 +5,14 @@
 #include <cstdint>
 #include <string>
 
+#include "resp/request.h"
 #include "server/redis_link/append_only_file.h"
-#include "server/redis_link/node_door.h"
 #include "server/redis_link/rdb_file.h"
 
 namespace redraft::net {
+
+using resp::encode_request;
+
 namespace {
 
 // An RDB file with `items`, one string key, and the checksum turned off.
