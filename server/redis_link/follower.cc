@@ -3,9 +3,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
 
-#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <tuple>
@@ -28,10 +26,9 @@ Follower::~Follower() {
   {
     const std::lock_guard lock(mutex_);
     ends_ = true;
-    eventfd_write(interrupt_, 1);
+    eventfd_write(interrupt_.get(), 1);
   }
   if (thread_.joinable()) thread_.join();
-  close(interrupt_);
 }
 
 void Follower::start(const Source& source) {
@@ -54,7 +51,7 @@ void Follower::follow(std::optional<Replication::Options> options) {
     options_ = std::move(options);
     view_ = {};
     if (options_) view_.host = options_->source.address.host;
-    eventfd_write(interrupt_, 1);
+    eventfd_write(interrupt_.get(), 1);
   }
   if (thread_.joinable()) return;
   thread_ = std::thread([this] { run(); });
@@ -81,17 +78,18 @@ void Follower::run() {
 std::optional<Replication::Options> Follower::take_order() {
   const std::lock_guard lock(mutex_);
   eventfd_t orders = 0;
-  if (!ends_) eventfd_read(interrupt_, &orders);
+  if (!ends_) eventfd_read(interrupt_.get(), &orders);
   return options_;
 }
 
 bool Follower::interrupted(int time_ms) const {
-  pollfd polled{interrupt_, POLLIN, 0};
+  pollfd polled{interrupt_.get(), POLLIN, 0};
   return poll(&polled, 1, time_ms) > 0;
 }
 
 void Follower::replicate(const Replication::Options& options) {
-  Replication replication(options, interrupt_, [&](const replica::local::SourceView& view) { report(options, view); });
+  Replication replication(options, interrupt_.get(),
+                          [&](const replica::local::SourceView& view) { report(options, view); });
   const std::string why = replication.run().message;
   if (interrupted(0)) return;
   const std::string sentence = options.source.address.host + ":" + options.source.address.port + ": " + why;

@@ -5,6 +5,7 @@
 #include <string>
 #include <thread>
 
+#include "base/unique_fd.h"
 #include "server/net/shared_settings.h"
 #include "server/net/source_link.h"
 #include "server/redis_link/replication.h"
@@ -35,7 +36,7 @@ class Follower final : public SourceLink {
   void report(const Replication::Options& options, replica::local::SourceView view);
 
   const SharedSettings& settings_;
-  int interrupt_;  // an eventfd that is readable when the options have changed
+  UniqueFd interrupt_;  // an eventfd that is readable when the options have changed
   std::thread thread_;
   std::string last_trouble_;  // the last error, which is logged only once
 

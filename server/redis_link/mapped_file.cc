@@ -15,9 +15,9 @@
 #include <limits>
 #include <span>
 #include <tuple>
-#include <utility>
 #include <vector>
 
+#include "base/unique_fd.h"
 #include "server/redis_link/spool.h"
 
 namespace redraft::net {
@@ -34,23 +34,21 @@ std::string temporary_directory() {
   return named != nullptr && *named != '\0' ? named : P_tmpdir;
 }
 
-// Copies everything from a pipe into an unnamed file and returns its file descriptor. On failure, returns -1 and sets
-// errno.
-int take_in(int pipe) {
-  const int file = open_nameless_file(temporary_directory());
-  if (file < 0) return -1;
+// Copies everything from a pipe or a device into a temporary file.
+Result<UniqueFd> take_in(int pipe, const std::string& path) {
+  Result<UniqueFd> file = open_nameless_file(temporary_directory());
+  if (!file) return file;
   std::vector<char> buffer(kPieceSize);
   for (std::uint64_t size = 0;;) {
     const ssize_t got = ::read(pipe, buffer.data(), buffer.size());
     if (got == 0) return file;
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0 || !write_at(file, std::span(buffer).first(static_cast<std::size_t>(got)), size)) break;
+    if (got < 0) return unreadable(path, errno);
+    if (!write_at(file->get(), std::span(buffer).first(static_cast<std::size_t>(got)), size)) {
+      return unreadable(path, errno);
+    }
     size += static_cast<std::uint64_t>(got);
   }
-  const int error = errno;
-  ::close(file);
-  errno = error;
-  return -1;
 }
 
 // Decompresses into `file`, continuing after the end of each gzip member, because gzip files may be concatenated.
@@ -88,34 +86,28 @@ std::string unpack(std::string_view packed, int file) {
 }  // namespace
 
 Result<MappedFile> MappedFile::open(const std::string& path) {
-  int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  Result<UniqueFd> file = UniqueFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   struct stat status = {};
-  if (file < 0 || fstat(file, &status) != 0) return unreadable(path, errno);
-  if (S_ISDIR(status.st_mode)) return ::close(file), unreadable(path, EISDIR);
-  if (!S_ISREG(status.st_mode)) {
-    const int pipe = std::exchange(file, take_in(file));
-    const int error = errno;
-    ::close(pipe);
-    if (file < 0) return unreadable(path, error);
-  }
-  Result<MappedFile> mapped = of(file, path);
+  if (!file->valid() || fstat(file->get(), &status) != 0) return unreadable(path, errno);
+  if (S_ISDIR(status.st_mode)) return unreadable(path, EISDIR);
+  if (!S_ISREG(status.st_mode)) file = take_in(file->get(), path);
+  if (!file) return file.error();
+  Result<MappedFile> mapped = of(file->get(), path);
   if (!mapped || !mapped->bytes().starts_with("\x1f\x8b")) return mapped;
-  const int unpacked = open_nameless_file(temporary_directory());
-  if (unpacked < 0) return unreadable(path, errno);
-  if (const std::string trouble = unpack(mapped->bytes(), unpacked); !trouble.empty()) {
-    ::close(unpacked);
+  const Result<UniqueFd> unpacked = open_nameless_file(temporary_directory());
+  if (!unpacked) return unpacked.error();
+  if (const std::string trouble = unpack(mapped->bytes(), unpacked->get()); !trouble.empty()) {
     return Error{ErrorCode::kInvalid, path + " is packed by gzip, and " + trouble};
   }
-  return of(unpacked, path);
+  return of(unpacked->get(), path);
 }
 
 Result<MappedFile> MappedFile::of(int file, const std::string& name) {
   struct stat status = {};
-  if (fstat(file, &status) != 0) return ::close(file), unreadable(name, errno);
+  if (fstat(file, &status) != 0) return unreadable(name, errno);
   const auto size = static_cast<std::size_t>(status.st_size);
-  void* const data = size == 0 ? MAP_FAILED : mmap(nullptr, size, PROT_READ, MAP_PRIVATE, file, 0);
-  ::close(file);
   if (size == 0) return Error{ErrorCode::kInvalid, name + " is empty"};
+  void* const data = mmap(nullptr, size, PROT_READ, MAP_PRIVATE, file, 0);
   if (data == MAP_FAILED) return Error{ErrorCode::kIo, "cannot map " + name + " into memory"};
   std::ignore = madvise(data, size, MADV_SEQUENTIAL);
   return MappedFile(static_cast<const char*>(data), size);

@@ -155,30 +155,26 @@ Result<MappedFile> Source::receive_dump(const Progress& progress) {
   const std::string mark = marked ? line->substr(5) : std::string();
   const std::optional<std::uint64_t> size = marked ? 0 : resp::parse_uint64(std::string_view(*line).substr(1));
   if (!size) return Error{ErrorCode::kIo, "no dump came, but " + *line};
-  const int file = open_nameless_file(options_.directory);
-  if (file < 0)
-    return Error{ErrorCode::kIo, "no temporary file in " + options_.directory + ": " + std::strerror(errno)};
+  const Result<UniqueFd> file = open_nameless_file(options_.directory);
+  if (!file) return file.error();
   std::string tail;
   for (std::uint64_t received = 0;;) {
     const std::size_t part = marked ? input_.size() : std::min<std::uint64_t>(input_.size(), *size - received);
-    if (!write_at(file, std::span(input_).first(part), received)) {
-      const std::string why = std::strerror(errno);
-      ::close(file);
-      return Error{ErrorCode::kIo, "the dump has no room in " + options_.directory + ": " + why};
+    if (!write_at(file->get(), std::span(input_).first(part), received)) {
+      return Error{ErrorCode::kIo, "the dump has no room in " + options_.directory + ": " + std::strerror(errno)};
     }
     received += part;
     if (marked) tail = (tail + input_.substr(part - std::min(part, kMarkSize), part));
     tail.erase(0, tail.size() - std::min(tail.size(), kMarkSize));
     input_.erase(0, part);
     progress(received, *size);
-    if (marked ? tail == mark : received == *size) return map_dump(file, received - mark.size());
-    if (Status read = read_more(); !read) return ::close(file), read.error();
+    if (marked ? tail == mark : received == *size) return map_dump(file->get(), received - mark.size());
+    if (Status read = read_more(); !read) return read.error();
   }
 }
 
 Result<MappedFile> Source::map_dump(int file, std::uint64_t size) {
   if (ftruncate(file, static_cast<off_t>(size)) == 0) return MappedFile::of(file, "the dump");
-  ::close(file);
   return Error{ErrorCode::kIo, "the dump cannot be cut to its size"};
 }
 

@@ -20,8 +20,10 @@ Error failed(const std::string& what) {
 
 }  // namespace
 
-int open_nameless_file(const std::string& directory) {
-  return ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+Result<UniqueFd> open_nameless_file(const std::string& directory) {
+  UniqueFd file(::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600));
+  if (!file.valid()) return failed("no temporary file in " + directory);
+  return file;
 }
 
 bool write_at(int file, std::span<const char> bytes, std::uint64_t offset) {
@@ -36,19 +38,13 @@ bool write_at(int file, std::span<const char> bytes, std::uint64_t offset) {
 }
 
 Result<Spool> Spool::open(const std::string& directory) {
-  const int file = open_nameless_file(directory);
-  if (file < 0) return failed("no temporary file in " + directory);
-  return Spool(file);
-}
-
-Spool::Spool(Spool&& other) noexcept : file_(std::exchange(other.file_, -1)), begin_(other.begin_), end_(other.end_) {}
-
-Spool::~Spool() {
-  if (file_ >= 0) close(file_);
+  Result<UniqueFd> file = open_nameless_file(directory);
+  if (!file) return file.error();
+  return Spool(std::move(*file));
 }
 
 Status Spool::append(std::span<const char> bytes) {
-  if (!write_at(file_, bytes, end_)) return failed("what another server sends cannot be kept");
+  if (!write_at(file_.get(), bytes, end_)) return failed("what another server sends cannot be kept");
   end_ += bytes.size();
   return Done{};
 }
@@ -59,7 +55,7 @@ Status Spool::take(std::string& to, std::size_t size_max) {
   const std::size_t size = std::min<std::uint64_t>(size_max, this->size());
   to.resize(before + size);
   for (std::size_t at = before; at < to.size();) {
-    const ssize_t got = ::pread(file_, to.data() + at, to.size() - at, static_cast<off_t>(begin_));
+    const ssize_t got = ::pread(file_.get(), to.data() + at, to.size() - at, static_cast<off_t>(begin_));
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0) return failed("what another server has sent cannot be read");
     at += static_cast<std::size_t>(got);
@@ -67,7 +63,7 @@ Status Spool::take(std::string& to, std::size_t size_max) {
   }
   if (begin_ < end_ || end_ == 0) return Done{};
   constexpr std::uint64_t kKept = std::uint64_t{4} << 20;
-  if (end_ > kKept) std::ignore = ftruncate(file_, 0);
+  if (end_ > kKept) std::ignore = ftruncate(file_.get(), 0);
   begin_ = end_ = 0;
   return Done{};
 }

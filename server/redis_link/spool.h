@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "base/result.h"
+#include "base/unique_fd.h"
 
 namespace redraft::net {
 
@@ -14,9 +16,6 @@ namespace redraft::net {
 class Spool {
  public:
   [[nodiscard]] static Result<Spool> open(const std::string& directory);
-  Spool(Spool&& other) noexcept;
-  Spool& operator=(Spool&&) = delete;
-  ~Spool();
 
   [[nodiscard]] Status append(std::span<const char> bytes);
   // Moves up to `size_max` of the oldest bytes to the end of `to`.
@@ -24,15 +23,15 @@ class Spool {
   [[nodiscard]] std::uint64_t size() const { return end_ - begin_; }
 
  private:
-  explicit Spool(int file) : file_(file) {}
+  explicit Spool(UniqueFd file) : file_(std::move(file)) {}
 
-  int file_;
+  UniqueFd file_;
   std::uint64_t begin_ = 0;
   std::uint64_t end_ = 0;
 };
 
-// Creates a file that is deleted when its last file descriptor is closed. On failure, returns -1 and sets errno.
-[[nodiscard]] int open_nameless_file(const std::string& directory);
+// Creates a file that is deleted when its last file descriptor is closed.
+[[nodiscard]] Result<UniqueFd> open_nameless_file(const std::string& directory);
 // Writes all of `bytes` at `offset`. On failure, returns false and sets errno.
 [[nodiscard]] bool write_at(int file, std::span<const char> bytes, std::uint64_t offset);
 

@@ -37,7 +37,6 @@ std::optional<std::filesystem::path> regular_target(std::filesystem::path path) 
 
 OutputFile::~OutputFile() {
   if (file_ != nullptr) static_cast<void>(files_->remove(temporary_));
-  if (stream_ >= 0) close(stream_);
 }
 
 Error OutputFile::stream_error() const {
@@ -49,8 +48,8 @@ Status OutputFile::open() {
   ensure(!is_open() && size_ == 0, "an output file is opened once");
   const std::optional<std::filesystem::path> target = path_ == "-" ? std::nullopt : regular_target(path_);
   if (!target) {
-    stream_ = path_ == "-" ? dup(STDOUT_FILENO) : ::open(path_.c_str(), O_WRONLY | O_TRUNC | O_NOCTTY | O_CLOEXEC);
-    return stream_ < 0 ? Status(stream_error()) : Done{};
+    stream_.reset(path_ == "-" ? dup(STDOUT_FILENO) : ::open(path_.c_str(), O_WRONLY | O_TRUNC | O_NOCTTY | O_CLOEXEC));
+    return stream_.valid() ? Status(Done{}) : stream_error();
   }
   path_ = target->native();
   temporary_ = path_ + "." + std::to_string(getpid()) + ".tmp";
@@ -65,7 +64,7 @@ Status OutputFile::write(std::string_view bytes) {
   const std::uint64_t offset = std::exchange(size_, size_ + bytes.size());
   if (file_ != nullptr) return file_->write_at(offset, std::array{bytes});
   while (!bytes.empty()) {
-    const ssize_t written = ::write(stream_, bytes.data(), bytes.size());
+    const ssize_t written = ::write(stream_.get(), bytes.data(), bytes.size());
     if (written < 0 && errno != EINTR) return stream_error();
     if (written > 0) bytes.remove_prefix(static_cast<std::size_t>(written));
   }
@@ -74,10 +73,10 @@ Status OutputFile::write(std::string_view bytes) {
 
 Status OutputFile::finish() {
   ensure(is_open(), "an output file is finished once, after it was opened");
-  ensure(file_ == nullptr || stream_ < 0, "the output goes to a temporary file or to a stream, never to both");
+  ensure(file_ == nullptr || !stream_.valid(), "the output goes to a temporary file or to a stream, never to both");
   if (file_ == nullptr) {
     // Standard output may be a file, whose write errors appear only at the sync. Pipes and terminals cannot be synced.
-    const bool synced = fdatasync(stream_) == 0 || errno == EINVAL || errno == EROFS;
+    const bool synced = fdatasync(stream_.get()) == 0 || errno == EINVAL || errno == EROFS;
     return synced ? Status(Done{}) : stream_error();
   }
   if (Status synced = file_->sync_data(); !synced) return synced;

@@ -8,6 +8,7 @@
 
 #include "base/file_system.h"
 #include "base/result.h"
+#include "base/unique_fd.h"
 
 namespace redraft::net {
 
@@ -29,14 +30,14 @@ class OutputFile {
   [[nodiscard]] std::uint64_t size() const { return size_; }
 
  private:
-  [[nodiscard]] bool is_open() const { return file_ != nullptr || stream_ >= 0; }
+  [[nodiscard]] bool is_open() const { return file_ != nullptr || stream_.valid(); }
   [[nodiscard]] Error stream_error() const;
 
   std::unique_ptr<FileSystem> files_ = posix_file_system();
   std::string path_;
   std::string temporary_;
   std::unique_ptr<File> file_;  // the temporary file, if the destination is a regular file
-  int stream_ = -1;             // otherwise the destination itself
+  UniqueFd stream_;             // otherwise the destination itself
   std::uint64_t size_ = 0;
 };
 
