@@ -14,12 +14,12 @@
 #include "server/commands/command.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/rdb/values.h"
-#include "server/redis_link/dump_request.h"
+#include "server/redis_link/restore_command.h"
 
 namespace redraft::net {
 namespace {
 
-constexpr std::size_t kHeldMin = 64;
+constexpr std::size_t kFreedPerCommand = 64;
 
 std::uint64_t wall_ms() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -36,15 +36,15 @@ bool has_later_command(std::string_view bytes) {
   return false;
 }
 
-// Checks that `tail`, the bytes from `place` on that are no whole command, is a torn write and not corruption.
-Status check_torn_tail(std::string_view tail, const std::string& place) {
+// Checks that `tail`, the bytes from `offset` on that are no whole command, is a torn write and not corruption.
+Status check_torn_tail(std::string_view tail, const std::string& offset) {
   // The parser waits for a CR that never comes, so such a file would pass for one command that is cut off.
   if (const std::size_t end = tail.find('\n'); end != std::string_view::npos && !tail.substr(0, end).ends_with('\r')) {
     return Error{ErrorCode::kInvalid,
-                 "the line at byte " + place + " ends with LF instead of CRLF: was the file converted as text?"};
+                 "the line at byte " + offset + " ends with LF instead of CRLF: was the file converted as text?"};
   }
   if ((tail.starts_with('*') || tail.starts_with('#')) && !has_later_command(tail)) return Done{};
-  return Error{ErrorCode::kInvalid, "the file is corrupt at byte " + place +
+  return Error{ErrorCode::kInvalid, "the file is corrupt at byte " + offset +
                                         ". `redis-check-aof --fix` cuts it there, and all later commands are lost"};
 }
 
@@ -65,11 +65,11 @@ Status AppendOnlyFile::load(RdbFile& dump) {
     if (!item) return item.error();
     if (item->kind == RdbItem::Kind::kEnd) break;
     if (item->kind == RdbItem::Kind::kLeftOut) {
-      held_.push_back({*item, std::string(item->key), {}});
+      pending_.push_back({*item, std::string(item->key), {}});
       continue;
     }
     db_ = static_cast<std::uint32_t>(item->db);
-    run_request(request_for(*item));
+    run_request(restore_command(*item));
   }
   db_ = 0;
   return Done{};
@@ -83,26 +83,26 @@ Status AppendOnlyFile::replay(std::string_view commands, bool last) {
     const std::string_view request = commands.substr(0, parser.consumed());
     commands.remove_prefix(request.size());
     if (outcome == resp::RequestParser::Outcome::kRequest) {
-      take(parser.arguments(), request);
+      dispatch(parser.arguments(), request);
       continue;
     }
-    const std::string place = std::to_string(size - commands.size());
+    const std::string offset = std::to_string(size - commands.size());
     if (outcome == resp::RequestParser::Outcome::kError) {
-      return Error{ErrorCode::kInvalid, "the commands make no sense near byte " + place};
+      return Error{ErrorCode::kInvalid, "the commands make no sense near byte " + offset};
     }
     if (commands.empty() && !in_transaction_) return Done{};
-    if (Status torn = commands.empty() ? Status(Done{}) : check_torn_tail(commands, place); !torn) return torn;
+    if (Status torn = commands.empty() ? Status(Done{}) : check_torn_tail(commands, offset); !torn) return torn;
     const std::string what = commands.empty() ? "transaction" : "command";
-    if (!last) return Error{ErrorCode::kInvalid, "a " + what + " is cut off at byte " + place};
+    if (!last) return Error{ErrorCode::kInvalid, "a " + what + " is cut off at byte " + offset};
     std::fprintf(stderr, "the last %s is cut off at byte %s and left out, as Redis does\n", what.c_str(),
-                 place.c_str());
+                 offset.c_str());
     in_transaction_ = false;
     queued_.clear();
     return Done{};
   }
 }
 
-void AppendOnlyFile::take(Words words, std::string_view request) {
+void AppendOnlyFile::dispatch(Words words, std::string_view request) {
   const auto is = [&](std::string_view name) { return commands::equals_ignoring_case(words[0], name); };
   if (words[0].starts_with("#")) return;  // a timestamp annotation
   if (is("multi")) {
@@ -124,7 +124,7 @@ void AppendOnlyFile::run_request(std::string_view request) {
 }
 
 void AppendOnlyFile::run(Words words) {
-  if (holds_no_data(words)) return;
+  if (is_skippable(words)) return;
   const commands::Command* command = commands::find_command(words);
   if (command != nullptr && command->id == commands::CommandId::kSelect && words.size() == 2) {
     const std::uint64_t db = resp::parse_uint64(words[1]).value_or(store_.database_count());
@@ -152,19 +152,19 @@ void AppendOnlyFile::run(Words words) {
   context.from_source = true;
   commands::execute(context);
   ensure(!context.blocked, "no command of an append-only file blocks");
-  store_.free_some(kHeldMin);
+  store_.free_some(kFreedPerCommand);
   if (output.starts_with("-")) leave_out(words, output.substr(1, output.find('\r') - 1));
 }
 
-void AppendOnlyFile::leave_out(Words words, const std::string& why) {
-  Held held;
-  held.item.kind = RdbItem::Kind::kLeftOut;
-  held.item.reason = why;
-  rdb::put_string(held.key, words.size() > 1 ? words[1] : words[0]);
-  held_.push_back(std::move(held));
+void AppendOnlyFile::leave_out(Words words, const std::string& reason) {
+  PendingItem pending;
+  pending.item.kind = RdbItem::Kind::kLeftOut;
+  pending.item.reason = reason;
+  rdb::put_string(pending.key, words.size() > 1 ? words[1] : words[0]);
+  pending_.push_back(std::move(pending));
 }
 
-void AppendOnlyFile::replayed() {
+void AppendOnlyFile::finish_replay() {
   ensure(queued_.empty() && !in_transaction_, "every transaction has run or was reported as cut off");
   for (std::uint32_t db = 0; db < store_.database_count(); ++db) {
     size_ += store_.counts(db).keys;
@@ -172,42 +172,42 @@ void AppendOnlyFile::replayed() {
     if (store_.counts(db).keys > 0) databases_ = std::max<std::uint64_t>(databases_, db + 1);
   }
   for (const auto& [name, library] : store_.scripts().libraries()) {
-    Held held;
-    held.item.kind = RdbItem::Kind::kFunctions;
-    rdb::put_string(held.value, library.code);
-    held_.push_back(std::move(held));
+    PendingItem pending;
+    pending.item.kind = RdbItem::Kind::kFunctions;
+    rdb::put_string(pending.value, library.code);
+    pending_.push_back(std::move(pending));
   }
 }
 
-void AppendOnlyFile::hold(std::uint32_t db, const store::Key& key) {
-  Held& held = held_.emplace_back();
-  held.item.kind = RdbItem::Kind::kKey;
-  held.item.db = db;
-  held.item.deadline_ms = key.has_deadline() ? key.deadline_ms() : 0;
-  rdb::put_string(held.key, key.name());
-  std::ignore = rdb::save_value(store_, key, held.value, *this);
-  held.item.type = static_cast<std::uint8_t>(held.value.front());
-  held.value.erase(0, 1);
+void AppendOnlyFile::queue_key(std::uint32_t db, const store::Key& key) {
+  PendingItem& pending = pending_.emplace_back();
+  pending.item.kind = RdbItem::Kind::kKey;
+  pending.item.db = db;
+  pending.item.deadline_ms = key.has_deadline() ? key.deadline_ms() : 0;
+  rdb::put_string(pending.key, key.name());
+  std::ignore = rdb::save_value(store_, key, pending.value, *this);
+  pending.item.type = static_cast<std::uint8_t>(pending.value.front());
+  pending.value.erase(0, 1);
 }
 
 Result<RdbItem> AppendOnlyFile::next() {
-  if (std::exchange(given_, false)) held_.pop_front();
-  while (held_.empty() && walked_db_ < store_.database_count()) {
-    if (store_.counts(walked_db_).keys != 0) {  // scanning an empty database would visit every slot
-      cursor_ = store_.scan(walked_db_, cursor_, 1, [&](const store::Key& key) { hold(walked_db_, key); });
+  if (std::exchange(front_returned_, false)) pending_.pop_front();
+  while (pending_.empty() && scan_db_ < store_.database_count()) {
+    if (store_.counts(scan_db_).keys != 0) {  // scanning an empty database would visit every slot
+      cursor_ = store_.scan(scan_db_, cursor_, 1, [&](const store::Key& key) { queue_key(scan_db_, key); });
     }
-    if (cursor_ == 0) ++walked_db_;
+    if (cursor_ == 0) ++scan_db_;
   }
-  if (held_.empty()) {
+  if (pending_.empty()) {
     ensure(position_ == size_, "each key of the replayed file is returned exactly once");
     return RdbItem{};
   }
-  given_ = true;
-  Held& held = held_.front();
-  if (held.item.kind == RdbItem::Kind::kKey) ++position_;
-  held.item.key = held.key;
-  held.item.value = held.value;
-  return held.item;
+  front_returned_ = true;
+  PendingItem& pending = pending_.front();
+  if (pending.item.kind == RdbItem::Kind::kKey) ++position_;
+  pending.item.key = pending.key;
+  pending.item.value = pending.value;
+  return pending.item;
 }
 
 }  // namespace redraft::net

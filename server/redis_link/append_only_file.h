@@ -31,7 +31,8 @@ class AppendOnlyFile final : public Items, private commands::Surroundings, priva
   [[nodiscard]] Status load(RdbFile& dump);
   // Replays one file. As in Redis, the last file may end in a torn command or transaction, which is skipped.
   [[nodiscard]] Status replay(std::string_view commands, bool last);
-  void replayed();
+  // Call this after the last file, and before `next`.
+  void finish_replay();
 
   Result<RdbItem> next() override;
   std::uint64_t position() const override { return position_; }
@@ -41,17 +42,17 @@ class AppendOnlyFile final : public Items, private commands::Surroundings, priva
 
  private:
   using Words = std::span<const std::string_view>;
-  struct Held {
+  struct PendingItem {
     RdbItem item;
     std::string key;
     std::string value;
   };
 
-  void take(Words words, std::string_view request);
+  void dispatch(Words words, std::string_view request);
   void run_request(std::string_view request);
   void run(Words words);
-  void leave_out(Words words, const std::string& why);
-  void hold(std::uint32_t db, const store::Key& key);
+  void leave_out(Words words, const std::string& reason);
+  void queue_key(std::uint32_t db, const store::Key& key);
 
   resp::Writer* waiting_client(const commands::Origin&) override { return nullptr; }
   void notify(commands::Event, std::string_view, std::string_view, std::uint32_t) override {}
@@ -67,9 +68,9 @@ class AppendOnlyFile final : public Items, private commands::Surroundings, priva
   bool in_transaction_ = false;
   std::vector<std::string_view> queued_;
 
-  std::deque<Held> held_;  // items to be returned; if given_ is set, the first one was returned last
-  bool given_ = false;
-  std::uint32_t walked_db_ = 0;
+  std::deque<PendingItem> pending_;  // items that `next` has yet to return
+  bool front_returned_ = false;      // the first pending item was returned already, and its views must stay valid
+  std::uint32_t scan_db_ = 0;
   std::uint64_t cursor_ = 0;
   std::uint64_t position_ = 0;
   std::uint64_t size_ = 0;

@@ -57,7 +57,7 @@ std::string Batch::encode(std::string_view from, std::string_view to) const {
   return all;
 }
 
-Batch::Outcome Batch::judge(const std::vector<resp::Reply>& replies, std::vector<std::string>& failures) {
+Batch::Outcome Batch::evaluate(const std::vector<resp::Reply>& replies, std::vector<std::string>& failures) {
   using Type = resp::Reply::Type;
   ensure(replies.size() == this->replies(), "MULTI, the position, each command and EXEC have one reply each");
   const resp::Reply& exec = replies.back();

@@ -34,7 +34,7 @@ class Batch {
     kUnknown,    // the batch may or may not have run
   };
   // Reads the replies to `encode`. If the batch is committed, `failures` gets a sentence for each command that failed.
-  [[nodiscard]] Outcome judge(const std::vector<resp::Reply>& replies, std::vector<std::string>& failures);
+  [[nodiscard]] Outcome evaluate(const std::vector<resp::Reply>& replies, std::vector<std::string>& failures);
 
  private:
   static constexpr std::size_t kBytesMax = std::size_t{256} << 10;

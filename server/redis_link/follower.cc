@@ -15,7 +15,7 @@
 namespace redraft::net {
 namespace {
 
-constexpr int kPause_ms = 1000;
+constexpr int kReconnectDelay_ms = 1000;
 
 }  // namespace
 
@@ -25,7 +25,7 @@ Follower::Follower(const SharedSettings& settings)
 Follower::~Follower() {
   {
     const std::lock_guard lock(mutex_);
-    ends_ = true;
+    stopping_ = true;
     eventfd_write(interrupt_.get(), 1);
   }
   if (thread_.joinable()) thread_.join();
@@ -33,17 +33,17 @@ Follower::~Follower() {
 
 void Follower::start(const Source& source) {
   Replication::Options options;
-  options.node_door = source.internal_socket;
+  options.internal_socket = source.internal_socket;
   options.databases = source.databases;
   options.source.address = {source.host, source.port};
   options.source.user = source.user;
   options.source.password = source.password;
   options.source.directory = source.directory;
   options.source.by_tls = source.by_tls;
-  follow(std::move(options));
+  set_source(std::move(options));
 }
 
-void Follower::follow(std::optional<Replication::Options> options) {
+void Follower::set_source(std::optional<Replication::Options> options) {
   if (!options && !thread_.joinable()) return;
   {
     const std::lock_guard lock(mutex_);
@@ -60,7 +60,7 @@ void Follower::follow(std::optional<Replication::Options> options) {
 
 void Follower::run() {
   for (;;) {
-    std::optional<Replication::Options> options = take_order();
+    std::optional<Replication::Options> options = current_options();
     if (options && options->source.by_tls) {
       options->source.tls = settings_.get().tls;
       if (options->source.tls == nullptr) options.reset();  // CONFIG SET has turned TLS off, and new options follow
@@ -71,36 +71,36 @@ void Follower::run() {
       std::ignore = interrupted(-1);
     }
     const std::lock_guard lock(mutex_);
-    if (ends_) return;
+    if (stopping_) return;
   }
 }
 
-std::optional<Replication::Options> Follower::take_order() {
+std::optional<Replication::Options> Follower::current_options() {
   const std::lock_guard lock(mutex_);
-  eventfd_t orders = 0;
-  if (!ends_) eventfd_read(interrupt_.get(), &orders);
+  eventfd_t changes = 0;
+  if (!stopping_) eventfd_read(interrupt_.get(), &changes);
   return options_;
 }
 
-bool Follower::interrupted(int time_ms) const {
+bool Follower::interrupted(int timeout_ms) const {
   pollfd polled{interrupt_.get(), POLLIN, 0};
-  return poll(&polled, 1, time_ms) > 0;
+  return poll(&polled, 1, timeout_ms) > 0;
 }
 
 void Follower::replicate(const Replication::Options& options) {
   Replication replication(options, interrupt_.get(),
                           [&](const replica::local::SourceView& view) { report(options, view); });
-  const std::string why = replication.run().message;
+  const std::string reason = replication.run().message;
   if (interrupted(0)) return;
-  const std::string sentence = options.source.address.host + ":" + options.source.address.port + ": " + why;
-  if (std::exchange(last_trouble_, sentence) != sentence) {
-    say::warning("REPLICAOF: no connection to {}; trying again", sentence);
+  const std::string error = options.source.address.host + ":" + options.source.address.port + ": " + reason;
+  if (std::exchange(last_error_, error) != error) {
+    say::warning("REPLICAOF: no connection to {}; trying again", error);
   }
   replica::local::SourceView down = view();
   down.up = down.syncing = false;
-  down.trouble = why;
+  down.trouble = reason;
   report(options, down);
-  std::ignore = interrupted(kPause_ms);
+  std::ignore = interrupted(kReconnectDelay_ms);
 }
 
 // A connection may keep running briefly after the options have changed. Its reports are ignored.

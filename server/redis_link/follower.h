@@ -23,26 +23,26 @@ class Follower final : public SourceLink {
   Follower& operator=(const Follower&) = delete;
 
   void start(const Source& source) override;
-  void stop() override { follow({}); }
+  void stop() override { set_source({}); }
   [[nodiscard]] replica::local::SourceView view() const override;
 
  private:
   // Replaces the current source. nullopt stops replicating.
-  void follow(std::optional<Replication::Options> options);
+  void set_source(std::optional<Replication::Options> options);
   void run();
-  [[nodiscard]] std::optional<Replication::Options> take_order();
-  [[nodiscard]] bool interrupted(int time_ms) const;
+  [[nodiscard]] std::optional<Replication::Options> current_options();
+  [[nodiscard]] bool interrupted(int timeout_ms) const;
   void replicate(const Replication::Options& options);
   void report(const Replication::Options& options, replica::local::SourceView view);
 
   const SharedSettings& settings_;
   UniqueFd interrupt_;  // an eventfd that is readable when the options have changed
   std::thread thread_;
-  std::string last_trouble_;  // the last error, which is logged only once
+  std::string last_error_;  // the last error, which is logged only once
 
   mutable std::mutex mutex_;  // guards the members below
   std::optional<Replication::Options> options_;
-  bool ends_ = false;
+  bool stopping_ = false;
   replica::local::SourceView view_;
 };
 

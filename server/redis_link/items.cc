@@ -12,9 +12,9 @@
 namespace redraft::net {
 namespace {
 
-class Dump final : public Items {
+class RdbItems final : public Items {
  public:
-  Dump(MappedFile file, const RdbFile& items) : file_(std::move(file)), items_(items) {}
+  RdbItems(MappedFile file, const RdbFile& items) : file_(std::move(file)), items_(items) {}
   Result<RdbItem> next() override { return items_.next(); }
   std::uint64_t position() const override { return items_.position(); }
   std::uint64_t size() const override { return file_.bytes().size(); }
@@ -26,7 +26,7 @@ class Dump final : public Items {
   RdbFile items_;
 };
 
-bool is_log(std::string_view bytes) {
+bool starts_with_commands(std::string_view bytes) {
   return bytes.starts_with("*") || bytes.starts_with("#");
 }
 
@@ -44,46 +44,46 @@ bool is_empty_file(const std::string& path) {
   return std::filesystem::file_size(path, ignored) == 0;
 }
 
-Error about(const std::string& path, const Error& error) {
+Error with_path(const std::string& path, const Error& error) {
   return {error.code, path + ": " + error.message};
 }
 
 }  // namespace
 
 Result<std::unique_ptr<Items>> open_items(const std::string& path) {
-  const bool has_manifest = names_manifest(path);
+  const bool has_manifest = is_manifest_or_directory(path);
   const Result<std::vector<std::string>> names = has_manifest ? files_in_manifest(path) : std::vector{path};
   if (!names) return names.error();
-  auto log = std::make_unique<AppendOnlyFile>();
+  auto aof = std::make_unique<AppendOnlyFile>();
   for (const std::string& name : *names) {
     const bool last = &name == &names->back();
     if (has_manifest && is_empty_file(name)) continue;
     Result<MappedFile> file = MappedFile::open(name);
     if (!file) return file.error();
     std::string_view commands = file->bytes();
-    if (!is_log(commands)) {
+    if (!starts_with_commands(commands)) {
       Result<RdbFile> dump = RdbFile::check(commands);
-      if (!dump) return about(name, dump.error());
+      if (!dump) return with_path(name, dump.error());
       commands = dump->behind();
-      if (!is_log(commands) && !is_padding(commands)) {
-        return about(name, {ErrorCode::kInvalid, "the dump is followed by " + std::to_string(commands.size()) +
-                                                     " bytes that are not commands"});
+      if (!starts_with_commands(commands) && !is_padding(commands)) {
+        return with_path(name, {ErrorCode::kInvalid, "the dump is followed by " + std::to_string(commands.size()) +
+                                                         " bytes that are not commands"});
       }
-      if (names->size() == 1 && !is_log(commands)) {
-        return std::unique_ptr<Items>(std::make_unique<Dump>(std::move(*file), *dump));
+      if (names->size() == 1 && !starts_with_commands(commands)) {
+        return std::unique_ptr<Items>(std::make_unique<RdbItems>(std::move(*file), *dump));
       }
-      if (Status loaded = log->load(*dump); !loaded) return about(name, loaded.error());
-      if (!is_log(commands)) continue;
+      if (Status loaded = aof->load(*dump); !loaded) return with_path(name, loaded.error());
+      if (!starts_with_commands(commands)) continue;
     }
-    if (Status replayed = log->replay(commands, last); !replayed) return about(name, replayed.error());
+    if (Status replayed = aof->replay(commands, last); !replayed) return with_path(name, replayed.error());
   }
-  log->replayed();
-  if (log->databases() > AppendOnlyFile::kDatabasesMax) {
-    return about(path, {ErrorCode::kInvalid, "an append-only file may use only the first " +
-                                                 std::to_string(AppendOnlyFile::kDatabasesMax) +
-                                                 " databases: import a dump instead"});
+  aof->finish_replay();
+  if (aof->databases() > AppendOnlyFile::kDatabasesMax) {
+    return with_path(path, {ErrorCode::kInvalid, "an append-only file may use only the first " +
+                                                     std::to_string(AppendOnlyFile::kDatabasesMax) +
+                                                     " databases: import a dump instead"});
   }
-  return std::unique_ptr<Items>(std::move(log));
+  return std::unique_ptr<Items>(std::move(aof));
 }
 
 }  // namespace redraft::net

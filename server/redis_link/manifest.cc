@@ -87,7 +87,7 @@ Result<std::vector<std::string>> read_manifest(const std::string& path) {
 
 }  // namespace
 
-bool names_manifest(const std::string& path) {
+bool is_manifest_or_directory(const std::string& path) {
   std::error_code ignored;
   return path.ends_with(".manifest") || std::filesystem::is_directory(path, ignored);
 }

@@ -23,7 +23,7 @@
 namespace redraft::net {
 namespace {
 
-constexpr std::size_t kPieceSize = std::size_t{1} << 20;
+constexpr std::size_t kChunkSize = std::size_t{1} << 20;
 
 Error unreadable(const std::string& path, int error) {
   return {ErrorCode::kNotFound, "cannot read " + path + ": " + std::strerror(error)};
@@ -35,10 +35,10 @@ std::string temporary_directory() {
 }
 
 // Copies everything from a pipe or a device into a temporary file.
-Result<UniqueFd> take_in(int pipe, const std::string& path) {
-  Result<UniqueFd> file = open_nameless_file(temporary_directory());
+Result<UniqueFd> copy_to_temporary_file(int pipe, const std::string& path) {
+  Result<UniqueFd> file = open_temporary_file(temporary_directory());
   if (!file) return file;
-  std::vector<char> buffer(kPieceSize);
+  std::vector<char> buffer(kChunkSize);
   for (std::uint64_t size = 0;;) {
     const ssize_t got = ::read(pipe, buffer.data(), buffer.size());
     if (got == 0) return file;
@@ -53,34 +53,34 @@ Result<UniqueFd> take_in(int pipe, const std::string& path) {
 
 // Decompresses into `file`, continuing after the end of each gzip member, because gzip files may be concatenated.
 // Returns an error message, or an empty string on success.
-std::string unpack(std::string_view packed, int file) {
+std::string gunzip(std::string_view compressed, int file) {
   z_stream stream{};
   if (inflateInit2(&stream, 15 + 16) != Z_OK) return "no memory to unpack it";
-  std::vector<char> buffer(kPieceSize);
-  std::string trouble;
+  std::vector<char> buffer(kChunkSize);
+  std::string error;
   std::uint64_t size = 0;
   int result = Z_OK;
-  while (trouble.empty() && !(result == Z_STREAM_END && !packed.starts_with("\x1f\x8b"))) {
+  while (error.empty() && !(result == Z_STREAM_END && !compressed.starts_with("\x1f\x8b"))) {
     if (result == Z_STREAM_END) inflateReset(&stream);
-    stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(packed.data()));
-    stream.avail_in = static_cast<uInt>(std::min<std::size_t>(packed.size(), std::numeric_limits<uInt>::max()));
+    stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(compressed.data()));
+    stream.avail_in = static_cast<uInt>(std::min<std::size_t>(compressed.size(), std::numeric_limits<uInt>::max()));
     stream.next_out = reinterpret_cast<Bytef*>(buffer.data());
     stream.avail_out = static_cast<uInt>(buffer.size());
     const std::size_t offered = stream.avail_in;
     result = inflate(&stream, Z_NO_FLUSH);
-    packed.remove_prefix(offered - stream.avail_in);
-    const std::size_t made = buffer.size() - stream.avail_out;
-    if (result == Z_BUF_ERROR || (result == Z_OK && packed.empty() && made == 0)) {
-      trouble = "it is cut off";
+    compressed.remove_prefix(offered - stream.avail_in);
+    const std::size_t produced = buffer.size() - stream.avail_out;
+    if (result == Z_BUF_ERROR || (result == Z_OK && compressed.empty() && produced == 0)) {
+      error = "it is cut off";
     } else if (result != Z_OK && result != Z_STREAM_END) {
-      trouble = stream.msg == nullptr ? "it is damaged" : std::string("it is damaged: ") + stream.msg;
-    } else if (!write_at(file, std::span(buffer).first(made), size)) {
-      trouble = std::string("no room to unpack it (TMPDIR): ") + std::strerror(errno);
+      error = stream.msg == nullptr ? "it is damaged" : std::string("it is damaged: ") + stream.msg;
+    } else if (!write_at(file, std::span(buffer).first(produced), size)) {
+      error = std::string("no room to unpack it (TMPDIR): ") + std::strerror(errno);
     }
-    size += made;
+    size += produced;
   }
   inflateEnd(&stream);
-  return trouble;
+  return error;
 }
 
 }  // namespace
@@ -90,19 +90,19 @@ Result<MappedFile> MappedFile::open(const std::string& path) {
   struct stat status = {};
   if (!file->valid() || fstat(file->get(), &status) != 0) return unreadable(path, errno);
   if (S_ISDIR(status.st_mode)) return unreadable(path, EISDIR);
-  if (!S_ISREG(status.st_mode)) file = take_in(file->get(), path);
+  if (!S_ISREG(status.st_mode)) file = copy_to_temporary_file(file->get(), path);
   if (!file) return file.error();
-  Result<MappedFile> mapped = of(file->get(), path);
+  Result<MappedFile> mapped = map(file->get(), path);
   if (!mapped || !mapped->bytes().starts_with("\x1f\x8b")) return mapped;
-  const Result<UniqueFd> unpacked = open_nameless_file(temporary_directory());
-  if (!unpacked) return unpacked.error();
-  if (const std::string trouble = unpack(mapped->bytes(), unpacked->get()); !trouble.empty()) {
-    return Error{ErrorCode::kInvalid, path + " is packed by gzip, and " + trouble};
+  const Result<UniqueFd> decompressed = open_temporary_file(temporary_directory());
+  if (!decompressed) return decompressed.error();
+  if (const std::string error = gunzip(mapped->bytes(), decompressed->get()); !error.empty()) {
+    return Error{ErrorCode::kInvalid, path + " is packed by gzip, and " + error};
   }
-  return of(unpacked->get(), path);
+  return map(decompressed->get(), path);
 }
 
-Result<MappedFile> MappedFile::of(int file, const std::string& name) {
+Result<MappedFile> MappedFile::map(int file, const std::string& name) {
   struct stat status = {};
   if (fstat(file, &status) != 0) return unreadable(name, errno);
   const auto size = static_cast<std::size_t>(status.st_size);

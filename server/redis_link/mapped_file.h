@@ -14,7 +14,7 @@ class MappedFile {
  public:
   [[nodiscard]] static Result<MappedFile> open(const std::string& path);
   // Maps an open regular file, which may be closed afterwards. `name` appears in error messages.
-  [[nodiscard]] static Result<MappedFile> of(int file, const std::string& name);
+  [[nodiscard]] static Result<MappedFile> map(int file, const std::string& name);
   MappedFile(MappedFile&& other) noexcept : data_(other.data_), size_(other.size_) { other.data_ = nullptr; }
   MappedFile& operator=(MappedFile&&) = delete;
   ~MappedFile();

@@ -12,8 +12,8 @@
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
 #include "server/net/say.h"
-#include "server/redis_link/dump_request.h"
 #include "server/redis_link/info_field.h"
+#include "server/redis_link/restore_command.h"
 
 namespace redraft::net {
 
@@ -21,10 +21,10 @@ using resp::encode_request;
 
 namespace {
 
-constexpr std::size_t kTakenAtOnce = std::size_t{1} << 20;
-constexpr std::chrono::milliseconds kMoment{100};
-constexpr std::chrono::seconds kLogInterval{60};  // how often to log a position that only pings have advanced
-constexpr std::uint64_t kToldMax = 100;           // the log names this many left-out keys and commands per connection
+constexpr std::size_t kInputStep = std::size_t{1} << 20;
+constexpr std::chrono::milliseconds kShortPause{100};
+constexpr std::chrono::seconds kLogInterval{60};   // how often to log a position that only pings have advanced
+constexpr std::uint64_t kLoggedFailuresMax = 100;  // the log names this many left-out keys and commands per connection
 
 // A cluster that replicated from itself would stay read-only, and keep replacing its data with an older copy.
 Status check_other_cluster(std::string_view own_id, std::string_view source_id) {
@@ -51,16 +51,16 @@ Replication::Replication(const Options& options, int interrupt, Report report)
 // Keeps reading from the source while the node works, because a Redis disconnects a replica that does not read.
 Result<std::vector<resp::Reply>> Replication::call_node(std::string_view pipeline, std::size_t count) {
   if (!node_.connected()) {
-    if (Status connected = node_.connect_internal(options_.node_door); !connected) return connected.error();
+    if (Status connected = node_.connect_internal(options_.internal_socket); !connected) return connected.error();
   }
-  return node_.exchange(pipeline, count, {.fd = [this] { return source_.fd(); }, .run = [this] { look(); }});
+  return node_.exchange(pipeline, count, {.fd = [this] { return source_.fd(); }, .run = [this] { poll_source(); }});
 }
 
 Error Replication::run() {
-  const Result<std::string> there = ask_position();
-  if (!there) return there.error();
-  logged_ = *there;
-  position_ = StreamPosition::parse(logged_);
+  const Result<std::string> logged_now = query_position();
+  if (!logged_now) return logged_now.error();
+  logged_position_ = *logged_now;
+  position_ = StreamPosition::parse(logged_position_);
   if (position_) view_.offset = position_->offset;
   const auto info = call_node(encode_request({"INFO", "replication"}), 1);
   if (!info) return info.error();
@@ -85,18 +85,19 @@ Result<bool> Replication::synchronize() {
   const Result<std::string> info = source_.info("replication");
   if (!info) return info.error();
   if (Status other = check_other_cluster(own_id_, info_field(*info, "master_replid")); !other) return other.error();
-  const bool known = position_.has_value();
-  const Result<bool> dump_only = !known && info_field(*info, "repl_backlog_active") == "0" ? detach_if_idle() : false;
-  if (!dump_only) return dump_only.error();
-  const Result<bool> dump = source_.begin(position_);
+  const bool has_position = position_.has_value();
+  const Result<bool> rdb_only =
+      !has_position && info_field(*info, "repl_backlog_active") == "0" ? detach_if_idle() : false;
+  if (!rdb_only) return rdb_only.error();
+  const Result<bool> dump = source_.psync(position_);
   if (!dump) return dump.error();
   ensure(position_.has_value(), "a source that accepts PSYNC has named a position");
-  if (Status other = check_other_cluster(own_id_, position_->stream); !other) return other.error();
+  if (Status other = check_other_cluster(own_id_, position_->replid); !other) return other.error();
   if (!*dump) return true;
-  say::notice("REPLICAOF: {}starting a full resync from {}", known ? "a partial resync was refused; " : "",
+  say::notice("REPLICAOF: {}starting a full resync from {}", has_position ? "a partial resync was refused; " : "",
               source_name());
   if (Status loaded = load(); !loaded) return loaded.error();
-  return !*dump_only;
+  return !*rdb_only;
 }
 
 // A Redis that has never had a replica gives all its writes the offset 0, so WAIT there counts us as soon as the dump
@@ -106,18 +107,18 @@ Result<bool> Replication::detach_if_idle() {
   constexpr std::string_view kWrites = "rdb_changes_since_last_save";
   const Result<std::string> before = source_.info("persistence");
   if (!before) return before.error();
-  if (!pause(-1, kMoment)) return Error{ErrorCode::kIo, "this node does not lead any more"};
+  if (!pause(-1, kShortPause)) return Error{ErrorCode::kIo, "this node does not lead any more"};
   const Result<std::string> after = source_.info("persistence");
   if (!after) return after.error();
-  return info_field(*before, kWrites) == info_field(*after, kWrites) ? source_.request_dump_only() : false;
+  return info_field(*before, kWrites) == info_field(*after, kWrites) ? source_.request_rdb_only() : false;
 }
 
 // The query goes through the Raft log, so that any batch that was in flight has either been applied or never will be.
-Result<std::string> Replication::ask_position() {
+Result<std::string> Replication::query_position() {
   for (;;) {
     const auto replies = call_node(encode_request({"CLUSTER", "REPLICATED"}), 1);
     if (replies && replies->front().type == resp::Reply::Type::kBulk) return replies->front().text;
-    if (!pause(-1, kMoment)) return Error{ErrorCode::kIo, "this node does not lead any more"};
+    if (!pause(-1, kShortPause)) return Error{ErrorCode::kIo, "this node does not lead any more"};
   }
 }
 
@@ -131,13 +132,13 @@ bool Replication::pause(int fd, std::chrono::milliseconds time) const {
 Status Replication::load() {
   view_.syncing = true;
   view_.offset.reset();
-  Result<MappedFile> dump = source_.receive_dump([this](std::uint64_t received, std::uint64_t size) {
+  Result<MappedFile> dump = source_.receive_rdb([this](std::uint64_t received, std::uint64_t size) {
     view_.sync_bytes = std::max(received, size);
     view_.sync_bytes_read = received;
     report();
   });
   if (!dump) return dump.error();
-  look();  // from now on the source sees a replica that reads its stream
+  poll_source();  // from now on the source sees a replica that reads its stream
   Result<RdbFile> file = RdbFile::check(dump->bytes());
   if (!file) return file.error();
   const std::uint64_t databases = std::max(file->databases(), file->stream_db() + 1);
@@ -157,7 +158,7 @@ Status Replication::load() {
 Status Replication::load_items(RdbFile& file) {
   // During the load, the logged position is not a stream position, so a leader that finds it starts a full resync. It
   // is also unique to this load.
-  const std::string mine = "load " + std::to_string(Clock::now().time_since_epoch().count()) + " ";
+  const std::string load_id = "load " + std::to_string(Clock::now().time_since_epoch().count()) + " ";
   std::uint32_t db = 0;
   batch_.begin(db);
   batch_.add(encode_request({"CLUSTER", "REPLICATED", "BEGIN"}));
@@ -165,36 +166,36 @@ Status Replication::load_items(RdbFile& file) {
   for (std::uint64_t number = 1;; ++number) {
     const Result<RdbItem> item = file.next();
     if (!item) return item.error();
-    if (item->kind == RdbItem::Kind::kEnd) return end_dump(libraries);
+    if (item->kind == RdbItem::Kind::kEnd) return finish_load(libraries);
     if (item->kind == RdbItem::Kind::kFunctions) {
       libraries.push_back(*item);
       continue;
     }
     const bool left_out = item->kind == RdbItem::Kind::kLeftOut;
     if (left_out && item->reason.empty()) continue;  // an empty container, which Redis skips as well
-    const auto wanted = static_cast<std::uint32_t>(item->db);
+    const auto item_db = static_cast<std::uint32_t>(item->db);
     if (batch_.empty()) {
-      batch_.begin(wanted);
-    } else if (wanted != db) {
-      batch_.add(encode_request({"SELECT", std::to_string(wanted)}));
+      batch_.begin(item_db);
+    } else if (item_db != db) {
+      batch_.add(encode_request({"SELECT", std::to_string(item_db)}));
     }
-    db = wanted;
+    db = item_db;
     const std::string key = RdbItem::text(item->key);
     batch_.add(left_out ? Batch::left_out(key + " is left out: " + item->reason)
                         : encode_request({"CLUSTER", "REPLICATED", "KEY", key, std::to_string(item->deadline_ms),
-                                          payload_of(*item)}));
+                                          dump_payload(*item)}));
     if (!batch_.full()) continue;
-    if (Status logged = log_batch(mine + std::to_string(number)); !logged) return logged;
+    if (Status logged = log_batch(load_id + std::to_string(number)); !logged) return logged;
     view_.sync_bytes_read = file.position();
     report();
   }
 }
 
 // The keys and the functions are replaced in one transaction.
-Status Replication::end_dump(std::span<const RdbItem> libraries) {
+Status Replication::finish_load(std::span<const RdbItem> libraries) {
   batch_.add(encode_request({"CLUSTER", "REPLICATED", "END"}));
   batch_.add(encode_request({"FUNCTION", "FLUSH"}));
-  for (const RdbItem& library : libraries) batch_.add(request_for(library));
+  for (const RdbItem& library : libraries) batch_.add(restore_command(library));
   return log_batch(position_->text());
 }
 
@@ -206,18 +207,18 @@ Status Replication::stream() {
   view_.offset = position_->offset;
   last_logged_ = Clock::now();
   for (;;) {
-    look();
+    poll_source();
     const std::size_t before = input_.size();
-    if (Status taken = source_.take(input_, kTakenAtOnce); !taken) return taken;
+    if (Status read = source_.read_buffered(input_, kInputStep); !read) return read;
     const bool idle = input_.size() == before;
-    if (Status taken = take_commands(); !taken) return taken;
+    if (Status processed = process_input(); !processed) return processed;
     if (!idle) continue;
-    if (!source_.trouble().empty()) return Error{ErrorCode::kIo, source_.trouble()};
+    if (!source_.error().empty()) return Error{ErrorCode::kIo, source_.error()};
     if (!pause(source_.fd(), std::chrono::seconds(1))) return Error{ErrorCode::kIo, "this node does not lead any more"};
   }
 }
 
-Status Replication::take_commands() {
+Status Replication::process_input() {
   std::string_view rest = input_;
   for (;;) {
     const auto outcome = parser_.parse(rest);
@@ -226,27 +227,27 @@ Status Replication::take_commands() {
     position_->offset += request.size();
     if (outcome == resp::RequestParser::Outcome::kError) return Error{ErrorCode::kIo, parser_.error()};
     if (outcome == resp::RequestParser::Outcome::kIncomplete) break;
-    if (Status taken = take_command(parser_.arguments(), request); !taken) return taken;
+    if (Status processed = process_command(parser_.arguments(), request); !processed) return processed;
     if (!batch_.full() || in_transaction_) continue;
     if (Status logged = log_batch(position_->text()); !logged) return logged;
   }
   input_.erase(0, input_.size() - rest.size());
-  const bool late = logged_ != position_->text() && Clock::now() - last_logged_ > kLogInterval;
-  if (!in_transaction_ && (!batch_.empty() || late)) {
+  const bool stale = logged_position_ != position_->text() && Clock::now() - last_logged_ > kLogInterval;
+  if (!in_transaction_ && (!batch_.empty() || stale)) {
     if (Status logged = log_batch(position_->text()); !logged) return logged;
   }
   if (in_transaction_) return Done{};
   ensure(batch_.empty(), "an offset is acknowledged only when all commands before it are committed");
   view_.offset = position_->offset;  // may be ahead of the logged position, by pings
-  source_.acknowledge(position_->offset, std::exchange(asked_, false));
+  source_.acknowledge(position_->offset, std::exchange(ack_requested_, false));
   return Done{};
 }
 
-Status Replication::take_command(std::span<const std::string_view> words, std::string_view request) {
+Status Replication::process_command(std::span<const std::string_view> words, std::string_view request) {
   const auto is = [&](std::string_view name) { return commands::equals_ignoring_case(words[0], name); };
-  if (is("ping") || holds_no_data(words)) return Done{};
+  if (is("ping") || is_skippable(words)) return Done{};
   if (is("replconf")) {
-    asked_ = true;
+    ack_requested_ = true;
     return Done{};
   }
   if (is("multi") || is("exec")) {
@@ -275,30 +276,30 @@ Status Replication::log_batch(const std::string& to) {
   std::vector<std::string> failures;
   bool warned = false;
   for (;;) {
-    const auto replies = call_node(batch_.encode(logged_, to), batch_.replies());
-    const Batch::Outcome outcome = replies ? batch_.judge(*replies, failures) : Batch::Outcome::kUnknown;
+    const auto replies = call_node(batch_.encode(logged_position_, to), batch_.replies());
+    const Batch::Outcome outcome = replies ? batch_.evaluate(*replies, failures) : Batch::Outcome::kUnknown;
     if (outcome == Batch::Outcome::kCommitted) break;
     if (outcome == Batch::Outcome::kRewritten) continue;
     if (replies && !std::exchange(warned, true)) {
       say::warning("REPLICAOF: nothing can be written now, trying again: {}", replies->back().text);
     }
-    if (!pause(-1, kMoment)) return Error{ErrorCode::kIo, "this node does not lead any more"};
-    const Result<std::string> there = ask_position();
-    if (!there) return there.error();
-    if (*there == to) break;
-    if (*there != logged_) return Error{ErrorCode::kIo, "the log has gone on without this connection"};
+    if (!pause(-1, kShortPause)) return Error{ErrorCode::kIo, "this node does not lead any more"};
+    const Result<std::string> logged_now = query_position();
+    if (!logged_now) return logged_now.error();
+    if (*logged_now == to) break;
+    if (*logged_now != logged_position_) return Error{ErrorCode::kIo, "the log has gone on without this connection"};
   }
   for (const std::string& failure : failures) {
-    if (++view_.left_out <= kToldMax) say::warning("REPLICAOF: {}", failure);
+    if (++view_.left_out <= kLoggedFailuresMax) say::warning("REPLICAOF: {}", failure);
   }
   batch_.clear();
-  logged_ = to;
+  logged_position_ = to;
   last_logged_ = Clock::now();
   return Done{};
 }
 
-void Replication::look() {
-  source_.look();
+void Replication::poll_source() {
+  source_.buffer_stream();
   report();
 }
 

@@ -29,7 +29,7 @@ class Replication {
  public:
   struct Options {
     Source::Options source;
-    std::string node_door;  // the socket name from Server::listen_to_own_threads
+    std::string internal_socket;  // the socket name from Server::listen_to_own_threads
     std::uint32_t databases = 0;
   };
   using Report = std::function<void(const replica::local::SourceView& view)>;
@@ -44,18 +44,18 @@ class Replication {
   using Clock = std::chrono::steady_clock;
 
   [[nodiscard]] Result<std::vector<resp::Reply>> call_node(std::string_view pipeline, std::size_t count);
-  [[nodiscard]] Result<std::string> ask_position();
+  [[nodiscard]] Result<std::string> query_position();
   [[nodiscard]] std::string source_name() const;
   [[nodiscard]] Result<bool> synchronize();
   [[nodiscard]] Result<bool> detach_if_idle();
   [[nodiscard]] Status load();
   [[nodiscard]] Status load_items(RdbFile& file);
-  [[nodiscard]] Status end_dump(std::span<const RdbItem> libraries);
+  [[nodiscard]] Status finish_load(std::span<const RdbItem> libraries);
   [[nodiscard]] Status stream();
-  [[nodiscard]] Status take_commands();
-  [[nodiscard]] Status take_command(std::span<const std::string_view> words, std::string_view request);
+  [[nodiscard]] Status process_input();
+  [[nodiscard]] Status process_command(std::span<const std::string_view> words, std::string_view request);
   [[nodiscard]] Status log_batch(const std::string& to);
-  void look();
+  void poll_source();
   void report();
   // Waits for `fd` or the timeout. Returns false if it was interrupted.
   [[nodiscard]] bool pause(int fd, std::chrono::milliseconds time) const;
@@ -66,13 +66,13 @@ class Replication {
   Source source_;
   BlockingClient node_;
   std::string own_id_;                      // this cluster's master_replid
-  std::string logged_;                      // the position that the Raft log has, as text
+  std::string logged_position_;             // the position that the Raft log has, as text
   std::optional<StreamPosition> position_;  // the position up to which the stream was read
   Batch batch_;
   resp::RequestParser parser_ = resp::RequestParser::without_limits();
   std::string input_;
   bool in_transaction_ = false;  // inside a transaction of the source, which must stay in one batch
-  bool asked_ = false;           // the source has asked for an acknowledgement
+  bool ack_requested_ = false;   // the source has asked for an acknowledgement
   Clock::time_point last_logged_;
   replica::local::SourceView view_;
 };

@@ -18,9 +18,9 @@ namespace {
 
 constexpr std::size_t kReceiveSize = std::size_t{1} << 20;
 constexpr std::size_t kLineMax = 4096;
-constexpr std::size_t kMarkSize = 40;         // the random marker that ends an RDB file of unknown size
-constexpr std::chrono::seconds kSilence{60};  // repl-timeout; a Redis sends a ping every ten seconds
-constexpr std::chrono::seconds kTellInterval{1};
+constexpr std::size_t kMarkSize = 40;             // the random marker that ends an RDB file of unknown size
+constexpr std::chrono::seconds kReplTimeout{60};  // repl-timeout; a Redis sends a ping every ten seconds
+constexpr std::chrono::seconds kAckInterval{1};
 
 std::vector<std::string_view> split(std::string_view line) {
   std::vector<std::string_view> words;
@@ -35,7 +35,7 @@ std::vector<std::string_view> split(std::string_view line) {
 }  // namespace
 
 std::string StreamPosition::text() const {
-  return stream + " " + std::to_string(offset) + " " + std::to_string(db);
+  return replid + " " + std::to_string(offset) + " " + std::to_string(db);
 }
 
 std::optional<StreamPosition> StreamPosition::parse(std::string_view text) {
@@ -52,7 +52,7 @@ Status Source::read_more() {
   input_.resize(before + kReceiveSize);
   const Result<std::size_t> got = client_.read(std::span(input_).subspan(before));
   input_.resize(before + (got ? *got : 0));
-  last_heard_ = Clock::now();
+  last_received_ = Clock::now();
   return got ? Status(Done{}) : Status(got.error());
 }
 
@@ -74,39 +74,39 @@ Result<std::string> Source::read_line() {
   }
 }
 
-Result<std::string> Source::ask(const std::vector<std::string_view>& words) {
+Result<std::string> Source::call(const std::vector<std::string_view>& words) {
   if (Status sent = client_.send(resp::encode_request(words)); !sent) return sent.error();
   return read_line();
 }
 
 Status Source::connect() {
   input_.clear();
-  trouble_.clear();
+  error_.clear();
   spool_.reset();
   if (Status connected = client_.connect(options_.address); !connected) return connected;
   if (!options_.password.empty()) {
     std::vector<std::string_view> words{"AUTH", options_.password};
     if (!options_.user.empty()) words.insert(words.begin() + 1, options_.user);
-    const Result<std::string> reply = ask(words);
+    const Result<std::string> reply = call(words);
     if (!reply) return reply.error();
     if (reply->starts_with("-")) return Error{ErrorCode::kIo, "masterauth is refused: " + reply->substr(1)};
   }
-  const Result<std::string> alive = ask({"PING"});
-  if (!alive) return alive.error();
-  if (alive->starts_with("-")) return Error{ErrorCode::kIo, alive->substr(1)};
+  const Result<std::string> pong = call({"PING"});
+  if (!pong) return pong.error();
+  if (pong->starts_with("-")) return Error{ErrorCode::kIo, pong->substr(1)};
   // Old servers refuse options that they do not know. Valkey sends expiring fields only to replicas of version 9.
   // No listening-port is announced: a Sentinel would connect to it, take this node for a misconfigured replica, kill
   // its clients and perhaps promote it.
   for (const auto& words : {std::vector<std::string_view>{"REPLCONF", "capa", "eof", "capa", "psync2"},
                             std::vector<std::string_view>{"REPLCONF", "version", "9.0.0"}}) {
-    const Result<std::string> reply = ask(words);
+    const Result<std::string> reply = call(words);
     if (!reply) return reply.error();
   }
   return Done{};
 }
 
 Result<std::string> Source::info(std::string_view section) {
-  const Result<std::string> first = ask({"INFO", section});
+  const Result<std::string> first = call({"INFO", section});
   if (!first) return first.error();
   const std::uint64_t size =
       first->starts_with("$") ? resp::parse_uint64(std::string_view(*first).substr(1)).value_or(0) : 0;
@@ -119,15 +119,15 @@ Result<std::string> Source::info(std::string_view section) {
   return text;
 }
 
-Result<bool> Source::request_dump_only() {
-  const Result<std::string> reply = ask({"REPLCONF", "rdb-only", "1"});
+Result<bool> Source::request_rdb_only() {
+  const Result<std::string> reply = call({"REPLCONF", "rdb-only", "1"});
   if (!reply) return reply.error();
   return reply->starts_with("+");
 }
 
-Result<bool> Source::begin(std::optional<StreamPosition>& position) {
+Result<bool> Source::psync(std::optional<StreamPosition>& position) {
   const std::string next = position ? std::to_string(position->offset + 1) : "-1";
-  const Result<std::string> reply = ask({"PSYNC", position ? position->stream : "?", next});
+  const Result<std::string> reply = call({"PSYNC", position ? position->replid : "?", next});
   if (!reply) return reply.error();
   const std::vector<std::string_view> words = split(*reply);
   const std::int64_t offset = words.size() == 3 ? resp::parse_int64(words[2]).value_or(-1) : -1;
@@ -135,7 +135,7 @@ Result<bool> Source::begin(std::optional<StreamPosition>& position) {
   if (full) {
     position = StreamPosition{std::string(words[1]), static_cast<std::uint64_t>(offset), 0};
   } else if (position && !words.empty() && words[0] == "+CONTINUE") {
-    if (words.size() > 1) position->stream = words[1];  // a replica that was promoted has a new id
+    if (words.size() > 1) position->replid = words[1];  // a replica that was promoted has a new id
   } else {
     return Error{ErrorCode::kIo, "no replication from there: " + reply->substr(1)};
   }
@@ -147,7 +147,7 @@ Result<bool> Source::begin(std::optional<StreamPosition>& position) {
 
 // The RDB file starts with "$<size>", or with "$EOF:<mark>" and then has the mark again after its last byte. In the
 // second case, the source sends nothing more until it gets an acknowledgement.
-Result<MappedFile> Source::receive_dump(const Progress& progress) {
+Result<MappedFile> Source::receive_rdb(const Progress& progress) {
   progress(0, 0);
   const Result<std::string> line = read_line();
   if (!line) return line.error();
@@ -155,7 +155,7 @@ Result<MappedFile> Source::receive_dump(const Progress& progress) {
   const std::string mark = marked ? line->substr(5) : std::string();
   const std::optional<std::uint64_t> size = marked ? 0 : resp::parse_uint64(std::string_view(*line).substr(1));
   if (!size) return Error{ErrorCode::kIo, "no dump came, but " + *line};
-  const Result<UniqueFd> file = open_nameless_file(options_.directory);
+  const Result<UniqueFd> file = open_temporary_file(options_.directory);
   if (!file) return file.error();
   std::string tail;
   for (std::uint64_t received = 0;;) {
@@ -168,24 +168,24 @@ Result<MappedFile> Source::receive_dump(const Progress& progress) {
     tail.erase(0, tail.size() - std::min(tail.size(), kMarkSize));
     input_.erase(0, part);
     progress(received, *size);
-    if (marked ? tail == mark : received == *size) return map_dump(file->get(), received - mark.size());
+    if (marked ? tail == mark : received == *size) return map_rdb(file->get(), received - mark.size());
     if (Status read = read_more(); !read) return read.error();
   }
 }
 
-Result<MappedFile> Source::map_dump(int file, std::uint64_t size) {
-  if (ftruncate(file, static_cast<off_t>(size)) == 0) return MappedFile::of(file, "the dump");
+Result<MappedFile> Source::map_rdb(int file, std::uint64_t size) {
+  if (ftruncate(file, static_cast<off_t>(size)) == 0) return MappedFile::map(file, "the dump");
   return Error{ErrorCode::kIo, "the dump cannot be cut to its size"};
 }
 
 // ---- The stream
 
-void Source::look() {
-  if (!trouble_.empty() || !client_.connected()) return;
+void Source::buffer_stream() {
+  if (!error_.empty() || !client_.connected()) return;
   if (!spool_) {
     Result<Spool> spool = Spool::open(options_.directory);
     if (!spool) {
-      trouble_ = spool.error().message;
+      error_ = spool.error().message;
       return;
     }
     spool_.emplace(std::move(*spool));
@@ -194,35 +194,36 @@ void Source::look() {
   // Read a bounded amount, since this function is called again soon.
   for (std::size_t left = kReceiveSize; left > buffer.size(); left -= buffer.size()) {
     if (!input_.empty()) {
-      const Status kept = spool_->append(input_);
+      const Status appended = spool_->append(input_);
       received_ += input_.size();
       input_.clear();
-      if (!kept) trouble_ = kept.error().message;
+      if (!appended) error_ = appended.error().message;
     }
     const Result<std::size_t> got = client_.read_now(buffer);
-    if (!got) trouble_ = got.error().message;
+    if (!got) error_ = got.error().message;
     if (!got || *got == 0) break;
-    last_heard_ = Clock::now();
+    last_received_ = Clock::now();
     received_ += *got;
-    if (const Status kept = spool_->append(std::span(buffer).first(*got)); !kept) trouble_ = kept.error().message;
+    if (const Status appended = spool_->append(std::span(buffer).first(*got)); !appended)
+      error_ = appended.error().message;
   }
-  if (Clock::now() - last_heard_ > kSilence) trouble_ = "nothing came for a minute";
-  if (trouble_.empty()) acknowledge(acknowledged_, false);
-  if (!trouble_.empty()) client_.close();
+  if (Clock::now() - last_received_ > kReplTimeout) error_ = "nothing came for a minute";
+  if (error_.empty()) acknowledge(acknowledged_, false);
+  if (!error_.empty()) client_.close();
 }
 
-Status Source::take(std::string& to, std::size_t size_max) {
-  return spool_ ? spool_->take(to, size_max) : Status(Done{});
+Status Source::read_buffered(std::string& to, std::size_t size_max) {
+  return spool_ ? spool_->read(to, size_max) : Status(Done{});
 }
 
 void Source::acknowledge(std::uint64_t offset, bool now) {
   ensure(offset >= acknowledged_, "an acknowledgement is never taken back");
   ensure(offset <= received_, "only received bytes are acknowledged");
   acknowledged_ = offset;
-  if (!client_.connected() || (!now && Clock::now() - last_told_ < kTellInterval)) return;
-  last_told_ = Clock::now();
+  if (!client_.connected() || (!now && Clock::now() - last_ack_sent_ < kAckInterval)) return;
+  last_ack_sent_ = Clock::now();
   const Status sent = client_.send(resp::encode_request({"REPLCONF", "ACK", std::to_string(offset)}));
-  if (!sent) trouble_ = sent.error().message;
+  if (!sent) error_ = sent.error().message;
 }
 
 }  // namespace redraft::net

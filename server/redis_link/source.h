@@ -18,7 +18,7 @@ namespace redraft::net {
 // A position in a Redis's replication stream: the replication id, the offset, and the database selected there. The
 // cluster's position is replicated in the form that `text` returns.
 struct StreamPosition {
-  std::string stream;
+  std::string replid;
   std::uint64_t offset = 0;
   std::uint32_t db = 0;
   [[nodiscard]] std::string text() const;
@@ -45,21 +45,21 @@ class Source {
   // Returns a section of the source's INFO, or an empty string if masteruser may not run INFO.
   [[nodiscard]] Result<std::string> info(std::string_view section);
   // Asks the source to close the connection after the dump. False if it is older than Redis 6.2 and cannot.
-  [[nodiscard]] Result<bool> request_dump_only();
+  [[nodiscard]] Result<bool> request_rdb_only();
   // Requests a partial resync from `position`. Returns true if the source starts a full resync instead; `position` is
   // then the one after the RDB file.
-  [[nodiscard]] Result<bool> begin(std::optional<StreamPosition>& position);
+  [[nodiscard]] Result<bool> psync(std::optional<StreamPosition>& position);
   // The size is 0 until it is known.
   using Progress = std::function<void(std::uint64_t received, std::uint64_t size)>;
-  [[nodiscard]] Result<MappedFile> receive_dump(const Progress& progress);
+  [[nodiscard]] Result<MappedFile> receive_rdb(const Progress& progress);
 
-  // Receives the available bytes of the stream without blocking. Errors are reported through `trouble`.
-  void look();
+  // Receives the available bytes of the stream without blocking. Errors are reported through `error`.
+  void buffer_stream();
   [[nodiscard]] int fd() const { return client_.fd(); }
   // Appends up to `size_max` received bytes to `to`.
-  [[nodiscard]] Status take(std::string& to, std::size_t size_max);
+  [[nodiscard]] Status read_buffered(std::string& to, std::size_t size_max);
   // Returns the reason why the stream has ended, or an empty string while it continues.
-  [[nodiscard]] const std::string& trouble() const { return trouble_; }
+  [[nodiscard]] const std::string& error() const { return error_; }
   // Everything up to `offset` is committed. The source is told once a second, or at once with `now`.
   void acknowledge(std::uint64_t offset, bool now);
   [[nodiscard]] std::uint64_t received() const { return received_; }  // the stream offset received so far
@@ -69,18 +69,18 @@ class Source {
 
   [[nodiscard]] Status read_more();
   [[nodiscard]] Result<std::string> read_line();
-  [[nodiscard]] Result<std::string> ask(const std::vector<std::string_view>& words);
-  [[nodiscard]] Result<MappedFile> map_dump(int file, std::uint64_t size);
+  [[nodiscard]] Result<std::string> call(const std::vector<std::string_view>& words);
+  [[nodiscard]] Result<MappedFile> map_rdb(int file, std::uint64_t size);
 
   Options options_;
   BlockingClient client_;
   std::string input_;  // unconsumed input from before the stream starts
   std::optional<Spool> spool_;
-  std::string trouble_;
+  std::string error_;
   std::uint64_t received_ = 0;
   std::uint64_t acknowledged_ = 0;
-  Clock::time_point last_heard_ = Clock::now();
-  Clock::time_point last_told_;
+  Clock::time_point last_received_ = Clock::now();
+  Clock::time_point last_ack_sent_;
 };
 
 }  // namespace redraft::net

@@ -20,7 +20,7 @@ Error failed(const std::string& what) {
 
 }  // namespace
 
-Result<UniqueFd> open_nameless_file(const std::string& directory) {
+Result<UniqueFd> open_temporary_file(const std::string& directory) {
   UniqueFd file(::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600));
   if (!file.valid()) return failed("no temporary file in " + directory);
   return file;
@@ -38,7 +38,7 @@ bool write_at(int file, std::span<const char> bytes, std::uint64_t offset) {
 }
 
 Result<Spool> Spool::open(const std::string& directory) {
-  Result<UniqueFd> file = open_nameless_file(directory);
+  Result<UniqueFd> file = open_temporary_file(directory);
   if (!file) return file.error();
   return Spool(std::move(*file));
 }
@@ -49,7 +49,7 @@ Status Spool::append(std::span<const char> bytes) {
   return Done{};
 }
 
-Status Spool::take(std::string& to, std::size_t size_max) {
+Status Spool::read(std::string& to, std::size_t size_max) {
   ensure(begin_ <= end_, "a spool returns no more bytes than it was given");
   const std::size_t before = to.size();
   const std::size_t size = std::min<std::uint64_t>(size_max, this->size());
@@ -62,8 +62,8 @@ Status Spool::take(std::string& to, std::size_t size_max) {
     begin_ += static_cast<std::uint64_t>(got);
   }
   if (begin_ < end_ || end_ == 0) return Done{};
-  constexpr std::uint64_t kKept = std::uint64_t{4} << 20;
-  if (end_ > kKept) std::ignore = ftruncate(file_.get(), 0);
+  constexpr std::uint64_t kRetainedSizeMax = std::uint64_t{4} << 20;
+  if (end_ > kRetainedSizeMax) std::ignore = ftruncate(file_.get(), 0);
   begin_ = end_ = 0;
   return Done{};
 }

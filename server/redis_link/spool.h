@@ -19,7 +19,7 @@ class Spool {
 
   [[nodiscard]] Status append(std::span<const char> bytes);
   // Moves up to `size_max` of the oldest bytes to the end of `to`.
-  [[nodiscard]] Status take(std::string& to, std::size_t size_max);
+  [[nodiscard]] Status read(std::string& to, std::size_t size_max);
   [[nodiscard]] std::uint64_t size() const { return end_ - begin_; }
 
  private:
@@ -31,7 +31,7 @@ class Spool {
 };
 
 // Creates a file that is deleted when its last file descriptor is closed.
-[[nodiscard]] Result<UniqueFd> open_nameless_file(const std::string& directory);
+[[nodiscard]] Result<UniqueFd> open_temporary_file(const std::string& directory);
 // Writes all of `bytes` at `offset`. On failure, returns false and sets errno.
 [[nodiscard]] bool write_at(int file, std::span<const char> bytes, std::uint64_t offset);
 

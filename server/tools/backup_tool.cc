@@ -22,10 +22,10 @@ using std::chrono::steady_clock;
 constexpr std::uint64_t kRateDefault_mb = 100;
 
 // Limits the transfer rate by sleeping.
-class Pace {
+class RateLimiter {
  public:
-  explicit Pace(std::uint64_t bytes_per_second) : bytes_per_second_(bytes_per_second) {}
-  void passed(std::uint64_t bytes) {
+  explicit RateLimiter(std::uint64_t bytes_per_second) : bytes_per_second_(bytes_per_second) {}
+  void wait_for_total(std::uint64_t bytes) {
     if (bytes_per_second_ == 0) return;
     const std::chrono::duration<double> due(static_cast<double>(bytes) / static_cast<double>(bytes_per_second_));
     std::this_thread::sleep_until(begin_ + std::chrono::duration_cast<steady_clock::duration>(due));
@@ -36,7 +36,7 @@ class Pace {
   steady_clock::time_point begin_ = steady_clock::now();
 };
 
-Status ask_for_snapshot(BlockingClient& client, bool allow_stale) {
+Status request_snapshot(BlockingClient& client, bool allow_stale) {
   std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "snapshot-only", "1"};
   if (allow_stale) words.insert(words.end(), {"capa", "stale"});
   const Result<resp::Reply> reply = client.call(words);
@@ -46,32 +46,32 @@ Status ask_for_snapshot(BlockingClient& client, bool allow_stale) {
 }
 
 // The node sends empty status replies as keepalives while it takes its snapshot.
-Status receive_snapshot(BlockingClient& client, Pace pace, OutputFile& output, snapshot::StreamCheck& check) {
+Status receive_snapshot(BlockingClient& client, RateLimiter limiter, OutputFile& output, snapshot::StreamCheck& check) {
   for (;;) {
     const Result<resp::Reply> reply = client.receive();
     if (!reply) return reply.error();
     if (reply->type == resp::Reply::Type::kError) return sync_error(reply->text);
     if (reply->type != resp::Reply::Type::kBulk) continue;
     if (reply->text.empty()) return check.finish();
-    if (Status right = check.add(reply->text); !right) return right;
+    if (Status verified = check.add(reply->text); !verified) return verified;
     if (Status written = output.write(reply->text); !written) return written;
-    pace.passed(output.size());
+    limiter.wait_for_total(output.size());
   }
 }
 
-Status back_up(const ToolOptions& options, const ServerAddress& server, bool allow_stale, Pace pace, OutputFile& output,
-               snapshot::StreamCheck& check) {
+Status back_up(const ToolOptions& options, const ServerAddress& server, bool allow_stale, RateLimiter limiter,
+               OutputFile& output, snapshot::StreamCheck& check) {
   BlockingClient client(options.tls.get());
-  if (Status in = options.log_in(client, server); !in) return in;
+  if (Status logged_in = options.log_in(client, server); !logged_in) return logged_in;
   if (Status opened = output.open(); !opened) return opened;
-  if (Status asked = ask_for_snapshot(client, allow_stale); !asked) return asked;
-  if (Status received = receive_snapshot(client, pace, output, check); !received) return received;
+  if (Status requested = request_snapshot(client, allow_stale); !requested) return requested;
+  if (Status received = receive_snapshot(client, limiter, output, check); !received) return received;
   ensure(output.size() == check.key().size, "the backup has exactly the bytes that were verified");
   return output.finish();
 }
 
-int fail(const std::string& why) {
-  std::fprintf(stderr, "%s\n", why.c_str());
+int fail(const std::string& message) {
+  std::fprintf(stderr, "%s\n", message.c_str());
   return 1;
 }
 
@@ -88,13 +88,13 @@ std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
   std::string megabytes = std::to_string(kRateDefault_mb);
   bool allow_stale = false;
   const Result<ToolOptions> options =
-      ToolOptions::read(arguments.subspan(3), {{"--rate", &megabytes}}, {{"--allow-stale", &allow_stale}});
+      ToolOptions::parse(arguments.subspan(3), {{"--rate", &megabytes}}, {{"--allow-stale", &allow_stale}});
   if (!options) return fail(options.error().message);
   const std::optional<std::uint64_t> rate = resp::parse_uint64(megabytes);
   if (!rate || *rate >> 40 != 0) return fail("--rate takes megabytes a second");
   OutputFile output(arguments[2]);
   snapshot::StreamCheck check;
-  if (const Status done = back_up(*options, *server, allow_stale, Pace(*rate << 20), output, check); !done) {
+  if (const Status done = back_up(*options, *server, allow_stale, RateLimiter(*rate << 20), output, check); !done) {
     return fail(done.error().message);
   }
   std::fprintf(stderr, "index %llu, %llu bytes, checked\n", static_cast<unsigned long long>(check.key().index),

@@ -26,7 +26,7 @@ std::vector<std::filesystem::path> DirectoryOwner::list() const {
   return paths;
 }
 
-Status DirectoryOwner::adopt_new_files() const {
+Status DirectoryOwner::chown_new_files() const {
   if (geteuid() != 0) return Done{};
   for (const std::filesystem::path& path : list()) {
     if (existing_.contains(path)) continue;

@@ -16,7 +16,7 @@ class DirectoryOwner {
 
   // Gives each file that was created since to the user and group of the folder it is in. Does nothing unless the
   // process runs as root.
-  [[nodiscard]] Status adopt_new_files() const;
+  [[nodiscard]] Status chown_new_files() const;
 
  private:
   [[nodiscard]] std::vector<std::filesystem::path> list() const;

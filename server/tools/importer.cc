@@ -8,8 +8,8 @@
 
 #include "base/check.h"
 #include "resp/number.h"
-#include "server/redis_link/dump_request.h"
 #include "server/redis_link/info_field.h"
+#include "server/redis_link/restore_command.h"
 
 namespace redraft::net {
 namespace {
@@ -141,7 +141,7 @@ void Importer::add(const RdbItem& item) {
   } else {
     request.name = RdbItem::text(item.key);
   }
-  request.bytes = request_for(item);
+  request.bytes = restore_command(item);
   if (request.bytes.size() > request_max_) {
     return leave_out(request.name, "it takes " + std::to_string((request.bytes.size() >> 20) + 1) +
                                        "mb for proto-max-bulk-len and client-query-buffer-limit");
@@ -282,7 +282,7 @@ std::optional<int> run_import_tool(std::span<const std::string> arguments) {
   const Result<ServerAddress> server = ServerAddress::parse(arguments[2]);
   if (!server) return usage();
   options.server = *server;
-  auto given = ToolOptions::read(arguments.subspan(3));
+  auto given = ToolOptions::parse(arguments.subspan(3));
   if (!given) {
     std::fprintf(stderr, "%s\n", given.error().message.c_str());
     return usage();

@@ -139,7 +139,7 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
               " were acknowledged is not known. ";
   const DirectoryOwner owner(paths[0]);
   const Result<std::string> cluster = replica::found_anew(files, paths[0], decision, random);
-  const Status owned = owner.adopt_new_files();
+  const Status owned = owner.chown_new_files();
   if (!cluster || !owned) return refuse(cluster ? owned.error() : cluster.error());
   print(paths[0] + " is now the only node of cluster " + *cluster + "; the decision is in " + paths[0] +
         "/recovery.txt");

@@ -177,7 +177,7 @@ std::optional<int> run_restore_tool(std::span<const std::string> arguments) {
   }
   const DirectoryOwner owner(options->directory);
   const Result<std::string> summary = restore(*posix_file_system(), *options);
-  const Status owned = owner.adopt_new_files();  // a failed restore leaves the lock file and the folders
+  const Status owned = owner.chown_new_files();  // a failed restore leaves the lock file and the folders
   if (!summary || !owned) {
     const Error& error = summary ? owned.error() : summary.error();
     std::fprintf(stderr, "%s\n", error.message.c_str());

@@ -6,30 +6,30 @@
 
 namespace redraft::net {
 
-Result<ToolOptions> ToolOptions::read(std::span<const std::string> arguments, Texts texts, Flags flags) {
+Result<ToolOptions> ToolOptions::parse(std::span<const std::string> arguments, ValueOptions values, Flags flags) {
   ToolOptions options;
   if (const char* password = std::getenv("REDISCLI_AUTH")) options.password = password;
   tls::Options files;
-  texts.insert({{"--user", &options.user},
-                {"--pass", &options.password},
-                {"--cacert", &files.ca_cert_file},
-                {"--cacertdir", &files.ca_cert_dir},
-                {"--cert", &files.cert_file},
-                {"--key", &files.key_file}});
-  bool by_tls = false;
-  flags.emplace("--tls", &by_tls);
+  values.insert({{"--user", &options.user},
+                 {"--pass", &options.password},
+                 {"--cacert", &files.ca_cert_file},
+                 {"--cacertdir", &files.ca_cert_dir},
+                 {"--cert", &files.cert_file},
+                 {"--key", &files.key_file}});
+  bool use_tls = false;
+  flags.emplace("--tls", &use_tls);
   for (std::size_t i = 0; i < arguments.size(); ++i) {
-    const auto text = texts.find(arguments[i]);
+    const auto value = values.find(arguments[i]);
     if (const auto flag = flags.find(arguments[i]); flag != flags.end()) {
       *flag->second = true;
-    } else if (text != texts.end() && i + 1 < arguments.size()) {
-      *text->second = arguments[++i];
+    } else if (value != values.end() && i + 1 < arguments.size()) {
+      *value->second = arguments[++i];
     } else {
       return Error{ErrorCode::kInvalid, "there is no option " + arguments[i]};
     }
   }
-  if (!by_tls && files != tls::Options()) return Error{ErrorCode::kInvalid, "certificates need --tls"};
-  if (!by_tls) return options;
+  if (!use_tls && files != tls::Options()) return Error{ErrorCode::kInvalid, "certificates need --tls"};
+  if (!use_tls) return options;
   auto context = tls::Context::read_for_client(files);
   if (!context) return context.error();
   options.tls = std::move(*context);

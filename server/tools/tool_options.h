@@ -19,12 +19,12 @@ struct ToolOptions {
   std::string password;
   std::unique_ptr<const tls::Context> tls;  // null without TLS
 
-  // `texts` and `flags` map the tool's own options, with and without a value, to their destinations. `read` returns
+  // `values` and `flags` map the tool's own options, with and without a value, to their destinations. `parse` returns
   // kInvalid for any other option.
-  using Texts = std::map<std::string_view, std::string*>;
+  using ValueOptions = std::map<std::string_view, std::string*>;
   using Flags = std::map<std::string_view, bool*>;
-  [[nodiscard]] static Result<ToolOptions> read(std::span<const std::string> arguments, Texts texts = {},
-                                                Flags flags = {});
+  [[nodiscard]] static Result<ToolOptions> parse(std::span<const std::string> arguments, ValueOptions values = {},
+                                                 Flags flags = {});
   // Connects and logs in. Returns kInvalid if the server refuses.
   [[nodiscard]] Status log_in(BlockingClient& client, const ServerAddress& address) const;
 };

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "server/commands/keyspace.h"
 #include "server/redis_link/append_only_file.h"
-#include "server/redis_link/dump_request.h"
+#include "server/redis_link/restore_command.h"
 
 namespace redraft::net {
 
@@ -23,7 +23,7 @@ inline std::unique_ptr<AppendOnlyFile> make_small_importer() {
 // Reads all that `file` would send to a cluster, and checks that a second importer accepts each key and library. The
 // second one runs the same RESTORE and FUNCTION LOAD as a node does.
 inline void check_imported_items(AppendOnlyFile& file) {
-  file.replayed();
+  file.finish_replay();
   std::string requests;
   for (;;) {
     const Result<RdbItem> item = file.next();
@@ -31,13 +31,13 @@ inline void check_imported_items(AppendOnlyFile& file) {
     if (item->kind == RdbItem::Kind::kEnd) break;
     if (item->kind == RdbItem::Kind::kLeftOut) continue;
     ensure(item->db < file.databases(), "the importer counts every database that has keys");
-    requests += request_for(*item);
+    requests += restore_command(*item);
   }
   if (requests.empty()) return;
 
   AppendOnlyFile node(1);
   ensure(node.replay(requests, false).ok(), "the importer writes well-formed requests");
-  node.replayed();
+  node.finish_replay();
   const Result<RdbItem> first = node.next();  // refused commands come first
   ensure(first.ok(), "a file that was replayed can be read");
   ensure(first->kind != RdbItem::Kind::kLeftOut, "a node accepts what the importer sends, but: " + first->reason);

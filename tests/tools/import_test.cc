@@ -34,7 +34,7 @@ TEST(ImportedAppendOnlyFile, CountsEveryDatabaseThatGetsKeys) {
                                      encode_request({"COPY", "k", "c", "DB", "20"})}) {
     AppendOnlyFile file;
     ASSERT_TRUE(file.replay(encode_request({"SET", "k", "v"}) + command, true).ok());
-    file.replayed();
+    file.finish_replay();
     EXPECT_EQ(file.databases(), 21U) << command;
   }
 }
@@ -43,7 +43,7 @@ TEST(ImportedAppendOnlyFile, CountsEveryDatabaseThatGetsKeys) {
 TEST(ImportedAppendOnlyFile, ASelectOfTheLargestNumberNeedsMoreDatabasesThanThereAre) {
   AppendOnlyFile file;
   ASSERT_TRUE(file.replay(encode_request({"SELECT", std::to_string(UINT64_MAX)}), true).ok());
-  file.replayed();
+  file.finish_replay();
   EXPECT_GT(file.databases(), AppendOnlyFile::kDatabasesMax);
 }
 

@@ -1,4 +1,4 @@
-#include "server/redis_link/dump_request.h"
+#include "server/redis_link/restore_command.h"
 
 #include <string_view>
 #include <vector>
@@ -10,7 +10,7 @@
 
 namespace redraft::net {
 
-std::string payload_of(const RdbItem& item) {
+std::string dump_payload(const RdbItem& item) {
   ensure(item.kind == RdbItem::Kind::kKey, "only a key has a payload");
   const bool valkey = item.type == static_cast<std::uint8_t>(rdb::ValueType::kHashOfValkey);
   const bool expires = item.type >= static_cast<std::uint8_t>(rdb::ValueType::kHashDeadlinesEarly);
@@ -23,22 +23,22 @@ std::string payload_of(const RdbItem& item) {
   return payload;
 }
 
-bool holds_no_data(std::span<const std::string_view> words) {
+bool is_skippable(std::span<const std::string_view> words) {
   return commands::equals_ignoring_case(words.front(), "xidmprecord");
 }
 
-std::string request_for(const RdbItem& item) {
+std::string restore_command(const RdbItem& item) {
   if (item.kind == RdbItem::Kind::kFunctions) {
     return resp::encode_request({"FUNCTION", "LOAD", "REPLACE", RdbItem::text(item.value)});
   }
   const std::string key = RdbItem::text(item.key);
-  const std::string payload = payload_of(item);
-  const std::string deadline = std::to_string(item.deadline_ms);
-  std::vector<std::string_view> words{"RESTORE", key, deadline, payload, "REPLACE", "ABSTTL"};
-  const std::string use = std::to_string(item.idle_seconds >= 0 ? item.idle_seconds : item.frequency);
+  const std::string payload = dump_payload(item);
+  const std::string expiry_time = std::to_string(item.deadline_ms);
+  std::vector<std::string_view> words{"RESTORE", key, expiry_time, payload, "REPLACE", "ABSTTL"};
+  const std::string usage = std::to_string(item.idle_seconds >= 0 ? item.idle_seconds : item.frequency);
   if (item.idle_seconds >= 0 || item.frequency >= 0) {
     words.push_back(item.idle_seconds >= 0 ? "IDLETIME" : "FREQ");
-    words.push_back(use);
+    words.push_back(usage);
   }
   return resp::encode_request(words);
 }

@@ -9,11 +9,11 @@
 namespace redraft::net {
 
 // Returns the client command that imports an item of an RDB file: RESTORE or FUNCTION LOAD. It is idempotent.
-[[nodiscard]] std::string request_for(const RdbItem& item);
+[[nodiscard]] std::string restore_command(const RdbItem& item);
 // Returns a key's value in the format of DUMP.
-[[nodiscard]] std::string payload_of(const RdbItem& item);
+[[nodiscard]] std::string dump_payload(const RdbItem& item);
 // Whether a command of the source can be skipped. XIDMPRECORD restores the ids that XADD IDMP has seen recently, which
 // are not taken from a dump either.
-[[nodiscard]] bool holds_no_data(std::span<const std::string_view> words);
+[[nodiscard]] bool is_skippable(std::span<const std::string_view> words);
 
 }  // namespace redraft::net
