@@ -136,7 +136,7 @@ class Values(BesideRedis):
         self.assertEqual(redraft.ask("DBSIZE"), 0)
 
     def test_what_is_no_rdb_file(self):
-        for arguments, text in ((["/nonexistent", "127.0.0.1:1"], "cannot read"), ([__file__, "127.0.0.1:1"], "no RDB file"),
+        for arguments, text in ((["/nonexistent", "127.0.0.1:1"], "cannot read"), ([__file__, "127.0.0.1:1"], "not an RDB"),
                                 ([__file__], "Usage"), ([__file__, "nowhere"], "Usage")):
             done = subprocess.run([SERVER, "--import", *arguments], capture_output=True, text=True, timeout=60, check=False)
             self.assertEqual(done.returncode, 1)

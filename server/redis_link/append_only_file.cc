@@ -1,5 +1,6 @@
 #include "server/redis_link/append_only_file.h"
 
+#include <fmt/core.h>
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -36,16 +37,19 @@ bool has_later_command(std::string_view bytes) {
   return false;
 }
 
-// Checks that `tail`, the bytes from `offset` on that are no whole command, is a torn write and not corruption.
-Status check_torn_tail(std::string_view tail, const std::string& offset) {
+// Checks that `tail`, the bytes from `offset` on that are not a complete command, is a torn write and not corruption.
+Status check_torn_tail(std::string_view tail, std::size_t offset) {
   // The parser waits for a CR that never comes, so such a file would pass for one command that is cut off.
   if (const std::size_t end = tail.find('\n'); end != std::string_view::npos && !tail.substr(0, end).ends_with('\r')) {
-    return Error{ErrorCode::kInvalid,
-                 "the line at byte " + offset + " ends with LF instead of CRLF: was the file converted as text?"};
+    return Error{
+        ErrorCode::kInvalid,
+        fmt::format("the line at byte {} ends with LF instead of CRLF: was the file converted as text?", offset)};
   }
   if ((tail.starts_with('*') || tail.starts_with('#')) && !has_later_command(tail)) return Done{};
-  return Error{ErrorCode::kInvalid, "the file is corrupt at byte " + offset +
-                                        ". `redis-check-aof --fix` cuts it there, and all later commands are lost"};
+  return Error{ErrorCode::kInvalid,
+               fmt::format("the file is corrupt at byte {}. `redis-check-aof --fix` truncates it there, "
+                           "which loses all later commands",
+                           offset)};
 }
 
 }  // namespace
@@ -58,7 +62,11 @@ AppendOnlyFile::AppendOnlyFile(std::uint32_t databases_max)
 }
 
 Status AppendOnlyFile::load(RdbFile& dump) {
-  if (dump.databases() > store_.database_count()) return Error{ErrorCode::kInvalid, "it needs too many databases"};
+  if (dump.databases() > store_.database_count()) {
+    return Error{ErrorCode::kInvalid,
+                 fmt::format("the RDB preamble uses {} databases, and an AOF import supports only the first {}",
+                             dump.databases(), store_.database_count())};
+  }
   databases_ = std::max(databases_, dump.databases());
   for (;;) {
     const Result<RdbItem> item = dump.next();
@@ -86,16 +94,18 @@ Status AppendOnlyFile::replay(std::string_view commands, bool last) {
       dispatch(parser.arguments(), request);
       continue;
     }
-    const std::string offset = std::to_string(size - commands.size());
+    const std::size_t offset = size - commands.size();
     if (outcome == resp::RequestParser::Outcome::kError) {
-      return Error{ErrorCode::kInvalid, "the commands make no sense near byte " + offset};
+      return Error{ErrorCode::kInvalid, fmt::format("the file is corrupt near byte {}: {}", offset, parser.error())};
     }
     if (commands.empty() && !in_transaction_) return Done{};
     if (Status torn = commands.empty() ? Status(Done{}) : check_torn_tail(commands, offset); !torn) return torn;
-    const std::string what = commands.empty() ? "transaction" : "command";
-    if (!last) return Error{ErrorCode::kInvalid, "a " + what + " is cut off at byte " + offset};
-    std::fprintf(stderr, "the last %s is cut off at byte %s and left out, as Redis does\n", what.c_str(),
-                 offset.c_str());
+    const char* const what = commands.empty() ? "transaction" : "command";
+    if (!last) {
+      return Error{ErrorCode::kInvalid,
+                   fmt::format("a {} is truncated at byte {}, and this is not the last file of the AOF", what, offset)};
+    }
+    std::fprintf(stderr, "The last %s of the AOF is truncated at byte %zu: skipping it, as Redis does\n", what, offset);
     in_transaction_ = false;
     queued_.clear();
     return Done{};
@@ -133,9 +143,11 @@ void AppendOnlyFile::run(Words words) {
     return;
   }
   if (command == nullptr || command->is_container) {
-    return leave_out(words, "the command " + std::string(words[0]) + " is unknown here");
+    return leave_out(words, fmt::format("redraft does not support the command {}", words[0]));
   }
-  if (!commands::arity_fits(*command, words.size())) return leave_out(words, "its arguments are too few or too many");
+  if (!commands::arity_fits(*command, words.size())) {
+    return leave_out(words, fmt::format("wrong number of arguments for {}", words[0]));
+  }
   if (command->handler == nullptr) return;  // PUBLISH and the like
   std::string output;
   resp::Writer reply(output, resp::Writer::Protocol::kResp2);

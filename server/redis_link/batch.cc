@@ -1,5 +1,6 @@
 #include "server/redis_link/batch.h"
 
+#include <fmt/core.h>
 #include <utility>
 
 #include "base/check.h"
@@ -15,17 +16,17 @@ namespace {
 constexpr std::string_view kLeftOutWord = "LEFT-OUT";
 constexpr std::size_t kKeyShownMax = 100;
 
-// Returns a sentence with the command's name, its first argument and the error.
+// Returns a log message with the command's name, its first argument and the error.
 std::string describe_failure(std::string_view request, std::string_view verb, const std::string& error) {
   auto parser = resp::RequestParser::without_limits();
   ensure(parser.parse(request) == resp::RequestParser::Outcome::kRequest, "a batch holds whole requests");
   auto words = parser.arguments();
   if (words.size() > 3 && words[0] == "CLUSTER" && words[1] == "REPLICATED") {
     if (words[2] == kLeftOutWord) return std::string(words[3]);
-    words = words.subspan(2);  // a key from an RDB file
+    return fmt::format("key '{}' of the RDB file {}: {}", words[3].substr(0, kKeyShownMax), verb, error);
   }
   const std::string key = words.size() > 1 ? " " + std::string(words[1].substr(0, kKeyShownMax)) : std::string();
-  return std::string(words[0]) + key + " " + std::string(verb) + ": " + error;
+  return fmt::format("the replicated command '{}{}' {}: {}", words[0], key, verb, error);
 }
 
 }  // namespace
@@ -64,7 +65,7 @@ Batch::Outcome Batch::evaluate(const std::vector<resp::Reply>& replies, std::vec
   if (exec.type == Type::kArray && exec.elements.size() == requests_.size() + 1) {
     for (std::size_t i = 0; i < requests_.size(); ++i) {
       const resp::Reply& reply = exec.elements[i + 1];
-      if (reply.type == Type::kError) failures.push_back(describe_failure(requests_[i], "fails here", reply.text));
+      if (reply.type == Type::kError) failures.push_back(describe_failure(requests_[i], "failed", reply.text));
     }
     return Outcome::kCommitted;
   }
@@ -74,7 +75,7 @@ Batch::Outcome Batch::evaluate(const std::vector<resp::Reply>& replies, std::vec
   for (std::size_t i = 0; i < requests_.size(); ++i) {
     const resp::Reply& queued = replies[i + 2];
     if (queued.type != Type::kError || !queued.text.starts_with("ERR ")) continue;
-    requests_[i] = left_out(describe_failure(requests_[i], "is left out", queued.text));
+    requests_[i] = left_out(describe_failure(requests_[i], "was refused and is skipped", queued.text));
     outcome = Outcome::kRewritten;
   }
   return outcome;

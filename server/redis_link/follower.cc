@@ -1,5 +1,6 @@
 #include "server/redis_link/follower.h"
 
+#include <fmt/core.h>
 #include <poll.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
@@ -47,7 +48,7 @@ void Follower::set_source(std::optional<Replication::Options> options) {
   if (!options && !thread_.joinable()) return;
   {
     const std::lock_guard lock(mutex_);
-    if (view_.syncing) say::warning("REPLICAOF: stopped during a full resync: none of the dump's keys are kept");
+    if (view_.syncing) say::warning("REPLICAOF: a full resync was interrupted; discarding the keys loaded so far");
     options_ = std::move(options);
     view_ = {};
     if (options_) view_.host = options_->source.address.host;
@@ -92,10 +93,9 @@ void Follower::replicate(const Replication::Options& options) {
                           [&](const replica::local::SourceView& view) { report(options, view); });
   const std::string reason = replication.run().message;
   if (interrupted(0)) return;
-  const std::string error = options.source.address.host + ":" + options.source.address.port + ": " + reason;
-  if (std::exchange(last_error_, error) != error) {
-    say::warning("REPLICAOF: no connection to {}; trying again", error);
-  }
+  const std::string error = fmt::format("the link to {}:{} is down, reconnecting: {}", options.source.address.host,
+                                        options.source.address.port, reason);
+  if (std::exchange(last_error_, error) != error) say::warning("REPLICAOF: {}", error);
   replica::local::SourceView down = view();
   down.up = down.syncing = false;
   down.trouble = reason;

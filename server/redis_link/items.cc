@@ -1,5 +1,6 @@
 #include "server/redis_link/items.h"
 
+#include <fmt/core.h>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -45,7 +46,7 @@ bool is_empty_file(const std::string& path) {
 }
 
 Error with_path(const std::string& path, const Error& error) {
-  return {error.code, path + ": " + error.message};
+  return {error.code, fmt::format("{}: {}", path, error.message)};
 }
 
 }  // namespace
@@ -66,8 +67,9 @@ Result<std::unique_ptr<Items>> open_items(const std::string& path) {
       if (!dump) return with_path(name, dump.error());
       commands = dump->behind();
       if (!starts_with_commands(commands) && !is_padding(commands)) {
-        return with_path(name, {ErrorCode::kInvalid, "the dump is followed by " + std::to_string(commands.size()) +
-                                                         " bytes that are not commands"});
+        return with_path(name,
+                         {ErrorCode::kInvalid,
+                          fmt::format("the RDB data is followed by {} bytes that are not commands", commands.size())});
       }
       if (names->size() == 1 && !starts_with_commands(commands)) {
         return std::unique_ptr<Items>(std::make_unique<RdbItems>(std::move(*file), *dump));
@@ -79,9 +81,10 @@ Result<std::unique_ptr<Items>> open_items(const std::string& path) {
   }
   aof->finish_replay();
   if (aof->databases() > AppendOnlyFile::kDatabasesMax) {
-    return with_path(path, {ErrorCode::kInvalid, "an append-only file may use only the first " +
-                                                     std::to_string(AppendOnlyFile::kDatabasesMax) +
-                                                     " databases: import a dump instead"});
+    return with_path(path,
+                     {ErrorCode::kInvalid,
+                      fmt::format("an AOF import supports only the first {} databases: import an RDB file instead",
+                                  AppendOnlyFile::kDatabasesMax)});
   }
   return std::unique_ptr<Items>(std::move(aof));
 }

@@ -1,5 +1,6 @@
 #include "server/redis_link/manifest.h"
 
+#include <fmt/core.h>
 #include <algorithm>
 #include <cstdint>
 #include <filesystem>
@@ -48,12 +49,15 @@ Result<std::string> find_manifest(const std::string& directory) {
     if (entry.path().extension() != ".manifest") continue;
     (entry.path().filename().string().starts_with("temp-") ? temporary : current).push_back(entry.path());
   }
-  if (error) return Error{ErrorCode::kIo, "cannot read " + directory + ": " + error.message()};
+  if (error) return Error{ErrorCode::kIo, fmt::format("cannot read {}: {}", directory, error.message())};
   if (current.size() == 1) return current.front();
   if (current.empty() && temporary.empty()) {
-    return Error{ErrorCode::kInvalid, directory + " is a directory without the manifest of an append-only file"};
+    return Error{ErrorCode::kInvalid,
+                 fmt::format("{} is a directory that contains no AOF manifest (*.manifest)", directory)};
   }
-  return Error{ErrorCode::kInvalid, directory + " has several manifests, or only a temporary one: name the right one"};
+  return Error{ErrorCode::kInvalid,
+               fmt::format("{} has several manifests, or only a temporary one: pass the path of the manifest to import",
+                           directory)};
 }
 
 Result<std::vector<std::string>> read_manifest(const std::string& path) {
@@ -68,20 +72,20 @@ Result<std::vector<std::string>> read_manifest(const std::string& path) {
     rest.remove_prefix(std::min(text.size() + 1, rest.size()));
     if (text.starts_with('#') || text.find_first_not_of(" \t\r") == std::string_view::npos) continue;
     const auto refuse = [&](const char* why) {
-      return Error{ErrorCode::kInvalid, path + ", line " + std::to_string(number) + ": " + why};
+      return Error{ErrorCode::kInvalid, fmt::format("invalid AOF manifest {}, line {}: {}", path, number, why)};
     };
     const std::optional<ManifestLine> line = parse_manifest_line(text);
     if (!line) return refuse("expected `file NAME seq NUMBER type b|i|h`");
     const std::string file = std::filesystem::path(path).parent_path() / line->file;
     if (line->type == "b") {
-      if (std::exchange(has_base, true)) return refuse("a second base file");
+      if (std::exchange(has_base, true)) return refuse("more than one base file");
       files.insert(files.begin(), file);
     } else if (line->type == "i") {
       if (line->sequence <= std::exchange(last_sequence, line->sequence)) return refuse("seq does not increase");
       files.push_back(file);
     }
   }
-  if (files.empty()) return Error{ErrorCode::kInvalid, path + " names no file"};
+  if (files.empty()) return Error{ErrorCode::kInvalid, fmt::format("the AOF manifest {} lists no files", path)};
   return files;
 }
 

@@ -1,6 +1,7 @@
 #include "server/redis_link/mapped_file.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -26,7 +27,7 @@ namespace {
 constexpr std::size_t kChunkSize = std::size_t{1} << 20;
 
 Error unreadable(const std::string& path, int error) {
-  return {ErrorCode::kNotFound, "cannot read " + path + ": " + std::strerror(error)};
+  return {ErrorCode::kNotFound, fmt::format("cannot read {}: {}", path, std::strerror(error))};
 }
 
 std::string temporary_directory() {
@@ -36,7 +37,8 @@ std::string temporary_directory() {
 
 // Copies everything from a pipe or a device into a temporary file.
 Result<UniqueFd> copy_to_temporary_file(int pipe, const std::string& path) {
-  Result<UniqueFd> file = open_temporary_file(temporary_directory());
+  const std::string directory = temporary_directory();
+  Result<UniqueFd> file = open_temporary_file(directory);
   if (!file) return file;
   std::vector<char> buffer(kChunkSize);
   for (std::uint64_t size = 0;;) {
@@ -45,7 +47,8 @@ Result<UniqueFd> copy_to_temporary_file(int pipe, const std::string& path) {
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return unreadable(path, errno);
     if (!write_at(file->get(), std::span(buffer).first(static_cast<std::size_t>(got)), size)) {
-      return unreadable(path, errno);
+      return Error{ErrorCode::kIo, fmt::format("cannot copy {} to a temporary file in {} (TMPDIR): {}", path, directory,
+                                               std::strerror(errno))};
     }
     size += static_cast<std::uint64_t>(got);
   }
@@ -55,7 +58,7 @@ Result<UniqueFd> copy_to_temporary_file(int pipe, const std::string& path) {
 // Returns an error message, or an empty string on success.
 std::string gunzip(std::string_view compressed, int file) {
   z_stream stream{};
-  if (inflateInit2(&stream, 15 + 16) != Z_OK) return "no memory to unpack it";
+  if (inflateInit2(&stream, 15 + 16) != Z_OK) return "out of memory";
   std::vector<char> buffer(kChunkSize);
   std::string error;
   std::uint64_t size = 0;
@@ -71,11 +74,11 @@ std::string gunzip(std::string_view compressed, int file) {
     compressed.remove_prefix(offered - stream.avail_in);
     const std::size_t produced = buffer.size() - stream.avail_out;
     if (result == Z_BUF_ERROR || (result == Z_OK && compressed.empty() && produced == 0)) {
-      error = "it is cut off";
+      error = "the file is truncated";
     } else if (result != Z_OK && result != Z_STREAM_END) {
-      error = stream.msg == nullptr ? "it is damaged" : std::string("it is damaged: ") + stream.msg;
+      error = fmt::format("the file is corrupt ({})", stream.msg == nullptr ? zError(result) : stream.msg);
     } else if (!write_at(file, std::span(buffer).first(produced), size)) {
-      error = std::string("no room to unpack it (TMPDIR): ") + std::strerror(errno);
+      error = fmt::format("cannot write a temporary file (TMPDIR): {}", std::strerror(errno));
     }
     size += produced;
   }
@@ -97,7 +100,7 @@ Result<MappedFile> MappedFile::open(const std::string& path) {
   const Result<UniqueFd> decompressed = open_temporary_file(temporary_directory());
   if (!decompressed) return decompressed.error();
   if (const std::string error = gunzip(mapped->bytes(), decompressed->get()); !error.empty()) {
-    return Error{ErrorCode::kInvalid, path + " is packed by gzip, and " + error};
+    return Error{ErrorCode::kInvalid, fmt::format("cannot decompress {}: {}", path, error)};
   }
   return map(decompressed->get(), path);
 }
@@ -106,9 +109,11 @@ Result<MappedFile> MappedFile::map(int file, const std::string& name) {
   struct stat status = {};
   if (fstat(file, &status) != 0) return unreadable(name, errno);
   const auto size = static_cast<std::size_t>(status.st_size);
-  if (size == 0) return Error{ErrorCode::kInvalid, name + " is empty"};
+  if (size == 0) return Error{ErrorCode::kInvalid, fmt::format("{} is empty", name)};
   void* const data = mmap(nullptr, size, PROT_READ, MAP_PRIVATE, file, 0);
-  if (data == MAP_FAILED) return Error{ErrorCode::kIo, "cannot map " + name + " into memory"};
+  if (data == MAP_FAILED) {
+    return Error{ErrorCode::kIo, fmt::format("cannot map {} into memory: {}", name, std::strerror(errno))};
+  }
   std::ignore = madvise(data, size, MADV_SEQUENTIAL);
   return MappedFile(static_cast<const char*>(data), size);
 }

@@ -1,5 +1,6 @@
 #include "server/redis_link/rdb_file.h"
 
+#include <fmt/core.h>
 #include <algorithm>
 #include <tuple>
 #include <utility>
@@ -57,12 +58,14 @@ std::string module_name(std::uint64_t id) {
 // empty string if there are none.
 std::string describe_search_indexes(rdb::Reader module_data) {
   const std::string module = module_name(module_data.length());
-  if (module == "Vk-Search") return "the module valkey-search has defined some";  // it saves nothing otherwise
+  if (module == "Vk-Search") return "valkey-search indexes are not supported";  // it saves nothing otherwise
   if (module != "ft_index0") return {};
   // RediSearch saves when it was called, then the number of indexes. Each of the two is preceded by its type.
   for (int skipped = 0; skipped < 3; ++skipped) std::ignore = module_data.length();
   const std::uint64_t count = module_data.length();
-  return module_data.ok() && count != 0 ? "the module RediSearch has defined " + std::to_string(count) : std::string();
+  return module_data.ok() && count != 0
+             ? fmt::format("RediSearch indexes are not supported (the file defines {})", count)
+             : std::string();
 }
 
 // An item's 0 means no expiry. In a file it is a time in the past, like a negative one.
@@ -96,15 +99,17 @@ std::string RdbItem::text(std::string_view raw) {
 
 Result<RdbFile> RdbFile::check(std::string_view bytes) {
   if (const std::string_view program = unpacker(bytes); !program.empty()) {
-    return invalid("this is no RDB file, it is compressed: " + std::string(program) +
-                   " -dc FILE | redraft-server --import /dev/stdin HOST:PORT");
+    return invalid(
+        fmt::format("the file is compressed with {0}. "
+                    "Import it with: {0} -dc FILE | redraft-server --import /dev/stdin HOST:PORT",
+                    program));
   }
   const bool valkey = bytes.starts_with("VALKEY");
   const std::size_t magic = valkey ? 6 : 5;
   const std::string_view number =
       bytes.size() < kHeaderSize ? std::string_view() : bytes.substr(magic, kHeaderSize - magic);
   const std::optional<std::uint64_t> version = resp::parse_uint64(number);
-  if ((!valkey && !bytes.starts_with("REDIS")) || !version) return invalid("this is no RDB file");
+  if ((!valkey && !bytes.starts_with("REDIS")) || !version) return invalid("not an RDB file: the header is wrong");
   RdbFile file(bytes, kHeaderSize);
   file.valkey_ = valkey;
   const Status whole = file.survey();
@@ -114,7 +119,8 @@ Result<RdbFile> RdbFile::check(std::string_view bytes) {
     const std::string_view body = bytes.substr(0, bytes.size() - std::min(bytes.size(), kChecksumSize));
     const bool intact =
         known < kChecksumSince || load_little<std::uint64_t>(bytes.data() + body.size()) == rdb::crc64(0, body);
-    return intact || file.newer_ ? whole.error() : invalid("the RDB file is cut off or damaged: its checksum is wrong");
+    return intact || file.newer_ ? whole.error()
+                                 : invalid("the RDB file is truncated or corrupt: its checksum is wrong");
   }
   if (Status end = file.check_end(known); !end) return end.error();
   RdbFile fresh(bytes, kHeaderSize);
@@ -139,16 +145,17 @@ Status RdbFile::survey() {
 Status RdbFile::check_end(std::int64_t version) {
   behind_ = reader_.rest();
   if (version < kChecksumSince) return Done{};
-  if (behind_.size() < kChecksumSize) return invalid("the RDB file is cut off");
+  if (behind_.size() < kChecksumSize) return invalid("the RDB file is truncated: its checksum is missing");
   const auto expected = load_little<std::uint64_t>(behind_.data());
   const std::string_view body = bytes_.substr(0, bytes_.size() - behind_.size());
-  if (expected != 0 && expected != rdb::crc64(0, body)) return invalid("the RDB file's checksum is wrong");
+  if (expected != 0 && expected != rdb::crc64(0, body))
+    return invalid("the RDB file is corrupt: its checksum is wrong");
   behind_.remove_prefix(kChecksumSize);
   return Done{};
 }
 
 Error RdbFile::broken() const {
-  return invalid("the RDB file does not make sense near byte " + std::to_string(position()));
+  return invalid(fmt::format("the RDB file is corrupt near byte {}", position()));
 }
 
 std::string_view RdbFile::raw_string() {
@@ -216,12 +223,12 @@ void RdbFile::take_value(std::uint8_t type, RdbItem& item) {
   item.kind = RdbItem::Kind::kLeftOut;
   if (type == rdb::kModule2) {
     rdb::Reader id = reader_;
-    item.reason = "a value of the module " + module_name(id.length());
+    item.reason = fmt::format("values of the module {} are not supported", module_name(id.length()));
     rdb::skip_module(reader_);
   } else if (type == rdb::kHashInValkey && valkey_) {
     cut_value(rdb::ValueType::kHashOfValkey, item);
   } else if (type == rdb::kArray && !valkey_) {
-    item.reason = "an array";
+    item.reason = "the array type is not supported";
     rdb::skip_value(type, reader_);
   } else if (!rdb::knows(type) || (type > rdb::kHashInValkey && valkey_)) {
     newer_ = true;
@@ -245,14 +252,13 @@ Result<RdbItem> RdbFile::next() {
   if (const std::uint64_t keys = std::exchange(unreported_metadata_, 0); keys != 0) {
     item.kind = RdbItem::Kind::kLeftOut;
     item.key = "\x0ckey metadata";  // with its length, as in a file
-    item.reason = "modules have attached some to " + std::to_string(keys) + " keys";
+    item.reason = fmt::format("module metadata is not supported (attached to {} keys)", keys);
     return item;
   }
   std::uint8_t opcode = reader_.byte();
   while (reader_.ok() && attribute(opcode, item)) opcode = reader_.byte();
   if (newer_) {
-    return invalid(
-        "slots were on their way to that Valkey when this was saved: wait until they are there, and save again");
+    return invalid("Valkey saved this RDB file during a slot migration: wait until the migration ends, and save again");
   }
   if (!reader_.ok()) return broken();
   item.db = db_;
@@ -271,8 +277,10 @@ Result<RdbItem> RdbFile::next() {
   }
   if (reader_.ok()) return item;
   if (!newer_) return broken();
-  return invalid("the key " + RdbItem::text(item.key) + " has a value of type " + std::to_string(opcode) +
-                 ", which this version does not read: delete it there, and save again");
+  return invalid(
+      fmt::format("key '{}' has a value of RDB type {}, which this version cannot read: "
+                  "delete the key on the source, and save again",
+                  RdbItem::text(item.key), opcode));
 }
 
 }  // namespace redraft::net

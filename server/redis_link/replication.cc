@@ -1,5 +1,6 @@
 #include "server/redis_link/replication.h"
 
+#include <fmt/core.h>
 #include <poll.h>
 #include <time.h>
 
@@ -21,10 +22,20 @@ using resp::encode_request;
 
 namespace {
 
-constexpr std::size_t kInputStep = std::size_t{1} << 20;
+constexpr std::size_t kInputStep = std::size_t{1} << 20;  // bytes of the stream parsed between two polls of the source
 constexpr std::chrono::milliseconds kShortPause{100};
 constexpr std::chrono::seconds kLogInterval{60};   // how often to log a position that only pings have advanced
-constexpr std::uint64_t kLoggedFailuresMax = 100;  // the log names this many left-out keys and commands per connection
+constexpr std::uint64_t kLoggedFailuresMax = 100;  // skipped keys and commands that are logged per connection
+
+Error interrupted() {
+  return {ErrorCode::kIo, "the link was stopped: this node is no longer the leader, or the source has changed"};
+}
+
+// EXEC only says that the transaction was discarded, so the reason is in the first error.
+std::string_view first_error(const std::vector<resp::Reply>& replies) {
+  const auto error = std::ranges::find(replies, resp::Reply::Type::kError, &resp::Reply::type);
+  return error == replies.end() ? std::string_view("the transaction was aborted") : error->text;
+}
 
 // A cluster that replicated from itself would stay read-only, and keep replacing its data with an older copy.
 Status check_other_cluster(std::string_view own_id, std::string_view source_id) {
@@ -68,9 +79,9 @@ Error Replication::run() {
   Result<bool> attached = synchronize();
   if (attached && !*attached) attached = synchronize();
   if (!attached) return attached.error();
-  say::notice("REPLICAOF: following {} from offset {}", source_name(), position_->offset);
+  say::notice("REPLICAOF: replicating from {}, starting at offset {}", source_name(), position_->offset);
   const Status ended = stream();
-  return ended.ok() ? Error{ErrorCode::kIo, "the connection ended"} : ended.error();
+  return ended.ok() ? Error{ErrorCode::kIo, "the replication stream ended"} : ended.error();
 }
 
 std::string Replication::source_name() const {
@@ -94,8 +105,11 @@ Result<bool> Replication::synchronize() {
   ensure(position_.has_value(), "a source that accepts PSYNC has named a position");
   if (Status other = check_other_cluster(own_id_, position_->replid); !other) return other.error();
   if (!*dump) return true;
-  say::notice("REPLICAOF: {}starting a full resync from {}", has_position ? "a partial resync was refused; " : "",
-              source_name());
+  if (has_position) {
+    say::notice("REPLICAOF: {} refused a partial resync; starting a full resync", source_name());
+  } else {
+    say::notice("REPLICAOF: starting a full resync from {}", source_name());
+  }
   if (Status loaded = load(); !loaded) return loaded.error();
   return !*rdb_only;
 }
@@ -107,7 +121,7 @@ Result<bool> Replication::detach_if_idle() {
   constexpr std::string_view kWrites = "rdb_changes_since_last_save";
   const Result<std::string> before = source_.info("persistence");
   if (!before) return before.error();
-  if (!pause(-1, kShortPause)) return Error{ErrorCode::kIo, "this node does not lead any more"};
+  if (!pause(-1, kShortPause)) return interrupted();
   const Result<std::string> after = source_.info("persistence");
   if (!after) return after.error();
   return info_field(*before, kWrites) == info_field(*after, kWrites) ? source_.request_rdb_only() : false;
@@ -118,7 +132,7 @@ Result<std::string> Replication::query_position() {
   for (;;) {
     const auto replies = call_node(encode_request({"CLUSTER", "REPLICATED"}), 1);
     if (replies && replies->front().type == resp::Reply::Type::kBulk) return replies->front().text;
-    if (!pause(-1, kShortPause)) return Error{ErrorCode::kIo, "this node does not lead any more"};
+    if (!pause(-1, kShortPause)) return interrupted();
   }
 }
 
@@ -143,11 +157,12 @@ Status Replication::load() {
   if (!file) return file.error();
   const std::uint64_t databases = std::max(file->databases(), file->stream_db() + 1);
   if (databases > options_.databases) {
-    return Error{ErrorCode::kInvalid, "it uses " + std::to_string(databases) + " databases, and this cluster has " +
-                                          std::to_string(options_.databases) +
-                                          ": found it with as many as `databases` says there"};
+    return Error{ErrorCode::kInvalid, fmt::format("the source uses {0} databases, and this cluster has {1}: "
+                                                  "bootstrap a new cluster with `databases {0}` or more",
+                                                  databases, options_.databases)};
   }
-  say::notice("REPLICAOF: a dump of {} bytes comes in, and then takes the place of what is here", dump->bytes().size());
+  say::notice("REPLICAOF: loading an RDB file of {} bytes from {}; it replaces the cluster's data when complete",
+              dump->bytes().size(), source_name());
   view_.sync_bytes = dump->bytes().size();
   position_->db = static_cast<std::uint32_t>(file->stream_db());
   Status loaded = load_items(*file);
@@ -181,7 +196,7 @@ Status Replication::load_items(RdbFile& file) {
     }
     db = item_db;
     const std::string key = RdbItem::text(item->key);
-    batch_.add(left_out ? Batch::left_out(key + " is left out: " + item->reason)
+    batch_.add(left_out ? Batch::left_out(fmt::format("'{}' of the RDB file is skipped: {}", key, item->reason))
                         : encode_request({"CLUSTER", "REPLICATED", "KEY", key, std::to_string(item->deadline_ms),
                                           dump_payload(*item)}));
     if (!batch_.full()) continue;
@@ -214,7 +229,7 @@ Status Replication::stream() {
     if (Status processed = process_input(); !processed) return processed;
     if (!idle) continue;
     if (!source_.error().empty()) return Error{ErrorCode::kIo, source_.error()};
-    if (!pause(source_.fd(), std::chrono::seconds(1))) return Error{ErrorCode::kIo, "this node does not lead any more"};
+    if (!pause(source_.fd(), std::chrono::seconds(1))) return interrupted();
   }
 }
 
@@ -225,7 +240,10 @@ Status Replication::process_input() {
     const std::string_view request = rest.substr(0, parser_.consumed());
     rest.remove_prefix(request.size());
     position_->offset += request.size();
-    if (outcome == resp::RequestParser::Outcome::kError) return Error{ErrorCode::kIo, parser_.error()};
+    if (outcome == resp::RequestParser::Outcome::kError) {
+      return Error{ErrorCode::kIo, fmt::format("the replication stream is invalid at offset {}: {}", position_->offset,
+                                               parser_.error())};
+    }
     if (outcome == resp::RequestParser::Outcome::kIncomplete) break;
     if (Status processed = process_command(parser_.arguments(), request); !processed) return processed;
     if (!batch_.full() || in_transaction_) continue;
@@ -257,8 +275,9 @@ Status Replication::process_command(std::span<const std::string_view> words, std
   if (is("select") && words.size() == 2) {
     const std::uint64_t db = resp::parse_uint64(words[1]).value_or(options_.databases);
     if (db >= options_.databases) {
-      return Error{ErrorCode::kInvalid, "it writes to database " + std::string(words[1]) + ", and this cluster has " +
-                                            std::to_string(options_.databases)};
+      return Error{ErrorCode::kInvalid,
+                   fmt::format("the source writes to database {}, and this cluster has only {} databases", words[1],
+                               options_.databases)};
     }
     position_->db = static_cast<std::uint32_t>(db);
     if (batch_.empty()) return Done{};
@@ -281,16 +300,19 @@ Status Replication::log_batch(const std::string& to) {
     if (outcome == Batch::Outcome::kCommitted) break;
     if (outcome == Batch::Outcome::kRewritten) continue;
     if (replies && !std::exchange(warned, true)) {
-      say::warning("REPLICAOF: nothing can be written now, trying again: {}", replies->back().text);
+      say::warning("REPLICAOF: cannot commit the commands from {}, retrying: {}", source_name(), first_error(*replies));
     }
-    if (!pause(-1, kShortPause)) return Error{ErrorCode::kIo, "this node does not lead any more"};
+    if (!pause(-1, kShortPause)) return interrupted();
     const Result<std::string> logged_now = query_position();
     if (!logged_now) return logged_now.error();
     if (*logged_now == to) break;
-    if (*logged_now != logged_position_) return Error{ErrorCode::kIo, "the log has gone on without this connection"};
+    if (*logged_now != logged_position_) {
+      return Error{ErrorCode::kIo, "the replication offset in the Raft log was changed by another link"};
+    }
   }
   for (const std::string& failure : failures) {
-    if (++view_.left_out <= kLoggedFailuresMax) say::warning("REPLICAOF: {}", failure);
+    if (++view_.left_out > kLoggedFailuresMax) continue;
+    say::warning("REPLICAOF: the data now differs from the source (see master_left_out): {}", failure);
   }
   batch_.clear();
   logged_position_ = to;

@@ -1,5 +1,6 @@
 #include "server/redis_link/source.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -61,7 +62,8 @@ Result<std::string> Source::read_line() {
   for (;;) {
     const std::size_t end = input_.find('\n');
     if (end == std::string::npos && input_.size() > kLineMax) {
-      return Error{ErrorCode::kIo, "what answers there is no Redis"};
+      return Error{ErrorCode::kIo,
+                   fmt::format("the source is not a Redis: it sent a line of more than {} bytes", kLineMax)};
     }
     if (end == std::string::npos) {
       if (Status read = read_more(); !read) return read.error();
@@ -89,11 +91,14 @@ Status Source::connect() {
     if (!options_.user.empty()) words.insert(words.begin() + 1, options_.user);
     const Result<std::string> reply = call(words);
     if (!reply) return reply.error();
-    if (reply->starts_with("-")) return Error{ErrorCode::kIo, "masterauth is refused: " + reply->substr(1)};
+    if (reply->starts_with("-")) {
+      return Error{ErrorCode::kIo,
+                   fmt::format("the source refused AUTH (check masteruser and masterauth): {}", reply->substr(1))};
+    }
   }
   const Result<std::string> pong = call({"PING"});
   if (!pong) return pong.error();
-  if (pong->starts_with("-")) return Error{ErrorCode::kIo, pong->substr(1)};
+  if (pong->starts_with("-")) return Error{ErrorCode::kIo, fmt::format("the source refused PING: {}", pong->substr(1))};
   // Old servers refuse options that they do not know. Valkey sends expiring fields only to replicas of version 9.
   // No listening-port is announced: a Sentinel would connect to it, take this node for a misconfigured replica, kill
   // its clients and perhaps promote it.
@@ -137,7 +142,7 @@ Result<bool> Source::psync(std::optional<StreamPosition>& position) {
   } else if (position && !words.empty() && words[0] == "+CONTINUE") {
     if (words.size() > 1) position->replid = words[1];  // a replica that was promoted has a new id
   } else {
-    return Error{ErrorCode::kIo, "no replication from there: " + reply->substr(1)};
+    return Error{ErrorCode::kIo, fmt::format("the source refused PSYNC: {}", reply->substr(1))};
   }
   received_ = position->offset;
   // The source needs acknowledgements during the load too, but WAIT must not count a dump before it is committed.
@@ -154,14 +159,15 @@ Result<MappedFile> Source::receive_rdb(const Progress& progress) {
   const bool marked = line->starts_with("$EOF:") && line->size() == 5 + kMarkSize;
   const std::string mark = marked ? line->substr(5) : std::string();
   const std::optional<std::uint64_t> size = marked ? 0 : resp::parse_uint64(std::string_view(*line).substr(1));
-  if (!size) return Error{ErrorCode::kIo, "no dump came, but " + *line};
+  if (!size) return Error{ErrorCode::kIo, fmt::format("expected an RDB file from the source, but received: {}", *line)};
   const Result<UniqueFd> file = open_temporary_file(options_.directory);
   if (!file) return file.error();
   std::string tail;
   for (std::uint64_t received = 0;;) {
     const std::size_t part = marked ? input_.size() : std::min<std::uint64_t>(input_.size(), *size - received);
     if (!write_at(file->get(), std::span(input_).first(part), received)) {
-      return Error{ErrorCode::kIo, "the dump has no room in " + options_.directory + ": " + std::strerror(errno)};
+      return Error{ErrorCode::kIo, fmt::format("cannot write the temporary RDB file in {}: {}", options_.directory,
+                                               std::strerror(errno))};
     }
     received += part;
     if (marked) tail = (tail + input_.substr(part - std::min(part, kMarkSize), part));
@@ -174,8 +180,8 @@ Result<MappedFile> Source::receive_rdb(const Progress& progress) {
 }
 
 Result<MappedFile> Source::map_rdb(int file, std::uint64_t size) {
-  if (ftruncate(file, static_cast<off_t>(size)) == 0) return MappedFile::map(file, "the dump");
-  return Error{ErrorCode::kIo, "the dump cannot be cut to its size"};
+  if (ftruncate(file, static_cast<off_t>(size)) == 0) return MappedFile::map(file, "the temporary RDB file");
+  return Error{ErrorCode::kIo, fmt::format("cannot truncate the temporary RDB file: {}", std::strerror(errno))};
 }
 
 // ---- The stream
@@ -207,7 +213,9 @@ void Source::buffer_stream() {
     if (const Status appended = spool_->append(std::span(buffer).first(*got)); !appended)
       error_ = appended.error().message;
   }
-  if (Clock::now() - last_received_ > kReplTimeout) error_ = "nothing came for a minute";
+  if (Clock::now() - last_received_ > kReplTimeout) {
+    error_ = fmt::format("timeout: the source has sent nothing for {} seconds", kReplTimeout.count());
+  }
   if (error_.empty()) acknowledge(acknowledged_, false);
   if (!error_.empty()) client_.close();
 }

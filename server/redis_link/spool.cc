@@ -1,11 +1,13 @@
 #include "server/redis_link/spool.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <string_view>
 #include <tuple>
 #include <utility>
 
@@ -14,15 +16,18 @@
 namespace redraft::net {
 namespace {
 
-Error failed(const std::string& what) {
-  return {ErrorCode::kIo, what + ": " + std::strerror(errno)};
+Error errno_error(std::string_view what) {
+  return {ErrorCode::kIo, fmt::format("{}: {}", what, std::strerror(errno))};
 }
 
 }  // namespace
 
 Result<UniqueFd> open_temporary_file(const std::string& directory) {
   UniqueFd file(::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600));
-  if (!file.valid()) return failed("no temporary file in " + directory);
+  if (!file.valid()) {
+    return Error{ErrorCode::kIo,
+                 fmt::format("cannot create a temporary file in {}: {}", directory, std::strerror(errno))};
+  }
   return file;
 }
 
@@ -44,7 +49,7 @@ Result<Spool> Spool::open(const std::string& directory) {
 }
 
 Status Spool::append(std::span<const char> bytes) {
-  if (!write_at(file_.get(), bytes, end_)) return failed("what another server sends cannot be kept");
+  if (!write_at(file_.get(), bytes, end_)) return errno_error("cannot buffer the replication stream on disk");
   end_ += bytes.size();
   return Done{};
 }
@@ -57,7 +62,7 @@ Status Spool::read(std::string& to, std::size_t size_max) {
   for (std::size_t at = before; at < to.size();) {
     const ssize_t got = ::pread(file_.get(), to.data() + at, to.size() - at, static_cast<off_t>(begin_));
     if (got < 0 && errno == EINTR) continue;
-    if (got <= 0) return failed("what another server has sent cannot be read");
+    if (got <= 0) return errno_error("cannot read the buffered replication stream from disk");
     at += static_cast<std::size_t>(got);
     begin_ += static_cast<std::uint64_t>(got);
   }

@@ -2,4 +2,4 @@
 add_library(tools
   archive_dump.cc backup_tool.cc directory_owner.cc exporter.cc importer.cc offline_tools.cc output_file.cc
   restore_tool.cc tool_options.cc utc_time.cc)
-target_link_libraries(tools PUBLIC net redis_link snapshot)
+target_link_libraries(tools PUBLIC net redis_link snapshot PRIVATE fmt::fmt)

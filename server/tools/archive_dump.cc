@@ -1,5 +1,6 @@
 #include "server/tools/archive_dump.h"
 
+#include <fmt/core.h>
 #include <algorithm>
 #include <cstdint>
 #include <map>
@@ -30,7 +31,7 @@ std::string command_line(std::span<const std::string_view> words) {
     const std::string_view shown = word.substr(0, kShownMax);
     if (!line.empty()) line += ' ';
     line += !shown.empty() && std::ranges::all_of(shown, is_plain) ? std::string(shown) : replica::quoted(shown);
-    if (word.size() > kShownMax) line += "...(" + std::to_string(word.size()) + " bytes)";
+    if (word.size() > kShownMax) line += fmt::format("...({} bytes)", word.size());
   }
   return line;
 }
@@ -58,7 +59,7 @@ class EntryPrinter {
     if (!payload) return print_(prefix_ + "(unreadable)");
     if (entry.type == raft::EntryType::kTermStart) {
       fragments_.clear();
-      return print_(prefix_ + "(leader of term " + std::to_string(entry.term.value) + ")");
+      return print_(fmt::format("{}(leader of term {})", prefix_, entry.term.value));
     }
     if (payload->commands.empty()) return print_(prefix_ + "(clock)");
     print_commands(payload->commands, payload->header.node);
@@ -130,7 +131,7 @@ Status dump_archive(FileSystem& files, const std::string& folder, const std::fun
   raft::LogIndex last;
   std::vector<std::string> problems = replica::scan_archive(files, *contents, [&](const raft::Entry& entry) {
     if (last.value != 0 && entry.index != last + 1) {
-      print("(gap: entries " + std::to_string(last.value + 1) + " to " + std::to_string(entry.index.value - 1) + ")");
+      print(fmt::format("(gap: entries {} to {})", last.value + 1, entry.index.value - 1));
     }
     last = entry.index;
     printer.print(entry);
@@ -140,7 +141,7 @@ Status dump_archive(FileSystem& files, const std::string& folder, const std::fun
     problems.push_back(std::move(line));
   }
   if (problems.empty()) return Done{};
-  std::string message = "The listing may be incomplete:";
+  std::string message = "The listing may be incomplete, because the archive has these problems:";
   for (const std::string& line : problems) message += "\n  " + line;
   return Error{ErrorCode::kCorrupt, message};
 }

@@ -1,6 +1,8 @@
 #include "server/tools/backup_tool.h"
 
+#include <fmt/core.h>
 #include <chrono>
+#include <cinttypes>
 #include <cstdint>
 #include <cstdio>
 #include <thread>
@@ -41,7 +43,9 @@ Status request_snapshot(BlockingClient& client, bool allow_stale) {
   if (allow_stale) words.insert(words.end(), {"capa", "stale"});
   const Result<resp::Reply> reply = client.call(words);
   if (!reply) return reply.error();
-  if (reply->type == resp::Reply::Type::kError) return Error{ErrorCode::kInvalid, "the server says: " + reply->text};
+  if (reply->type == resp::Reply::Type::kError) {
+    return Error{ErrorCode::kInvalid, fmt::format("the server refused the backup request (REPLCONF): {}", reply->text)};
+  }
   return client.send(resp::encode_request({"SYNC"}));
 }
 
@@ -91,14 +95,16 @@ std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
       ToolOptions::parse(arguments.subspan(3), {{"--rate", &megabytes}}, {{"--allow-stale", &allow_stale}});
   if (!options) return fail(options.error().message);
   const std::optional<std::uint64_t> rate = resp::parse_uint64(megabytes);
-  if (!rate || *rate >> 40 != 0) return fail("--rate takes megabytes a second");
+  if (!rate || *rate >> 40 != 0) {
+    return fail(fmt::format("invalid --rate '{}': expected megabytes per second, or 0 for no limit", megabytes));
+  }
   OutputFile output(arguments[2]);
   snapshot::StreamCheck check;
   if (const Status done = back_up(*options, *server, allow_stale, RateLimiter(*rate << 20), output, check); !done) {
-    return fail(done.error().message);
+    return fail(fmt::format("Backup failed: {}", done.error().message));
   }
-  std::fprintf(stderr, "index %llu, %llu bytes, checked\n", static_cast<unsigned long long>(check.key().index),
-               static_cast<unsigned long long>(output.size()));
+  std::fprintf(stderr, "Backup complete: Raft index %" PRIu64 ", %" PRIu64 " bytes, checksums verified\n",
+               check.key().index, output.size());
   return 0;
 }
 

@@ -1,5 +1,6 @@
 #include "server/tools/directory_owner.h"
 
+#include <fmt/core.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -33,7 +34,7 @@ Status DirectoryOwner::chown_new_files() const {
     struct stat folder {};
     const bool found = stat(path.parent_path().c_str(), &folder) == 0;
     if (found && (folder.st_uid == 0 || lchown(path.c_str(), folder.st_uid, folder.st_gid) == 0)) continue;
-    return Error{ErrorCode::kIo, "cannot change the owner of " + path.native() + ": " + std::strerror(errno)};
+    return Error{ErrorCode::kIo, fmt::format("cannot change the owner of {}: {}", path.native(), std::strerror(errno))};
   }
   return Done{};
 }

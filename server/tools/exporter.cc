@@ -1,5 +1,7 @@
 #include "server/tools/exporter.h"
 
+#include <fmt/core.h>
+#include <cinttypes>
 #include <cstdint>
 #include <cstdio>
 #include <string_view>
@@ -48,7 +50,8 @@ Status receive_rdb(BlockingClient& client, std::string_view format_for, bool all
     checksum.add(reply->text);
     if (Status written = target.write(reply->text); !written) return written;
   }
-  return checksum.matches() ? Status(Done{}) : Error{ErrorCode::kCorrupt, "the checksum at the end is wrong"};
+  if (checksum.matches()) return Done{};
+  return Error{ErrorCode::kCorrupt, "the RDB file from the server is corrupt: its checksum is wrong"};
 }
 
 Status export_to(const ToolOptions& options, const ServerAddress& server, std::string_view format_for, bool allow_stale,
@@ -80,9 +83,10 @@ std::optional<int> run_export_tool(std::span<const std::string> arguments) {
       ToolOptions::parse(arguments.subspan(3), {{"--for", &format_for}}, {{"--allow-stale", &allow_stale}});
   if (!options) return fail(options.error().message);
   OutputFile target(arguments[2]);
-  if (const Status done = export_to(*options, *server, format_for, allow_stale, target); !done)
-    return fail(done.error().message);
-  std::fprintf(stderr, "%llu bytes, checked\n", static_cast<unsigned long long>(target.size()));
+  if (const Status done = export_to(*options, *server, format_for, allow_stale, target); !done) {
+    return fail(fmt::format("Export failed: {}", done.error().message));
+  }
+  std::fprintf(stderr, "Export complete: %" PRIu64 " bytes, checksum verified\n", target.size());
   return 0;
 }
 

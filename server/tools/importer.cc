@@ -1,5 +1,6 @@
 #include "server/tools/importer.h"
 
+#include <fmt/core.h>
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -31,7 +32,7 @@ bool not_executed(std::string_view error) {
 int Importer::run() {
   const Result<std::unique_ptr<Items>> items = open_items(options_.path);
   if (!items) {
-    std::fprintf(stderr, "%s\n", items.error().message.c_str());
+    std::fprintf(stderr, "Nothing was imported: %s\n", items.error().message.c_str());
     return 1;
   }
   last_answer_ = last_shown_ = std::chrono::steady_clock::now();
@@ -39,7 +40,7 @@ int Importer::run() {
   if (loaded) loaded = load(**items);
   if (loaded) loaded = check_evictions();
   show_progress(loaded ? (*items)->size() : (*items)->position(), (*items)->size(), true);
-  if (!loaded) std::fprintf(stderr, "%s\n", loaded.error().message.c_str());
+  if (!loaded) std::fprintf(stderr, "Import failed: %s\n", loaded.error().message.c_str());
   return loaded.ok() && failed_ == 0 && left_out_ == 0 ? 0 : 1;
 }
 
@@ -66,7 +67,7 @@ Status Importer::load(Items& items) {
 void Importer::leave_out(const std::string& name, const std::string& reason) {
   if (reason.empty()) return;
   if (++left_out_ > kErrorsShown) return;
-  std::fprintf(stderr, "%s: left out, %s\n", name.c_str(), reason.c_str());
+  std::fprintf(stderr, "Skipped '%s': %s\n", name.c_str(), reason.c_str());
 }
 
 Status Importer::check_server(const Items& items) {
@@ -83,9 +84,10 @@ Status Importer::check_server(const Items& items) {
   const std::optional<std::uint64_t> databases = setting("databases");
   const std::uint64_t needed = items.databases();
   if (!databases || *databases >= needed) return check_room(items.bytes());
-  return Error{ErrorCode::kInvalid, "nothing was imported: the file needs " + std::to_string(needed) +
-                                        " databases, and the server has " + std::to_string(*databases) +
-                                        ". A cluster is founded with as many as `databases` says"};
+  return Error{ErrorCode::kInvalid,
+               fmt::format("the file needs {0} databases, and the server has {1}. Nothing was imported. "
+                           "Bootstrap a new cluster with `databases {0}` or more",
+                           needed, *databases)};
 }
 
 std::optional<std::uint64_t> Importer::setting(std::string_view name) {
@@ -100,17 +102,18 @@ Status Importer::check_room(std::uint64_t bytes) {
   const auto number = [&](std::string_view name) {
     return resp::parse_uint64(info_field(reply->text, name)).value_or(0);
   };
-  const auto refuse = [&](std::uint64_t room, const std::string& of) {
-    return Error{ErrorCode::kInvalid, "nothing was imported: there are " + std::to_string(bytes >> 20) +
-                                          " MiB of data, and the server has " + of + " for " +
-                                          std::to_string(room >> 20) + " MiB more"};
+  const auto refuse = [&](std::uint64_t room, std::string_view limit) {
+    return Error{ErrorCode::kInvalid,
+                 fmt::format("the file has {} MiB of data, and the server has only {} MiB free {}. "
+                             "Nothing was imported",
+                             bytes >> 20, room >> 20, limit)};
   };
   const std::uint64_t memory_max = number("maxmemory");
   const std::uint64_t memory_left = memory_max - std::min(memory_max, number("used_memory_dataset"));
   const bool stays = reply->text.find("maxmemory_policy:noeviction") != std::string::npos;
-  if (memory_max != 0 && stays && bytes > memory_left) return refuse(memory_left, "room by maxmemory");
+  if (memory_max != 0 && stays && bytes > memory_left) return refuse(memory_left, "below maxmemory");
   const std::uint64_t disk_left = number("raft_disk_free_bytes");
-  if (disk_left != 0 && bytes > disk_left) return refuse(disk_left, "disk");
+  if (disk_left != 0 && bytes > disk_left) return refuse(disk_left, "on disk");
   return Done{};
 }
 
@@ -127,24 +130,29 @@ Result<std::uint64_t> Importer::count_evictions() {
 // Under an eviction policy every RESTORE succeeds, at the cost of keys that were imported earlier.
 Status Importer::check_evictions() {
   const Result<std::uint64_t> evicted = count_evictions();
-  if (!evicted) return Error{ErrorCode::kIo, "cannot check whether keys were evicted: " + evicted.error().message};
+  if (!evicted) {
+    return Error{ErrorCode::kIo, fmt::format("cannot check whether keys were evicted: {}", evicted.error().message)};
+  }
   if (*evicted == 0) return Done{};
-  return Error{ErrorCode::kInvalid, "the server evicted " + std::to_string(*evicted) +
-                                        " keys during the import, so some may be missing: raise maxmemory"};
+  return Error{ErrorCode::kInvalid, fmt::format("the server evicted {} keys during the import, so some may be missing: "
+                                                "raise maxmemory and import again",
+                                                *evicted)};
 }
 
 void Importer::add(const RdbItem& item) {
   Request request;
   request.db = item.db;
   if (item.kind == RdbItem::Kind::kFunctions) {
-    request.name = "a function library";
+    request.name = "(function library)";
   } else {
     request.name = RdbItem::text(item.key);
   }
   request.bytes = restore_command(item);
   if (request.bytes.size() > request_max_) {
-    return leave_out(request.name, "it takes " + std::to_string((request.bytes.size() >> 20) + 1) +
-                                       "mb for proto-max-bulk-len and client-query-buffer-limit");
+    return leave_out(
+        request.name,
+        fmt::format("the value is too large: raise proto-max-bulk-len and client-query-buffer-limit to {}mb",
+                    (request.bytes.size() >> 20) + 1));
   }
   ++added_;
   bytes_ += request.bytes.size();
@@ -152,7 +160,8 @@ void Importer::add(const RdbItem& item) {
 }
 
 Error Importer::give_up() const {
-  return {ErrorCode::kIo, "given up after a minute without an answer: " + trouble_};
+  return {ErrorCode::kIo,
+          fmt::format("no progress for {} seconds; the last error was: {}", kPatience.count(), trouble_)};
 }
 
 Status Importer::settle(std::size_t bytes_max) {
@@ -193,7 +202,7 @@ Status Importer::select(std::uint64_t db) {
     return Done{};
   }
   if (not_executed(reply->text)) return Error{ErrorCode::kIo, reply->text};
-  return Error{ErrorCode::kInvalid, "the server refuses database " + std::to_string(db) + ": " + reply->text};
+  return Error{ErrorCode::kInvalid, fmt::format("the server refused SELECT {}: {}", db, reply->text)};
 }
 
 Status Importer::send_new() {
@@ -227,7 +236,9 @@ void Importer::take_reply(const resp::Reply& reply) {
   last_answer_ = std::chrono::steady_clock::now();
   const Request& request = requests_.front();
   if (refused) {
-    if (++failed_ <= kErrorsShown) std::fprintf(stderr, "%s: %s\n", request.name.c_str(), reply.text.c_str());
+    if (++failed_ <= kErrorsShown) {
+      std::fprintf(stderr, "The server refused '%s': %s\n", request.name.c_str(), reply.text.c_str());
+    }
   } else {
     ++(request.bytes.starts_with("*4\r\n$8\r\nFUNCTION") ? libraries_ : keys_);
   }
@@ -246,7 +257,7 @@ void Importer::find_leader() {
 }
 
 void Importer::restart(const std::string& why) {
-  if (trouble_ != why) std::fprintf(stderr, "%s; trying again\n", why.c_str());
+  if (trouble_ != why) std::fprintf(stderr, "Retrying the import after an error: %s\n", why.c_str());
   trouble_ = why;
   client_.close();
   std::this_thread::sleep_for(kPause);
@@ -258,10 +269,10 @@ void Importer::show_progress(std::uint64_t done, std::uint64_t size, bool last) 
   const std::uint64_t moved = sent_bytes_ - std::exchange(shown_bytes_, sent_bytes_);
   const double seconds = std::chrono::duration<double>(now - std::exchange(last_shown_, now)).count();
   const std::uint64_t percent = size == 0 ? 100 : done * 100 / size;
-  std::printf("%llu%%: %llu keys, %llu function libraries", static_cast<unsigned long long>(percent),
+  std::printf("%llu%%: imported %llu keys, %llu function libraries", static_cast<unsigned long long>(percent),
               static_cast<unsigned long long>(keys_), static_cast<unsigned long long>(libraries_));
   if (failed_ != 0) std::printf(", %llu refused", static_cast<unsigned long long>(failed_));
-  if (left_out_ != 0) std::printf(", %llu left out", static_cast<unsigned long long>(left_out_));
+  if (left_out_ != 0) std::printf(", %llu skipped", static_cast<unsigned long long>(left_out_));
   if (!last && seconds > 0) std::printf(", %.1f MB/s", static_cast<double>(moved) / 1e6 / seconds);
   std::printf("\n");
   std::fflush(stdout);

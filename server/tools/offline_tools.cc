@@ -1,5 +1,6 @@
 #include "server/tools/offline_tools.h"
 
+#include <fmt/core.h>
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -39,8 +40,7 @@ int check_backup(FileSystem& files, const std::string& path) {
   const Status sound = snapshot ? (*snapshot)->verify() : Status(snapshot.error());
   if (!sound) return refuse(sound.error());
   const snapshot::FileKey& key = (*snapshot)->key();
-  print("Backup " + path + ": the state at index " + std::to_string(key.index) + ", " + std::to_string(key.size) +
-        " bytes\nSound");
+  print(fmt::format("Backup {}: snapshot at Raft index {}, {} bytes\nSound", path, key.index, key.size));
   return static_cast<int>(ExitStatus::kClean);
 }
 
@@ -57,7 +57,7 @@ int tell(const Result<Report>& report) {
 int check_directory(FileSystem& files, const std::string& path) {
   Result<DirectoryReport> report = replica::report_directory(files, path);
   if (report && !report->identity && report->damage.empty()) {
-    report->damage.push_back(path + " has neither a node's data nor an archive");
+    report->damage.push_back(fmt::format("{} contains neither a node's data nor an archive", path));
   }
   return tell(report);
 }
@@ -89,26 +89,25 @@ Status check_comparable(const std::vector<std::string>& paths, const std::vector
     return reports[i].identity ? reports[i].identity->cluster_id : replica::ClusterId{};
   };
   if (cluster(0) == replica::ClusterId{} && reports[0].damage.empty()) {
-    return Error{ErrorCode::kInvalid, paths[0] + " is not the directory of a cluster's member"};
+    return Error{ErrorCode::kInvalid, fmt::format("{} is not the data directory of a cluster member", paths[0])};
   }
   for (std::size_t i = 1; i < paths.size(); ++i) {
     if (cluster(i) == cluster(0) || cluster(i) == replica::ClusterId{} || cluster(0) == replica::ClusterId{}) continue;
-    return Error{ErrorCode::kInvalid, paths[0] + " and " + paths[i] + " belong to different clusters"};
+    return Error{ErrorCode::kInvalid, fmt::format("{} and {} belong to different clusters", paths[0], paths[i])};
   }
   return Done{};
 }
 
 std::string summary(const std::string& path, const DirectoryReport& report) {
-  return path + ": node " + std::to_string(report.identity ? report.identity->node_id : 0) + ", last term " +
-         std::to_string(report.last_term.value) + ", last index " + std::to_string(report.last_index.value) +
-         ", committed for certain " + std::to_string(report.commit_index.value) +
-         (report.damage.empty() ? "" : ", damaged") +
-         (report.repair == replica::Repair::kNone ? "" : ", was in repair");
+  return fmt::format("{}: node {}, last term {}, last index {}, commit index at least {}{}{}", path,
+                     report.identity ? report.identity->node_id : 0, report.last_term.value, report.last_index.value,
+                     report.commit_index.value, report.damage.empty() ? "" : ", corrupt",
+                     report.repair == replica::Repair::kNone ? "" : ", repair not finished");
 }
 
 int recover(FileSystem& files, const std::vector<std::string>& paths, bool confirmed) {
   std::vector<DirectoryReport> reports;
-  std::string decision = "A majority was given up for lost. Directories compared:\n";
+  std::string decision = "Recovery from a permanent loss of quorum (--recover). Directories compared:\n";
   for (const std::string& path : paths) {
     Result<DirectoryReport> report = replica::report_directory(files, path);
     if (!report) return refuse(report.error());
@@ -124,25 +123,30 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
     const auto rank = [](const DirectoryReport& report) { return std::tie(report.last_term, report.last_index); };
     if (rank(reports[best]) < rank(reports[i])) best = i;
   }
-  if (best != 0) print("The first one is not the newest: " + paths[best] + " is. Name that one first.");
+  if (best != 0) {
+    print(fmt::format("{0} has a more recent Raft log than {1}. Run --recover again with {0} as the first directory.",
+                      paths[best], paths[0]));
+  }
   if (!confirmed) {
-    print("Nothing was changed. With " + std::string(kConfirmation) + " the node of " + paths[0] +
-          " becomes a cluster of its own: entries that only lost nodes held are gone, and entries that were never "
-          "acknowledged may appear. Start it, then let new nodes join from empty directories.");
+    print(
+        fmt::format("Nothing was changed. With {}, {} becomes a new single-node cluster. "
+                    "Acknowledged writes that only the lost nodes had are lost, and writes that were never "
+                    "acknowledged may appear. Then start the node, and add new nodes with empty data directories.",
+                    kConfirmation, paths[0]));
     return static_cast<int>(ExitStatus::kClean);
   }
   if (best != 0) return static_cast<int>(ExitStatus::kConfiguration);
   std::array<std::uint8_t, 28> random{};
   random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
-  decision += "Kept: " + paths[0] + ", entries up to " + std::to_string(reports[0].last_index.value) +
-              "; whether those above " + std::to_string(reports[0].commit_index.value) +
-              " were acknowledged is not known. ";
+  decision +=
+      fmt::format("Kept {} with its entries up to index {}. Those after index {} may not have been acknowledged. ",
+                  paths[0], reports[0].last_index.value, reports[0].commit_index.value);
   const DirectoryOwner owner(paths[0]);
   const Result<std::string> cluster = replica::found_anew(files, paths[0], decision, random);
   const Status owned = owner.chown_new_files();
   if (!cluster || !owned) return refuse(cluster ? owned.error() : cluster.error());
-  print(paths[0] + " is now the only node of cluster " + *cluster + "; the decision is in " + paths[0] +
-        "/recovery.txt");
+  print(fmt::format("{0} is now the only node of the new cluster {1}. The recovery is recorded in {0}/recovery.txt",
+                    paths[0], *cluster));
   return static_cast<int>(ExitStatus::kClean);
 }
 
@@ -156,7 +160,8 @@ std::optional<int> run_offline_tool(std::span<const std::string> arguments) {
   const bool confirmed = std::erase(paths, kConfirmation) != 0;
   const bool one = paths.size() == 1 && !confirmed;
   if (paths.empty() || (tool != "--recover" && !one)) {
-    std::fprintf(stderr, "%s takes %s\n", tool.c_str(), tool == "--recover" ? "directories" : "one directory or file");
+    std::fprintf(stderr, "Usage: redraft-server %s %s\n", tool.c_str(),
+                 tool == "--recover" ? "DIR... [--yes-abandon-the-lost-majority]" : "PATH");
     return static_cast<int>(ExitStatus::kConfiguration);
   }
   const std::unique_ptr<FileSystem> files = posix_file_system();

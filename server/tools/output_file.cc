@@ -1,6 +1,7 @@
 #include "server/tools/output_file.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <array>
@@ -41,7 +42,7 @@ OutputFile::~OutputFile() {
 
 Error OutputFile::stream_error() const {
   return {ErrorCode::kIo,
-          "cannot write to " + (path_ == "-" ? "standard output" : path_) + ": " + std::strerror(errno)};
+          fmt::format("cannot write to {}: {}", path_ == "-" ? "standard output" : path_, std::strerror(errno))};
 }
 
 Status OutputFile::open() {

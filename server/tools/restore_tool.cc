@@ -1,5 +1,6 @@
 #include "server/tools/restore_tool.h"
 
+#include <fmt/core.h>
 #include <array>
 #include <cerrno>
 #include <chrono>
@@ -48,33 +49,38 @@ Result<RestoreOptions> parse_options(std::span<const std::string> arguments) {
   options.source = arguments[1];
   for (std::size_t i = 2; i < arguments.size(); i += 2) {
     const std::string& name = arguments[i];
-    if (i + 1 == arguments.size()) return invalid(name + " needs a value");
+    if (i + 1 == arguments.size()) return invalid(fmt::format("{} needs a value", name));
     const std::string& value = arguments[i + 1];
     const std::optional<std::uint64_t> number = resp::parse_uint64(value);
     if (name == "--dir") {
       options.directory = value;
     } else if (name == "--node-id") {
-      if (resp::parse_int64(value).value_or(0) < 1 || !number) return invalid("invalid node id: " + value);
+      if (resp::parse_int64(value).value_or(0) < 1 || !number) {
+        return invalid(fmt::format("invalid --node-id '{}': expected a positive integer", value));
+      }
       options.node = raft::NodeId{*number};
     } else if (name == "--to-index") {
-      if (!number) return invalid("invalid index: " + value);
+      if (!number) return invalid(fmt::format("invalid --to-index '{}': expected a Raft log index", value));
       options.target.index = raft::LogIndex{*number};
     } else if (name == "--to-time") {
       options.target.time_ms = number ? number : parse_time_with_zone(value);
-      if (!options.target.time_ms) return invalid("invalid time, or one without a zone: " + value);
+      if (!options.target.time_ms) {
+        return invalid(fmt::format("--to-time '{}' is not a valid time, or has no time zone", value));
+      }
     } else {
-      return invalid("unknown option " + name);
+      return invalid(fmt::format("unknown option '{}'", name));
     }
   }
-  if (options.directory.empty()) return invalid("--dir is missing");
-  if (options.target.index && options.target.time_ms) return invalid("--to-index and --to-time exclude each other");
+  if (options.directory.empty()) return invalid("--restore needs --dir, the new data directory");
+  if (options.target.index && options.target.time_ms) return invalid("give only one of --to-index and --to-time");
   return options;
 }
 
 // Copies standard input, a pipe or a device to the file `path`.
 Status spool(FileSystem& files, const std::string& source, const std::string& path) {
   const auto unreadable = [&] {
-    return Error{ErrorCode::kIo, "cannot read " + (source == "-" ? "standard input" : source) + ": " + strerror(errno)};
+    return Error{ErrorCode::kIo,
+                 fmt::format("cannot read {}: {}", source == "-" ? "standard input" : source, std::strerror(errno))};
   };
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> opened(
       source == "-" ? nullptr : std::fopen(source.c_str(), "rbe"), std::fclose);
@@ -115,7 +121,7 @@ Result<replica::RestoredMoment> restore_backup(FileSystem& files, const RestoreO
   const Status removed = files.remove(path);
   if (moment) return removed ? moment : removed.error();
   if (moment.error().code != ErrorCode::kCorrupt) return moment;
-  return Error{ErrorCode::kCorrupt, "the input is truncated or corrupt: " + moment.error().message};
+  return Error{ErrorCode::kCorrupt, fmt::format("the input is truncated or corrupt: {}", moment.error().message)};
 }
 
 // A running node extends its archive once per interval, also while the cluster is idle. Waits for that if `time_ms` has
@@ -130,7 +136,7 @@ void wait_until_archived(FileSystem& files, const std::string& folder, std::uint
     const std::uint64_t now_ms = read_clocks().wall_ms;
     if (time_ms <= end_ms || time_ms > now_ms + kSlack_ms || now_ms >= overdue_ms) return;
     if (first) {
-      std::fprintf(stderr, "The archive ends at %s. Waiting until %s for its node to extend it\n",
+      std::fprintf(stderr, "The archive ends at %s. Waiting until %s for its node to archive the requested time\n",
                    format_utc(end_ms).c_str(), format_utc(overdue_ms).c_str());
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
@@ -139,8 +145,9 @@ void wait_until_archived(FileSystem& files, const std::string& folder, std::uint
 
 Result<std::string> restore(FileSystem& files, const RestoreOptions& options) {
   const std::string& source = options.source;
-  if (source != "-" && !files.exists(source))
-    return Error{ErrorCode::kNotFound, source + ": no such file or directory"};
+  if (source != "-" && !files.exists(source)) {
+    return Error{ErrorCode::kNotFound, fmt::format("{}: no such file or directory", source)};
+  }
   std::optional<std::string> archive;
   if (std::error_code unknown; source != "-" && std::filesystem::is_directory(source, unknown)) {
     Result<std::string> found = replica::find_archive(files, source, options.target);
@@ -160,10 +167,12 @@ Result<std::string> restore(FileSystem& files, const RestoreOptions& options) {
   if (!moment) return moment.error();
   const Result<std::string> id = (*cluster)->finish();
   if (!id) return id.error();
-  for (const std::string& warning : moment->warnings) std::fprintf(stderr, "Restored without %s\n", warning.c_str());
-  return options.directory + " is the only node of the new cluster " + *id + ", with the state at index " +
-         std::to_string(moment->index.value) + ", " + format_utc(moment->clock_ms) +
-         (moment->certain ? "" : "\nThe archive does not say whether its last entries were acknowledged");
+  for (const std::string& warning : moment->warnings) {
+    std::fprintf(stderr, "Warning: the restore skipped a corrupt file: %s\n", warning.c_str());
+  }
+  return fmt::format("Restored {} as the only node of the new cluster {}, at Raft index {}, {}{}", options.directory,
+                     *id, moment->index.value, format_utc(moment->clock_ms),
+                     moment->certain ? "" : "\nWarning: the last restored entries may never have been committed");
 }
 
 }  // namespace
@@ -180,7 +189,7 @@ std::optional<int> run_restore_tool(std::span<const std::string> arguments) {
   const Status owned = owner.chown_new_files();  // a failed restore leaves the lock file and the folders
   if (!summary || !owned) {
     const Error& error = summary ? owned.error() : summary.error();
-    std::fprintf(stderr, "%s\n", error.message.c_str());
+    std::fprintf(stderr, "Restore failed: %s\n", error.message.c_str());
     return static_cast<int>(status_of_start(error));
   }
   std::printf("%s\n", summary->c_str());

@@ -1,5 +1,6 @@
 #include "server/tools/tool_options.h"
 
+#include <fmt/core.h>
 #include <cstdlib>
 #include <string_view>
 #include <utility>
@@ -22,13 +23,17 @@ Result<ToolOptions> ToolOptions::parse(std::span<const std::string> arguments, V
     const auto value = values.find(arguments[i]);
     if (const auto flag = flags.find(arguments[i]); flag != flags.end()) {
       *flag->second = true;
-    } else if (value != values.end() && i + 1 < arguments.size()) {
-      *value->second = arguments[++i];
+    } else if (value == values.end()) {
+      return Error{ErrorCode::kInvalid, fmt::format("unknown option '{}'", arguments[i])};
+    } else if (i + 1 == arguments.size()) {
+      return Error{ErrorCode::kInvalid, fmt::format("{} needs a value", arguments[i])};
     } else {
-      return Error{ErrorCode::kInvalid, "there is no option " + arguments[i]};
+      *value->second = arguments[++i];
     }
   }
-  if (!use_tls && files != tls::Options()) return Error{ErrorCode::kInvalid, "certificates need --tls"};
+  if (!use_tls && files != tls::Options()) {
+    return Error{ErrorCode::kInvalid, "--cacert, --cacertdir, --cert and --key need --tls"};
+  }
   if (!use_tls) return options;
   auto context = tls::Context::read_for_client(files);
   if (!context) return context.error();
@@ -42,7 +47,7 @@ Status ToolOptions::log_in(BlockingClient& client, const ServerAddress& address)
       user.empty() ? client.call({"AUTH", password}) : client.call({"AUTH", user, password});
   if (!reply) return reply.error();
   if (reply->type != resp::Reply::Type::kError) return Done{};
-  return Error{ErrorCode::kInvalid, "the server refuses: " + reply->text};
+  return Error{ErrorCode::kInvalid, fmt::format("the server refused AUTH (check --user and --pass): {}", reply->text)};
 }
 
 }  // namespace redraft::net

@@ -36,7 +36,7 @@ class Backup(unittest.TestCase):
     def back_up(self, *options):
         done = tool("--backup", self.follower, self.file, *options)
         self.assertEqual(done.returncode, 0, done.stderr)
-        return int(done.stderr.split()[1].rstrip(b","))
+        return int(done.stderr.split(b"index ")[1].split(b",")[0])
 
     def test_a_new_cluster_begins_with_it_and_grows(self):
         fill(self.node, offered(self.node))

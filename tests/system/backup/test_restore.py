@@ -179,7 +179,7 @@ class Tools(unittest.TestCase):
         one, other = self.folder / "one", self.folder / "other"
         for directory in (one, other):
             tool("--restore", self.archive, "--dir", directory, check=True)
-        for directories, message in (([one, other], b"different clusters"), ([self.folder], b"not the directory")):
+        for directories, message in (([one, other], b"different clusters"), ([self.folder], b"not the data directory")):
             done = tool("--recover", *directories)
             self.assertEqual((done.returncode, message in done.stderr), (2, True), done.stderr)
 
@@ -225,7 +225,7 @@ class Tools(unittest.TestCase):
             self.assertEqual(done.returncode, 0, done.stderr)
             shutil.rmtree(self.directory)
         self.assert_nothing_restored(self.restore(self.archive, "--to-time", now.replace(tzinfo=None).isoformat()),
-                                     b"without a zone")
+                                     b"no time zone")
         self.assert_nothing_restored(self.restore(self.archive, "--to-time", (now + timedelta(hours=1)).isoformat()),
                                      b"Leave out --to-time")
 

@@ -74,11 +74,11 @@ class Import(unittest.TestCase):
     def test_a_wrong_password_ends_it(self):
         status, error = self.load(dump(string(b"k", b"v")), "--pass", "wrong")
         self.assertEqual(status, 1)
-        self.assertIn("the server refuses", error)
+        self.assertIn("the server refused AUTH", error)
 
     def test_a_dump_that_redis_8_8_wrote(self):
         status, error = self.load(Path(__file__).with_name("redis-8.8.rdb").read_bytes())
-        self.assertEqual((status, error), (1, "array: left out, an array\n"))
+        self.assertEqual((status, error), (1, "Skipped 'array': the array type is not supported\n"))
         self.assertEqual(self.node.ask("XLEN", "stream"), 3)
         pending = self.node.ask("XPENDING", "stream", "group", "-", "+", 10)
         self.assertEqual([entry[:2] for entry in pending], [[b"1-1", b"consumer"], [b"2-1", b""]])
@@ -90,26 +90,28 @@ class Import(unittest.TestCase):
         large = b"\x00" + text(b"large") + b"\x80" + (2 << 20).to_bytes(4, "big") + bytes(2 << 20)
         status, error = self.load(dump(large, string(b"k", b"v")))
         self.assertEqual(status, 1)
-        self.assertIn("large: left out, it takes 3mb for proto-max-bulk-len", error)
+        self.assertIn("Skipped 'large': the value is too large: raise proto-max-bulk-len", error)
+        self.assertIn("to 3mb", error)
         self.assertEqual(self.node.ask("GET", "k"), b"v")
 
     def test_a_logged_command_without_its_arguments_is_named(self):
         status, error = self.load(command("HSET", "h") + command("SET", "k", "v"))
-        self.assertEqual((status, error), (1, "h: left out, its arguments are too few or too many\n"))
+        self.assertEqual((status, error), (1, "Skipped 'h': wrong number of arguments for HSET\n"))
         self.assertEqual(self.node.ask("GET", "k"), b"v")
 
     def test_what_cannot_be_kept_is_named_and_the_rest_is_there(self):
         module = MODULE + text(b"doc") + bytes.fromhex("8145e25238df912c0305") + text(b"{}") + b"\x00"
         status, error = self.load(dump(string(b"a", b"1"), module, string(b"b", b"2"), version=12))
         self.assertEqual(status, 1)
-        self.assertIn("doc: left out, a value of the module ReJSON-RL", error)
+        self.assertIn("Skipped 'doc': values of the module ReJSON-RL", error)
         self.assertEqual(self.node.ask("MGET", "a", "b"), [b"1", b"2"])
 
     def test_search_indexes_are_reported_as_left_out(self):
         header = b"\xf7\x81" + module_id("ft_index0") + b"\x02\x01"
         self.assertEqual(self.load(dump(header + b"\x02\x00\x00", string(b"a", b"1"))), (0, ""))
         status, error = self.load(dump(header + b"\x02\x01\x05" + text(b"idx") + b"\x00", string(b"b", b"2")))
-        self.assertEqual((status, error), (1, "search indexes: left out, the module RediSearch has defined 1\n"))
+        self.assertEqual(status, 1)
+        self.assertEqual(error, "Skipped 'search indexes': RediSearch indexes are not supported (the file defines 1)\n")
         self.assertEqual(self.node.ask("MGET", "a", "b"), [b"1", b"2"])
 
     def test_an_append_only_file_with_lf_line_ends_is_refused(self):
@@ -153,9 +155,9 @@ class Import(unittest.TestCase):
     def test_other_files_are_recognised(self):
         whole = dump(string(b"k", b"v"))
         for content, sentence in ((b"\x28\xb5\x2f\xfd" + whole, "zstd -dc FILE | redraft-server --import /dev/stdin"),
-                                  (gzip.compress(whole)[:-12], "packed by gzip, and it is cut off"),
-                                  (whole[:-4], "cut off"), (b"", "empty"), (b"k,v\n", "no RDB file"),
-                                  (dump(b"\x30" + text(b"new") + b"\x01"), "new has a value of type 48")):
+                                  (gzip.compress(whole)[:-12], "the file is truncated"),
+                                  (whole[:-4], "truncated"), (b"", "empty"), (b"k,v\n", "not an RDB file"),
+                                  (dump(b"\x30" + text(b"new") + b"\x01"), "'new' has a value of RDB type 48")):
             status, error = self.load(content)
             self.assertEqual(status, 1)
             self.assertIn(sentence, error)
@@ -192,7 +194,7 @@ class Import(unittest.TestCase):
             self.node.ask("FLUSHALL")
             status, error = self.load(content)
             self.assertEqual(status, 0)
-            self.assertIn("the last command is cut off", error)
+            self.assertIn("The last command of the AOF is truncated", error)
             self.node.ask("SELECT", "3")
             self.assertEqual(self.node.ask("LRANGE", "l", "0", "-1"), [b"a", b"b"])
             self.assertEqual(self.node.ask("GET", "n"), b"2")
@@ -202,7 +204,7 @@ class Import(unittest.TestCase):
     def test_what_an_append_only_file_has_of_modules_is_named(self):
         status, error = self.load(command("SET", "a", "1") + command("JSON.SET", "doc", "$", "{}"))
         self.assertEqual(status, 1)
-        self.assertIn("doc: left out, the command JSON.SET is unknown here", error)
+        self.assertIn("Skipped 'doc': redraft does not support the command JSON.SET", error)
         self.assertEqual(self.node.ask("GET", "a"), b"1")
 
     def test_the_append_only_directory_of_a_redis(self):
@@ -255,10 +257,10 @@ class Import(unittest.TestCase):
         for change, sentence in (({"a.manifest": first + first}, "line 2: seq does not increase"),
                                  ({"a.manifest": first + second[:-10]}, "line 2: expected"),
                                  ({"a.manifest": first + b"file 2.aof seq 2 type x\n"}, "line 2: expected"),
-                                 ({"a.manifest": (first + second).replace(b"type i", b"type b")}, "a second base"),
+                                 ({"a.manifest": (first + second).replace(b"type i", b"type b")}, "more than one"),
                                  ({"a.manifest": first + b"file 3.aof seq 3 type i\n"}, "3.aof"),
                                  ({"b.manifest": first}, "several manifests"),
-                                 ({"1.aof": command("MULTI") + command("INCR", "n")}, "a transaction is cut off")):
+                                 ({"1.aof": command("MULTI") + command("INCR", "n")}, "a transaction is truncated")):
             with self.subTest(change):
                 status, error = self.load_directory(whole | change)
                 self.assertEqual(status, 1)
@@ -281,11 +283,11 @@ class Import(unittest.TestCase):
     def test_nothing_is_dropped_silently(self):
         valkey_search = b"\xf7\x81" + module_id("Vk-Search") + b"\x02\x02\x02\x01\x00"
         metadata = b"\xf3\x01KEYM\x02\x07\x00"
-        for content, sentence in ((command("XGROUP", "NEWER", "x"), "the command XGROUP is unknown"),
-                                  (command("SETRANGE", "r", 1 << 50, "z"), "r: left out, ERR string exceeds"),
+        for content, sentence in ((command("XGROUP", "NEWER", "x"), "not support the command XGROUP"),
+                                  (command("SETRANGE", "r", 1 << 50, "z"), "Skipped 'r': ERR string exceeds"),
                                   (command("SELECT", 2000) + command("SET", "k", "v"), "only the first 1024"),
-                                  (dump(valkey_search), "search indexes: left out"),
-                                  (dump(metadata + string(b"k", b"v"), version=13), "key metadata: left out")):
+                                  (dump(valkey_search), "Skipped 'search indexes'"),
+                                  (dump(metadata + string(b"k", b"v"), version=13), "Skipped 'key metadata'")):
             with self.subTest(content):
                 status, error = self.load(content)
                 self.assertEqual(status, 1)
@@ -350,7 +352,8 @@ class Import(unittest.TestCase):
         value = b"\x00" + text(b"k") + b"\x80" + (2 << 20).to_bytes(4, "big") + bytes(2 << 20)
         status, error = self.load(dump(value))
         self.assertEqual(status, 1)
-        self.assertIn("nothing was imported: there are 2 MiB of data", error)
+        self.assertIn("the file has 2 MiB of data", error)
+        self.assertIn("Nothing was imported", error)
 
     def test_a_pipe_is_read(self):
         done = subprocess.run([SERVER, "--import", "/dev/stdin", f"127.0.0.1:{self.port}"], capture_output=True,
@@ -365,7 +368,7 @@ class Import(unittest.TestCase):
             process = subprocess.Popen([SERVER, "--import", file.name, f"127.0.0.1:{free_ports(1)[0]}"],
                                        stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
             with process:
-                self.assertIn("Connection refused; trying again", process.stderr.readline())
+                self.assertRegex(process.stderr.readline(), "^Retrying .*Connection refused")
                 self.assertIsNone(process.poll())
                 process.terminate()
 
