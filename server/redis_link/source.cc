@@ -187,37 +187,35 @@ Result<MappedFile> Source::map_rdb(int file, std::uint64_t size) {
 // ---- The stream
 
 void Source::buffer_stream() {
-  if (!error_.empty() || !client_.connected()) return;
+  if (!client_.connected()) return;
+  const Status received = receive_available();
+  if (received) return acknowledge(acknowledged_, false);
+  // Nothing more may be buffered, because it would follow a gap in the stream.
+  error_ = received.error().message;
+  client_.close();
+}
+
+Status Source::receive_available() {
   if (!spool_) {
     Result<Spool> spool = Spool::open(options_.directory);
-    if (!spool) {
-      error_ = spool.error().message;
-      return;
-    }
+    if (!spool) return spool.error();
     spool_.emplace(std::move(*spool));
   }
+  if (Status appended = spool_->append(input_); !appended) return appended;
+  received_ += std::exchange(input_, {}).size();
   std::array<char, std::size_t{64} << 10> buffer;
   // Read a bounded amount, since this function is called again soon.
-  for (std::size_t left = kReceiveSize; left > buffer.size(); left -= buffer.size()) {
-    if (!input_.empty()) {
-      const Status appended = spool_->append(input_);
-      received_ += input_.size();
-      input_.clear();
-      if (!appended) error_ = appended.error().message;
-    }
+  for (std::size_t reads = kReceiveSize / buffer.size(); reads > 0; --reads) {
     const Result<std::size_t> got = client_.read_now(buffer);
-    if (!got) error_ = got.error().message;
-    if (!got || *got == 0) break;
+    if (!got) return got.error();
+    if (*got == 0) break;
     last_received_ = Clock::now();
+    if (Status appended = spool_->append(std::span(buffer).first(*got)); !appended) return appended;
     received_ += *got;
-    if (const Status appended = spool_->append(std::span(buffer).first(*got)); !appended)
-      error_ = appended.error().message;
   }
-  if (Clock::now() - last_received_ > kReplTimeout) {
-    error_ = fmt::format("timeout: the source has sent nothing for {} seconds", kReplTimeout.count());
-  }
-  if (error_.empty()) acknowledge(acknowledged_, false);
-  if (!error_.empty()) client_.close();
+  if (Clock::now() - last_received_ <= kReplTimeout) return Done{};
+  return Error{ErrorCode::kIo,
+               fmt::format("timeout: the source has sent nothing for {} seconds", kReplTimeout.count())};
 }
 
 Status Source::read_buffered(std::string& to, std::size_t size_max) {

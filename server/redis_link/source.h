@@ -67,6 +67,7 @@ class Source {
  private:
   using Clock = std::chrono::steady_clock;
 
+  [[nodiscard]] Status receive_available();
   [[nodiscard]] Status read_more();
   [[nodiscard]] Result<std::string> read_line();
   [[nodiscard]] Result<std::string> call(const std::vector<std::string_view>& words);

@@ -1,14 +1,19 @@
 // Tests the connections of the tools and of the replication link against a fake server.
 
 #include <gtest/gtest.h>
+#include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 
+#include <csignal>
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <thread>
 
 #include "base/unique_fd.h"
 #include "server/redis_link/blocking_client.h"
+#include "server/redis_link/source.h"
 #include "tests/tools/fake_server.h"
 
 namespace redraft::net {
@@ -61,6 +66,40 @@ TEST(BlockingClient, AnErrorNamesTheServer) {
   const Result<resp::Reply> reply = client.receive();
   ASSERT_FALSE(reply.ok());
   EXPECT_EQ(reply.error().message, "127.0.0.1:" + server.address().port + " closed the connection");
+}
+
+// Bytes that follow a gap would be parsed as the rest of an earlier command, and committed under a wrong offset.
+TEST(Source, BuffersNothingAfterAFailedWrite) {
+  FakeServer server(AF_INET);
+  Source::Options options;
+  options.address = server.address();
+  options.directory = testing::TempDir();
+  Source source(options, -1);
+  std::thread handshake([&] {
+    server.accept();
+    server.send("+PONG\r\n+OK\r\n+OK\r\n+CONTINUE\r\n" + std::string(1000, 'a'));
+  });
+  std::optional<StreamPosition> position = StreamPosition{std::string(40, '0'), 0, 0};
+  const bool attached = source.connect().ok() && source.psync(position).ok();
+  handshake.join();
+  ASSERT_TRUE(attached);
+  server.send("later");
+  pollfd readable{source.fd(), POLLIN, 0};
+  ASSERT_EQ(poll(&readable, 1, 10'000), 1);
+
+  rlimit usual{};
+  ASSERT_EQ(getrlimit(RLIMIT_FSIZE, &usual), 0);
+  const rlimit nearly_full{100, usual.rlim_max};
+  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
+  ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &nearly_full), 0);
+  source.buffer_stream();
+  ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &usual), 0);
+  std::signal(SIGXFSZ, handler);
+
+  EXPECT_NE(source.error(), "");
+  std::string buffered;
+  ASSERT_TRUE(source.read_buffered(buffered, 4096).ok());
+  EXPECT_EQ(buffered, "");
 }
 
 }  // namespace
