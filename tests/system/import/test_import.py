@@ -163,6 +163,14 @@ class Import(unittest.TestCase):
             self.assertIn(sentence, error)
         self.assertEqual(self.node.ask("DBSIZE"), 0)
 
+    def test_a_corrupt_gzip_member_does_not_pass_for_the_end_of_the_file(self):
+        first, second = (gzip.compress(command("SET", key, "v")) for key in "ab")
+        status, error = self.load(first + b"?" + second[1:])
+        self.assertEqual(status, 1)
+        self.assertIn("bytes that are not gzip data", error)
+        self.assertEqual(self.node.ask("DBSIZE"), 0)
+        self.assertEqual(self.load(first + bytes(512)), (0, ""))  # gzip ignores such padding too
+
     def test_a_packed_dump_is_unpacked(self):
         half = len(dump(string(b"k", b"v"))) // 2
         whole = dump(string(b"k", b"v"))
