@@ -93,10 +93,11 @@ void Follower::replicate(const Replication::Options& options) {
                           [&](const replica::local::SourceView& view) { report(options, view); });
   const std::string reason = replication.run().message;
   if (interrupted(0)) return;
+  replica::local::SourceView down = view();
+  if (down.up) last_error_.clear();
   const std::string error = fmt::format("the link to {}:{} is down, reconnecting: {}", options.source.address.host,
                                         options.source.address.port, reason);
   if (std::exchange(last_error_, error) != error) say::warning("REPLICAOF: {}", error);
-  replica::local::SourceView down = view();
   down.up = down.syncing = false;
   down.trouble = reason;
   report(options, down);

@@ -38,7 +38,7 @@ class Follower final : public SourceLink {
   const SharedSettings& settings_;
   UniqueFd interrupt_;  // an eventfd that is readable when the options have changed
   std::thread thread_;
-  std::string last_error_;  // the last error, which is logged only once
+  std::string last_error_;  // not logged again until the link has been up
 
   mutable std::mutex mutex_;  // guards the members below
   std::optional<Replication::Options> options_;

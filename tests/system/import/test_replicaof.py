@@ -380,6 +380,16 @@ class OneNode(unittest.TestCase):
         self.follow(self.cluster.nodes[0])
         wait_for(lambda: "a node of this cluster" in self.trouble(), "refusal")
 
+    def test_every_loss_of_the_link_is_logged(self):
+        def logged(text):
+            return self.cluster.nodes[0].log.read_text().count(text.format(f"127.0.0.1:{self.source.port}"))
+
+        self.follow()
+        for count in (1, 2):
+            wait_for(lambda: logged("replicating from {},") >= count, "link")
+            self.there.ask("CLIENT", "KILL", "TYPE", "replica")
+            wait_for(lambda: logged("the link to {} is down") >= count, f"warning number {count}")
+
     def test_a_new_cluster_follows_by_its_configuration(self):
         self.there.ask("SET", "k", "v")
         with Cluster(1, options=["--replicaof", f"127.0.0.1 {self.source.port}"]) as cluster:
