@@ -8,7 +8,7 @@ from resp import Connection
 
 
 class ClientList(BesideRedis):
-    def test_messages_that_nobody_reads_are_in_omem(self):
+    def test_unread_messages_count_in_omem(self):
         """More is published than the socket buffers hold, so most messages stay in the server."""
         for port in (self.oracle.port, self.port):
             with self.subTest(port), Connection(port) as publisher, Connection(port) as subscriber:

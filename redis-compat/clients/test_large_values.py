@@ -43,7 +43,7 @@ class LargeValues(unittest.TestCase):
         self.assertEqual(self.connection.ask("APPEND", "b", "tail"), SIZE + 4)
         self.assertEqual(self.connection.ask("COPY", "b", "c"), 1)
 
-    def test_a_random_choice_without_end_is_refused(self):
+    def test_an_unbounded_random_sample_is_refused(self):
         self.connection.ask("SADD", "s", "member")
         self.assertIn(b"would exceed proto-max-bulk-len", self.connection.call("SRANDMEMBER", "s", "-1000000000").value)
 

@@ -8,7 +8,7 @@ from cluster import Cluster
 from resp import Closed
 
 
-def told(connection, last):
+def read_pushes(connection, last):
     """Returns the push messages as plain values, up to one of the type `last` or the end of the connection."""
     pushes = []
     while not pushes or pushes[-1][0] != last:
@@ -26,7 +26,7 @@ class Maintenance(unittest.TestCase):
         self.assertEqual(connection.ask("CLIENT", "MAINT_NOTIFICATIONS", "ON", *words), b"OK")
         return connection
 
-    def test_what_is_refused(self):
+    def test_invalid_requests_are_refused(self):
         with Cluster(1) as cluster, cluster.connect() as connection:
             ask = ("CLIENT", "MAINT_NOTIFICATIONS")
             self.assertIn(b"HELLO 3", connection.call(*ask, "ON").value)
@@ -43,7 +43,7 @@ class Maintenance(unittest.TestCase):
             connection, silent = self.listen(old, "moving-endpoint-type", "internal-ip"), old.connect(protocol=3)
             self.addCleanup(silent.close)
             new = cluster.hand_over()
-            (begins, before, slots), (ends, after, moved) = told(connection, b"SMIGRATED")
+            (begins, before, slots), (ends, after, moved) = read_pushes(connection, b"SMIGRATED")
             self.assertEqual((begins, slots, ends), (b"SMIGRATING", b"0-16383", b"SMIGRATED"))
             self.assertLess(before, after)
             self.assertEqual(moved, [[b"127.0.0.1:%d" % old.port, b"127.0.0.1:%d" % new.port, b"0-16383"]])
@@ -60,7 +60,7 @@ class Maintenance(unittest.TestCase):
             new = cluster.wait_leader()
             address = b"127.0.0.1:%d" % new.port
             for connection, endpoint in ((named, address), (unnamed, None)):
-                begins, moves, ends = told(connection, b"FAILED_OVER")
+                begins, moves, ends = read_pushes(connection, b"FAILED_OVER")
                 self.assertEqual((begins[0], begins[3]), (b"FAILING_OVER", b"1"))
                 self.assertEqual((moves[0], moves[3]), (b"MOVING", endpoint))
                 self.assertEqual(ends, [b"FAILED_OVER", moves[1], b"1"])
@@ -69,5 +69,5 @@ class Maintenance(unittest.TestCase):
             follower = cluster.followers()[0]
             reader = self.listen(follower)
             follower.signal(signal.SIGTERM)
-            (moves,) = told(reader, b"MOVING")
+            (moves,) = read_pushes(reader, b"MOVING")
             self.assertEqual(moves[3], b"127.0.0.1:%d" % cluster.wait_leader().port)

@@ -6,7 +6,7 @@ from cluster import Cluster
 
 
 class Watch(unittest.TestCase):
-    def test_foreign_writes_abort_nothing(self):
+    def test_writes_to_other_keys_do_not_abort_a_transaction(self):
         with Cluster() as cluster:
             leader = cluster.wait_leader()
             with leader.connect(timeout=60) as writer:

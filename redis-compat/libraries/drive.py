@@ -74,48 +74,48 @@ class Driver:
         self.began = time.monotonic()
         self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                         stderr=subprocess.STDOUT, preexec_fn=die_with_parent)
-        self.said = []  # (when, number, problem or "")
-        self.troubles = []
+        self.results = []  # (when, number, problem or "")
+        self.outages = []
         self.rest, self.other = b"", ""
 
     def __str__(self):
         return self.name
 
-    def hear(self):
+    def read_output(self):
         """Reads the output that is available. Returns False at the end of the output."""
         text, now = os.read(self.process.stdout.fileno(), 65536), time.monotonic()
         *lines, self.rest = (self.rest + text).split(b"\n")
         for line in lines:
             number, _, problem = line.decode(errors="replace").partition(" ")
             if number.isdigit():
-                self.said.append((now, int(number), problem))
+                self.results.append((now, int(number), problem))
             else:
                 self.other = f"{self.other[-2000:]}\n{line.decode(errors='replace')}"
         return bool(text)
 
-    def last_words(self):
-        return [f"{number} {problem}" for _, number, problem in self.said[-3:]], self.other
+    def recent_output(self):
+        return [f"{number} {problem}" for _, number, problem in self.results[-3:]], self.other
 
     def acknowledged(self):
-        return [number for _, number, problem in self.said if not problem]
+        return [number for _, number, problem in self.results if not problem]
 
     def acknowledged_since(self, since):
         """Counts the acknowledgements after `since`, among the newest 50 lines only."""
-        return sum(when > since and not problem for when, _, problem in self.said[-50:])
+        return sum(when > since and not problem for when, _, problem in self.results[-50:])
 
     def first_acknowledgement(self, since):
-        return next(when for when, _, problem in self.said if when > since and not problem)
+        return next(when for when, _, problem in self.results if when > since and not problem)
 
-    def trouble(self, began, over):
+    def record_outage(self, began, over):
         """Records the period from the loss of a leader until all drivers had recovered."""
-        self.troubles.append((began, over))
+        self.outages.append((began, over))
 
     def in_doubt(self):
         """Returns the numbers that the library may have sent again: those that failed, or whose reply came late or
         during a failover."""
         doubtful, last = set(), self.began
-        for when, number, problem in self.said:
-            if problem or when - last > SILENT or any(began <= when <= over for began, over in self.troubles):
+        for when, number, problem in self.results:
+            if problem or when - last > SILENT or any(began <= when <= over for began, over in self.outages):
                 doubtful.add(number)
             last = when
         return doubtful
@@ -125,7 +125,7 @@ class Driver:
         self.process.wait()
 
 
-class Audience(threading.Thread):
+class OutputReader(threading.Thread):
     """Reads the output of all drivers, and stops them at the end."""
 
     def __init__(self, drivers):
@@ -147,6 +147,6 @@ class Audience(threading.Thread):
                 selector.register(driver.process.stdout, selectors.EVENT_READ, driver)
             while selector.get_map():
                 for key, _ in selector.select():
-                    if not key.data.hear():
+                    if not key.data.read_output():
                         selector.unregister(key.fileobj)
                         key.fileobj.close()

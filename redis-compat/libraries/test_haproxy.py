@@ -52,7 +52,7 @@ class HaProxy(unittest.TestCase):
         with Connection(port, timeout=1) as client:
             return client.call("INCR", "n").raw.startswith(b":")
 
-    def test_one_address_goes_on(self):
+    def test_clients_with_one_address_survive_a_failover(self):
         for lose in (lambda node: node.kill(), lambda node: node.signal(signal.SIGSTOP)):
             self.wait_for_roles()
             leader = self.cluster.wait_leader()

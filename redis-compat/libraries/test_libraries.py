@@ -14,7 +14,7 @@ import unittest
 from pathlib import Path
 
 from cluster import Proxied, wait_for
-from libraries.drive import LIBRARIES, Audience, Driver
+from libraries.drive import LIBRARIES, Driver, OutputReader
 from npm import install
 from resp import Closed
 
@@ -40,7 +40,7 @@ class Libraries(unittest.TestCase):
                 ports = [nodes[0].proxy_port] if way == "plain" else [node.port for node in nodes]
                 drivers.append(Driver(library, way, self.directory, ports, nodes[0] if way == "plain" else None))
         self.drivers = drivers
-        self.audience = self.enterContext(Audience(drivers))
+        self.output_reader = self.enterContext(OutputReader(drivers))
         self.wait_for_all(drivers, time.monotonic(), 5, 60)
 
     def wait_for_all(self, drivers, since, count, limit):
@@ -50,7 +50,7 @@ class Libraries(unittest.TestCase):
         try:
             wait_for(lambda: not behind(), "", limit)
         except TimeoutError:
-            self.fail("\n".join(f"{driver} does not go on: {driver.last_words()}" for driver in behind()))
+            self.fail("\n".join(f"{driver} makes no progress: {driver.recent_output()}" for driver in behind()))
 
     def leader(self, among):
         """Returns the node among these that is the leader now, or None."""
@@ -73,7 +73,7 @@ class Libraries(unittest.TestCase):
             return None
         wait_for(leads, f"hand-over to port {node.port}", step=0.1)
 
-    def trouble(self, way, node):
+    def fail_leader(self, way, node):
         """Makes `node` the leader, removes it in the given way, and returns the drivers that took too long to
         recover."""
         self.lead(node)
@@ -93,7 +93,7 @@ class Libraries(unittest.TestCase):
         self.wait_for_all(concerned, led, 3, 30)
         over = time.monotonic()
         for driver in self.drivers:
-            driver.trouble(began, over)
+            driver.record_outage(began, over)
         if way == "stop":
             node.signal(signal.SIGCONT)
         self.cluster.start()
@@ -103,11 +103,11 @@ class Libraries(unittest.TestCase):
         print(f"    {way}: {slowest} goes on {silence[slowest]:.1f} s after there is a leader", flush=True)
         return {str(driver) for driver, seconds in silence.items() if seconds > GOES_ON_WITHIN}
 
-    def go_through_everything(self, ways=("hand over", "kill", "stop")):
+    def run_all_failures(self, ways=("hand over", "kill", "stop")):
         """Applies each kind of failure to one node after another. A driver fails only if it is slow all three times."""
         nodes = itertools.cycle(self.cluster.nodes)
         for way in ways:
-            slow = [self.trouble(way, next(nodes)) for _ in range(3 if LONG else 1)]
+            slow = [self.fail_leader(way, next(nodes)) for _ in range(3 if LONG else 1)]
             if LONG:
                 self.assertFalse(set.intersection(*slow), f"too slow after {way}")
         self.check()
@@ -126,19 +126,19 @@ class Libraries(unittest.TestCase):
     def test_cluster_and_plain_clients(self):
         self.clustered = True
         self.begin({"cluster", "plain"})
-        self.go_through_everything()
+        self.run_all_failures()
 
     @unittest.skipUnless(LONG, "phpredis and redisc are installed for --long")
     def test_followers_with_slots(self):
         """`lasting` is a cluster client that only switches to masters and is never recreated."""
         self.clustered = True
         self.begin({"cluster", "lasting"}, ["--cluster-follower-slots", "yes"])
-        self.go_through_everything(("hand over", "kill"))  # phpredis sticks to a hung node that accepts connections
+        self.run_all_failures(("hand over", "kill"))  # phpredis sticks to a hung node that accepts connections
 
     def test_sentinel_clients(self):
         self.clustered = False
         self.begin({"sentinel"}, ["--cluster-enabled", "no"])
-        self.go_through_everything()
+        self.run_all_failures()
 
 
 if __name__ == "__main__":

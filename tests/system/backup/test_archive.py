@@ -61,21 +61,21 @@ class Archive(unittest.TestCase):
     def files(self, pattern):
         return sorted(self.archive.glob("*/" + pattern))
 
-    def test_it_is_sound_and_has_more_than_one_of_each(self):
+    def test_archive_is_sound_and_has_several_snapshots_and_log_files(self):
         done = tool("--check", self.whole)
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertGreater(done.stdout.count(b"Snapshot"), 1)
         self.assertGreater(len(list(self.whole.glob("*/*.wal"))), 3)
         self.assertEqual(list(self.whole.glob("*/*.tmp")), [])
 
-    def test_moments(self):
+    def test_restore_to_an_index(self):
         for index, digest in random.Random().sample(self.moments, 4):
             with self.subTest(index=index), Restored(self.whole, "--to-index", str(index)) as restored:
                 self.assertEqual(restored.digest(), digest)
         with Restored(self.whole) as restored:
             self.assertEqual(restored.digest(), self.end)
 
-    def test_a_time(self):
+    def test_restore_to_a_time(self):
         for time_ms in (self.time_ms, datetime.fromtimestamp(self.time_ms // 1000, timezone.utc)):
             text = time_ms.strftime("%Y-%m-%dT%H:%M:%SZ") if isinstance(time_ms, datetime) else str(time_ms)
             with Restored(self.whole, "--to-time", text) as restored:
@@ -85,7 +85,7 @@ class Archive(unittest.TestCase):
             done = tool("--restore", self.whole, "--dir", self.directory, "--to-time", early)
             self.assertNotEqual(done.returncode, 0, done.stdout)
 
-    def test_what_is_damaged_or_missing_is_named(self):
+    def test_corrupt_or_missing_files_are_named(self):
         choose = random.Random(3)
         for change in ("flip", "cut", "remove"):
             for pattern in ("*.wal", "*.rsnap"):
@@ -104,21 +104,21 @@ class Archive(unittest.TestCase):
                 spare = change == "remove" and victim.name not in self.files("newest")[0].read_text()
                 if pattern == "*.wal" or not spare:
                     self.assertEqual(done.returncode, 4, (change, victim, done.stdout))
-                    self.assertIn(self.word_for(victim), done.stdout)
-                self.judge_restores(victim)
+                    self.assertIn(self.name_in_messages(victim), done.stdout)
+                self.check_restores(victim)
                 shutil.rmtree(self.archive)
 
     @staticmethod
-    def word_for(victim):
+    def name_in_messages(victim):
         """Returns the text by which messages name the file: its name or, for a log file, its first index."""
         return (victim.name if victim.suffix == ".rsnap" else victim.name[:16]).encode()
 
-    def judge_restores(self, victim):
+    def check_restores(self, victim):
         """Checks that each restore is either correct or refused with the file's name."""
         for index, digest in self.moments if LONG else random.sample(self.moments, 1):
             done = tool("--restore", self.archive, "--dir", self.directory, "--to-index", index)
             if done.returncode != 0:
-                self.assertIn(self.word_for(victim), done.stderr)
+                self.assertIn(self.name_in_messages(victim), done.stderr)
                 self.assertFalse((self.directory / "identity").exists())
                 continue
             shutil.rmtree(self.directory)
@@ -136,8 +136,8 @@ class Formats(unittest.TestCase):
                     self.assertEqual(node.ask("MGET", "before", "after"), [b"1", b"2"])
 
 
-class Trouble(unittest.TestCase):
-    def test_an_archive_that_takes_nothing(self):
+class FailingArchive(unittest.TestCase):
+    def test_an_unwritable_archive_is_reported_and_catches_up(self):
         """The log is kept for a failing archive up to archive-backlog. INFO and the server log report that, and the
         archive catches up later."""
         with tempfile.TemporaryDirectory() as folder:

@@ -78,7 +78,7 @@ class OneNode(ArchivingNode):
     def setUp(self):
         self.start(1)
 
-    def test_a_directory_that_is_put_back_begins_a_new_timeline(self):
+    def test_a_rolled_back_directory_begins_a_new_timeline(self):
         self.write("a")
         self.copy_directory()
         self.write("b")
@@ -130,7 +130,7 @@ class ThreeNodes(ArchivingNode):
         if self.cluster.wait_leader() is self.node:
             self.cluster.hand_over()
 
-    def test_a_repaired_log_and_a_directory_that_is_put_back_leave_no_gap(self):
+    def test_a_repaired_log_and_a_rolled_back_directory_leave_no_gap(self):
         self.write("a")
         with self.cluster.connect() as connection:
             connection.ask("SET", "marker", "a byte of this is flipped")

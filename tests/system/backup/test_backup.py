@@ -38,7 +38,7 @@ class Backup(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         return int(done.stderr.split(b"index ")[1].split(b",")[0])
 
-    def test_a_new_cluster_begins_with_it_and_grows(self):
+    def test_a_cluster_restored_from_a_backup_can_add_members(self):
         fill(self.node, offered(self.node))
         self.node.ask("ACL", "SETUSER", "somebody", "on", ">secret", "+@all", "~*")
         digest = self.cluster.wait_equal()
@@ -57,7 +57,7 @@ class Backup(unittest.TestCase):
             with restored.connect() as other:
                 self.assertEqual(other.ask("GET", "new"), b"life")
 
-    def test_under_load_it_is_one_moment(self):
+    def test_a_backup_under_load_is_one_point_in_time(self):
         with Load(self.cluster) as load:
             for _ in range(3):
                 wait_for(lambda before=load.moment()[0]: load.moment()[0] > before + 50, "writes")
@@ -72,7 +72,7 @@ class Backup(unittest.TestCase):
             self.back_up()  # while writes continue
             self.assertEqual(tool("--check", self.file).returncode, 0)
 
-    def test_a_pipe(self):
+    def test_backup_to_a_pipe(self):
         self.node.ask("SET", "k", "v")
         digest = self.cluster.wait_equal()
         done = tool("--backup", self.follower, "-")
@@ -81,7 +81,7 @@ class Backup(unittest.TestCase):
         with Restored(self.file) as restored:
             self.assertEqual(restored.digest(), digest)
 
-    def test_links_pipes_and_devices_are_written_to_and_stay(self):
+    def test_links_pipes_and_devices_are_written_to_and_not_replaced(self):
         self.node.ask("SET", "k", "v")
         link, fifo = self.folder / "link", self.folder / "fifo"
         link.symlink_to(self.file.name)
@@ -98,7 +98,7 @@ class Backup(unittest.TestCase):
             self.assertIn(b"No space left on device", done.stderr)
             self.assertEqual(tool(name, self.follower, self.folder).returncode, 1)
 
-    def test_damage_is_named_and_nothing_is_restored(self):
+    def test_corruption_is_reported_and_nothing_is_restored(self):
         self.node.ask("SET", "k", "v" * 10000)
         self.cluster.wait_equal()
         self.back_up()
@@ -113,7 +113,7 @@ class Backup(unittest.TestCase):
                 self.assertIn(str(self.file).encode(), done.stderr + done.stdout)
             self.assertEqual([path.name for path in directory.rglob("*") if path.is_file()], ["lock"])
 
-    def test_refusals(self):
+    def test_invalid_requests_are_refused(self):
         self.back_up()
         with tempfile.TemporaryDirectory() as directory:
             self.assertEqual(tool("--restore", self.file, "--dir", directory).returncode, 0)
@@ -126,7 +126,7 @@ class Backup(unittest.TestCase):
             self.assertNotEqual(tool(*arguments).returncode, 0, arguments)
         self.assertEqual([path.name for path in self.folder.iterdir()], ["backup"])
 
-    def test_an_interrupted_backup_has_no_name(self):
+    def test_an_interrupted_backup_does_not_create_the_target(self):
         for i in range(50):
             self.node.ask("SET", f"random{i}", os.urandom(100000))
         self.cluster.wait_equal()

@@ -231,7 +231,7 @@ class Tools(unittest.TestCase):
 
 
 class StaleArchive(unittest.TestCase):
-    def test_times_at_which_the_node_was_cut_off_are_refused(self):
+    def test_times_at_which_the_node_was_partitioned_are_refused(self):
         """The archiving node runs on, idle, while the others accept a write that it does not get."""
         with Growing(1) as cluster:
             archive = cluster.directory / "archive"

@@ -49,8 +49,8 @@ def life(cluster, key, bound):
     return time.monotonic() - begin
 
 
-class Stops(unittest.TestCase):
-    def test_a_stopped_follower_takes_nothing_from_a_key_when_it_leads(self):
+class Pauses(unittest.TestCase):
+    def test_a_paused_follower_does_not_shorten_ttls_as_leader(self):
         stop = 30 if LONG else 6
         with Cluster(short_timeout=True) as cluster:
             node = cluster.followers()[0]
@@ -96,7 +96,7 @@ class WallClocks(unittest.TestCase):
         self.assertAlmostEqual(life(cluster, "short", 30), 5, delta=4)
         cluster.wait_equal()
 
-    def test_all_a_day_ahead_for_two_seconds(self):
+    def test_all_clocks_a_day_ahead_for_two_seconds(self):
         with self.cluster() as cluster:
             with cluster.connect() as connection:
                 connection.ask("SET", "old", "v", "EX", 3600)
@@ -108,14 +108,14 @@ class WallClocks(unittest.TestCase):
             with cluster.connect() as connection:
                 self.assertGreater(connection.ask("TTL", "old"), 3500)
 
-    def test_all_a_day_ahead_for_long(self):
+    def test_all_clocks_a_day_ahead_for_a_long_time(self):
         with self.cluster() as cluster:
             self.shift.set(DAY_S)
             time.sleep(8)
             self.shift.set(0)
             self.check(cluster)
 
-    def test_founded_an_hour_ahead(self):
+    def test_bootstrapped_an_hour_ahead(self):
         self.shift.set(3600)
         with self.cluster() as cluster:
             self.shift.set(0)

@@ -62,7 +62,7 @@ class Export(unittest.TestCase):
                     self.assertEqual(redis.ask("PEXPIRETIME", key), self.node.ask("PEXPIRETIME", key), key)
             return redis.ask("FUNCTION", "LIST")
 
-    def test_every_type_comes_out_of_a_follower(self):
+    def test_every_type_is_exported_from_a_follower(self):
         fill(self.node, offered(self.node))
         self.node.ask("PEXPIREAT", "string:1", "4102444800123")
         self.node.ask("SET", "gone", "v", "PX", "1")
@@ -76,7 +76,7 @@ class Export(unittest.TestCase):
         self.assertIn(b"lib", str(self.expect_loaded((0, 3))).encode())
         self.assertEqual([path.name for path in self.file.parent.iterdir()], ["dump.rdb"])
 
-    def test_redis_cli_takes_it_too(self):
+    def test_redis_cli_rdb_exports_too(self):
         fill(self.node, offered(self.node))
         self.cluster.wait_equal()
         done = subprocess.run(["redis-cli", "-p", str(self.follower.port), "--rdb", self.file], capture_output=True,
@@ -84,19 +84,19 @@ class Export(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         self.expect_loaded()
 
-    def test_deadlines_of_fields_come_out_and_in_again(self):
+    def test_field_ttls_survive_export_and_import(self):
         """Uses the formats of Redis 7.4 and Valkey 9, which Debian's redis-server cannot load."""
         self.node.ask("HSETEX", "small", "PXAT", "4102444800000", "FIELDS", "1", "ends", "1")
         self.node.ask("EVAL", "for i = 1, 2000 do redis.call('HSETEX', KEYS[1], 'PXAT', 4102444800000 + i, "
                       "'FIELDS', 1, i, i) end redis.call('HSET', KEYS[1], 'stays', 1)", "1", "large")
-        self.out_and_in(b"REDIS0012")
-        self.out_and_in(b"VALKEY080", "--for", "valkey")
+        self.export_and_import(b"REDIS0012")
+        self.export_and_import(b"VALKEY080", "--for", "valkey")
         self.cluster.wait_equal()
         self.assertEqual(self.export("--for", "redis-7.0").returncode, 0)
         with RedisServer("--dir", self.file.parent) as redis, redis.connect() as there:
             self.assertEqual(there.ask("HLEN", "large"), 2001)
 
-    def out_and_in(self, magic, *options):
+    def export_and_import(self, magic, *options):
         self.cluster.wait_equal()
         self.assertEqual(self.export(*options).returncode, 0)
         self.assertEqual(self.file.read_bytes()[:9], magic)
@@ -136,7 +136,7 @@ class Export(unittest.TestCase):
         self.file.write_bytes(done.stdout)
         self.expect_loaded()
 
-    def test_save_writes_the_file_where_it_is_set(self):
+    def test_save_writes_the_configured_file(self):
         with Cluster(1, options=["--save", "1 5"]) as cluster, cluster.connect() as node:
             dump = cluster.nodes[0].directory / "dump.rdb"
             for i in range(10):
@@ -152,7 +152,7 @@ class Export(unittest.TestCase):
             node.ask("SAVE")
             self.assertFalse(dump.exists())
 
-    def test_nothing_is_left_of_what_failed(self):
+    def test_a_failed_export_leaves_no_file(self):
         for port, options in ((free_ports(1)[0], ()), (self.follower.port, ("--pass", "wrong"))):
             done = self.export(*options, port=port)
             self.assertEqual(done.returncode, 1)

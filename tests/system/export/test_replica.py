@@ -115,7 +115,7 @@ class Replica(unittest.TestCase):
             if turn % 20 == 19:
                 self.expect_equal()
 
-    def test_what_the_grammar_lacks(self):
+    def test_commands_that_the_generator_lacks(self):
         self.follow(self.cluster.wait_leader())
         with self.cluster.connect() as waiting:
             for words in (("BLPOP", "queue", "0"), ("BLMOVE", "queue", "done", "LEFT", "RIGHT", "0"),
@@ -142,7 +142,7 @@ class Replica(unittest.TestCase):
         self.expect_equal()
         self.assertEqual(self.replica.ask("FUNCTION", "LIST"), self.node.ask("FUNCTION", "LIST"))
 
-    def test_commands_that_it_does_not_know(self):
+    def test_commands_that_the_replica_does_not_know(self):
         self.follow(self.cluster.wait_leader())
         rng = random.Random(int(os.environ.get("SEED", time.time_ns() % 100_000)))
         forms = [line.split() for line in NEW_COMMANDS.splitlines()]
@@ -205,7 +205,7 @@ class Replica(unittest.TestCase):
             self.assertIn(b" 0 keys read", report)
             self.assertIn(b"register_function", path.read_bytes())
 
-    def test_it_goes_on_after_a_lost_connection(self):
+    def test_replication_continues_after_a_lost_connection(self):
         self.follow(self.cluster.wait_leader())
         self.node.ask("SET", "before", "1")
         self.wait_for_all()
@@ -219,7 +219,7 @@ class Replica(unittest.TestCase):
         self.assertIn("Successful partial resynchronization", log)
         self.assertEqual(log.count("Full resync from master"), full)
 
-    def test_one_that_does_not_read_is_cut_off(self):
+    def test_a_replica_that_does_not_read_is_disconnected(self):
         limit = ["--client-output-buffer-limit", "replica", "2mb", "0", "0"]
         with Cluster(1, options=limit) as cluster, cluster.connect() as node:
             with cluster.connect() as deaf:
@@ -227,13 +227,13 @@ class Replica(unittest.TestCase):
                 wait_for(lambda: node.info("replication")["redis_replicas"] == "1", "a replica")
                 memory = cluster.nodes[0].rss()
 
-                def write_until_it_is_gone():
+                def write_until_disconnected():
                     node.ask("SET", "k", "x" * 1_000_000)
                     return node.info("replication")["redis_replicas"] == "0"
-                wait_for(write_until_it_is_gone, "the end of a replica that does not read")
+                wait_for(write_until_disconnected, "the end of a replica that does not read")
                 self.assertLess(cluster.nodes[0].rss() - memory, 100_000_000)
 
-    def test_promoted_it_serves_the_same(self):
+    def test_a_promoted_replica_serves_the_same_data(self):
         fill(self.node, offered(self.node))
         self.follow(self.cluster.followers()[1])
         self.expect_equal()

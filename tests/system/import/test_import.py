@@ -63,7 +63,7 @@ class Import(unittest.TestCase):
         self.assertIn("needs 21 databases, and the server has 16", error)
         self.assertEqual(self.node.ask("DBSIZE"), 0)
 
-    def test_nothing_goes_to_another_database_than_its_own(self):
+    def test_no_key_is_imported_into_the_wrong_database(self):
         self.node.ask("ACL", "SETUSER", "narrow", "on", ">secret", "~*", "+@all", "-select", "-config")
         status, error = self.load(dump(database(0), string(b"name", b"0"), database(3), string(b"name", b"3")),
                                   "--user", "narrow", "--pass", "secret")
@@ -71,7 +71,7 @@ class Import(unittest.TestCase):
         self.assertIn("no permissions", error)
         self.assertNotEqual(self.node.ask("GET", "name"), b"3")
 
-    def test_a_wrong_password_ends_it(self):
+    def test_a_wrong_password_fails_the_import(self):
         status, error = self.load(dump(string(b"k", b"v")), "--pass", "wrong")
         self.assertEqual(status, 1)
         self.assertIn("the server refused AUTH", error)
@@ -84,7 +84,7 @@ class Import(unittest.TestCase):
         self.assertEqual([entry[:2] for entry in pending], [[b"1-1", b"consumer"], [b"2-1", b""]])
         self.assertEqual(self.node.ask("HPEXPIRETIME", "hash", "FIELDS", 1, "field"), [LATER])
 
-    def test_a_value_that_the_server_would_not_take_is_named(self):
+    def test_an_oversized_value_is_reported(self):
         self.node.ask("CONFIG", "SET", "proto-max-bulk-len", "1mb")
         self.addCleanup(self.node.ask, "CONFIG", "SET", "proto-max-bulk-len", "512mb")
         large = b"\x00" + text(b"large") + b"\x80" + (2 << 20).to_bytes(4, "big") + bytes(2 << 20)
@@ -94,19 +94,19 @@ class Import(unittest.TestCase):
         self.assertIn("to 3mb", error)
         self.assertEqual(self.node.ask("GET", "k"), b"v")
 
-    def test_a_logged_command_without_its_arguments_is_named(self):
+    def test_a_logged_command_without_its_arguments_is_reported(self):
         status, error = self.load(command("HSET", "h") + command("SET", "k", "v"))
         self.assertEqual((status, error), (1, "Skipped 'h': wrong number of arguments for HSET\n"))
         self.assertEqual(self.node.ask("GET", "k"), b"v")
 
-    def test_what_cannot_be_kept_is_named_and_the_rest_is_there(self):
+    def test_module_values_are_reported_and_the_rest_is_imported(self):
         module = MODULE + text(b"doc") + bytes.fromhex("8145e25238df912c0305") + text(b"{}") + b"\x00"
         status, error = self.load(dump(string(b"a", b"1"), module, string(b"b", b"2"), version=12))
         self.assertEqual(status, 1)
         self.assertIn("Skipped 'doc': values of the module ReJSON-RL", error)
         self.assertEqual(self.node.ask("MGET", "a", "b"), [b"1", b"2"])
 
-    def test_search_indexes_are_reported_as_left_out(self):
+    def test_search_indexes_are_reported_as_skipped(self):
         header = b"\xf7\x81" + module_id("ft_index0") + b"\x02\x01"
         self.assertEqual(self.load(dump(header + b"\x02\x00\x00", string(b"a", b"1"))), (0, ""))
         status, error = self.load(dump(header + b"\x02\x01\x05" + text(b"idx") + b"\x00", string(b"b", b"2")))
@@ -122,7 +122,7 @@ class Import(unittest.TestCase):
             self.assertIn("ends with LF instead of CRLF", error)
         self.assertEqual(self.node.ask("DBSIZE"), 0)
 
-    def test_deadlines_of_fields_come_along(self):
+    def test_field_ttls_are_imported(self):
         """The hash is as Redis 7.4.1 saved it, with one field that expires and one that does not."""
         fields = bytes.fromhex("29000000 0600 85746f6b656e06 82743103 f400d8c32cbb03000009"
                                "847573657205 83616e6e04 0001 ff")
@@ -148,7 +148,7 @@ class Import(unittest.TestCase):
         self.node.ask("XADD", "jobs", "9-1", "n", "9")
         self.assertEqual(self.node.ask("XINFO", "GROUPS", "jobs")[0][-4:], [b"entries-read", 2, b"lag", 1])
 
-    def test_what_stands_behind_the_checksum_is_not_looked_at(self):
+    def test_padding_after_the_checksum_is_ignored(self):
         self.assertEqual(self.load(dump(string(b"k", b"v")) + b"\n"), (0, ""))
         self.assertEqual(self.node.ask("GET", "k"), b"v")
 
@@ -171,7 +171,7 @@ class Import(unittest.TestCase):
         self.assertEqual(self.node.ask("DBSIZE"), 0)
         self.assertEqual(self.load(first + bytes(512)), (0, ""))  # gzip ignores such padding too
 
-    def test_a_packed_dump_is_unpacked(self):
+    def test_a_gzip_file_is_decompressed(self):
         half = len(dump(string(b"k", b"v"))) // 2
         whole = dump(string(b"k", b"v"))
         self.assertEqual(self.load(gzip.compress(whole[:half]) + gzip.compress(whole[half:])), (0, ""))
@@ -209,7 +209,7 @@ class Import(unittest.TestCase):
             self.assertEqual(self.node.ask("DBSIZE"), 3 if content is not behind else 2)
             self.node.ask("SELECT", "0")
 
-    def test_what_an_append_only_file_has_of_modules_is_named(self):
+    def test_module_commands_in_an_append_only_file_are_reported(self):
         status, error = self.load(command("SET", "a", "1") + command("JSON.SET", "doc", "$", "{}"))
         self.assertEqual(status, 1)
         self.assertIn("Skipped 'doc': redraft does not support the command JSON.SET", error)
@@ -354,7 +354,7 @@ class Import(unittest.TestCase):
             self.assertEqual(self.load(dump(b"\xf5\x40" + text(code), version=10)), (0, ""))
             self.assertEqual(self.node.ask("FCALL", "f", "0"), 1)
 
-    def test_more_than_there_is_room_for_is_refused_before_the_first_key(self):
+    def test_a_file_above_maxmemory_is_refused_before_the_first_key(self):
         self.node.ask("CONFIG", "SET", "maxmemory", "1mb")
         self.addCleanup(self.node.ask, "CONFIG", "SET", "maxmemory", "0")
         value = b"\x00" + text(b"k") + b"\x80" + (2 << 20).to_bytes(4, "big") + bytes(2 << 20)
@@ -369,7 +369,7 @@ class Import(unittest.TestCase):
         self.assertEqual((done.returncode, done.stderr), (0, b""))
         self.assertEqual(self.node.ask("GET", "k"), b"v")
 
-    def test_the_reason_is_told_before_the_minute_is_over(self):
+    def test_a_connection_error_is_printed_while_retrying(self):
         with tempfile.NamedTemporaryFile(suffix=".rdb") as file:
             file.write(dump(string(b"k", b"v")))
             file.flush()
@@ -380,7 +380,7 @@ class Import(unittest.TestCase):
                 self.assertIsNone(process.poll())
                 process.terminate()
 
-    def test_a_follower_that_redirects_nobody_names_the_leader(self):
+    def test_the_leader_is_found_without_redirects(self):
         with Cluster(3, options=["--cluster-enabled", "no"]) as cluster:
             status, error = self.load(dump(string(b"k", b"v")), port=cluster.followers()[0].port)
             self.assertEqual(status, 0, error)

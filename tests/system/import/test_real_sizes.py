@@ -45,7 +45,7 @@ class RealSizes(unittest.TestCase):
             leader.ask("REPLICAOF", "127.0.0.1", self.source.port)
         wait_link(lambda: source_of(cluster))
 
-    def test_two_million_keys_come_in_and_go_out_under_load(self):
+    def test_two_million_keys_migrate_in_and_out_under_load(self):
         self.there.ask("FUNCTION", "LOAD", LIBRARY)
         for first in range(0, OF_EACH, 10000):
             self.there.ask("EVAL", EVERY_TYPE, 0, first)
@@ -80,7 +80,7 @@ class RealSizes(unittest.TestCase):
         self.assertEqual(behind.ask("DEBUG", "DIGEST"), self.there.ask("DEBUG", "DIGEST"))
         self.assertEqual(behind.ask("FCALL", "sold", 1, "new"), 1)
 
-    def test_a_value_of_a_gigabyte_costs_no_leadership(self):
+    def test_a_value_of_a_gigabyte_causes_no_election(self):
         for _ in range(1024):
             self.there.ask("RPUSH", "list", os.urandom(1 << 20))
         self.there.ask("SETRANGE", "zeros", 500_000_000, "x")

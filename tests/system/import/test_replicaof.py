@@ -157,16 +157,16 @@ class OneNode(unittest.TestCase):
     def follow(self, source=None):
         self.assertEqual(self.node.ask("REPLICAOF", "127.0.0.1", (source or self.source).port), b"OK")
 
-    def trouble(self):
+    def link_error(self):
         return source_of(self.cluster).get("master_link_trouble", "")
 
-    def test_nobodys_data_are_thrown_away(self):
+    def test_replicaof_is_refused_if_the_cluster_has_data(self):
         self.node.ask("SET", "mine", "1")
         reply = self.node.call("REPLICAOF", "127.0.0.1", self.source.port)
         self.assertIn(b"has data or functions of its own", reply.value)
         self.assertEqual(self.node.ask("GET", "mine"), b"1")
 
-    def test_clients_may_read_and_wait_and_not_write(self):
+    def test_clients_may_read_and_block_but_not_write(self):
         waiting = self.enterContext(self.cluster.connect())
         waiting.send("BLPOP", "queue", "0")
         wait_for(lambda: self.node.info("clients")["blocked_clients"] == "1", "waiter")
@@ -194,7 +194,7 @@ class OneNode(unittest.TestCase):
         self.assertIsNone(self.there.ask("GET", "short"))  # this access deletes the key
         wait_for(lambda: self.node.ask("DBSIZE") == 0, "deletion")
 
-    def test_a_source_that_begins_anew_and_one_that_takes_over(self):
+    def test_resync_after_a_restart_or_failover_of_the_source(self):
         self.there.ask("SET", "k", "1")
         self.follow()
         wait_up(self.cluster)
@@ -216,7 +216,7 @@ class OneNode(unittest.TestCase):
         self.follow()
         wait_for(lambda: self.node.ask("KEYS", "*") == [b"new"], "everything anew")
 
-    def test_readers_and_replicas_see_the_old_data_until_the_new_are_whole(self):
+    def test_readers_and_replicas_see_the_old_data_until_a_full_resync_ends(self):
         self.there.ask("SET", "old", "1")
         self.follow()
         wait_up(self.cluster)
@@ -232,7 +232,7 @@ class OneNode(unittest.TestCase):
             self.assertLessEqual(seen, {1, keys})
             wait_for(lambda: behind.ask("DBSIZE") == keys, "the new copy", 60)
 
-    def test_limits_for_clients_are_none_for_the_source(self):
+    def test_client_limits_do_not_apply_to_the_source(self):
         self.node.ask("CONFIG", "SET", "proto-max-bulk-len", "1mb")
         self.addCleanup(self.node.ask, "CONFIG", "SET", "proto-max-bulk-len", "512mb")
         self.there.ask("RPUSH", "large", *(random.Random(seed).randbytes(100000) for seed in range(30)))
@@ -245,7 +245,7 @@ class OneNode(unittest.TestCase):
         self.assertEqual(source_of(self.cluster)["master_left_out"], "0", self.cluster.log_tails())
         self.assertTrue(contents(self.node) == contents(self.there))  # a diff of megabytes would take minutes
 
-    def test_commands_of_the_source_are_not_judged_like_a_clients(self):
+    def test_commands_of_the_source_are_not_validated_like_a_clients(self):
         limits = {"proto-max-bulk-len": "1mb", "client-query-buffer-limit": "1mb", "maxmemory": "1mb",
                   "script-steps-max": "100000"}
         for name, limit in limits.items():
@@ -309,7 +309,7 @@ class OneNode(unittest.TestCase):
             self.node.ask("CLIENT", "UNPAUSE")
             wait_for(lambda: command("REPLCONF", "ACK", 5000) in link.recv(1000), "acknowledgement")
             self.assertEqual(self.node.ask("GET", "k"), b"v")
-        wait_for(self.trouble, "end of the link")
+        wait_for(self.link_error, "end of the link")
         self.assertEqual(source_of(self.cluster)["master_left_out"], "1")
         self.follow()
         wait_up(self.cluster)
@@ -338,17 +338,17 @@ class OneNode(unittest.TestCase):
             self.assertIn(b"NOGOODSLAVE", watching.call("SENTINEL", "FAILOVER", "shop").value)
             self.assertNotIn(b"name=sentinel", self.node.ask("CLIENT", "LIST"))
 
-    def test_the_cluster_does_not_follow_itself(self):
+    def test_the_cluster_does_not_replicate_from_itself(self):
         self.node.ask("ACL", "SETUSER", "copier", "on", ">secret", "+psync", "+replconf", "+ping")
         self.addCleanup(self.node.ask, "CONFIG", "SET", "masteruser", "")
         self.node.ask("CONFIG", "SET", "masteruser", "copier", "masterauth", "secret")
         self.follow(self.cluster.nodes[0])
-        wait_for(lambda: "a node of this cluster" in self.trouble(), "refusal")
+        wait_for(lambda: "a node of this cluster" in self.link_error(), "refusal")
         self.empty()
         self.there.ask("REPLICAOF", "127.0.0.1", self.node.port)
         wait_for(lambda: self.there.info("replication")["master_link_status"] == "up", "replica")
         self.follow()
-        wait_for(lambda: "a node of this cluster" in self.trouble(), "refusal")
+        wait_for(lambda: "a node of this cluster" in self.link_error(), "refusal")
 
     def test_a_source_that_is_a_replica_itself(self):
         with start_source("--replicaof", f"127.0.0.1 {self.source.port}") as middle, middle.connect() as between:
@@ -362,23 +362,23 @@ class OneNode(unittest.TestCase):
             wait_caught_up(self.cluster, self.source)
             self.assertEqual(contents(self.node), contents(self.there))
 
-    def test_a_valkey_is_told_which_dumps_are_read_here(self):
+    def test_the_supported_rdb_version_is_announced_to_valkey(self):
         with self.fake_source() as (_, said):
             self.assertIn(command("REPLCONF", "version", "9.0.0"), said)
 
-    def test_what_cannot_work_is_told(self):
+    def test_link_errors_appear_in_info(self):
         self.there.ask("CONFIG", "SET", "requirepass", "secret")
         self.there.ask("SELECT", "20")
         self.there.ask("SET", "k", "v")
         self.follow()
-        wait_for(lambda: "NOAUTH" in self.trouble(), "refusal")
+        wait_for(lambda: "NOAUTH" in self.link_error(), "refusal")
         self.node.ask("CONFIG", "SET", "masterauth", "secret")
-        wait_for(lambda: "21 databases, and this cluster has 16" in self.trouble(), "databases")
+        wait_for(lambda: "21 databases, and this cluster has 16" in self.link_error(), "databases")
         self.there.ask("FLUSHALL")
         wait_up(self.cluster)
         self.empty()
         self.follow(self.cluster.nodes[0])
-        wait_for(lambda: "a node of this cluster" in self.trouble(), "refusal")
+        wait_for(lambda: "a node of this cluster" in self.link_error(), "refusal")
 
     def test_every_loss_of_the_link_is_logged(self):
         def logged(text):
@@ -390,7 +390,7 @@ class OneNode(unittest.TestCase):
             self.there.ask("CLIENT", "KILL", "TYPE", "replica")
             wait_for(lambda: logged("the link to {} is down") >= count, f"warning number {count}")
 
-    def test_a_new_cluster_follows_by_its_configuration(self):
+    def test_a_new_cluster_obeys_the_replicaof_directive(self):
         self.there.ask("SET", "k", "v")
         with Cluster(1, options=["--replicaof", f"127.0.0.1 {self.source.port}"]) as cluster:
             wait_up(cluster)

@@ -19,7 +19,7 @@ def receive(client, size):
 
 
 class MassPublishing(unittest.TestCase):
-    def test_everybody_gets_all_in_order(self):
+    def test_every_subscriber_gets_all_messages_in_order(self):
         with Cluster(short_timeout=True) as cluster, ExitStack() as stack:
             before = cluster.term_and_leader()
             address = ("127.0.0.1", cluster.followers()[0].port)

@@ -28,7 +28,7 @@ def told(node):
 
 
 class Endpoints(unittest.TestCase):
-    def test_one_node_tells_what_redis_tells(self):
+    def test_a_single_node_reports_the_same_endpoints_as_redis(self):
         with Cluster(1, ["--cluster-enabled", "yes"]) as cluster, RedisServer("--cluster-enabled", "yes") as redis:
             nodes = [cluster.nodes[0], redis]
             with redis.connect() as connection:
@@ -54,7 +54,7 @@ class Endpoints(unittest.TestCase):
                     wait_for(lambda: connection.call("GET", "foo").value == moved, moved, 5)
 
     @unittest.skipUnless(permitted(), "needs root for a network of its own")
-    def test_nodes_that_speak_ipv6_only(self):
+    def test_nodes_with_only_ipv6(self):
         with contextlib.ExitStack() as stack:
             stack.enter_context(OwnNetwork())
             cluster = Cluster(3)

@@ -21,7 +21,7 @@ class Recipes(unittest.TestCase):
             self.assertEqual(len(cluster.listed()), 3)
             cluster.wait_equal()
 
-    def test_a_cluster_grows_again_from_what_was_left(self):
+    def test_a_cluster_grows_again_from_its_survivor(self):
         with Growing(3, short_timeout=True) as cluster:
             with cluster.connect() as connection:
                 connection.ask("SET", "k", "v")

@@ -56,7 +56,7 @@ class EntryPoint(SingleNode):
             self.assertEqual({path.stat().st_uid for path in self.data.iterdir()}, {USER})
         self.assertEqual({path.stat().st_mode & 0o077 for path in self.data.iterdir() if path.name != "older"}, {0})
 
-    def test_a_file(self):
+    def test_a_configuration_file(self):
         for line, mode in (("timeout 7", "no"), ("protected-mode yes", "yes")):
             with self.subTest(line):
                 path = self.write("own.conf", f"port {self.port}\nbind 127.0.0.1\n{line}\n")
@@ -66,7 +66,7 @@ class EntryPoint(SingleNode):
                     self.assertEqual(node.stop(), 0)
 
     @unittest.skipUnless(os.geteuid() == 0, "needs root")
-    def test_what_the_environment_prevents(self):
+    def test_environments_that_prevent_the_start(self):
         self.data.chmod(0o777)
         older = self.data / "older"
         older.touch()

@@ -73,7 +73,7 @@ class Image(BareDebian):
         text = (ROOT / "Containerfile").read_text().replace("\\\n", "")
         return re.findall(r"^([A-Z]+) (.*)$", text[text.rindex("\nFROM"):], re.MULTILINE)
 
-    def test_it_serves(self):
+    def test_the_image_serves_clients(self):
         said = {}
         for name, rest in self.stage():
             said[name] = rest
@@ -128,7 +128,7 @@ class Package(BareDebian):
                 pass
         return node
 
-    def test_it_is_installed_and_three_nodes_serve(self):
+    def test_the_package_installs_and_three_nodes_serve(self):
         owner = self.run_inside("stat", "-c", "%U:%G %a", "/etc/redraft/redraft.conf", "/var/lib/redraft")
         self.assertEqual(owner.split("\n")[:2], ["root:redraft 640", "redraft:redraft 750"])
         ports = free_ports(3)

@@ -44,7 +44,7 @@ class Examples(SingleNode):
 
 @unittest.skipUnless(os.environ.get("REDRAFT_LONG"), "only with --long")
 class Clone(SingleNode):
-    def test_one_by_a_local_url_builds(self):
+    def test_a_clone_from_a_local_url_builds(self):
         clone = self.directory / "clone"
         subprocess.run(["git", "clone", "--quiet", "--depth", "1", f"file://{ROOT}", clone], check=True)
         subprocess.run([clone / "cmake/build", "release", "redraft-server"], check=True, stdout=subprocess.DEVNULL)
@@ -54,7 +54,7 @@ class Clone(SingleNode):
 
 class Units(unittest.TestCase):
     @unittest.skipUnless(shutil.which("systemd-analyze"), "no systemd-analyze")
-    def test_systemd_understands_them(self):
+    def test_systemd_accepts_the_units(self):
         for unit in ("redraft-server.service", "redraft-server@.service"):
             text = (BUILD / "packaging" / unit).read_text()
             self.assertNotRegex(text, "@(instance|options|of_instance)@")

@@ -21,7 +21,7 @@ NUMBERS = range(CLUSTER["ordinals"]["start"], CLUSTER["ordinals"]["start"] + CLU
 
 
 class Parts(unittest.TestCase):
-    def test_they_fit_together(self):
+    def test_the_parts_of_the_manifest_are_consistent(self):
         labels = CLUSTER["template"]["metadata"]["labels"]
         for kind, name, selector in (("Service", "redraft", ("selector",)),
                                      ("Service", "redraft-ready", ("selector",)),

@@ -82,7 +82,7 @@ class Mixed(unittest.TestCase):
             with cluster.connect() as leader:
                 self.assertEqual(leader.ask("EXISTS", "n"), 0)
 
-    def test_a_log_that_uses_more_databases_than_its_cluster_began_with(self):
+    def test_a_log_that_uses_more_databases_than_at_bootstrap(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="mixed-")))
         with Cluster(1, server=unpack_server("76a1af7", directory)) as cluster:
             node, = cluster.nodes

@@ -73,7 +73,7 @@ class Released(unittest.TestCase):
             with cluster.connect(timeout=60) as leader:
                 return content(leader)
 
-    def test_what_it_stored_opens_whole(self):
+    def test_data_of_a_release_opens_completely(self):
         for release in RELEASES:
             with self.subTest(release):
                 before = self.stored_content(release, unpack_server(release, self.directory))
@@ -103,14 +103,14 @@ class Released(unittest.TestCase):
                 self.assertEqual(recording.check(), [])
                 cluster.wait_equal()
 
-    def test_replaced_with_the_leader_first(self):
+    def test_rolling_upgrade_with_the_leader_first(self):
         self.roll(lambda nodes: nodes)
 
-    def test_replaced_with_the_leader_last(self):
+    def test_rolling_upgrade_with_the_leader_last(self):
         self.roll(lambda nodes: nodes[::-1])
 
     @unittest.skipUnless(LONG, "with --long")
-    def test_replaced_with_the_leader_in_the_middle(self):
+    def test_rolling_upgrade_with_the_leader_in_the_middle(self):
         self.roll(lambda nodes: [nodes[1], nodes[0], nodes[2]])
 
     def join(self, members, joiner):

@@ -69,7 +69,7 @@ class Node(Process):
         with self.open(kind) as connection:
             return not connection.call(*(("AUTH", *login) if login else ("PING",))).is_error
 
-    def stranger_replies(self, kind):
+    def unauthenticated_replies(self, kind):
         """The replies to a write and a read without a login; none while nothing listens."""
         try:
             with self.open(kind) as connection:

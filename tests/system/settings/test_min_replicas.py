@@ -49,7 +49,7 @@ class MinReplicas(unittest.TestCase):
         with self.cluster.followers()[0].connect("proxy") as client:
             self.assertEqual(outcomes(client, self.leader), expected)
 
-    def test_a_follower_counts_while_it_is_heard(self):
+    def test_a_follower_counts_while_it_is_reachable(self):
         self.leader.ask("CONFIG", "SET", "min-replicas-to-write", 2, "min-replicas-max-lag", 1)
         wait_for(self.writes, "a write with two followers")
         follower = self.cluster.followers()[0]

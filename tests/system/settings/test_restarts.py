@@ -30,7 +30,7 @@ class Case(unittest.TestCase):
         node.start()
 
         def locked():
-            replies = [node.stranger_replies(kind) for kind in PORTS]
+            replies = [node.unauthenticated_replies(kind) for kind in PORTS]
             self.assertEqual([reply for pair in replies for reply in pair if not reply.is_error], [])
             return all(pair and pair[0].value.startswith(b"NOAUTH") for pair in replies)
         wait_for(locked, "NOAUTH at every port", 60, step=0)
@@ -63,7 +63,7 @@ class OneNode(Case):
             self.assertEqual(node.value("maxmemory-policy"), "allkeys-lru")
             node.ask("SAVE")
 
-    def test_a_password_that_was_lifted_returns_unless_the_file_was_rewritten(self):
+    def test_a_cleared_password_returns_unless_the_file_was_rewritten(self):
         cluster = self.cluster(lines=["requirepass one"])
         node, = cluster.nodes
         node.ask("CONFIG", "SET", "requirepass", "")
@@ -249,7 +249,7 @@ class Upgrade(Case):
             wait_for(lambda: all(one.admits("two") and one.admits("app", "a") for one in cluster.nodes), "both logins")
             cluster.wait_equal()
 
-    def test_feature_level_max_keeps_the_way_back(self):
+    def test_feature_level_max_allows_a_downgrade(self):
         manual = (Path(__file__).parents[3] / "docs/operate/upgrade.md").read_text()
         line, = (line.strip() for line in manual.splitlines() if line.startswith("    ") and "feature-level" in line)
         for old in self.servers:

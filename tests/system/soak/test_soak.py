@@ -49,7 +49,7 @@ class Client(threading.Thread):
             batch = self.work.batch()
             connection.send_raw(b"".join(command(*words) for words in batch))
             for words in batch:
-                if not self.judge(words, self.read(connection)):
+                if not self.should_stay(words, self.read(connection)):
                     return
             self.done += len(batch)
             if self.over.wait(PAUSE):
@@ -63,7 +63,7 @@ class Client(threading.Thread):
             reply = connection.read()
         return reply
 
-    def judge(self, words, reply):
+    def should_stay(self, words, reply):
         """Returns whether the client should stay with this node."""
         if not reply.is_error:
             return True
@@ -74,7 +74,7 @@ class Client(threading.Thread):
         return True
 
 
-def held_by(node):
+def resource_usage(node):
     """Returns one node's usage of memory, file descriptors and disk."""
     disk = wait_for(lambda: sum(path.stat().st_size for path in Path(node.directory).rglob("*")), "size")
     return {"memory": node.rss(), "descriptors": len(os.listdir(f"/proc/{node.pid}/fd")), "disk": disk}
@@ -82,7 +82,7 @@ def held_by(node):
 
 class Soak(unittest.TestCase):
     @unittest.skipUnless(os.environ.get("REDRAFT_LONG"), "takes an hour")
-    def test_what_a_node_holds_levels_off(self):
+    def test_resource_usage_levels_off(self):
         options = ["--snapshot-log-bytes", "32mb", "--log-segment-size", "8mb", "--audit-interval", "60"]
         with Cluster(options=options, short_timeout=True) as cluster:
             clients = [Client(cluster, seed) for seed in range(CLIENTS)]
@@ -115,7 +115,7 @@ class Soak(unittest.TestCase):
         end = time.monotonic() + 60
         seen = []
         while time.monotonic() < end:
-            seen.append([held_by(node) for node in cluster.nodes])
+            seen.append([resource_usage(node) for node in cluster.nodes])
             time.sleep(5)
         highest = [{what: max(sample[i][what] for sample in seen) for what in seen[0][i]}
                    for i in range(len(cluster.nodes))]
