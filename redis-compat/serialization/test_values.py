@@ -112,7 +112,7 @@ class Values(BesideRedis):
         keys = oracle.ask("KEYS", "*")
         done = self.import_file(oracle)
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertIn(f"100%: {len(keys) + 1} keys", done.stdout)
+        self.assertIn(f"100%: imported {len(keys) + 1} keys", done.stdout)
         for key in keys:
             self.assertEqual(described(redraft, key), described(oracle, key), key)
         self.assertEqual(redraft.ask("PEXPIRETIME", "string:1"), 4102444800123)

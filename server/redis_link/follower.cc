@@ -95,9 +95,9 @@ void Follower::replicate(const Replication::Options& options) {
   if (interrupted(0)) return;
   replica::local::SourceView down = view();
   if (down.up) last_error_.clear();
-  const std::string error = fmt::format("the link to {}:{} is down, reconnecting: {}", options.source.address.host,
-                                        options.source.address.port, reason);
-  if (std::exchange(last_error_, error) != error) say::warning("REPLICAOF: {}", error);
+  const std::string error = fmt::format("REPLICAOF: the link to {}:{} is down, reconnecting: {}",
+                                        options.source.address.host, options.source.address.port, reason);
+  if (std::exchange(last_error_, error) != error) say::warning("{}", error);
   down.up = down.syncing = false;
   down.trouble = reason;
   report(options, down);

@@ -63,9 +63,8 @@ std::string describe_search_indexes(rdb::Reader module_data) {
   // RediSearch saves when it was called, then the number of indexes. Each of the two is preceded by its type.
   for (int skipped = 0; skipped < 3; ++skipped) std::ignore = module_data.length();
   const std::uint64_t count = module_data.length();
-  return module_data.ok() && count != 0
-             ? fmt::format("RediSearch indexes are not supported (the file defines {})", count)
-             : std::string();
+  if (!module_data.ok() || count == 0) return {};
+  return fmt::format("RediSearch indexes are not supported (the file defines {})", count);
 }
 
 // An item's 0 means no expiry. In a file it is a time in the past, like a negative one.
@@ -148,8 +147,9 @@ Status RdbFile::check_end(std::int64_t version) {
   if (behind_.size() < kChecksumSize) return invalid("the RDB file is truncated: its checksum is missing");
   const auto expected = load_little<std::uint64_t>(behind_.data());
   const std::string_view body = bytes_.substr(0, bytes_.size() - behind_.size());
-  if (expected != 0 && expected != rdb::crc64(0, body))
+  if (expected != 0 && expected != rdb::crc64(0, body)) {
     return invalid("the RDB file is corrupt: its checksum is wrong");
+  }
   behind_.remove_prefix(kChecksumSize);
   return Done{};
 }
