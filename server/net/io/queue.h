@@ -137,7 +137,7 @@ class Channel {
 
   // ---- Called on the sending thread
 
-  // Posts `mail` and leaves it empty, with memory for the next iteration. Returns the number of bytes now waiting.
+  // Posts `messages` and leaves it empty, with memory for the next iteration. Returns the number of bytes now waiting.
   std::size_t post(Queue<Record>& messages) {
     bool wake = false;
     std::size_t size = 0;

@@ -108,7 +108,8 @@ class HttpPort(unittest.TestCase):
         with left.connect() as connection:
             self.assertEqual(connection.ask("PING"), b"PONG")
         problems = self.wait_status(left, lambda status: status["leader"] == "", "lost majority")["problems"]
-        self.assertEqual(problems[0]["what"], "quorum is lost. 1 of 3 voters are reachable, and 2 are needed.")
+        self.assertEqual(problems[0]["what"],
+                         "There is no leader: quorum is lost. 1 of 3 voters are reachable, and 2 are needed.")
 
     def test_text_from_clients_is_escaped(self):
         name = b'<script>alert("1")</script>\\\n\xff\xc3\xa9'
