@@ -4,14 +4,17 @@ namespace redraft::net {
 
 // Why the process ended, one status for each reason, so that whoever restarts it can tell a mistake in the
 // configuration from a failing disk. Statuses are never reused; docs and service files may name them.
+// The comments below are copied into docs/reference/errors.md.
 enum class ExitStatus : int {
-  kClean = 0,
-  kConfiguration = 1,         // command line, file, addresses or ports that cannot be used
-  kDirectoryRefused = 2,      // the data directory is in use, of another node or cluster, or of a newer version
-  kDiskFailed = 3,            // a write or sync of log or metadata failed (storage-faults rows 5, 6, 19)
-  kDirectoryCorrupt = 4,      // durable bytes are damaged and could not be repaired (rows 2, 8, 9, 15)
-  kDirectoryUnavailable = 5,  // the data directory cannot be read or has no room for the log at start
-  kRebuild = 6,               // an audit found this node's state unlike the majority's: the next start fetches it anew
+  kClean = 0,                 // The node was shut down on request.
+  kConfiguration = 1,         // The command line, the configuration, an address or a port cannot be used.
+  kDirectoryRefused = 2,      // The data directory is in use, is of another node or cluster, or has a newer format.
+  kDiskFailed = 3,            // A write or sync of the Raft log or its metadata failed.
+  kDirectoryCorrupt = 4,      // The data directory is corrupt, and no peer can repair it.
+  kDirectoryUnavailable = 5,  // The data directory cannot be read, or has no space for the log at startup.
+  // An audit found that the node's data has diverged, and the node cannot restart itself because it read its
+  // configuration from standard input.
+  kRebuild = 6,
   // 134 (SIGABRT): an invariant is broken, see base/check.h.
 };
 
