@@ -7,7 +7,7 @@ configure_file(page.cc.in page.cc @ONLY)
 add_library(http_answers
   diagnosis.cc exposition.cc field_metrics.cc health.cc health_metrics.cc history.cc info.cc members.cc metrics.cc
   raft_metrics.cc redis_metrics.cc slow_command.cc status.cc)
-target_link_libraries(http_answers PUBLIC warnings basics PkgConfig::hiredis PRIVATE fmt::fmt)
+target_link_libraries(http_answers PUBLIC node_link PRIVATE fmt::fmt)
 
-add_library(http http_port.cc http_server.cc node_link.cc ${CMAKE_CURRENT_BINARY_DIR}/page.cc)
+add_library(http http_port.cc http_server.cc ${CMAKE_CURRENT_BINARY_DIR}/page.cc)
 target_link_libraries(http PUBLIC http_answers PRIVATE PkgConfig::libmicrohttpd Threads::Threads fmt::fmt)

@@ -18,12 +18,15 @@
 #include "server/http/history.h"
 #include "server/http/http_server.h"
 #include "server/http/metrics.h"
-#include "server/http/node_link.h"
 #include "server/http/page.h"
 #include "server/http/status.h"
+#include "server/node_link/node_link.h"
 
 namespace redraft::http {
 namespace {
+
+using node_link::Clock;
+using node_link::NodeLink;
 
 using std::chrono::milliseconds;
 using std::chrono::seconds;

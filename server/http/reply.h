@@ -2,18 +2,14 @@
 
 #include <hiredis/hiredis.h>
 
-#include <memory>
-#include <string>
 #include <string_view>
-#include <vector>
+
+#include "server/node_link/node_link.h"
 
 namespace redraft::http {
 
-struct FreeReply {
-  void operator()(redisReply* reply) const noexcept { freeReplyObject(reply); }
-};
-using Reply = std::unique_ptr<redisReply, FreeReply>;
-using Words = std::vector<std::string>;
+using node_link::Reply;
+using node_link::Words;
 
 // The text of a string, status or error; empty for any other reply.
 [[nodiscard]] inline std::string_view text_of(const redisReply* reply) {

@@ -4,5 +4,5 @@ add_library(conversation
 target_link_libraries(conversation PUBLIC warnings basics commands resp)
 
 # The proxy port: its thread, its listeners, and its connections to the nodes.
-add_library(proxy leader_probe.cc own_node.cc proxy_client.cc proxy_port.cc read_pool.cc stream.cc upstream.cc)
-target_link_libraries(proxy PUBLIC conversation net_transport)
+add_library(proxy leader_probe.cc leader_watch.cc proxy_client.cc proxy_port.cc read_pool.cc stream.cc upstream.cc)
+target_link_libraries(proxy PUBLIC conversation net_transport node_link)

@@ -15,7 +15,7 @@
 #include "server/net/listener.h"
 #include "server/net/process.h"
 #include "server/proxy/leader_probe.h"
-#include "server/proxy/own_node.h"
+#include "server/proxy/leader_watch.h"
 #include "server/proxy/proxy_client.h"
 
 namespace redraft::proxy {
@@ -55,11 +55,10 @@ class ProxyPort::Thread {
   net::Loop loop_;
   Upstream upstream_;
   ReadPool pool_{upstream_};
-  OwnNode node_;
+  LeaderWatch leader_watch_{upstream_};
   LeaderProbe probe_{upstream_};
   bool probes_leader_;
-  bool leaders_by_tls_ = false;  // as of the last tick
-  std::size_t clients_max_;      // by the limit on file descriptors
+  std::size_t clients_max_;  // by the limit on file descriptors
   std::atomic<bool> is_full_ = false;
   std::mutex passed_mutex_;
   std::vector<std::unique_ptr<net::PassedClient>> passed_;
@@ -76,8 +75,6 @@ ProxyPort::Thread::Thread(const Options& options, const net::SharedSettings& set
     : scratch_bytes_(kScratchBytes),
       upstream_{
           .loop = loop_.get(), .scratch = scratch_bytes_, .node = options.node, .leader = {}, .settings = settings},
-      node_(loop_.get(), options.node, scratch_bytes_,
-            [this](std::optional<KnownLeader> leader) { upstream_.leader = std::move(leader); }),
       probes_leader_(options.probes_leader),
       clients_max_(net::take_all_descriptors() / kDescriptorsPerClient) {
   ticks_ =
@@ -178,8 +175,8 @@ void ProxyPort::Thread::accept_passed() {
   lock.unlock();
   for (const auto& client : passed) {
     net::UniqueStream socket = net::make_stream(loop_.get(), false);
-    if (client->fd < 0 || uv_tcp_open(&socket->tcp, client->fd) != 0) continue;
-    client->fd = -1;
+    if (!client->fd.valid() || uv_tcp_open(&socket->tcp, client->fd.get()) != 0) continue;
+    client->fd.release();  // libuv owns it now
     if (full(socket, client->tls != nullptr)) continue;
     add(std::move(socket), client->local, std::move(client->tls)).begin_with(client->input, client->hung_up);
   }
@@ -210,10 +207,7 @@ void ProxyPort::Thread::process_clients() {
 }
 
 void ProxyPort::Thread::tick() {
-  // The node decides at accept whether it tells a connection the leader's plain port or its TLS port.
-  const bool by_tls = upstream_.settings.get().leaders_by_tls;
-  if (std::exchange(leaders_by_tls_, by_tls) != by_tls) node_.reconnect();
-  node_.ask();
+  leader_watch_.ask();
   pool_.advance();
   if (probes_leader_) probe_.advance(uv_now(loop_.get()));
   is_full_ = at_limit();

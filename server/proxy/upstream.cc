@@ -5,7 +5,7 @@
 
 #include "resp/number.h"
 #include "server/net/listener.h"
-#include "server/proxy/own_node.h"
+#include "server/node_link/node_link.h"
 
 namespace redraft::proxy {
 namespace {
@@ -19,9 +19,11 @@ void Dial::start(const std::string& leader) {
   leader_ = is_own_node ? std::string() : leader;
   attempt_.reset();
   if (leader_.empty()) {
-    net::UniqueStream socket = connect_to_node(upstream_.loop, upstream_.node);
-    if (socket != nullptr) finish(0, std::move(socket));
-    return;
+    UniqueFd fd = node_link::connect_to_node(upstream_.node);
+    net::UniqueStream socket = net::make_stream(upstream_.loop, true);
+    if (!fd.valid() || uv_pipe_open(&socket->pipe, fd.get()) != 0) return;
+    fd.release();  // libuv owns it now
+    return finish(0, std::move(socket));
   }
   const std::size_t colon = leader.rfind(':');
   const auto port = static_cast<std::uint16_t>(resp::parse_int64(leader.substr(colon + 1)).value_or(0));

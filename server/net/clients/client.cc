@@ -216,7 +216,7 @@ void Client::close() {
 
 std::unique_ptr<PassedClient> Client::pass() {
   auto passed = std::make_unique<PassedClient>();
-  passed->fd = fcntl(descriptor(), F_DUPFD_CLOEXEC, 0);
+  passed->fd.reset(fcntl(descriptor(), F_DUPFD_CLOEXEC, 0));
   passed->tls = std::move(tls_);
   passed->input = session_.input.unparsed();
   passed->local = session_.address().loopback;

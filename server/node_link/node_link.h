@@ -9,11 +9,20 @@
 #include <string>
 #include <vector>
 
-#include "server/http/reply.h"
+#include "base/unique_fd.h"
 
-namespace redraft::http {
+namespace redraft::node_link {
 
 using Clock = std::chrono::steady_clock;
+
+struct FreeReply {
+  void operator()(redisReply* reply) const noexcept { freeReplyObject(reply); }
+};
+using Reply = std::unique_ptr<redisReply, FreeReply>;
+using Words = std::vector<std::string>;
+
+// Opens a non-blocking connection to the node's abstract unix socket of that name. The result is invalid on failure.
+[[nodiscard]] UniqueFd connect_to_node(const std::string& name);
 
 // A non-blocking connection from this thread to the node's internal socket. It connects on the first request, and again
 // after the connection was closed.
@@ -32,6 +41,9 @@ class NodeLink {
   void ask(const std::vector<Words>& commands, Clock::time_point until, Answered answered);
   // Does all pending reads and writes, and handles timeouts.
   void serve(Clock::time_point now);
+
+  // Closes the connection. Requests in flight get no replies.
+  void drop();
 
   // Returns the file descriptor for poll(2), or -1 if there is no connection.
   [[nodiscard]] int fd() const { return context_ == nullptr ? -1 : context_->fd; }
@@ -53,7 +65,6 @@ class NodeLink {
   void append(const Words& words);
   [[nodiscard]] bool exchange();
   void take(Reply reply);
-  void drop();
 
   std::string name_;
   std::unique_ptr<redisContext, FreeContext> context_;
@@ -61,4 +72,4 @@ class NodeLink {
   std::deque<Question> questions_;
 };
 
-}  // namespace redraft::http
+}  // namespace redraft::node_link

@@ -1,4 +1,4 @@
-#include "server/http/node_link.h"
+#include "server/node_link/node_link.h"
 
 #include <poll.h>
 #include <sys/socket.h>
@@ -11,19 +11,24 @@
 #include "base/check.h"
 #include "base/unique_fd.h"
 
-namespace redraft::http {
+namespace redraft::node_link {
+
+UniqueFd connect_to_node(const std::string& name) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  if (name.empty() || name.size() > sizeof(address.sun_path)) return {};
+  name.copy(address.sun_path, name.size());
+  UniqueFd fd(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size());
+  if (fd.valid() && connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), size) != 0) fd.reset();
+  return fd;
+}
 
 NodeLink::~NodeLink() = default;
 
 bool NodeLink::connect() {
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  if (name_.empty() || name_.size() > sizeof(address.sun_path)) return false;
-  name_.copy(address.sun_path, name_.size());
-  UniqueFd fd(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  UniqueFd fd = connect_to_node(name_);
   if (!fd.valid()) return false;
-  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name_.size());
-  if (::connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), size) != 0) return false;
   context_.reset(redisConnectFd(fd.get()));
   if (context_ == nullptr) return false;
   fd.release();  // hiredis owns it now
@@ -94,4 +99,4 @@ void NodeLink::drop() {
   for (Question& question : std::exchange(questions_, {})) question.answered({});
 }
 
-}  // namespace redraft::http
+}  // namespace redraft::node_link

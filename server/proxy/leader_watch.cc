@@ -1,0 +1,56 @@
+#include "server/proxy/leader_watch.h"
+
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "resp/number.h"
+
+namespace redraft::proxy {
+namespace {
+
+constexpr std::uint64_t kReplyPoll_ms = 5;
+
+// The reply is "+term own address", where `own` is 1 or 0. Anything else means that no leader is known.
+std::optional<KnownLeader> leader_in(const redisReply& reply) {
+  if (reply.type != REDIS_REPLY_STATUS) return std::nullopt;
+  const std::string_view text(reply.str, static_cast<std::size_t>(reply.len));
+  const std::size_t blank = text.find(' ');
+  if (blank == std::string_view::npos) return std::nullopt;
+  const std::optional<std::uint64_t> term = resp::parse_uint64(text.substr(0, blank));
+  ensure(term && text.size() >= blank + 3, "this process's node names a leader by term and address");
+  return KnownLeader{*term, text[blank + 1] == '1', std::string(text.substr(blank + 3))};
+}
+
+}  // namespace
+
+LeaderWatch::LeaderWatch(Upstream& upstream) : upstream_(upstream), link_(upstream.node) {
+  timer_ = net::make_handle<uv_timer_t>(this, [&](uv_timer_t* timer) { return uv_timer_init(upstream.loop, timer); });
+}
+
+void LeaderWatch::ask() {
+  // The node decides at accept whether it tells a connection the leader's plain port or its TLS port.
+  const bool by_tls = upstream_.settings.get().leaders_by_tls;
+  if (std::exchange(leaders_by_tls_, by_tls) != by_tls) link_.drop();
+  if (link_.waits()) return;
+  link_.ask({{"CLIENT", "PROXIED", "LEADER"}}, node_link::Clock::time_point::max(),
+            [this](std::vector<node_link::Reply> replies) {
+              if (!replies.empty()) upstream_.leader = leader_in(*replies.front());
+            });
+  read_reply_soon();
+}
+
+// The link may close its descriptor at any time, so libuv cannot poll it.
+void LeaderWatch::read_reply_soon() {
+  if (!link_.waits()) return;
+  const auto read = [](uv_timer_t* timer) {
+    auto& self = *static_cast<LeaderWatch*>(timer->data);
+    self.link_.serve(node_link::Clock::now());
+    self.read_reply_soon();
+  };
+  uv_timer_start(timer_.get(), read, kReplyPoll_ms, 0);
+}
+
+}  // namespace redraft::proxy

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <uv.h>
+
+#include <string>
+
+#include "server/net/handle.h"
+#include "server/node_link/node_link.h"
+#include "server/proxy/upstream.h"
+
+namespace redraft::proxy {
+
+// Keeps `Upstream::leader` up to date by asking this process's node. Lives on the proxy's thread.
+class LeaderWatch {
+ public:
+  // `upstream` outlives this object.
+  explicit LeaderWatch(Upstream& upstream);
+
+  // Sends the query, unless the previous one is still unanswered. Call it several times a second.
+  void ask();
+
+ private:
+  void read_reply_soon();
+
+  Upstream& upstream_;
+  node_link::NodeLink link_;
+  bool leaders_by_tls_ = false;  // when the link was connected
+  net::UniqueHandle<uv_timer_t> timer_;
+};
+
+}  // namespace redraft::proxy
