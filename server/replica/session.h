@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/ring.h"
@@ -17,6 +18,7 @@
 #include "server/commands/watch.h"
 #include "server/replica/arrival_times.h"
 #include "server/replica/host.h"
+#include "server/replica/idempotency_key.h"
 #include "server/replica/input.h"
 #include "server/replica/proxy_link.h"
 #include "server/replica/session_id.h"
@@ -94,6 +96,13 @@ struct Transaction {
   std::string commands;
   redraft::commands::MemoryDemand demand;  // of all queued commands
 };
+
+// Returns true for the commands that begin, end or guard a transaction.
+[[nodiscard]] constexpr bool controls_transaction(commands::CommandId id) {
+  using commands::CommandId;
+  return id == CommandId::kMulti || id == CommandId::kExec || id == CommandId::kDiscard || id == CommandId::kWatch ||
+         id == CommandId::kUnwatch;
+}
 
 // A key under WATCH and what was seen of it after the read barrier.
 struct Watched {
@@ -231,10 +240,7 @@ class Session {
   std::uint64_t commands_processed = 0;
   std::size_t newest_replies = 0;  // bytes: the largest of late
 
-  // CLIENT ONCE: the id of the next command or transaction, and the number of the request that brought it.
-  std::string once;
-  std::uint64_t once_number = 0;
-  bool once_redirected = false;  // CLIENT ONCE was answered with a redirect
+  IdempotencyKey once;
 
   Transaction transaction;
   std::vector<Watched> watched;
@@ -242,6 +248,8 @@ class Session {
   std::unique_ptr<Subscriptions> subscriptions;  // only while it listens to something
   std::unique_ptr<TrackingState> tracking;       // only while tracking is on
   [[nodiscard]] bool subscribed() const { return subscriptions != nullptr; }
+  // Returns whether CLIENT CACHING was called, and resets that: it applies only to the next command or transaction.
+  bool consume_caching() { return tracking != nullptr && std::exchange(tracking->caching, false); }
 
   // What the connection holds: the figure of maxmemory-clients and of CLIENT LIST's tot-mem. Names of channels and keys
   // are counted by their number, so that this costs nothing.
@@ -267,6 +275,17 @@ class Session {
   [[nodiscard]] std::uint64_t wait_began_us(std::uint64_t now_us) const {
     const bool continues = link != nullptr && link->wait_began_us != 0 && link->wait_request == command_number;
     return continues ? link->wait_began_us : now_us;
+  }
+  // Returns true if the newest pending request is a logged command that blocks or may do so.
+  [[nodiscard]] bool newest_request_may_block() const {
+    return !pending.empty() && pending.back().kind == Pending::Kind::kWrite && pending.back().may_wait;
+  }
+  // Called when a read is answered. Does nothing unless that read had blocked.
+  void end_blocked_read() {
+    if (blocked_command == nullptr) return;
+    blocked_command = nullptr;
+    blocked_until_us = 0;
+    release(Hold::kBlocked);
   }
 
  private:

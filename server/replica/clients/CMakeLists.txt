@@ -1,9 +1,9 @@
 # From a client's bytes to the group or to the node's own commands, and back.
 add_library(clients
-  administration.cc blocked_clients.cc client_output.cc clients.cc command_names.cc dump_file.cc
-  config_sync.cc early_clients.cc events.cc memory_admission.cc min_replicas.cc
-  inner_runs.cc migrations.cc once.cc outcomes.cc prefetching.cc read_waits.cc reading.cc
-  proxied_clients.cc redis_replicas.cc
-  relay.cc replying.cc requests.cc resuming.cc scripting.cc
-  transactions.cc users.cc waiting_reads.cc watches.cc writing.cc)
+  administration.cc applied_replies.cc backpressure.cc blocked_clients.cc blocked_reads.cc client_input.cc
+  client_output.cc client_pause.cc clients.cc closer.cc command_names.cc config_sync.cc dispatcher.cc dump_file.cc
+  events.cc forwarded_changes.cc idempotency.cc inner_runs.cc leader_wait.cc local_commands.cc lost_writes.cc
+  memory_admission.cc migrations.cc min_replicas.cc prefetching.cc proposer.cc proxied_clients.cc read_runner.cc
+  read_waits.cc reads.cc redirects.cc redis_replicas.cc refusals.cc relay.cc reply_order.cc request_encoding.cc
+  scripts.cc startup_wait.cc transactions.cc unblocking.cc users.cc watched_keys.cc watches.cc writes.cc)
 target_link_libraries(clients PUBLIC group subscribers local)

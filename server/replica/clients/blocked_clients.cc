@@ -1,20 +1,26 @@
 #include "server/replica/clients/blocked_clients.h"
 
-#include <array>
-#include <string>
+#include <string_view>
 #include <utility>
 
-#include "server/replica/clients/clients.h"
+#include "server/replica/clients/request_encoding.h"
+#include "server/replica/clients/unblocking.h"
 #include "server/replica/slice.h"
 
 namespace redraft::replica {
-namespace {
 
-bool may_wait(const Pending& pending) {
-  return pending.kind == Pending::Kind::kWrite && pending.may_wait;
-}
-
-}  // namespace
+BlockedClients::BlockedClients(const ClientServices& services, ProxiedClients& proxied, Redirects& redirects,
+                               Proposer& proposer, ReplyOrder& reply_order)
+    : group_(services.group),
+      host_(services.host),
+      self_(services.self),
+      now_(services.now),
+      sessions_(services.sessions),
+      output_(services.output),
+      proxied_(proxied),
+      redirects_(redirects),
+      proposer_(proposer),
+      reply_order_(reply_order) {}
 
 void BlockedClients::begin(Session& session, std::uint64_t timeout_ms) {
   Pending& head = session.pending.front();
@@ -24,14 +30,14 @@ void BlockedClients::begin(Session& session, std::uint64_t timeout_ms) {
   if (session.blocked_until_us == 0 && timeout_ms != 0) {
     session.blocked_until_us = session.wait_began_us(now_.monotonic_us) + timeout_ms * 1000;
   }
-  clients_.proxied().pop_blocked(session);
+  proxied_.pop_blocked(session);
   waiting_.insert(session.id());
   if (session.blocked_until_us != 0) by_end_.emplace(session.blocked_until_us, session.id());
   if (session.hung_up) host_.close_client(session);
 }
 
 resp::Writer* BlockedClients::serve(const commands::Origin& origin) {
-  Session* session = clients_.find(origin);
+  Session* session = find_caller(self_, sessions_, origin);
   if (session == nullptr || session->pending.empty()) return nullptr;
   const Pending& head = session->pending.front();
   if (!head.blocked || head.number != origin.number) return nullptr;
@@ -53,9 +59,9 @@ void BlockedClients::end(const Served& served) {
   std::vector<std::string_view> arguments;
   const bool whole = reader.next(header, arguments);
   ensure(whole, "a waiting request is kept whole");
-  clients_.output().executed_later(session, *head.command, arguments, reply);
-  clients_.output().count_errors(session, served.begin);
-  clients_.output().report(session);
+  output_.executed_later(session, *head.command, arguments, reply);
+  output_.count_errors(session, served.begin);
+  output_.report(session);
   waiting_.erase(session.id());
   answered(session, group_.state().applied().value);
 }
@@ -64,39 +70,22 @@ void BlockedClients::answered(Session& session, std::uint64_t index) {
   by_end_.erase({session.blocked_until_us, session.id()});
   session.blocked_until_us = 0;
   session.blocked_command = nullptr;
-  clients_.answered_write(session, index);
+  reply_order_.answered_write(session, index);
 }
 
 // ---- Unblocking through the log
 
-void BlockedClients::unblock(Session& session, commands::UnblockReason reason) {
-  propose({self_.node, clients_.connection_of(session), session.pending.back().number}, reason);
-}
-
-// Unblocks a client that has disconnected. The unblock command is logged after the client's blocking command, which may
-// not be applied yet, and before any later push.
-void BlockedClients::withdraw(Session& session) {
-  if (session.pending.empty() || !group_.leading()) return;
-  if (may_wait(session.pending.back())) unblock(session, commands::UnblockReason::kClosed);
-}
-
-void BlockedClients::withdraw(const commands::Origin& origin) {
-  if (group_.leading()) propose(origin, commands::UnblockReason::kClosed);
+bool BlockedClients::unblock(const Session& session, bool with_error) {
+  if (!group_.leading() || !session.newest_request_may_block()) return false;
+  log_unblock(group_, self_, session,
+              with_error ? commands::UnblockReason::kError : commands::UnblockReason::kUnblocked);
+  return true;
 }
 
 void BlockedClients::remove(Session& session) {
-  withdraw(session);
+  withdraw_blocked(group_, self_, session);
   waiting_.erase(session.id());
   by_end_.erase({session.blocked_until_us, session.id()});
-}
-
-void BlockedClients::propose(const commands::Origin& origin, commands::UnblockReason reason) {
-  const std::string node = std::to_string(origin.node);
-  const std::string connection = std::to_string(origin.connection);
-  const std::string number = std::to_string(origin.number);
-  const std::string why = std::to_string(static_cast<int>(reason));
-  const std::array<std::string_view, 5> arguments{"unblock", node, connection, number, why};
-  group_.log({.id = commands::CommandId::kUnblockWaiter}, arguments);
 }
 
 // ---- Timeouts
@@ -105,30 +94,29 @@ void BlockedClients::time_out() {
   if (!group_.leading()) return;
   const Slice slice(host_);
   while (!by_end_.empty() && by_end_.begin()->first <= now_.monotonic_us && !slice.over()) {
-    Session* session = clients_.sessions().find(by_end_.begin()->second);
+    Session* session = sessions_.find(by_end_.begin()->second);
     by_end_.erase(by_end_.begin());
-    if (session != nullptr) unblock(*session, commands::UnblockReason::kTimeout);
+    if (session != nullptr) log_unblock(group_, self_, *session, commands::UnblockReason::kTimeout);
   }
 }
 
 // ---- The end of a term
 
-void BlockedClients::doubt() {
-  if (group_.leading() || doubted_us_ == group_.stepped_down_us()) return;
-  if (now_.monotonic_us < group_.stepped_down_us() + Group::kDoubtAfter_us) return;
+bool BlockedClients::doubt_is_due() {
+  if (group_.leading() || doubted_us_ == group_.stepped_down_us()) return false;
+  if (now_.monotonic_us < group_.stepped_down_us() + Group::kDoubtAfter_us) return false;
   doubted_us_ = group_.stepped_down_us();
-  end_in_doubt();
+  return true;
 }
 
 void BlockedClients::end_in_doubt() {
-  clients_.restart_read_waits();
   by_end_.clear();
   for (const std::uint64_t id : std::exchange(waiting_, {})) {
     host_.pump();
-    Session* session = clients_.sessions().find(id);
+    Session* session = sessions_.find(id);
     if (session == nullptr || session->pending.empty() || !session->pending.front().blocked) continue;
     {
-      const ClientOutput::Reply written(clients_.output(), *session, session->pending.front().silent);
+      const ClientOutput::Reply written(output_, *session, session->pending.front().silent);
       session->writer().error("INDOUBT outcome unknown: the wait may or may not have been served");
     }
     answered(*session, session->last_write_index);
@@ -136,11 +124,10 @@ void BlockedClients::end_in_doubt() {
 }
 
 void BlockedClients::restart() {
-  clients_.restart_read_waits();
   by_end_.clear();
   for (const std::uint64_t id : std::exchange(waiting_, {})) {
     host_.pump();
-    Session* session = clients_.sessions().find(id);
+    Session* session = sessions_.find(id);
     if (session == nullptr || session->pending.empty() || !session->pending.front().blocked) continue;
     Pending& head = session->pending.front();
     CommandReader reader(std::string_view(session->arena).substr(head.offset, head.size));
@@ -150,13 +137,13 @@ void BlockedClients::restart() {
     ensure(whole, "a waiting request is kept whole");
     if (group_.leading()) {
       head.blocked = false;
-      clients_.log_again(*session, header, arguments);
+      proposer_.log_again(*session, header, arguments);
       continue;
     }
-    clients_.proxied().pop_interrupted(*session);
+    proxied_.pop_interrupted(*session);
     {
-      const ClientOutput::Reply written(clients_.output(), *session, head.silent);
-      clients_.redirect(*session, head, arguments, session->writer());
+      const ClientOutput::Reply written(output_, *session, head.silent);
+      redirects_.redirect(*session, head, arguments, session->writer());
     }
     answered(*session, session->last_write_index);
   }

@@ -28,6 +28,20 @@ void ClientOutput::end_reply(Session& session, bool silent, std::size_t begin) {
   report(session);
 }
 
+void ClientOutput::answer(Session& session, const std::function<void(resp::Writer&)>& write) {
+  if (session.pending.empty()) {
+    const Reply written(*this, session, session.silent);
+    write(session.writer());
+    return;
+  }
+  Pending pending{.kind = Pending::Kind::kReply, .silent = session.silent, .number = session.command_number};
+  pending.offset = session.arena.size();
+  resp::Writer writer(session.arena, session.writer().protocol());
+  write(writer);
+  pending.size = session.arena.size() - pending.offset;
+  session.pending.push_back(pending);
+}
+
 // Commands from this process itself, and the proxy port's handshake, are not user load and are left out of all
 // statistics.
 bool ClientOutput::is_own(const Session& session, const Command& command) {

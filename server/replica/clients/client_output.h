@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string_view>
 
@@ -53,6 +54,8 @@ class ClientOutput {
   };
   // Completes the reply that starts at offset `begin`. It is discarded if CLIENT REPLY suppresses it.
   void end_reply(Session& session, bool silent, std::size_t begin);
+  // Answers the request that is being dispatched. If the session has pending requests, the reply is queued after them.
+  void answer(Session& session, const std::function<void(resp::Writer&)>& write);
 
   // Counts a command that was accepted.
   void count(Session& session, const commands::Command& command);

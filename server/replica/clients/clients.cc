@@ -3,39 +3,70 @@
 #include <algorithm>
 #include <utility>
 
-// Operations on all clients together, called by the node's event loop and by node-local commands.
+#include "server/replica/clients/request_encoding.h"
+#include "server/replica/state/debug_poison.h"
 
 namespace redraft::replica {
 
 Clients::Clients(Settings& settings, Host& host, Group& group, Peers& peers, local::Actions& actions,
                  Statistics& statistics, Timings& timings, const Self& self, const Time& now,
-                 std::function<std::string()> trouble)
+                 std::function<std::string()> no_leader_reason)
     : settings_(settings),
       host_(host),
       group_(group),
       state_(group.state()),
-      peers_(peers),
       actions_(actions),
       statistics_(statistics),
       self_(self),
       now_(now),
-      trouble_(std::move(trouble)),
-      command_names_(CommandNames::of(settings.values().renamed_commands).value()),
-      users_(settings, state_.users(), sessions_, state_.breather(),
-             [this](Session& session) { close_deleted(session); }),
-      pushes_(sessions_, state_.breather(), [this](Session& session) { output_.report(session); }),
-      pubsub_(pushes_),
-      tracking_(sessions_, pushes_, [this] { events_.observe_keys(); }),
       output_(host, group, sessions_, monitors_, statistics, timings, self, now),
-      events_(*this, group, peers, settings, host, statistics, self, now),
-      blocked_(*this, group, host, self, now),
-      migrations_(*this, group, host),
-      redis_replicas_(*this, group, host, settings, now),
-      dump_file_(group, host, settings, statistics, now) {
-  state_.scripts().set_watcher(this);
+      services_{settings, host, group, state_, peers, statistics, self, now, sessions_, output_},
+      redirects_(services_, config_sync_, leader_wait_, std::move(no_leader_reason)) {
+  state_.scripts().set_watcher(&scripts_);
 }
 
-// ---- Called in each event loop iteration
+// ---- Called by the host
+
+Session& Clients::connected(ClientAddress address) {
+  ++statistics_.connections_received;
+  Session& session = sessions_.open(std::move(address));
+  session.connected_ms = session.active_ms = now_.monotonic_us / 1000;
+  users_.log_out(session);
+  session.parser.set_bulk_max(static_cast<std::int64_t>(settings_.values().proto_max_bulk_len));
+  if (session.address().own_process) session.parser = resp::RequestParser::without_limits();
+  return session;
+}
+
+void Clients::output_taken(Session& session) {
+  session.release(Hold::kUnread);
+  reply_order_.drain(session);
+  input_.process(session);
+}
+
+void Clients::closed(Session& session) {
+  while (pubsub_.forget_some(session)) host_.pump();
+  tracking_.disable(session);
+  monitors_.remove(session);
+  blocked_.remove(session);
+  users_.forget(session);
+  pause_.forget(session);
+  read_waits_.remove(session.id());
+  redis_replicas_.closed(session);
+  if (!session.watched.empty()) watched_keys_.unwatch(session);
+  sessions_.close(session);
+}
+
+// Admits a few local connections beyond maxclients, so that an operator can always connect.
+bool Clients::admit_admin(const ClientAddress& address) const {
+  constexpr std::size_t kAdminClients = 4;
+  return (address.loopback || address.unix_socket) && sessions_.count() < settings_.values().maxclients + kAdminClients;
+}
+
+void Clients::call_done(const ServerCallDone& done) {
+  if (Session* const answered = migrations_.call_done(done)) reply_order_.drain(*answered);
+}
+
+// ---- Called by the node
 
 void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) {
   events_.attach_store();
@@ -49,25 +80,29 @@ void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) 
 }
 
 void Clients::run_reads() {
-  wake_reads();
-  pass_read_rounds();
+  blocked_reads_.wake();
+  reads_.serve_passed_rounds();
+}
+
+void Clients::release_leader_wait() {
+  leader_wait_.release((group_.leading() || group_.leader_known()) && !config_sync_.withholds_data());
 }
 
 void Clients::end_waits() {
-  blocked_.doubt();
-  doubt_forwarded();
-  time_out_reads();
+  if (blocked_.doubt_is_due()) end_blocked_in_doubt();
+  forwarded_changes_.time_out();
+  blocked_reads_.time_out();
   blocked_.time_out();
-  end_pause();
+  pause_.end_if_due();
   proxied_.turn();
-  release_early();
-  process_resumed();
+  startup_wait_.release();
+  input_.process_resumed();
 }
 
-void Clients::serve_early() {
+void Clients::serve_while_loading() {
   events_.publish_relayed();
-  release_early();
-  process_resumed();
+  startup_wait_.release();
+  input_.process_resumed();
 }
 
 void Clients::push_events() {
@@ -79,91 +114,146 @@ void Clients::push_events() {
 }
 
 std::uint64_t Clients::next_step_us() const {
-  const std::uint64_t parked_us = parked_.empty() ? ~std::uint64_t{0} : parked_.begin()->first;
-  const bool polls = redis_replicas_.busy() || !awaiting_memory_.empty();
-  const std::uint64_t next_us = std::min(parked_us, proxied_.next_step_us());
+  const bool polls = redis_replicas_.busy() || memory_.any_waiting();
+  const std::uint64_t next_us = std::min(leader_wait_.next_step_us(), proxied_.next_step_us());
   return polls ? std::min(next_us, now_.monotonic_us + 1000) : next_us;
 }
 
 void Clients::follow(bool led) {
   if (led) events_.forget_tracked();
-  cancel_reads();
-  cancel_fragments();
+  reads_.cancel();
+  lost_writes_.cancel_fragments();
   if (!led) return;
-  unpause();
-  if (cluster_enabled()) return;
+  pause_.unpause();
+  if (redirects_.cluster_enabled()) return;
   // Closing the connection, after its pending replies, makes a plain or Sentinel client look for the master again. A
   // client that receives maintenance notifications, or subscribes to this node as its Sentinel, is told the new address
   // instead.
   sessions_.for_each([&](Session& session) {
     const bool asks_sentinel = session.subscribed() && session.subscriptions->channels.contains("+switch-master");
     const bool is_told = session.proxied || session.notices != Notices::kNone || asks_sentinel;
-    if (!session.readonly && !is_told) close_after_replies(session);
+    if (!session.readonly && !is_told) closer_.close_after_replies(session);
   });
 }
 
 void Clients::lead() {
   proxied_.term_began();
-  cancel_reads();      // ReadIndex rounds begun as a follower
-  cancel_fragments();  // left from an earlier term, if leadership was lost and regained in one iteration
+  reads_.cancel();                  // ReadIndex rounds begun as a follower
+  lost_writes_.cancel_fragments();  // left from an earlier term, if leadership was lost and regained in one iteration
 }
 
 // Only an entry of this node's own term can serve its blocked clients. If it has applied its whole log, none has.
 void Clients::leave() {
   const bool applied_all = group_.raft() != nullptr && state_.applied() == group_.raft()->last_index();
-  applied_all ? blocked_.restart() : blocked_.end_in_doubt();
-  release_parked(true);
+  applied_all ? restart_blocked() : end_blocked_in_doubt();
+  leader_wait_.release(true);
 }
 
 void Clients::close_all() {
-  leaving_ = true;
-  cancel_reads();
-  std::vector<Session*> sessions;
-  sessions_.for_each([&](Session& session) { sessions.push_back(&session); });
-  for (Session* session : sessions) kill(*session);
+  closer_.begin_shutdown();
+  reads_.cancel();
+  closer_.kill_all();
 }
 
-// ---- Node-local commands
+void Clients::restart_blocked() {
+  blocked_reads_.restart();
+  blocked_.restart();
+}
 
-void Clients::answer_later(std::uint64_t session_id, const std::function<void(resp::Writer&)>& write) {
+void Clients::end_blocked_in_doubt() {
+  blocked_reads_.restart();
+  blocked_.end_in_doubt();
+}
+
+// ---- Called by node-local commands
+
+void Clients::answer_later(SessionId session_id, const std::function<void(resp::Writer&)>& write) {
   Session* session = sessions_.find(session_id);
   if (session == nullptr) return;
   write(session->writer());
   output_.report(*session);
-  resume(*session, Hold::kBlocked);
-}
-
-// Buffered output is still sent. A blocked command is withdrawn, and the remaining state is released when the host has
-// closed the connection.
-void Clients::kill(Session& session) {
-  session.closing = true;
-  blocked_.withdraw(session);
-  close_now(session);
-}
-
-bool Clients::unblock(Session& session, bool with_error) {
-  if (read_waits_.contains(session.id())) {
-    finish_read_wait(session, with_error);
-    return true;
-  }
-  // A blocking command may still be in flight. By the time the unblock is applied, it has either blocked or been
-  // served.
-  if (session.pending.empty() || !group_.leading()) return false;
-  const Pending& last = session.pending.back();
-  if (last.kind != Pending::Kind::kWrite || !last.may_wait) {
-    return false;
-  }
-  blocked_.unblock(session, with_error ? commands::UnblockReason::kError : commands::UnblockReason::kUnblocked);
-  return true;
+  ready_.resume(*session, Hold::kBlocked);
 }
 
 void Clients::reset(Session& session) {
-  forget_transaction(session);
+  watched_keys_.end_transaction(session);
   monitors_.remove(session);
   while (pubsub_.forget_some(session)) host_.pump();
   tracking_.disable(session);
   session.notices = Notices::kNone;
   users_.log_out(session);
+}
+
+// ---- Called by the group and its state machine
+
+// Updates the state that this node derives from the cluster's settings.
+void Clients::settings_changed() {
+  const std::uint32_t databases = state_.store()->database_count();
+  if (databases < std::exchange(databases_, databases)) {
+    sessions_.for_each([&](Session& session) {
+      if (session.db >= databases && !session.closing)
+        closer_.kill(session);  // selected before this node joined the cluster
+    });
+  }
+  std::uint64_t& bulk_max = settings_.values().proto_max_bulk_len;
+  const std::uint64_t before = std::exchange(bulk_max, state_.store()->setting_number("proto-max-bulk-len", bulk_max));
+  if (bulk_max == before) return;
+  sessions_.for_each([&](Session& session) {
+    if (!session.address().own_process) session.parser.set_bulk_max(static_cast<std::int64_t>(bulk_max));
+  });
+}
+
+void Clients::caught_up() {
+  if (!users_.settled()) users_.settle(*state_.store());
+}
+
+void Clients::state_replaced() {
+  events_.attach_store();
+  watched_keys_.state_replaced();
+  redis_replicas_.state_replaced();
+  users_.adopt();
+  events_.forget_tracked();
+  events_.miss_messages();
+  end_blocked_in_doubt();
+}
+
+bool Clients::snapshot_taken(const std::optional<Error>& error) {
+  redis_replicas_.snapshot_over(error.has_value());
+  return !error && dump_file_.begin();
+}
+
+void Clients::saved(const std::optional<Error>& error) {
+  for (const std::uint64_t session : std::exchange(waiting_for_snapshot_, {})) {
+    answer_later(session, [&](resp::Writer& reply) { error ? reply.error("ERR " + error->message) : reply.ok(); });
+  }
+}
+
+void Clients::dumped(const BulkDone& done) {
+  done.kind == BulkRequest::Kind::kDumpFile ? dump_file_.written(done) : redis_replicas_.dumped(done);
+}
+
+void Clients::denied(const Command& command, Arguments arguments, std::string_view where) {
+  users_.note_denial(sessions_.find(running_.session), command, arguments, where, now_);
+}
+
+void Clients::users_replaced(const std::set<std::string>& names) {
+  users_.all_changed(names);
+  config_sync_.acl_load_applied();
+}
+
+// The first argument is the node whose client requested the change. Only a forwarded change is answered here.
+void Clients::change_came(const commands::Context& context, std::string_view reply) {
+  if (context.arguments[0] != std::to_string(self_.node)) return;
+  config_sync_.applied(context.origin, reply);
+  const Session* session =
+      find_caller(self_, sessions_, {self_.node, context.origin.connection, context.origin.number});
+  if (session != nullptr) forwarded_changes_.answer(session->id(), context.origin.number, reply);
+}
+
+void Clients::poisoned(Arguments arguments) {
+  const std::optional<DebugPoison> poison = DebugPoison::parse(arguments);
+  if (!poison || poison->spared_node == self_.node || (poison->on_replay && !state_.replaying())) return;
+  host_.crash(poison->kind);
 }
 
 }  // namespace redraft::replica

@@ -1,7 +1,6 @@
 #include "server/replica/clients/events.h"
 
 #include "server/commands/scripts.h"
-#include "server/replica/clients/clients.h"
 #include "server/replica/clients/keyspace_events.h"
 #include "server/replica/slice.h"
 
@@ -18,16 +17,21 @@ constexpr std::size_t kRelayedMax = std::size_t{64} << 20;
 
 }  // namespace
 
-Events::Events(Clients& clients, Group& group, Peers& peers, const Settings& settings, Host& host,
-               Statistics& statistics, const Self& self, const Time& now)
-    : clients_(clients),
-      group_(group),
-      peers_(peers),
-      settings_(settings),
-      host_(host),
-      statistics_(statistics),
-      self_(self),
-      now_(now) {}
+Events::Events(const ClientServices& services, const RunningCommand& running, PubSub& pubsub, Tracking& tracking,
+               Closer& closer, RedisReplicas& redis_replicas)
+    : group_(services.group),
+      peers_(services.peers),
+      settings_(services.settings),
+      host_(services.host),
+      statistics_(services.statistics),
+      self_(services.self),
+      now_(services.now),
+      sessions_(services.sessions),
+      running_(running),
+      pubsub_(pubsub),
+      tracking_(tracking),
+      closer_(closer),
+      redis_replicas_(redis_replicas) {}
 
 // ---- Publishing
 
@@ -40,13 +44,13 @@ std::uint64_t Events::publish(std::string_view channel, std::string_view message
       static_cast<void>(peers_.send_relay(member.id.value, header, bytes));
     }
   });
-  return clients_.pubsub().publish(channel, message, sharded);
+  return pubsub_.publish(channel, message, sharded);
 }
 
 std::uint64_t Events::publish_applied(std::string_view channel, std::string_view message, bool sharded) {
   if (group_.state().replaying()) return 0;
   recent_channels_.published(channel, now_.monotonic_us);
-  return clients_.pubsub().publish(channel, message, sharded);
+  return pubsub_.publish(channel, message, sharded);
 }
 
 void Events::relay_ready(std::uint64_t node) {
@@ -62,7 +66,7 @@ void Events::relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes fra
 
 void Events::keep_relayed(const Relay::Message& message) {
   recent_channels_.published(message.channel, now_.monotonic_us);
-  if (!clients_.pubsub().any()) return;
+  if (!pubsub_.any()) return;
   if (relayed_memory_ > kRelayedMax) {
     host_.log(LogLevel::kNotice,
               "Messages of other nodes came faster than this node's subscribers could be given them");
@@ -79,7 +83,7 @@ void Events::publish_relayed() {
     const Relayed message = std::move(relayed_.front());
     relayed_.pop_front();
     relayed_memory_ -= message.memory();
-    clients_.pubsub().publish(message.channel, message.text, message.sharded);
+    pubsub_.publish(message.channel, message.text, message.sharded);
   } while (!relayed_.empty() && !slice.over());
 }
 
@@ -87,9 +91,9 @@ void Events::miss_messages() {
   recent_channels_.dropped(now_.monotonic_us);
   relayed_.clear();
   relayed_memory_ = 0;
-  if (!clients_.pubsub().any()) return;
-  clients_.sessions().for_each([this](Session& session) {
-    if (session.subscribed() && !session.closing) clients_.close_after_replies(session);
+  if (!pubsub_.any()) return;
+  sessions_.for_each([this](Session& session) {
+    if (session.subscribed() && !session.closing) closer_.close_after_replies(session);
   });
 }
 
@@ -129,15 +133,15 @@ void Events::notice_lost_touch() {
 void Events::attach_store() {
   group_.state().store()->on_expired([this](std::uint32_t db, std::string_view name) {
     ++statistics_.expired_keys;
-    if (commands::Effects* const effects = clients_.effects()) effects->expired(db, name);
-    if (clients_.tracking().any()) clients_.tracking().changed(name, 0);
+    if (commands::Effects* const effects = redis_replicas_.effects()) effects->expired(db, name);
+    if (tracking_.any()) tracking_.changed(name, 0);
     if (!group_.expires_quietly()) notify(commands::Event::kExpired, "expired", name, db);
   });
   group_.state().store()->on_fields_expired(
       [this](std::uint32_t db, std::string_view name, std::span<const std::string> fields, bool last) {
         statistics_.expired_fields += fields.size();
-        if (commands::Effects* const effects = clients_.effects()) effects->fields_expired(db, name, fields);
-        if (clients_.tracking().any()) clients_.tracking().changed(name, 0);
+        if (commands::Effects* const effects = redis_replicas_.effects()) effects->fields_expired(db, name, fields);
+        if (tracking_.any()) tracking_.changed(name, 0);
         if (group_.expires_quietly()) return;
         notify(commands::Event::kHash, "hexpired", name, db);
         if (last) notify(commands::Event::kGeneric, "del", name, db);
@@ -148,20 +152,20 @@ void Events::attach_store() {
 void Events::observe_keys() {
   event_bits_ = event_bits(settings_.values().keyspace_events);
   if (group_.state().store() == nullptr) return;
-  group_.state().store()->observe_changes(clients_.tracking().any() ? this : nullptr);
+  group_.state().store()->observe_changes(tracking_.any() ? this : nullptr);
   group_.state().store()->observe_misses((event_bits_ & event_bit(commands::Event::kMissed)) != 0 ? this : nullptr);
 }
 
 void Events::notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db) {
   if ((event_bits_ & event_bit(event)) == 0 || group_.state().replaying()) return;
   recent_channels_.keyspace_event(now_.monotonic_us);
-  if (!clients_.pubsub().any()) return;
+  if (!pubsub_.any()) return;
   const std::string number = std::to_string(db);
   if ((event_bits_ & event_bit('K')) != 0) {
-    clients_.pubsub().publish("__keyspace@" + number + "__:" + std::string(key), name, false);
+    pubsub_.publish("__keyspace@" + number + "__:" + std::string(key), name, false);
   }
   if ((event_bits_ & event_bit('E')) != 0) {
-    clients_.pubsub().publish("__keyevent@" + number + "__:" + std::string(name), key, false);
+    pubsub_.publish("__keyevent@" + number + "__:" + std::string(name), key, false);
   }
 }
 
@@ -172,18 +176,18 @@ void Events::key_missed(std::uint32_t db, std::string_view name) {
 // ---- Tracking
 
 void Events::key_changed(std::uint32_t, std::string_view name) {
-  clients_.tracking().changed(name, clients_.executing());
+  tracking_.changed(name, running_.session);
 }
 
 // FLUSHALL calls this once per database, but clients need only one invalidation.
 void Events::database_changed(std::uint32_t) {
   if (told_to_forget_) return;
   told_to_forget_ = true;
-  clients_.tracking().forget_everything();
+  tracking_.forget_everything();
 }
 
 void Events::forget_tracked() {
-  if (clients_.tracking().any()) clients_.tracking().forget_everything();
+  if (tracking_.any()) tracking_.forget_everything();
 }
 
 void Events::remember_read(Session& session, const commands::Command& command,
@@ -197,7 +201,7 @@ void Events::remember_read(Session& session, const commands::Command& command,
   store::Steps steps(group_.state().breather());
   for (const std::uint32_t position : positions) {
     steps.step();
-    clients_.tracking().remember(session, arguments[position], settings_.values().tracking_table_max_keys);
+    tracking_.remember(session, arguments[position], settings_.values().tracking_table_max_keys);
   }
 }
 

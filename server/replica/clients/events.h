@@ -8,28 +8,28 @@
 #include <string_view>
 
 #include "server/commands/context.h"
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/closer.h"
+#include "server/replica/clients/redis_replicas.h"
 #include "server/replica/clients/relay.h"
+#include "server/replica/clients/running_command.h"
 #include "server/replica/session.h"
 #include "server/replica/settings.h"
 #include "server/replica/statistics.h"
+#include "server/replica/subscribers/pubsub.h"
 #include "server/replica/subscribers/recent_channels.h"
+#include "server/replica/subscribers/tracking.h"
 #include "server/store/store.h"
 
 namespace redraft::replica {
-
-class Clients;
-class Group;
-class Peers;
-struct Self;
 
 // What happened, here or on another node, as clients of this node are told unasked: published messages, keyspace
 // events, invalidations of their caches (redis-semantics, "Pub/sub, keyspace events, tracking"). Who notices that some
 // of it was missed ends what clients rely on.
 class Events final : public store::Observer {
  public:
-  // All outlive this.
-  Events(Clients& clients, Group& group, Peers& peers, const Settings& settings, Host& host, Statistics& statistics,
-         const Self& self, const Time& now);
+  Events(const ClientServices& services, const RunningCommand& running, PubSub& pubsub, Tracking& tracking,
+         Closer& closer, RedisReplicas& redis_replicas);
 
   // PUBLISH: to the subscribers here and on the other nodes; returns how many got it here. Takes no entry. The
   // connection's earlier writes are committed, since node-local commands wait for them.
@@ -81,7 +81,6 @@ class Events final : public store::Observer {
   void keep_relayed(const Relay::Message& message);
   [[nodiscard]] bool in_touch() const;
 
-  Clients& clients_;
   Group& group_;
   Peers& peers_;
   const Settings& settings_;
@@ -89,6 +88,12 @@ class Events final : public store::Observer {
   Statistics& statistics_;
   const Self& self_;
   const Time& now_;
+  Sessions& sessions_;
+  const RunningCommand& running_;
+  PubSub& pubsub_;
+  Tracking& tracking_;
+  Closer& closer_;
+  RedisReplicas& redis_replicas_;
   Relay relay_;
   RecentChannels recent_channels_;
   std::deque<Relayed> relayed_;

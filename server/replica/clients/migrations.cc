@@ -4,25 +4,17 @@
 #include <utility>
 #include <vector>
 
-#include "server/replica/clients/clients.h"
-
 namespace redraft::replica {
 
 using commands::Command;
 using commands::CommandId;
 
-// Alone on its connection, as WATCH: what comes behind it stays unparsed until it is answered.
-bool Migrations::take(Session& session, const Command& command, std::span<const std::string_view> arguments) {
-  if (!session.pending.empty()) {
-    session.hold(Hold::kOrder);
-    return false;
-  }
-  if (!group_.leading()) return clients_.take_elsewhere(session, command, arguments);
-  if (!group_.takes_writes()) return clients_.refuse_write(session, command);
-  clients_.take_read(session, command, arguments);
-  session.hold(Hold::kOrder);
-  return true;
-}
+Migrations::Migrations(const ClientServices& services, Proposer& proposer)
+    : group_(services.group),
+      host_(services.host),
+      sessions_(services.sessions),
+      output_(services.output),
+      proposer_(proposer) {}
 
 bool Migrations::begin(Session& session, Pending& head) {
   ServerCall call{.id = ++last_call_, .host = wanted_.host, .port = wanted_.port};
@@ -40,9 +32,9 @@ bool Migrations::begin(Session& session, Pending& head) {
 }
 
 // A connection that is gone has moved its keys all the same, as in Redis.
-void Migrations::call_done(const ServerCallDone& done) {
+Session* Migrations::call_done(const ServerCallDone& done) {
   const auto node = under_way_.extract(done.id);
-  if (node.empty()) return;
+  if (node.empty()) return nullptr;
   const Under& migrating = node.mapped();
   commands::MigrationReplies replies = commands::judge_replies(migrating.migration, done.errors);
   using End = ServerCallDone::End;
@@ -51,35 +43,35 @@ void Migrations::call_done(const ServerCallDone& done) {
                     : done.end == End::kNotWritten ? "IOERR error or timeout writing to target instance"
                                                    : "IOERR error or timeout reading to target instance";
   }
-  Session* session = clients_.sessions().find(migrating.session);
+  Session* session = sessions_.find(migrating.session);
   if (session != nullptr && session->pending.empty()) session = nullptr;
   if (replies.taken.empty() || migrating.migration.copy || !group_.leading()) {
     const bool kept = !replies.taken.empty() && !migrating.migration.copy;
     if (session != nullptr) finish(*session, kept ? kCopiedOnly : std::string_view(replies.error));
-    return;
+    return session;
   }
   const std::vector<std::string> words = commands::words_to_drop(replies);
   const std::vector<std::string_view> arguments(words.begin(), words.end());
   if (session != nullptr) {
     const Command* command = session->pending.front().command;
     session->pending.pop_front();
-    clients_.propose_for(*session, CommandId::kDropMigrated, *command, arguments);
-    return;
+    proposer_.propose_for(*session, CommandId::kDropMigrated, *command, arguments);
+    return nullptr;
   }
   group_.log({.id = CommandId::kDropMigrated, .db = replies.taken.front()->seen.db}, arguments);
+  return nullptr;
 }
 
 // Without an entry: nothing changes here.
 void Migrations::finish(Session& session, std::string_view error) {
   const Pending head = session.pending.front();
   {
-    const ClientOutput::Reply written(clients_.output(), session, head.silent);
+    const ClientOutput::Reply written(output_, session, head.silent);
     error.empty() ? session.writer().ok() : session.writer().error(error);
   }
-  clients_.output().executed(session, *head.command, std::span(&head.command->name, 1), host_.measure_ns(),
-                             error.empty() ? std::string_view() : "-");
+  output_.executed(session, *head.command, std::span(&head.command->name, 1), host_.measure_ns(),
+                   error.empty() ? std::string_view() : "-");
   session.pending.pop_front();
-  clients_.drain(session);
 }
 
 }  // namespace redraft::replica

@@ -6,13 +6,12 @@
 
 #include "server/commands/command.h"
 #include "server/commands/migrate.h"
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/proposer.h"
 #include "server/replica/server_call.h"
 #include "server/replica/session.h"
 
 namespace redraft::replica {
-
-class Clients;
-class Group;
 
 // MIGRATE's way through a node (commands/migrate.h has its steps): a read behind its barrier, a call of the host, an
 // entry. The connection waits, all others go on, and the log has nothing of it before the target has the keys.
@@ -22,16 +21,14 @@ class Migrations {
   static constexpr std::string_view kCopiedOnly =
       "ERR the target has the keys, but another node leads here now: they were not deleted";
 
-  // All outlive this.
-  Migrations(Clients& clients, Group& group, Host& host) : clients_(clients), group_(group), host_(host) {}
+  Migrations(const ClientServices& services, Proposer& proposer);
 
-  // The command came. False when its session has to wait; it is given again then.
-  bool take(Session& session, const commands::Command& command, std::span<const std::string_view> arguments);
   // Where a MIGRATE that is executed leaves what it wants sent.
   [[nodiscard]] commands::Migration* wanted() { return &wanted_; }
   // It was the read at the session's front. True when it was answered.
   bool begin(Session& session, Pending& head);
-  void call_done(const ServerCallDone& done);
+  // Returns the session if its MIGRATE is answered now, so that the caller continues with its later requests.
+  [[nodiscard]] Session* call_done(const ServerCallDone& done);
 
  private:
   // Its target has not answered yet.
@@ -42,9 +39,11 @@ class Migrations {
 
   void finish(Session& session, std::string_view error);
 
-  Clients& clients_;
   Group& group_;
   Host& host_;
+  Sessions& sessions_;
+  ClientOutput& output_;
+  Proposer& proposer_;
   commands::Migration wanted_;
   std::map<std::uint64_t, Under> under_way_;  // by the number of their calls
   std::uint64_t last_call_ = 0;

@@ -1,13 +1,18 @@
+#include "server/replica/clients/min_replicas.h"
+
 #include <algorithm>
-
-#include "server/replica/clients/clients.h"
-
-// min-replicas-to-write and min-replicas-max-lag (redis.io/docs/management/replication).
 
 namespace redraft::replica {
 
+MinReplicas::MinReplicas(const ClientServices& services, RedisReplicas& redis_replicas)
+    : settings_(services.settings),
+      group_(services.group),
+      peers_(services.peers),
+      now_(services.now),
+      redis_replicas_(redis_replicas) {}
+
 // Counts the other members, learners included, and the Redis replicas. Each of them reports once a second.
-std::uint64_t Clients::good_replicas() const {
+std::uint64_t MinReplicas::good_replicas() const {
   const std::uint64_t lag_max_s = settings_.values().min_replicas_max_lag_s;
   std::uint64_t count = 0;
   for (const raft::Progress& peer : group_.raft()->progress()) {
@@ -22,7 +27,7 @@ std::uint64_t Clients::good_replicas() const {
 }
 
 // As in Redis, the stream from a source (REPLICAOF) is exempt.
-bool Clients::too_few_replicas(const Session& session) const {
+bool MinReplicas::too_few_replicas(const Session& session) const {
   return group_.leading() && !session.address().own_process &&
          good_replicas() < settings_.values().min_replicas_to_write;
 }

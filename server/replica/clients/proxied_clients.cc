@@ -8,7 +8,6 @@
 #include "resp/number.h"
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
-#include "server/replica/clients/clients.h"
 
 namespace redraft::replica {
 namespace {
@@ -45,6 +44,17 @@ std::uint64_t earlier_by(std::uint64_t from_us, std::uint64_t milliseconds) {
 
 }  // namespace
 
+ProxiedClients::ProxiedClients(const ClientServices& services, Pushes& pushes, const Events& events, Closer& closer,
+                               ReadyQueue& ready)
+    : group_(services.group),
+      peers_(services.peers),
+      now_(services.now),
+      sessions_(services.sessions),
+      pushes_(pushes),
+      events_(events),
+      closer_(closer),
+      ready_(ready) {}
+
 // ---- CLIENT PROXIED
 
 void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& reply) {
@@ -72,15 +82,14 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
 // `numbers`: the client's id, for how many milliseconds it has been blocked, and its rank. Each is 0 if there is none.
 // A fourth number, 1, says that the client uses TLS.
 void ProxiedClients::greet(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
-  Sessions& sessions = clients_.sessions();
   const std::uint64_t term = group_.raft()->term().value;
   ProxyLink link{.client_id = numbers[0], .greeted_us = now_.monotonic_us};
   link.client_uses_tls = numbers.size() > 3 && numbers[3] == 1;
   if (link.client_id == 0) {
     next_client_id_ = std::max(next_client_id_, kProxiedIdBase + (term << 32));
-    while (sessions.find_client(next_client_id_) != nullptr) ++next_client_id_;
+    while (sessions_.find_client(next_client_id_) != nullptr) ++next_client_id_;
     link.client_id = next_client_id_++;
-  } else if (link.client_id < kProxiedIdBase || sessions.find_client(link.client_id) != nullptr) {
+  } else if (link.client_id < kProxiedIdBase || sessions_.find_client(link.client_id) != nullptr) {
     return reply.error("ERR The client id is not available");
   } else {
     link.inherited_index = group_.raft()->last_index().value;
@@ -88,7 +97,7 @@ void ProxiedClients::greet(Session& session, std::span<const std::uint64_t> numb
     link.wait_rank = numbers[2];
     last_return_us_ = now_.monotonic_us;
   }
-  sessions.link(session, link);
+  sessions_.link(session, link);
   reply.simple(std::to_string(term) + ' ' + std::to_string(link.client_id) + (session.authenticated ? " 1" : " 0"));
   if (transferring_) note(session, {"transfer"});
 }
@@ -112,8 +121,8 @@ std::string ProxiedClients::leader_address(const Session& session) const {
 bool ProxiedClients::missed_messages(const Session& session, std::uint64_t gap_ms) const {
   if (!session.subscribed()) return false;
   const std::uint64_t since_us = std::min(earlier_by(session.link->greeted_us, gap_ms), term_began_us_);
-  return clients_.events().recent_channels().any_since(std::max<std::uint64_t>(since_us, 1), *session.subscriptions,
-                                                       store::Steps(group_.state().breather()));
+  return events_.recent_channels().any_since(std::max<std::uint64_t>(since_us, 1), *session.subscriptions,
+                                             store::Steps(group_.state().breather()));
 }
 
 // The session has just watched its keys again. This covers the time from its first WATCH until then.
@@ -135,7 +144,7 @@ void ProxiedClients::note(Session& session, std::initializer_list<std::string_vi
   push.push(1 + words.size());
   push.bulk(kProxyNote);
   for (const std::string_view word : words) push.bulk(word);
-  clients_.pushes().send(session, bytes);
+  pushes_.send(session, bytes);
 }
 
 void ProxiedClients::pop_blocked(Session& session) {
@@ -169,19 +178,19 @@ void ProxiedClients::turn() {
   if (!held_.empty() && (now_.monotonic_us >= release_us_ || !group_.leading())) release();
   const bool transferring = group_.raft_leads() && group_.raft()->transfer_target().value != 0;
   if (!std::exchange(transferring_, transferring) && transferring) {
-    for (const auto& [id, session] : clients_.sessions().linked()) note(*session, {"transfer"});
+    for (const auto& [id, session] : sessions_.linked()) note(*session, {"transfer"});
   }
   if (!must_name_successor_ || !(group_.leader_known() || group_.removed())) return;
   must_name_successor_ = false;
   moves_until_us_ = now_.monotonic_us + kMovesMax_us;
-  for (const auto& [id, session] : clients_.sessions().linked()) {
+  for (const auto& [id, session] : sessions_.linked()) {
     note(*session, {"moved", group_.removed() ? std::string() : leader_address(*session)});
   }
 }
 
 bool ProxiedClients::awaits_moves() const {
   const bool successor_known = must_name_successor_ ? group_.leader_known() : now_.monotonic_us < moves_until_us_;
-  return successor_known && std::ranges::any_of(clients_.sessions().linked(), [](const auto& one) {
+  return successor_known && std::ranges::any_of(sessions_.linked(), [](const auto& one) {
            return takes_notes(*one.second) && !one.second->closing && one.second->last_command != "shutdown";
          });
 }
@@ -220,10 +229,10 @@ bool ProxiedClients::hold(Session& session, const commands::Command& command, Ar
 // A session that has to wait longer is held again when its command is parsed again.
 void ProxiedClients::release() {
   for (const auto& [rank, id] : std::exchange(held_, {})) {
-    Session* const session = clients_.sessions().find(id);
+    Session* const session = sessions_.find(id);
     if (session == nullptr) continue;
     // As in Redis, a blocked client that has disconnected pops nothing.
-    rank != kUnranked && session->hung_up ? clients_.kill(*session) : clients_.resume(*session, Hold::kPaused);
+    rank != kUnranked && session->hung_up ? closer_.kill(*session) : ready_.resume(*session, Hold::kPaused);
   }
 }
 

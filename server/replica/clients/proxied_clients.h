@@ -8,13 +8,14 @@
 #include <string_view>
 
 #include "resp/writer.h"
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/closer.h"
+#include "server/replica/clients/events.h"
+#include "server/replica/clients/ready_queue.h"
 #include "server/replica/session.h"
+#include "server/replica/subscribers/pushes.h"
 
 namespace redraft::replica {
-
-class Clients;
-class Group;
-class Peers;
 
 // The node's side of moving proxied connections from one leader to the next
 // (docs/internals/decisions/0018-proxy-connections.md). An old leader tells the proxies what only it knows about their
@@ -23,9 +24,8 @@ class ProxiedClients {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  // All arguments outlive this object.
-  ProxiedClients(Clients& clients, Group& group, Peers& peers, const Time& now)
-      : clients_(clients), group_(group), peers_(peers), now_(now) {}
+  ProxiedClients(const ClientServices& services, Pushes& pushes, const Events& events, Closer& closer,
+                 ReadyQueue& ready);
 
   // Runs the forms of CLIENT PROXIED that have to do with a change of leader.
   void serve(Session& session, Arguments arguments, resp::Writer& reply);
@@ -54,10 +54,14 @@ class ProxiedClients {
   void note(Session& session, std::initializer_list<std::string_view> words);
   void release();
 
-  Clients& clients_;
   Group& group_;
   Peers& peers_;
   const Time& now_;
+  Sessions& sessions_;
+  Pushes& pushes_;
+  const Events& events_;
+  Closer& closer_;
+  ReadyQueue& ready_;
   std::uint64_t next_client_id_ = 0;
   std::uint64_t last_rank_ = 0;
 

@@ -8,7 +8,6 @@
 #include "base/hex.h"
 #include "resp/number.h"
 #include "server/commands/letter_case.h"
-#include "server/replica/clients/clients.h"
 #include "server/replica/local/node_names.h"
 
 namespace redraft::replica {
@@ -22,6 +21,15 @@ constexpr std::uint64_t kConfirmWaitMin_us = 5'000'000;
 constexpr std::uint64_t kSecond_us = 1'000'000;
 
 }  // namespace
+
+RedisReplicas::RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer)
+    : group_(services.group),
+      host_(services.host),
+      settings_(services.settings),
+      now_(services.now),
+      output_(services.output),
+      actions_(actions),
+      closer_(closer) {}
 
 // ---- Commands from replicas
 
@@ -136,9 +144,8 @@ void RedisReplicas::begin_snapshot() {
       std::ranges::any_of(replicas_, [](const auto& one) { return one.second.stage == Stage::kWaiting; });
   if (!wanted || group_.snapshots().taking() || !group_.snapshots().begin(now_)) return;
   if (!effects_.watching()) {
-    stream_ =
-        random_name().replace(0, local::kClusterDigitsInStreamId, local::replication_name(clients_.actions().view()), 0,
-                              local::kClusterDigitsInStreamId);
+    stream_ = random_name().replace(0, local::kClusterDigitsInStreamId, local::replication_name(actions_.view()), 0,
+                                    local::kClusterDigitsInStreamId);
     backlog_ = {};
   }
   effects_.begin(*group_.state().store());
@@ -186,7 +193,7 @@ void RedisReplicas::dumped(const BulkDone& done) {
   } else {
     replica.session->output().append(done.bytes.view());
   }
-  clients_.output().report(*replica.session);
+  output_.report(*replica.session);
   if (done.last) end_dump(replica);
 }
 
@@ -201,7 +208,7 @@ void RedisReplicas::end_dump(Replica& replica) {
   replica.heard_us = now_.monotonic_us;
   if (!replica.dump_only) return;
   replica.stage = Stage::kGreeting;
-  clients_.close_after_replies(*replica.session);
+  closer_.close_after_replies(*replica.session);
 }
 
 // ---- The stream
@@ -249,7 +256,7 @@ bool RedisReplicas::busy() const {
 
 void RedisReplicas::write(Replica& replica, std::string_view bytes) {
   replica.session->output().append(bytes);
-  clients_.output().report(*replica.session);
+  output_.report(*replica.session);
 }
 
 // Sends pings, disconnects silent replicas, and trims the backlog.
@@ -292,8 +299,8 @@ void RedisReplicas::cut_off(const Replica& replica, std::string_view why) {
   } else {
     replica.session->deaf = true;  // discard its output, since it may never read it
   }
-  clients_.output().report(*replica.session);
-  clients_.kill(*replica.session);
+  output_.report(*replica.session);
+  closer_.kill(*replica.session);
 }
 
 // Keeps as much backlog as the slowest replica needs, and `repl-backlog-size` for replicas that reconnect. The stream

@@ -10,6 +10,8 @@
 
 #include "resp/writer.h"
 #include "server/commands/effects.h"
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/closer.h"
 #include "server/replica/clients/replication_backlog.h"
 #include "server/replica/host.h"
 #include "server/replica/local/actions.h"
@@ -18,19 +20,13 @@
 
 namespace redraft::replica {
 
-class Clients;
-class Group;
-struct BulkDone;
-
 // Serves Redis servers that replicate from this node with Redis's own protocol (redis.io/docs/management/replication),
 // and clients that only want an RDB file, such as `redis-cli --rdb`. Each gets the state at one index as an RDB file,
 // which is converted from a snapshot while it is sent, and then the effects of every later entry. A replica that is too
 // slow is disconnected: the node never waits for it, and keeps only the newest bytes of the stream for it.
 class RedisReplicas {
  public:
-  // All arguments must outlive this object.
-  RedisReplicas(Clients& clients, Group& group, Host& host, const Settings& settings, const Time& now)
-      : clients_(clients), group_(group), host_(host), settings_(settings), now_(now) {}
+  RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer);
 
   // Handles REPLCONF; `options` holds its names and values. An ACK gets no reply.
   void configure(Session& session, std::span<const std::string_view> options, resp::Writer& reply);
@@ -104,11 +100,13 @@ class RedisReplicas {
   void end_stream();
   [[nodiscard]] std::string random_name();
 
-  Clients& clients_;
   Group& group_;
   Host& host_;
   const Settings& settings_;
   const Time& now_;
+  ClientOutput& output_;
+  const local::Actions& actions_;
+  Closer& closer_;
   std::map<std::uint64_t, Replica> replicas_;  // by session id
   std::string stream_;                         // the replication id; it changes after each gap
   ReplicationBacklog backlog_;

@@ -88,7 +88,7 @@ void Node::begin_membership() {
     group_.found();
     group_.feed(raft::Bootstrap{std::exchange(forming_, {})});
   } else {
-    clients_.join_cluster();
+    clients_.users().join_cluster();
   }
 }
 
@@ -112,7 +112,7 @@ void Node::advance(Time now) {
 }
 
 void Node::end_turn() {
-  if (phase_ == Phase::kLoading) clients_.serve_early();
+  if (phase_ == Phase::kLoading) clients_.serve_while_loading();
   if (phase_ == Phase::kLoading || group_.applying()) {
     ask_to_wake();
     return;
@@ -130,11 +130,11 @@ void Node::end_turn() {
   group_.recover_from_poison();
   skip_requests_.turn(now_);
   clients_.config_sync().turn();
-  clients_.release_parked((group_.leading() || group_.leader_known()) && !clients_.config_sync().withholds_data());
+  clients_.release_leader_wait();
   group_.doubt_old_batches();
   clients_.end_waits();
   group_.expire();
-  clients_.propose_fragments();
+  clients_.proposer().propose_fragments();
   group_.audit();
   group_.follow_wall_clocks();
   group_.renew_defaults();

@@ -35,7 +35,7 @@ std::optional<std::string> NodeActions::cluster_setting(std::string_view name) c
 }
 
 void NodeActions::kill(Session& session) {
-  node_.clients().kill(session);
+  node_.clients().closer().kill(session);
 }
 
 bool NodeActions::unblock(Session& session, bool with_error) {
@@ -43,11 +43,11 @@ bool NodeActions::unblock(Session& session, bool with_error) {
 }
 
 void NodeActions::pause(local::PauseMode mode, std::uint64_t until_monotonic_ms) {
-  node_.clients().pause(mode, until_monotonic_ms);
+  node_.clients().pause().pause(mode, until_monotonic_ms);
 }
 
 void NodeActions::unpause() {
-  node_.clients().unpause();
+  node_.clients().pause().unpause();
 }
 
 void NodeActions::forget_connection_state(Session& session) {
@@ -127,7 +127,7 @@ void NodeActions::change_users(Session& session, std::span<const std::string_vie
   const std::string node = std::to_string(node_.self().node);
   std::vector<std::string_view> arguments{node};
   arguments.insert(arguments.end(), change.begin(), change.end());
-  node_.clients().propose_or_forward(session, kAclChange, arguments);
+  node_.clients().forwarded_changes().propose_or_forward(session, kAclChange, arguments);
 }
 
 void NodeActions::set_cluster_settings(Session& session,
@@ -139,15 +139,15 @@ void NodeActions::set_cluster_settings(Session& session,
     arguments.push_back(name);
     arguments.push_back(value);
   }
-  node_.clients().propose_or_forward(session, kConfigSet, arguments);
+  node_.clients().forwarded_changes().propose_or_forward(session, kConfigSet, arguments);
 }
 
 // ---- Commands that crash nodes
 
 void NodeActions::log_poison(Session& session, std::span<const std::string_view> arguments) {
   const Command& debug = *commands::find_command(CommandId::kDebug);
-  if (!node_.group().leading()) return node_.clients().redirect(session, debug, {}, session.writer());
-  node_.clients().propose_for(session, CommandId::kPoison, debug, arguments);
+  if (!node_.group().leading()) return node_.clients().redirects().redirect(session, debug, {}, session.writer());
+  node_.clients().proposer().propose_for(session, CommandId::kPoison, debug, arguments);
 }
 
 void NodeActions::skip_halting_command(Session& session, std::uint64_t index) {
@@ -211,7 +211,7 @@ bool NodeActions::answer_copies(Session& session, const WaitingForCopies& waitin
   if (leads && !enough && !over) return false;
   node_.clients().answer_later(session.id(), [&](resp::Writer& reply) {
     if (!leads && session.proxied) {
-      return node_.clients().redirect(session, *commands::find_command(CommandId::kWait), {}, reply);
+      return node_.clients().redirects().redirect(session, *commands::find_command(CommandId::kWait), {}, reply);
     }
     if (!leads) {
       return reply.error(
@@ -295,7 +295,7 @@ Status NodeActions::transfer_leadership(std::uint64_t to_node) {
 }
 
 Status NodeActions::shutdown(Session& session, const local::ShutdownOptions& options) {
-  if (node_.clients().busy()) {
+  if (node_.clients().scripts().busy()) {
     if (options.save != local::ShutdownOptions::Save::kNoSave) {
       return Error{ErrorCode::kInvalid, std::string(node_.group().state().scripts().running()->busy_error())};
     }

@@ -13,7 +13,7 @@ local::NodeView NodeActions::view() const {
   view.cluster_id = std::string(reinterpret_cast<const char*>(node_.cluster().data()), node_.cluster().size());
   view.node = node_.self().node;
   view.boot = node_.self().boot;
-  view.cluster_enabled = node_.clients().cluster_enabled();
+  view.cluster_enabled = node_.clients().redirects().cluster_enabled();
   view.wall_us = node_.now().wall_ms * 1000;
   view.monotonic_ms = node_.now().monotonic_us / 1000;
   view.started_monotonic_ms = node_.started().monotonic_us / 1000;
@@ -39,7 +39,7 @@ local::NodeView NodeActions::view() const {
                 .differences = node_.group().audits().differences,
                 .last_differed = node_.group().audits().last_differed};
   if (node_.group().raft_leads() && node_.settings().values().needs_replicas()) {
-    view.good_replicas = node_.clients().good_replicas();
+    view.good_replicas = node_.clients().min_replicas().good_replicas();
   }
   view.poison = node_.group().poison().view();
   view.redis_replicas = node_.clients().redis_replicas().view();
@@ -70,9 +70,9 @@ void NodeActions::view_conditions(local::NodeView& view) const {
   }
   view.disk_stalled = group.replicated_log().sync_wait_us(node_.now()) >= kSyncOverdue_us;
   view.repairing = !group.raft()->may_vote();
-  if (const local::PauseMode mode = node_.clients().pause_mode(); mode != local::PauseMode::kNone) {
+  if (const local::PauseMode mode = node_.clients().pause().mode(); mode != local::PauseMode::kNone) {
     view.paused_actions = mode == local::PauseMode::kAll ? "all" : "write";
-    view.paused_until_ms = node_.clients().paused_until_ms();
+    view.paused_until_ms = node_.clients().pause().until_ms();
   }
 }
 
@@ -171,7 +171,7 @@ void NodeActions::view_data(local::NodeView& view) const {
   view.pending_free_objects = node_.group().state().store()->garbage();
   view.log_memory = node_.group().raft() == nullptr ? 0 : node_.group().raft()->log().cached_bytes();
   view.used_memory = view.dataset_memory + view.clients.memory + view.log_memory;
-  view.waiting_keys = node_.group().state().store()->waiters().key_count() + node_.clients().waited_for_keys();
+  view.waiting_keys = node_.group().state().store()->waiters().key_count() + node_.clients().read_waits().key_count();
   const store::Scripts& scripts = node_.group().state().store()->scripts();
   view.scripts = scripts.script_count();
   view.script_bytes = scripts.script_bytes();

@@ -16,7 +16,7 @@ using commands::CommandId;
 void NodeActions::populate(Session& session, std::uint64_t count, std::string_view prefix, std::uint64_t size) {
   const commands::Command* command = commands::find_command(CommandId::kDebug);
   if (!node_.group().leading()) {
-    node_.clients().redirect(session, *command, {}, session.writer());
+    node_.clients().redirects().redirect(session, *command, {}, session.writer());
     return;
   }
   node_.group().grant_memory(0);
@@ -28,7 +28,7 @@ void NodeActions::populate(Session& session, std::uint64_t count, std::string_vi
     const std::string first_text = std::to_string(first);
     const std::string end_text = std::to_string(end);
     const std::array<std::string_view, 5> arguments{"populate", prefix, first_text, end_text, size_text};
-    if (end == count) return node_.clients().propose_for(session, CommandId::kPopulate, *command, arguments);
+    if (end == count) return node_.clients().proposer().propose_for(session, CommandId::kPopulate, *command, arguments);
     node_.group().log({.id = CommandId::kPopulate, .db = session.db}, arguments);
   }
 }

@@ -29,10 +29,10 @@ Session& Replica::client_connected(ClientAddress address) {
   return node_->clients().connected(std::move(address));
 }
 std::span<char> Replica::input_space(Session& session, std::size_t suggested) {
-  return node_->clients().input_space(session, suggested);
+  return node_->clients().input().space(session, suggested);
 }
 void Replica::client_input(Session& session, std::size_t size) {
-  node_->clients().input(session, size);
+  node_->clients().input().received(session, size);
 }
 void Replica::output_taken(Session& session) {
   node_->clients().output_taken(session);

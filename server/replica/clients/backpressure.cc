@@ -1,0 +1,45 @@
+#include "server/replica/clients/backpressure.h"
+
+#include <algorithm>
+#include <cstdint>
+
+namespace redraft::replica {
+namespace {
+
+// How far unsent replies may exceed client-output-buffer-limit. This is more than the kernel buffers, so that the host
+// sees that the limit was passed.
+constexpr std::size_t kPastLimitMax = std::size_t{16} << 20;
+
+}  // namespace
+
+Backpressure::Backpressure(const ClientServices& services)
+    : settings_(services.settings), host_(services.host), group_(services.group), sessions_(services.sessions) {}
+
+void Backpressure::hold_for_log(Session& session) {
+  session.hold(Hold::kBackPressure);
+  host_.pause_reading(session);
+  waiting_.push_back(session.id());
+}
+
+// A client that requests more than it reads has to wait, so that it cannot fill this node's memory with replies. A
+// client that has sent at least as many bytes as its unsent replies does not wait, because libraries write a whole
+// pipeline before they read. If the operator has set an output limit, the client is allowed to exceed it and is then
+// closed.
+bool Backpressure::hold_slow_reader(Session& session) {
+  const std::size_t unsent = session.unsent();
+  if (unsent <= Session::kUnsentMin) {
+    session.bytes_in_when_read = session.bytes_in;
+    return false;
+  }
+  if (unsent <= session.bytes_in - session.bytes_in_when_read) return false;
+  const Values& values = settings_.values();
+  if (const std::uint64_t limit = std::max(values.output_normal.hard_bytes, values.output_normal.soft_bytes)) {
+    if (unsent <= limit || unsent - limit <= kPastLimitMax) return false;
+  } else if (unsent <= kUnsentMax && host_.unsent_to_clients() <= values.client_memory_max) {
+    return false;
+  }
+  session.hold(Hold::kUnread);
+  return true;
+}
+
+}  // namespace redraft::replica

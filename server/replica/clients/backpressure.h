@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstddef>
+#include <deque>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/slice.h"
+
+namespace redraft::replica {
+
+// Stops parsing a client's requests while the log pipeline is full (Hold::kBackPressure), or while the client does not
+// read its replies (Hold::kUnread). See the architecture, "Backpressure".
+class Backpressure {
+ public:
+  // A client's next request waits while it has more unsent reply bytes than this, regardless of the total over all
+  // clients. A single reply may be of any length.
+  static constexpr std::size_t kUnsentMax = std::size_t{4} << 20;
+
+  explicit Backpressure(const ClientServices& services);
+
+  // Holds a session whose next write does not fit into the log pipeline, and stops reading its socket.
+  void hold_for_log(Session& session);
+  // Holds the session and returns true if it has too many unsent replies. The host reports when they are sent.
+  [[nodiscard]] bool hold_slow_reader(Session& session);
+
+  // Calls `process` for the sessions of `hold_for_log`, one at a time, until the pipeline is full again.
+  template <class Process>
+  void release(Process process) {
+    const Slice slice(host_);
+    while (!waiting_.empty() && (group_.room_for(0) || !group_.leading())) {
+      Session* session = sessions_.find(waiting_.front());
+      waiting_.pop_front();
+      if (session == nullptr) continue;
+      host_.resume_reading(*session);
+      session->release(Hold::kBackPressure);
+      process(*session);
+      if (session->held(Hold::kBackPressure) || slice.over()) return;
+    }
+  }
+
+ private:
+  const Settings& settings_;
+  Host& host_;
+  Group& group_;
+  Sessions& sessions_;
+
+  std::deque<SessionId> waiting_;  // oldest first
+};
+
+}  // namespace redraft::replica

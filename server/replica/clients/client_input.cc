@@ -1,0 +1,118 @@
+#include "server/replica/clients/client_input.h"
+
+#include <algorithm>
+#include <exception>
+#include <string>
+
+#include "server/replica/slice.h"
+
+namespace redraft::replica {
+namespace {
+
+constexpr std::size_t kInputSpaceMin = std::size_t{8} << 10;
+constexpr std::size_t kInputKept = std::size_t{64} << 10;
+constexpr std::size_t kLargeInput = std::size_t{16} << 20;
+// The most bytes of requests that one connection may have dispatched in one event loop iteration.
+constexpr std::size_t kDispatchedPerTurn = std::size_t{256} << 10;
+
+}  // namespace
+
+ClientInput::ClientInput(const ClientServices& services, Closer& closer, ReadyQueue& ready, LeaderWait& leader_wait,
+                         Backpressure& backpressure, MemoryAdmission& memory, Scripts& scripts, Dispatcher& dispatcher)
+    : host_(services.host),
+      group_(services.group),
+      statistics_(services.statistics),
+      now_(services.now),
+      output_(services.output),
+      closer_(closer),
+      ready_(ready),
+      leader_wait_(leader_wait),
+      backpressure_(backpressure),
+      memory_(memory),
+      scripts_(scripts),
+      dispatcher_(dispatcher) {}
+
+std::span<char> ClientInput::space(Session& session, std::size_t suggested) {
+  const std::size_t missing = session.parser.needed();
+  const std::size_t wanted = std::min(std::max(missing, kInputSpaceMin), suggested);
+  if (session.input.space().size() < wanted) {
+    // Grow in proportion to the data received, up to what the parser knows to be missing plus space for later
+    // arguments. A client that announces 512 MiB and sends nothing then costs nothing, and only the first megabytes of
+    // a large value are ever copied.
+    const std::size_t used = session.input.size();
+    const std::size_t step = used < kLargeInput ? std::min(missing, used * 3) : missing;
+    session.input.reserve(std::max(wanted, missing > suggested ? step + kInputKept : used));
+  }
+  return session.input.space().first(wanted);
+}
+
+void ClientInput::received(Session& session, std::size_t size) {
+  if (!session.input.received(size)) return close_on_error(session, "more input came than there was space for");
+  leader_wait_.input_arrived(session, size);
+  session.bytes_in += size;
+  statistics_.bytes_in.total += size;
+  session.active_ms = now_.monotonic_us / 1000;
+  // Hundreds of megabytes may arrive in one event loop iteration, so yield to Raft as other long work does.
+  if (session.input.size() > kInputKept) host_.pump();
+  if (group_.applying() && !scripts_.busy()) return;
+  process(session);
+}
+
+// An exception while handling one client's requests, such as a length that cannot be allocated or a parser in a bad
+// state, closes that client and does not end the process. An exception inside Raft or apply is fatal, because a
+// half-finished step would leave the log or the data inconsistent.
+void ClientInput::process(Session& session) {
+  try {
+    parse_requests(session);
+  } catch (const std::exception& error) {
+    ensure(!group_.feeding() && (!group_.applying() || scripts_.busy()), error.what());
+    close_on_error(session, error.what());
+  }
+}
+
+void ClientInput::parse_requests(Session& session) {
+  session.taken_all = false;
+  const Slice slice(host_);
+  std::size_t dispatched = 0;
+  while (!session.held() && !session.closing) {
+    if (backpressure_.hold_slow_reader(session)) break;
+    const auto outcome = session.parser.parse(session.input.unparsed());
+    const std::size_t consumed = session.parser.consumed();
+    if (consumed > session.input.size()) return close_on_error(session, "the parser's place lies outside of the input");
+    if (outcome == resp::RequestParser::Outcome::kError) {
+      output_.answer(session, [&](resp::Writer& reply) { reply.error(session.parser.error()); });
+      closer_.close_after_replies(session);
+      break;
+    }
+    if (outcome == resp::RequestParser::Outcome::kRequest && !dispatcher_.dispatch(session, session.parser.arguments()))
+      break;
+    session.input.consume(consumed);
+    session.taken_all = outcome == resp::RequestParser::Outcome::kIncomplete;
+    if (session.taken_all) break;
+    dispatched += consumed;
+    // Requests that were answered immediately ran in this loop and may have used any amount of time. While a script is
+    // busy there is no next event loop iteration to defer to.
+    const auto has_spent_its_slice = [&] { return session.pending.empty() && !scripts_.busy() && slice.over(); };
+    if (!session.input.empty() && (dispatched >= kDispatchedPerTurn || has_spent_its_slice())) {
+      ready_.push(session);
+      break;
+    }
+  }
+  if (session.host_looks) host_.output_ready(session);
+  if (session.input.empty() && session.input.capacity() > kInputKept) session.input.reset();
+}
+
+void ClientInput::close_on_error(Session& session, std::string_view why) {
+  host_.log(LogLevel::kWarning, "Closing client id=" + std::to_string(session.id()) +
+                                    " addr=" + session.address().peer + ": " + std::string(why));
+  closer_.close_after_replies(session);
+}
+
+void ClientInput::process_resumed() {
+  const auto process_one = [this](Session& session) { process(session); };
+  memory_.release(process_one);
+  backpressure_.release(process_one);
+  ready_.run(process_one);
+}
+
+}  // namespace redraft::replica

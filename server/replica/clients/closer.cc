@@ -1,0 +1,42 @@
+#include "server/replica/clients/closer.h"
+
+#include <vector>
+
+#include "server/replica/clients/unblocking.h"
+
+namespace redraft::replica {
+
+Closer::Closer(const ClientServices& services)
+    : host_(services.host), group_(services.group), self_(services.self), sessions_(services.sessions) {}
+
+void Closer::close_after_replies(Session& session) {
+  session.closing = true;
+  if (session.pending.empty()) close_now(session);
+}
+
+// The proxy port moves a client to the next leader when this node shuts down. kDismissed tells it that this node closed
+// the client deliberately, so that it does not.
+void Closer::close_now(Session& session) {
+  if (session.proxied && !shutting_down_ && !session.is_proxied_replica()) session.writer().error(kDismissed);
+  host_.close_client(session);
+}
+
+void Closer::kill(Session& session) {
+  session.closing = true;
+  withdraw_blocked(group_, self_, session);
+  close_now(session);
+}
+
+// A blocked command of a deleted user will never be served, so the session cannot wait for its reply.
+void Closer::close_deleted(Session& session) {
+  close_after_replies(session);
+  if (!session.pending.empty() && session.pending.front().blocked) close_now(session);
+}
+
+void Closer::kill_all() {
+  std::vector<Session*> sessions;
+  sessions_.for_each([&](Session& session) { sessions.push_back(&session); });
+  for (Session* session : sessions) kill(*session);
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,34 @@
+#pragma once
+
+#include "server/replica/clients/client_services.h"
+
+namespace redraft::replica {
+
+// Closes client connections. The host completes each close later, so the session stays valid until it calls
+// `Clients::closed`.
+class Closer {
+ public:
+  explicit Closer(const ClientServices& services);
+
+  // Accepts no further requests, and closes the connection once the pending ones are answered.
+  void close_after_replies(Session& session);
+  // Closes the connection without waiting for pending requests. Buffered output is still sent.
+  void close_now(Session& session);
+  // Like `close_now`, and also withdraws a blocking command, so that it pops nothing.
+  void kill(Session& session);
+  // Closes a session whose user was deleted.
+  void close_deleted(Session& session);
+  // Called when this node shuts down. A proxy port moves the clients that are closed from then on to the next leader.
+  void begin_shutdown() { shutting_down_ = true; }
+  void kill_all();
+
+ private:
+  Host& host_;
+  Group& group_;
+  const Self& self_;
+  Sessions& sessions_;
+
+  bool shutting_down_ = false;
+};
+
+}  // namespace redraft::replica

@@ -1,0 +1,284 @@
+#include "server/replica/clients/dispatcher.h"
+
+#include <vector>
+
+#include "server/commands/feature_level.h"
+#include "server/commands/functions.h"
+#include "server/commands/hyperloglogs.h"
+#include "server/commands/letter_case.h"
+#include "server/commands/scripts.h"
+#include "server/commands/streams.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+using commands::CommandId;
+using store::Answers;
+
+namespace {
+
+constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset in memory";
+
+// This reply reveals no more to an unauthenticated client than the LOADING error would. Libraries poll until it
+// changes.
+constexpr std::string_view kLoadingInfo = "# Persistence\r\nloading:1\r\n";
+
+// Detects cross-protocol scripting, as Redis does. A browser that was tricked into posting a form to this port sends
+// lines that begin with these words, and the lines after them must not be run.
+bool speaks_http(std::string_view first_word) {
+  return commands::equals_ignoring_case(first_word, "post") || commands::equals_ignoring_case(first_word, "host:");
+}
+
+bool is_proxy_greeting(const commands::Command& command, Dispatcher::Arguments arguments) {
+  return command.id == commands::CommandId::kClientProxied && arguments.size() > 2 &&
+         (commands::equals_ignoring_case(arguments[2], "local") ||
+          commands::equals_ignoring_case(arguments[2], "remote"));
+}
+
+bool asks_whether_loading(const commands::Command& command, Dispatcher::Arguments arguments) {
+  if (command.name != "info") return false;
+  return arguments.size() == 1 || commands::equals_ignoring_case(arguments[1], "persistence");
+}
+
+}  // namespace
+
+Dispatcher::Dispatcher(const ClientServices& services, Users& users, ConfigSync& config_sync, ProxiedClients& proxied,
+                       Closer& closer, StartupWait& startup_wait, ClientPause& pause, Redirects& redirects,
+                       MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory,
+                       Writes& writes, Reads& reads, LocalCommands& local_commands, Transactions& transactions,
+                       Scripts& scripts)
+    : settings_(services.settings),
+      host_(services.host),
+      group_(services.group),
+      state_(services.state),
+      now_(services.now),
+      output_(services.output),
+      users_(users),
+      config_sync_(config_sync),
+      proxied_(proxied),
+      closer_(closer),
+      startup_wait_(startup_wait),
+      pause_(pause),
+      redirects_(redirects),
+      min_replicas_(min_replicas),
+      idempotency_(idempotency),
+      refusals_(refusals),
+      memory_(memory),
+      writes_(writes),
+      reads_(reads),
+      local_commands_(local_commands),
+      transactions_(transactions),
+      scripts_(scripts) {}
+
+bool Dispatcher::dispatch(Session& session, Arguments arguments) {
+  session.silent = session.reply_mode != Session::ReplyMode::kOn;
+  const bool skip_once = session.reply_mode == Session::ReplyMode::kSkip;
+  ++session.command_number;
+  if (!route(session, arguments)) {
+    --session.command_number;
+    return false;
+  }
+  if (!session.once.empty() && !session.transaction.open) session.once.expire(session.command_number);
+  // CLIENT REPLY SKIP applies only to the next command, unless that command is CLIENT REPLY again.
+  if (skip_once && session.silent) session.reply_mode = Session::ReplyMode::kOn;
+  return true;
+}
+
+bool Dispatcher::route(Session& session, Arguments arguments) {
+  std::vector<std::string_view> renamed;
+  const bool by_own_name = session.address().own_process;  // the source of REPLICAOF uses the real command names
+  const Command* command = by_own_name ? commands::find_command(arguments) : command_names_.find(arguments, renamed);
+  session.active_ms = now_.monotonic_us / 1000;
+  if (command != nullptr) session.last_command = command->name;
+  if (command == nullptr && speaks_http(arguments.front())) {
+    drop_http(session);
+    return true;
+  }
+  if (command != nullptr && is_proxy_greeting(*command, arguments)) {
+    session.proxied = true;
+    session.may_pass = false;
+  }
+  if (session.may_pass) {
+    session.hold(Hold::kPassing);
+    session.host_looks = true;
+    return false;
+  }
+  if (command != nullptr && session.proxied &&
+      (session.redirected || !group_.leading() || config_sync_.withholds_data()) && !session.is_proxied_replica()) {
+    return redirects_.redirect_or_hold(session, *command, arguments);
+  }
+  if (const std::string why = check(session, command, arguments); !why.empty()) {
+    return why == kLoadingError ? dispatch_while_loading(session, *command, arguments)
+                                : refusals_.refuse(session, command, why);
+  }
+  if (config_sync_.has_changes() && !by_own_name && startup_wait_.hold(session)) return false;
+  if (config_sync_.withholds_data() && command->where == commands::Where::kLeader && !by_own_name) {
+    return redirects_.redirect_or_hold(session, *command, arguments);
+  }
+  if (pause_.hold(session, *command)) return false;
+  if (session.proxied && proxied_.hold(session, *command, arguments)) return false;
+  if (memory_.out_of_memory(session, *command)) {
+    return refusals_.refuse(session, command, "OOM command not allowed when used memory > 'maxmemory'.");
+  }
+  const bool writes =
+      command->id == CommandId::kExec ? session.transaction.changes_data : command->is(commands::kWrite);
+  if (writes && min_replicas_.refuses(session)) return refusals_.refuse(session, command, MinReplicas::kError);
+  // Libraries from the source of REPLICAOF have no time limit, as in Redis.
+  if ((command->categories & commands::kScripting) != 0 && group_.leading() && !by_own_name &&
+      !commands::libraries_load_in_time(*command, arguments, state_.scripts(), state_.breather())) {
+    return refusals_.refuse(session, command, commands::kLoadTimeout);
+  }
+  if (command->id == CommandId::kClientOnce) return dispatch_once(session, *command, arguments);
+  if (!session.once.empty()) {
+    if (const std::string_view why = idempotency_.check(session, *command); !why.empty()) {
+      return refusals_.refuse(session, command, why);
+    }
+  }
+  if (controls_transaction(command->id)) return transactions_.dispatch(session, *command, arguments);
+  if (session.transaction.open && command->is(commands::kNoMulti)) {
+    return refusals_.refuse(session, command, "ERR Command not allowed inside a transaction");
+  }
+  if (session.transaction.open && command->id != CommandId::kReset && command->id != CommandId::kQuit) {
+    return transactions_.queue(session, *command, arguments);
+  }
+  if (command->where != commands::Where::kLeader) return local_commands_.dispatch(session, *command, arguments);
+  if (command->id == CommandId::kMigrate) return dispatch_migrate(session, *command, arguments);
+  return dispatch_data(session, *command, arguments);
+}
+
+// Returns the error if this command may not run at all, inside or outside a transaction, and otherwise an empty string.
+std::string Dispatcher::check(Session& session, const Command* command, Arguments arguments) {
+  if (command == nullptr || command->is_container) return command_names_.unknown(arguments);
+  if (command->level > commands::kFirstLevel && command->level > group_.feature_level()) {
+    return command_names_.unknown(arguments);
+  }
+  if (!commands::arity_fits(*command, arguments.size())) {
+    return "ERR wrong number of arguments for '" + std::string(command->name) + "' command";
+  }
+  // MULTI is accepted, so that the commands after it are refused as one transaction instead of partly running.
+  const bool harmless =
+      command->id == CommandId::kQuit || command->id == CommandId::kMulti || command->id == CommandId::kDiscard;
+  if (!users_.known() && !session.address().own_process) return harmless ? std::string() : std::string(kLoadingError);
+  if (!session.authenticated && !command->is(commands::kNoAuth)) return "NOAUTH Authentication required.";
+  if (session.restricted || session.subscribed() || session.monitor) {
+    if (std::string why = users_.objection(session, *command, arguments, now_); !why.empty()) return why;
+  }
+  if (command->is(commands::kProtected) && !debug_allowed(session)) {
+    return std::string(command->name.starts_with("debug") ? "ERR DEBUG" : "ERR MODULE") +
+           " command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local "
+           "connection, otherwise you need to set this option in the configuration file, and then restart the server.";
+  }
+  if (state_.store() == nullptr && !command->is(commands::kLoading)) {
+    return std::string(kLoadingError);
+  }
+  const bool own = session.address().own_process;
+  if (command->id == CommandId::kClusterReplicated && !own) return command_names_.unknown(arguments);
+  if (command->is(commands::kWrite) && group_.leading() && !own && state_.store()->follows()) {
+    return std::string(kReadOnlyError);
+  }
+  return scripts_.busy() ? std::string(scripts_.busy_error(session, *command)) : std::string();
+}
+
+bool Dispatcher::debug_allowed(const Session& session) const {
+  const std::string& setting = settings_.values().enable_debug_command;
+  return setting == "yes" || (setting == "local" && (session.address().loopback || session.address().unix_socket));
+}
+
+void Dispatcher::drop_http(Session& session) {
+  constexpr std::uint64_t kLogInterval_us = 60'000'000;
+  if (http_logged_us_ == 0 || now_.monotonic_us >= http_logged_us_ + kLogInterval_us) {
+    http_logged_us_ = now_.monotonic_us;
+    host_.log(
+        LogLevel::kWarning,
+        "Possible SECURITY ATTACK detected: somebody sends POST or Host: commands to this port, perhaps a browser "
+        "by cross-protocol scripting. Connection from " +
+            session.address().peer + " aborted.");
+  }
+  session.closing = true;
+  closer_.close_now(session);
+}
+
+// Handles a command that arrives before this node knows its users.
+bool Dispatcher::dispatch_while_loading(Session& session, const commands::Command& command, Arguments arguments) {
+  if (!command.is(commands::kLoading) || session.transaction.open)
+    return refusals_.refuse(session, &command, kLoadingError);
+  if (startup_wait_.hold(session)) return false;
+  if (asks_whether_loading(command, arguments)) {
+    output_.answer(session, [](resp::Writer& reply) { reply.verbatim("txt", kLoadingInfo); });
+    return true;
+  }
+  refusals_.refuse(session, &command, kLoadingError);
+  // Close the connection, because some libraries ignore the error and would continue in database 0.
+  if (command.id == commands::CommandId::kSelect) closer_.close_after_replies(session);
+  return true;
+}
+
+bool Dispatcher::dispatch_once(Session& session, const Command& command, Arguments arguments) {
+  if (!Answers::read(arguments[2])) {
+    return refusals_.refuse(session, &command,
+                            "ERR The id must be the time in milliseconds, '-' and what makes it unique");
+  }
+  const std::string id(arguments[2]);
+  if (session.transaction.open) {
+    if (!transactions_.queue(session, command, arguments)) return false;
+    if (session.transaction.aborted && !group_.leading()) return true;
+  } else {
+    // A cluster client follows this redirect together with that of the next command.
+    if (!group_.leading()) {
+      const bool consumed = redirects_.redirect_or_hold(session, command, arguments);
+      if (consumed) session.once.refuse(session.command_number);
+      session.once.set_redirected(consumed);
+      return consumed;
+    }
+    output_.count(session, command);
+    output_.executed(session, command, arguments, host_.measure_ns(), {});
+    output_.answer(session, [](resp::Writer& reply) { reply.ok(); });
+  }
+  session.once.set(id, session.command_number);
+  return true;
+}
+
+bool Dispatcher::dispatch_data(Session& session, const Command& command, Arguments arguments) {
+  // Without cluster mode, a follower accepts SCRIPT LOAD as a Redis replica does, so that the script can run there.
+  const bool loads_here = command.id == CommandId::kScriptLoad && !redirects_.cluster_enabled() && !group_.leading();
+  const auto answered_here = [&] {
+    const bool may_only_read = loads_here || (commands::is_script_call(command) && !redirects_.cluster_enabled());
+    return group_.leader_known() && redirects_.reads_here(session) &&
+           (command.is(commands::kReadonly) || may_only_read);
+  };
+  if (!group_.leading() && !answered_here()) return redirects_.redirect_or_hold(session, command, arguments);
+  if (command.is(commands::kWrite) || (commands::changes_scripts(command) && !loads_here) ||
+      changes_count(session, command, arguments)) {
+    return writes_.propose(session, command.id, command, arguments);
+  }
+  if (commands::is_script_call(command) && !command.is(commands::kReadonly)) {
+    return scripts_.dispatch(session, command, arguments);
+  }
+  // Requests after a read that may block stay unparsed until that read is answered.
+  if (command.id == CommandId::kXread && commands::xread_blocks(arguments)) session.hold(Hold::kOrder);
+  reads_.add(session, command, arguments);
+  return true;
+}
+
+// Returns true if PFCOUNT must be logged because it will update the key's cached cardinality. A pending write on the
+// same connection may be what makes the cache stale.
+bool Dispatcher::changes_count(const Session& session, const Command& command, Arguments arguments) const {
+  if (command.id != CommandId::kPfcount || arguments.size() != 2 || !group_.leading()) return false;
+  if (state_.store()->follows()) return false;
+  return session.writes_pending > 0 || commands::count_is_stale(*state_.store(), session.db, arguments[1]);
+}
+
+// Like WATCH, MIGRATE is the only pending request of its connection. Later requests stay unparsed until it is answered.
+bool Dispatcher::dispatch_migrate(Session& session, const Command& command, Arguments arguments) {
+  if (!session.pending.empty()) {
+    session.hold(Hold::kOrder);
+    return false;
+  }
+  if (!group_.leading()) return redirects_.redirect_or_hold(session, command, arguments);
+  if (!group_.takes_writes()) return refusals_.refuse_write(session, command);
+  reads_.add(session, command, arguments);
+  session.hold(Hold::kOrder);
+  return true;
+}
+
+}  // namespace redraft::replica

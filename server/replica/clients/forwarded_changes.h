@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <span>
+#include <string_view>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/proposer.h"
+#include "server/replica/clients/ready_queue.h"
+#include "server/replica/clients/redirects.h"
+
+namespace redraft::replica {
+
+// Logs cluster-wide changes to settings and users. A follower forwards its client's change to the leader and holds the
+// client (Hold::kBlocked).
+class ForwardedChanges {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  ForwardedChanges(const ClientServices& services, ReadyQueue& ready, Redirects& redirects, Proposer& proposer);
+
+  // The client is answered when the entry is applied on this node, or gets -INDOUBT if that takes too long.
+  void propose_or_forward(Session& session, const commands::Command& command, Arguments arguments);
+  // Sends the encoded `reply` to the session, if it still waits for the forwarded request with this number.
+  void answer(SessionId session_id, std::uint64_t number, std::string_view reply);
+  // Answers -INDOUBT to the clients that have waited too long.
+  void time_out();
+
+ private:
+  struct Forwarded {
+    SessionId session = 0;
+    std::uint64_t number = 0;
+    std::uint64_t until_us = 0;
+  };
+
+  Group& group_;
+  Peers& peers_;
+  const Self& self_;
+  const Time& now_;
+  Sessions& sessions_;
+  ClientOutput& output_;
+  ReadyQueue& ready_;
+  Redirects& redirects_;
+  Proposer& proposer_;
+
+  std::deque<Forwarded> forwarded_;  // oldest first
+};
+
+}  // namespace redraft::replica

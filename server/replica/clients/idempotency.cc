@@ -1,0 +1,62 @@
+#include "server/replica/clients/idempotency.h"
+
+#include <optional>
+
+#include "server/commands/feature_level.h"
+#include "server/replica/state/once.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+using commands::CommandId;
+using store::Answers;
+
+Idempotency::Idempotency(const ClientServices& services) : group_(services.group), state_(services.state) {}
+
+std::string_view Idempotency::check(const Session& session, const Command& command) const {
+  const bool runs = session.transaction.open ? command.id == CommandId::kExec : command.id != CommandId::kMulti;
+  if (!runs) return {};
+  // A follower refuses it too: after a redirect, the client would run the command without an id.
+  if (session.once.refused() && (group_.leading() || !session.once.redirected())) return kIdRefusedError;
+  if (!group_.leading()) return {};
+  if (group_.feature_level() < commands::kSecondLevel) {
+    return "ERR Not all nodes know CLIENT ONCE any more";
+  }
+  if (command.where == commands::Where::kForward || command.id == CommandId::kMigrate) {
+    return "ERR CLIENT ONCE is not for this command. PUBLISH can have an id inside MULTI";
+  }
+  return {};
+}
+
+// A transaction that has run must reach its EXEC without an error, so this cannot wait for a barrier.
+bool Idempotency::has_run(const Session& session) const {
+  const std::optional<Answers::Id> id = Answers::read(session.once.id());
+  Answers::Answer answer;
+  return id && session.authenticated && group_.leading() && state_.look_up_id(*id, answer) == Answers::Use::kAnswered;
+}
+
+bool Idempotency::answer_as_retry(Session& session, const Pending& head, std::string_view id_text) {
+  const std::optional<Answers::Id> id = Answers::read(id_text);
+  if (!id) return false;
+  Answers::Answer answer;
+  const Answers::Use use = state_.look_up_id(*id, answer);
+  if (use == Answers::Use::kAnswered) {
+    repeat_reply(answer, session.writer());
+    if (answer.index != 0) session.last_write_index = answer.index;
+    return true;
+  }
+  if (use == Answers::Use::kForgotten && (head.refused || head.tries)) {
+    session.writer().error(kIdTooOldError);
+    return true;
+  }
+  const bool in_flight =
+      proposed_ids_.contains(group_.raft()->term().value, *id) || state_.store()->answers().waiter_of(*id);
+  if (in_flight) session.writer().error("INDOUBT outcome unknown: an earlier attempt with this id may still run");
+  return in_flight;
+}
+
+void Idempotency::proposed(std::string_view id_text) {
+  if (const auto id = Answers::read(id_text)) proposed_ids_.add(group_.raft()->term().value, *id);
+}
+
+}  // namespace redraft::replica

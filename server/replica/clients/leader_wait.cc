@@ -1,0 +1,40 @@
+#include "server/replica/clients/leader_wait.h"
+
+#include <algorithm>
+
+namespace redraft::replica {
+
+LeaderWait::LeaderWait(const ClientServices& services, ReadyQueue& ready)
+    : settings_(services.settings), now_(services.now), sessions_(services.sessions), ready_(ready) {}
+
+// The wait counts from the request's arrival, or from the loss of the leader if that was later, so the waits of a
+// pipeline's requests do not add up.
+bool LeaderWait::hold(Session& session) {
+  const std::uint64_t end = session.bytes_in - session.input.size() + session.parser.consumed();
+  const std::uint64_t lost_us = leader_lost_us_.value_or(now_.monotonic_us);
+  const std::uint64_t since_us = std::max(session.arrivals.of_request(end), lost_us);
+  const std::uint64_t until_us = since_us + std::uint64_t{settings_.values().leaderless_wait_ms} * 1000;
+  if (now_.monotonic_us >= until_us) {
+    session.arrivals.refused(session.input.size(), now_.monotonic_us);
+    return false;
+  }
+  session.hold(Hold::kNoLeader);
+  parked_.emplace(until_us, session.id());
+  return true;
+}
+
+void LeaderWait::release(bool leader_is_known) {
+  if (leader_is_known) {
+    leader_lost_us_.reset();
+  } else if (!leader_lost_us_) {
+    leader_lost_us_ = now_.monotonic_us;
+  }
+  while (!parked_.empty() && (leader_is_known || now_.monotonic_us >= parked_.begin()->first)) {
+    Session* session = sessions_.find(parked_.begin()->second);
+    parked_.erase(parked_.begin());
+    if (session == nullptr || !session->held(Hold::kNoLeader)) continue;
+    ready_.resume(*session, Hold::kNoLeader);
+  }
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/ready_queue.h"
+
+namespace redraft::replica {
+
+// Holds sessions whose next request needs a leader while none is known (Hold::kNoLeader), for at most leaderless-wait.
+class LeaderWait {
+ public:
+  LeaderWait(const ClientServices& services, ReadyQueue& ready);
+
+  // Records the arrival time of `size` bytes. Call it after they were added to the session's input, and before they are
+  // counted.
+  void input_arrived(Session& session, std::size_t size) {
+    if (leader_lost_us_) session.arrivals.received(session.bytes_in, session.input.size() - size, now_.monotonic_us);
+  }
+  // Holds the session and returns true, unless its next request has waited long enough.
+  [[nodiscard]] bool hold(Session& session);
+  // Resumes all sessions if a leader is known, and otherwise those that have waited long enough. Call it in each event
+  // loop iteration.
+  void release(bool leader_is_known);
+  // Returns the monotonic time at which the first wait ends.
+  [[nodiscard]] std::uint64_t next_step_us() const {
+    return parked_.empty() ? ~std::uint64_t{0} : parked_.begin()->first;
+  }
+
+ private:
+  const Settings& settings_;
+  const Time& now_;
+  Sessions& sessions_;
+  ReadyQueue& ready_;
+
+  std::multimap<std::uint64_t, SessionId> parked_;  // keyed by the time at which the wait ends
+  std::optional<std::uint64_t> leader_lost_us_;     // since when this node has known no leader
+};
+
+}  // namespace redraft::replica

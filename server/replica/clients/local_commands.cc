@@ -1,0 +1,109 @@
+#include "server/replica/clients/local_commands.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+
+#include "server/commands/feature_level.h"
+#include "server/commands/letter_case.h"
+#include "server/replica/clients/administration.h"
+#include "server/replica/local/local.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+using commands::CommandId;
+
+namespace {
+
+// Yield to Raft after a node-local command that took longer than this. Thousands of clients may send it at once.
+constexpr std::uint64_t kQuickLocal_ns = 10'000;
+
+// Returns true for a change to other users. Such changes can be pipelined into the log like writes, and are checked
+// when they are applied. That excludes a change that may affect the client's own permissions, or that must look up a
+// password to remove.
+bool changes_other_users(const Session& session, const commands::Command& command, LocalCommands::Arguments arguments) {
+  const auto none = [](LocalCommands::Arguments words, auto matches) { return std::ranges::none_of(words, matches); };
+  if (command.id == commands::CommandId::kAclSetuser) {
+    return arguments[2] != session.user && none(arguments.subspan(3), [](auto rule) { return rule.starts_with('<'); });
+  }
+  return command.id == commands::CommandId::kAclDeluser &&
+         none(arguments.subspan(2), [&](auto name) { return name == session.user; });
+}
+
+}  // namespace
+
+LocalCommands::LocalCommands(const ClientServices& services, local::Actions& actions, Pushes& pushes, Closer& closer)
+    : host_(services.host),
+      group_(services.group),
+      state_(services.state),
+      output_(services.output),
+      actions_(actions),
+      pushes_(pushes),
+      closer_(closer) {}
+
+bool LocalCommands::dispatch(Session& session, const Command& command, Arguments arguments) {
+  const bool follows = changes_other_users(session, command, arguments);
+  if (!session.pending.empty() && !(follows && may_follow_change(session, arguments))) {
+    session.hold(Hold::kOrder);
+    return false;
+  }
+  if (!command.name.starts_with("client|")) session.consume_caching();
+  session.waits_for_copies = command.id == CommandId::kWait || command.id == CommandId::kWaitaof;
+  run(session, command, arguments, session.writer());
+  // Count the command afterwards, so that INFO omits itself and RESETSTAT is the first of the new count.
+  output_.count(session, command);
+  if (!session.pending.empty() && !follows) session.hold(Hold::kOrder);
+  if (session.hung_up && session.waits()) closer_.close_now(session);
+  return true;
+}
+
+// If the newest pending request is such a change, then all pending requests are.
+bool LocalCommands::may_follow_change(const Session& session, Arguments arguments) const {
+  const commands::Command* const last = session.pending.back().command;
+  return last != nullptr && last->id == commands::CommandId::kChangeUsers && group_.takes_writes() &&
+         group_.room_for(std::min(encoded_size({}, arguments), kPayloadMax));
+}
+
+void LocalCommands::run(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
+  const Pushes::Running running(pushes_);
+  const std::size_t begin = session.output().size();
+  const std::uint64_t begin_ns = host_.measure_ns();
+  call_handler(session, command, arguments, reply, false);
+  const std::uint64_t took_ns = output_.executed(session, command, arguments, begin_ns, session.output_from(begin));
+  output_.count_errors(session, begin);
+  if (session.silent) session.output().resize(begin);
+  output_.report(session);
+  if (took_ns > kQuickLocal_ns) host_.pump();
+}
+
+void LocalCommands::call_handler(Session& session, const Command& command, Arguments arguments, resp::Writer& reply,
+                                 bool in_transaction) {
+  const local::LocalHandler handler = local::find_local(command.id);
+  ensure(handler != nullptr, "every command that runs locally has a handler");
+  log_administration(host_, session, command, arguments);
+  local::LocalContext context{actions_, session, arguments, reply, command, in_transaction};
+  handler(context);
+}
+
+void LocalCommands::run_queued(Session* session, const Command& command, Arguments arguments, resp::Writer& reply) {
+  if (session == nullptr) return reply.null();  // the reply is discarded on this node
+  if (command.id == CommandId::kUnwatch) return reply.ok();
+  call_handler(*session, command, arguments, reply, true);
+  host_.pump();  // these commands do not yield, and some of them scan every client
+}
+
+std::vector<std::string> LocalCommands::cluster_change(Session& session, const Command& command, Arguments arguments) {
+  const bool may_change = command.id == CommandId::kAclSetuser || command.id == CommandId::kAclDeluser ||
+                          command.id == CommandId::kAclLoad || command.id == CommandId::kConfigSet ||
+                          (command.id == CommandId::kDebug && commands::equals_ignoring_case(arguments[1], "poison"));
+  std::vector<std::string> change;
+  if (!may_change || state_.store() == nullptr || group_.feature_level() < commands::kSecondLevel) return change;
+  std::string unread;
+  resp::Writer reply(unread, resp::Writer::Protocol::kResp2);
+  local::LocalContext context{actions_, session, arguments, reply, command, true, &change};
+  local::find_local(command.id)(context);
+  return change;
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <span>
+#include <string_view>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/proposer.h"
+#include "server/replica/clients/redirects.h"
+#include "server/replica/clients/reply_order.h"
+
+namespace redraft::replica {
+
+// Answers writes whose entry was lost, with a redirect, or whose outcome is unknown, with -INDOUBT (architecture,
+// "Outcome of a proposed write").
+class LostWrites {
+ public:
+  using Arguments = std::span<const std::string_view>;
+  using Outcome = GroupClients::Outcome;
+
+  LostWrites(const ClientServices& services, Redirects& redirects, Proposer& proposer, ReplyOrder& reply_order);
+
+  // Answers the batch's writers, each in the order of its requests, and cancels the reads that waited for the batch.
+  void batch_lost(const Batch& batch, Outcome outcome);
+  // Called when leadership changes. A command whose last fragment was not proposed has certainly not run.
+  void cancel_fragments();
+
+ private:
+  void lose_write(Session& session, const CommandHeader& header, Arguments arguments, Outcome outcome);
+
+  Statistics& statistics_;
+  Sessions& sessions_;
+  ClientOutput& output_;
+  Redirects& redirects_;
+  Proposer& proposer_;
+  ReplyOrder& reply_order_;
+};
+
+}  // namespace redraft::replica

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/redis_replicas.h"
+
+namespace redraft::replica {
+
+// Enforces min-replicas-to-write and min-replicas-max-lag (redis.io/docs/management/replication).
+class MinReplicas {
+ public:
+  static constexpr std::string_view kError = "NOREPLICAS Not enough good replicas to write.";
+
+  MinReplicas(const ClientServices& services, RedisReplicas& redis_replicas);
+
+  // Returns the number of replicas that count for min-replicas-to-write. Only valid on the leader.
+  [[nodiscard]] std::uint64_t good_replicas() const;
+  // Returns true if the session's writes must be refused with kError.
+  [[nodiscard]] bool refuses(const Session& session) const {
+    return settings_.values().needs_replicas() && too_few_replicas(session);
+  }
+
+ private:
+  [[nodiscard]] bool too_few_replicas(const Session& session) const;
+
+  const Settings& settings_;
+  Group& group_;
+  Peers& peers_;
+  const Time& now_;
+  RedisReplicas& redis_replicas_;
+};
+
+}  // namespace redraft::replica

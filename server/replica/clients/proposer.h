@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <span>
+#include <string_view>
+#include <utility>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/group/pieces.h"
+
+namespace redraft::replica {
+
+// Passes sessions' commands to the log, and keeps each session's pending requests consistent with the batches. A
+// command that is larger than an entry is proposed in fragments as backpressure allows (Hold::kFragments). This class
+// makes no admission checks; `Writes` does.
+class Proposer {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  // A command whose last fragment is not proposed yet.
+  struct Fragmented {
+    SessionId session;
+    Pieces pieces;
+    commands::MemoryDemand demand = {};
+  };
+
+  explicit Proposer(const ClientServices& services);
+
+  // Logs a write of any size. It becomes the session's newest pending request.
+  void log_for(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments);
+  // The same for an internal command: CONFIG SET of cluster-wide settings, or the last step of MIGRATE.
+  void propose_for(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments);
+  // Logs the session's only request again. It was blocked in an earlier term and has to block again.
+  void log_again(Session& session, const CommandHeader& header, Arguments arguments);
+  // Logs a command that fits into one entry and returns its batch. `writer` gets the reply, unless it is null; the
+  // caller maintains its pending requests.
+  std::uint64_t log(const CommandHeader& header, Arguments arguments, Session* writer);
+  // Reserves memory for the session's most recently logged write.
+  void reserve_memory(const Session& session, const commands::MemoryDemand& demand);
+
+  // Proposes further fragments, as far as backpressure allows. Call it in each event loop iteration.
+  void propose_fragments();
+  // Returns the memory demand of the commands whose last fragment is not proposed yet.
+  [[nodiscard]] std::uint64_t unproposed_bytes() const;
+  // Stops proposing fragments, and returns the commands that were incomplete.
+  [[nodiscard]] std::deque<Fragmented> abandon_fragments() { return std::exchange(fragmenting_, {}); }
+
+ private:
+  void add_write(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments) noexcept;
+  void send_in_fragments(Session& session, Pieces pieces);
+
+  Host& host_;
+  Group& group_;
+  const Self& self_;
+  Sessions& sessions_;
+
+  std::deque<Fragmented> fragmenting_;  // oldest first
+};
+
+}  // namespace redraft::replica

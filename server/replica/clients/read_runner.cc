@@ -1,0 +1,212 @@
+#include "server/replica/clients/read_runner.h"
+
+#include <cstdint>
+#include <exception>
+#include <string>
+#include <utility>
+
+#include "base/out_of_memory.h"
+#include "server/replica/clients/request_encoding.h"
+#include "server/replica/state/lookahead.h"
+
+namespace redraft::replica {
+namespace {
+
+constexpr std::size_t kPrefetchScanMax = 128;  // pending requests
+
+}  // namespace
+
+ReadRunner::ReadRunner(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes,
+                       Monitors& monitors, Events& events, ProxiedClients& proxied, ReadWaits& read_waits,
+                       Migrations& migrations, Closer& closer, Redirects& redirects, WatchedKeys& watched_keys,
+                       Idempotency& idempotency, Writes& writes)
+    : host_(services.host),
+      group_(services.group),
+      state_(services.state),
+      statistics_(services.statistics),
+      self_(services.self),
+      now_(services.now),
+      sessions_(services.sessions),
+      output_(services.output),
+      running_(running),
+      users_(users),
+      pushes_(pushes),
+      monitors_(monitors),
+      events_(events),
+      proxied_(proxied),
+      read_waits_(read_waits),
+      migrations_(migrations),
+      closer_(closer),
+      redirects_(redirects),
+      watched_keys_(watched_keys),
+      idempotency_(idempotency),
+      writes_(writes) {}
+
+// A read may meet a key whose expiry time lies between the last applied clock and the leader's. An expiry that a client
+// has seen must be committed, so such a read waits for an entry that carries the leader's clock.
+bool ReadRunner::run(Session& session) {
+  Pending& head = session.pending.front();
+  // Skip pure reads for a client that can no longer be written to. WATCH and MIGRATE have side effects, so they still
+  // run.
+  if (session.deaf && head.command->is(commands::kReadonly)) return true;
+  // A yield inside a long read never runs another read, but a read inside apply may. Reuse one vector per nesting
+  // depth.
+  if (read_depth_ == read_commands_.size()) read_commands_.emplace_back();
+  std::vector<std::string_view>& arguments = read_commands_[read_depth_++];
+  CommandReader reader(std::string_view(session.arena).substr(head.offset, head.size));
+  CommandHeader header;
+  const bool whole = reader.next(header, arguments);
+  ensure(whole, "a session's arena holds whole commands");
+  const Once once = take_id(header, arguments);
+  bool answered = true;
+  {
+    const Pushes::Running running(pushes_);
+    const ClientOutput::Reply written(output_, session, head.silent);
+    const std::uint64_t outer = std::exchange(running_.session, session.id());
+    if (head.cancelled) {
+      redirects_.redirect(session, head, head.refused ? Arguments() : Arguments(arguments), session.writer());
+    } else if (!once.id.empty() && idempotency_.answer_as_retry(session, head, once.id)) {
+      // An earlier attempt has decided the reply.
+    } else if (head.refused) {
+      session.writer().error(arguments.front());
+    } else if (head.command->id == commands::CommandId::kWatch) {
+      const std::uint64_t clock_ms = group_.clock_ms();
+      host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), clock_ms});
+      watched_keys_.watch(session, arguments);
+      output_.executed(session, *head.command, arguments, host_.measure_ns(), {});
+    } else {
+      answered = execute(session, head, arguments, once);
+    }
+    running_.session = outer;
+  }
+  --read_depth_;
+  if (answered && head.tries) --session.tries;
+  return answered;
+}
+
+// The user's rights may have changed since the read was sent: while it waited for its barrier, or for a stream.
+bool ReadRunner::refuse_if_denied(Session& session, const Pending& head, Arguments arguments) {
+  if (!session.restricted) return false;
+  const std::string why = state_.refusal(session.user_id, *head.command, arguments);
+  if (why.empty()) return false;
+  users_.note_denial(&session, *head.command, arguments, "toplevel", now_);
+  session.writer().error(why);
+  return true;
+}
+
+bool ReadRunner::execute(Session& session, Pending& head, Arguments arguments, const Once& once) {
+  Random random(group_.next_seed());
+  const bool by_leader_clock = group_.leading() && !head.settled;
+  const std::uint64_t clock_ms = by_leader_clock ? group_.clock_ms() : state_.store()->clock_ms();
+  state_.store()->begin_read(clock_ms);
+  const auto start = session.writer().defer();
+  commands::Context context = state_.context(session.writer(), random);
+  context.command = head.command;
+  context.arguments = arguments;
+  context.db = head.db;
+  context.clock_ms = clock_ms;
+  context.may_block = false;
+  commands::ReadWait wait;
+  if (head.command->is(commands::kBlocking) && !head.settled) context.read_wait = &wait;
+  context.migration = migrations_.wanted();
+  context.user = session.user_id;
+  running_.caching = head.caching;
+  const std::size_t begin = session.output().size();
+  const std::uint64_t begin_ns = running_.queued_began_ns = host_.measure_ns();
+  output_.inner_runs().begin_read();
+  state_.store()->access_clock().set_touching(!session.no_touch);
+  Monitors::Held lines(monitors_);
+  try {
+    const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);  // also applies between two commands of an entry
+    if (head.command->id == commands::CommandId::kExec) {
+      state_.run_transaction(context);
+      if (!state_.scripts().wants_log()) session.db = context.db;
+    } else if (!refuse_if_denied(session, head, arguments)) {
+      commands::execute(context);
+    }
+  } catch (const std::exception& error) {  // a read has changed nothing except this reply
+    session.writer().rollback(start);
+    session.writer().error(std::string("ERR ") + error.what());
+  }
+  lines.end();
+  if (session.tracking != nullptr && head.command->id != commands::CommandId::kExec) {
+    events_.remember_read(session, *head.command, arguments, head.caching);
+  }
+  const bool needs_clock = state_.store()->end_read() && by_leader_clock;
+  const bool again = state_.scripts().wants_log() || needs_clock || !still_leads(head);
+  output_.inner_runs().end_read(session, !again, now_.wall_ms);
+  if (state_.scripts().take_wants_log()) {
+    session.writer().rollback(start);
+    return writes_.promote_script(session, head, arguments, once);
+  }
+  if (again) {
+    session.writer().rollback(start);
+    if (needs_clock) {
+      head.round = 0;
+      head.batch = group_.want_entry(session.id());
+    } else {
+      head.round = group_.reads().join(session.id());
+    }
+    return false;
+  }
+  if (context.blocked && head.command->id == commands::CommandId::kMigrate) return migrations_.begin(session, head);
+  if (context.blocked) {
+    if (monitors_.any() && session.blocked_command == nullptr) {
+      output_.show(&session, self_.node, head.db, *head.command, arguments);
+    }
+    block(session, head, std::move(wait));
+    return false;
+  }
+  host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), clock_ms});
+  lines.show();
+  output_.executed(session, *head.command, arguments, begin_ns, session.output_from(begin));
+  statistics_.keyspace_hits += state_.store()->take_read_hits();
+  statistics_.keyspace_misses += state_.store()->take_read_misses();
+  return true;
+}
+
+// Checks the lease again after the read has run (pitfall C4). If it has expired, the caller asks a quorum instead.
+bool ReadRunner::still_leads(const Pending& read) const {
+  if (read.batch != 0 || read.round <= group_.reads().passed_by_quorum()) return true;
+  return group_.raft()->lease_holds(host_.monotonic_us());
+}
+
+// Blocks the XREAD at the front of the session. Its arguments are replaced by those of `wait`, in which each "$" has
+// become the last id of its stream.
+void ReadRunner::block(Session& session, Pending& head, commands::ReadWait wait) {
+  if (session.blocked_command == nullptr) {
+    session.blocked_command = head.command;
+    session.hold(Hold::kBlocked);
+    const std::uint64_t began_us = session.wait_began_us(now_.monotonic_us);
+    if (wait.timeout_ms != 0) session.blocked_until_us = began_us + wait.timeout_ms * 1000;
+    const std::vector<std::string_view> arguments(wait.arguments.begin(), wait.arguments.end());
+    keep_arguments(host_, session, head, {.id = head.command->id, .db = head.db}, arguments);
+    proxied_.read_blocked(session, arguments);
+  }
+  head.blocked = true;
+  read_waits_.add(session.id(), head.db, std::move(wait.keys), session.blocked_until_us);
+  state_.store()->observe_for_readers(&read_waits_);
+  if (session.hung_up) closer_.close_now(session);
+}
+
+std::size_t ReadRunner::prefetch(std::span<const SessionId> sessions) {
+  KeyGroup group;
+  CommandHeader header;
+  std::size_t seen = 0;
+  std::size_t looked_at = 0;  // bounds the scan, since many reads have no key
+  for (; seen < sessions.size() && !group.full() && looked_at < kPrefetchScanMax; ++seen) {
+    Session* const session = sessions_.find(sessions[seen]);
+    if (session == nullptr) continue;
+    for (Pending& pending : session->pending) {
+      if (pending.kind != Pending::Kind::kRead || group.full() || ++looked_at > kPrefetchScanMax) break;
+      pending.prefetched = true;
+      if (pending.refused) continue;
+      CommandReader reader(std::string_view(session->arena).substr(pending.offset, pending.size));
+      if (reader.next(header, lookahead_arguments_)) group.add(*pending.command, pending.db, lookahead_arguments_);
+    }
+  }
+  group.prefetch(*state_.store());
+  return seen;
+}
+
+}  // namespace redraft::replica

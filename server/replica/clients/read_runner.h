@@ -1,0 +1,76 @@
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "server/commands/waiters.h"
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/closer.h"
+#include "server/replica/clients/events.h"
+#include "server/replica/clients/idempotency.h"
+#include "server/replica/clients/migrations.h"
+#include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/read_waits.h"
+#include "server/replica/clients/redirects.h"
+#include "server/replica/clients/running_command.h"
+#include "server/replica/clients/users.h"
+#include "server/replica/clients/watched_keys.h"
+#include "server/replica/clients/writes.h"
+#include "server/replica/state/once.h"
+#include "server/replica/subscribers/monitors.h"
+#include "server/replica/subscribers/pushes.h"
+
+namespace redraft::replica {
+
+// Runs one read whose barrier has passed (ReadIndex, thesis 6.4, or a lease, 6.4.1).
+class ReadRunner {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  ReadRunner(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes, Monitors& monitors,
+             Events& events, ProxiedClients& proxied, ReadWaits& read_waits, Migrations& migrations, Closer& closer,
+             Redirects& redirects, WatchedKeys& watched_keys, Idempotency& idempotency, Writes& writes);
+
+  // Runs the read at the front of the session and writes its reply. Returns false if the request has to stay there: it
+  // waits for a stream, for the target of MIGRATE or for another barrier, or it has become a write.
+  [[nodiscard]] bool run(Session& session);
+  // Prefetches the keys of the pending reads of the first few sessions. Returns the number of sessions covered.
+  std::size_t prefetch(std::span<const SessionId> sessions);
+
+ private:
+  bool refuse_if_denied(Session& session, const Pending& head, Arguments arguments);
+  bool execute(Session& session, Pending& head, Arguments arguments, const Once& once);
+  [[nodiscard]] bool still_leads(const Pending& read) const;
+  void block(Session& session, Pending& head, commands::ReadWait wait);
+
+  Host& host_;
+  Group& group_;
+  StateMachine& state_;
+  Statistics& statistics_;
+  const Self& self_;
+  const Time& now_;
+  Sessions& sessions_;
+  ClientOutput& output_;
+  RunningCommand& running_;
+  Users& users_;
+  Pushes& pushes_;
+  Monitors& monitors_;
+  Events& events_;
+  ProxiedClients& proxied_;
+  ReadWaits& read_waits_;
+  Migrations& migrations_;
+  Closer& closer_;
+  Redirects& redirects_;
+  WatchedKeys& watched_keys_;
+  Idempotency& idempotency_;
+  Writes& writes_;
+
+  std::vector<std::string_view> lookahead_arguments_;
+  std::deque<std::vector<std::string_view>> read_commands_;  // the decoded arguments at each nesting depth
+  std::size_t read_depth_ = 0;
+};
+
+}  // namespace redraft::replica

@@ -1,0 +1,100 @@
+#include "server/replica/clients/reads.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <set>
+#include <vector>
+
+#include "server/commands/scripts.h"
+#include "server/replica/clients/prefetching.h"
+#include "server/replica/clients/request_encoding.h"
+#include "server/replica/slice.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+
+namespace {
+
+// An earlier attempt of a transaction or script may have written, although this one runs as a read.
+bool may_have_written(const commands::Command& command) {
+  return command.id == commands::CommandId::kExec ||
+         (commands::is_script_call(command) && !command.is(commands::kReadonly));
+}
+
+}  // namespace
+
+Reads::Reads(const ClientServices& services, ReadRunner& read_runner, ReplyOrder& reply_order)
+    : settings_(services.settings),
+      host_(services.host),
+      group_(services.group),
+      state_(services.state),
+      sessions_(services.sessions),
+      output_(services.output),
+      read_runner_(read_runner),
+      reply_order_(reply_order) {}
+
+void Reads::add(Session& session, const Command& command, Arguments arguments, bool tries) {
+  output_.count(session, command);
+  Pending pending{
+      .kind = Pending::Kind::kRead, .silent = session.silent, .command = &command, .number = session.command_number};
+  pending.tries = tries;
+  if (tries) ++session.tries;
+  pending.db = session.db;
+  pending.caching = session.consume_caching();
+  CommandHeader header{.id = command.id, .db = session.db};
+  std::vector<std::string_view> with_id;
+  if (!session.once.empty() && (tries || (group_.leading() && may_have_written(command)))) {
+    arguments = append_id(session, pending, header, arguments, with_id);
+  }
+  keep_arguments(host_, session, pending, header, arguments);
+  place(session, pending);
+}
+
+// A read between writes of its own connection needs no ReadIndex round: the entry proposed after it arrived is its
+// barrier.
+void Reads::place(Session& session, Pending pending) {
+  if (session.writes_pending > 0 && session.last_write_batch == group_.open_batch()) {
+    pending.batch = session.last_write_batch;
+  } else if (settings_.values().read_mode == ReadMode::kStale) {
+    pending.round = group_.reads().passed();
+  } else {
+    pending.round = group_.reads().join(session.id());
+  }
+  session.pending.push_back(pending);
+  if (settings_.values().read_mode == ReadMode::kStale) reply_order_.drain(session);
+}
+
+void Reads::serve_passed_rounds() {
+  const Slice slice(host_);
+  std::size_t prefetched = 0;
+  std::size_t served = 0;
+  for (auto sessions = group_.reads().ready(state_.applied()); !sessions.empty();
+       sessions = group_.reads().ready(state_.applied())) {
+    if (served++ % kSessionsPrefetched == 0) prefetch_for_replies(sessions_, sessions);
+    if (prefetched == 0) prefetched = read_runner_.prefetch(sessions);
+    --prefetched;
+    Session* const session = sessions_.find(sessions.front());
+    group_.reads().served();
+    if (session != nullptr) reply_order_.drain(*session);
+    if (slice.over()) return;
+  }
+}
+
+// A session is listed once per read but scanned only once.
+void Reads::cancel() {
+  const std::uint64_t passed = group_.reads().passed();
+  std::set<SessionId> cancelled;
+  for (const ReadRounds::Round& round : group_.reads().take_all()) {
+    for (const SessionId id : round.sessions) {
+      Session* const session = sessions_.find(id);
+      if (session == nullptr || !cancelled.insert(id).second) continue;
+      for (Pending& pending : session->pending) {
+        if (pending.kind == Pending::Kind::kRead && pending.round > passed) pending.cancelled = true;
+      }
+      reply_order_.drain(*session);
+    }
+  }
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,92 @@
+#include "server/replica/clients/redirects.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "server/commands/scripts.h"
+#include "server/store/slot.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+
+Redirects::Redirects(const ClientServices& services, ConfigSync& config_sync, LeaderWait& leader_wait,
+                     std::function<std::string()> no_leader_reason)
+    : settings_(services.settings),
+      group_(services.group),
+      peers_(services.peers),
+      output_(services.output),
+      config_sync_(config_sync),
+      leader_wait_(leader_wait),
+      no_leader_reason_(std::move(no_leader_reason)) {}
+
+bool Redirects::cluster_enabled() const {
+  const std::string& setting = settings_.values().cluster_enabled;
+  if (setting != "auto") return setting == "yes";
+  const std::size_t members = group_.raft() != nullptr ? group_.raft()->configuration().members().size()
+                                                       : settings_.values().initial_cluster.size();
+  return members > 1;
+}
+
+bool Redirects::redirect_or_hold(Session& session, const Command& command, Arguments arguments) {
+  const bool no_leader = (!group_.leader_known() && !group_.leading()) || config_sync_.withholds_data();
+  if (!group_.removed() && no_leader && !session.redirected && leader_wait_.hold(session)) return false;
+  if (session.transaction.open) session.transaction.aborted = true;
+  const Pending request{.kind = Pending::Kind::kReply,
+                        .has_id = !session.once.empty() && !session.once.refused() && !command.is(commands::kReadonly),
+                        .command = &command};
+  output_.answer(session, [&](resp::Writer& reply) { redirect(session, request, arguments, reply); });
+  return true;
+}
+
+void Redirects::redirect(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
+  if (session.proxied && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
+  if (group_.removed())
+    return reply.error("CLUSTERDOWN This node was removed from the cluster and serves nothing any more");
+  session.redirected = session.proxied;
+  if (group_.halted() && !group_.leader_known()) return reply.error(cluster_down());
+  if (config_sync_.withholds_data() && (group_.leader_known() || group_.leading())) {
+    return reply.error("CLUSTERDOWN This node waits until the users of its configuration are in force in the cluster");
+  }
+  if (!cluster_enabled() && !session.proxied) {
+    if (group_.leader_known() || group_.leading()) {
+      reply.error("READONLY You can't write against a read only replica.");
+    } else {
+      reply.error("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
+    }
+    return;
+  }
+  const auto endpoint = [this, &session](const MemberAddress& address) -> std::string {
+    const std::string& type = *settings_.find("cluster-preferred-endpoint-type");
+    if (type == "ip" || session.proxied) return address.host;
+    const raft::Member* member = group_.raft()->configuration().find(group_.raft()->leader());
+    if (type != "hostname") return {};  // an empty host tells the client to use the host it is connected to
+    return member == nullptr || member->hostname.empty() ? "?" : member->hostname;
+  };
+  const std::optional<MemberAddress> leader = group_.leader_address();
+  if (!leader) {
+    reply.error(cluster_down());
+    return;
+  }
+  std::vector<std::uint32_t> positions;
+  if (!arguments.empty()) commands::find_key_positions(command, arguments, positions);
+  const std::uint32_t slot = positions.empty() ? 0 : store::slot_of(arguments[positions.front()]);
+  const std::uint16_t tls_port = peers_.tls_port_of(group_.raft()->leader().value);
+  const std::uint16_t port = session.address().tls && tls_port != 0 ? tls_port : leader->port;
+  reply.error("MOVED " + std::to_string(slot) + " " + endpoint(*leader) + ":" + std::to_string(port));
+}
+
+// Client libraries follow a redirect with the command alone, so the next node would not get its id.
+void Redirects::redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply) {
+  if (!pending.has_id || session.proxied) return redirect(session, *pending.command, arguments, reply);
+  reply.error("INDOUBT outcome unknown: send the command again with its id");
+}
+
+std::string Redirects::cluster_down() const {
+  const std::string why = no_leader_reason_();
+  return std::string("CLUSTERDOWN The cluster ") + (why.empty() ? "is down" : why);
+}
+
+}  // namespace redraft::replica

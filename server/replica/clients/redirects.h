@@ -1,0 +1,52 @@
+#pragma once
+
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/config_sync.h"
+#include "server/replica/clients/leader_wait.h"
+
+namespace redraft::replica {
+
+// Decides whether this node serves a client, and otherwise replies with -MOVED, -READONLY, -MASTERDOWN or -CLUSTERDOWN
+// (redis-semantics, "Who answers what").
+class Redirects {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  Redirects(const ClientServices& services, ConfigSync& config_sync, LeaderWait& leader_wait,
+            std::function<std::string()> no_leader_reason);
+
+  [[nodiscard]] bool cluster_enabled() const;
+  // Returns true if this node serves the client's reads even as a follower, at the leader's read index. That is so
+  // after READONLY, and when cluster mode is off, because no redirect then tells clients where the leader is.
+  [[nodiscard]] bool reads_here(const Session& session) const {
+    return (session.readonly || (!session.proxied && !cluster_enabled())) && !group_.halted();
+  }
+
+  // Handles a request that this node cannot serve. Returns true if the request was answered with a redirect, and false
+  // if it stays in the input buffer until there is a leader or leaderless-wait has passed.
+  bool redirect_or_hold(Session& session, const commands::Command& command, Arguments arguments);
+  // Writes the redirect. Use it only for a command that definitely did not run and never will, because clients resend a
+  // redirected command.
+  void redirect(Session& session, const commands::Command& command, Arguments arguments, resp::Writer& reply);
+  // The same for a pending request, which gets -INDOUBT instead if it has an idempotency key.
+  void redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply);
+  // Returns the -CLUSTERDOWN error, with the reason if one is known.
+  [[nodiscard]] std::string cluster_down() const;
+
+ private:
+  const Settings& settings_;
+  Group& group_;
+  Peers& peers_;
+  ClientOutput& output_;
+  ConfigSync& config_sync_;
+  LeaderWait& leader_wait_;
+
+  const std::function<std::string()> no_leader_reason_;
+};
+
+}  // namespace redraft::replica

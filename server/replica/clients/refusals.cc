@@ -1,0 +1,76 @@
+#include "server/replica/clients/refusals.h"
+
+#include <cstddef>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "server/replica/clients/request_encoding.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+using commands::CommandId;
+using store::Answers;
+
+Refusals::Refusals(const ClientServices& services, WatchedKeys& watched_keys, Idempotency& idempotency)
+    : host_(services.host),
+      group_(services.group),
+      statistics_(services.statistics),
+      output_(services.output),
+      watched_keys_(watched_keys),
+      idempotency_(idempotency) {}
+
+// A refused command aborts the transaction that it would have been queued in.
+bool Refusals::refuse(Session& session, const Command* command, std::string_view why) {
+  if (command != nullptr) ++statistics_.per_command[static_cast<std::size_t>(command->id)].rejected;
+  if (command != nullptr && command->id == CommandId::kExec) return refuse_exec(session, *command, why);
+  if (command != nullptr && command->id == CommandId::kClientOnce) session.once.refuse(session.command_number);
+  if (session.transaction.open) session.transaction.aborted = true;
+  if (command == nullptr) {
+    output_.answer(session, [why](resp::Writer& reply) { reply.error(why); });
+  } else if (session.transaction.open && idempotency_.has_run(session)) {
+    output_.answer(session, [](resp::Writer& reply) { reply.simple("QUEUED"); });  // EXEC repeats the first reply
+  } else {
+    answer_error(session, *command, why);
+  }
+  return true;
+}
+
+// An EXEC that may not run discards its transaction and replies with the reason.
+bool Refusals::refuse_exec(Session& session, const Command& command, std::string_view why) {
+  watched_keys_.end_transaction(session);
+  if (why.starts_with("ERR ")) why.remove_prefix(4);
+  answer_error(session, command, "EXECABORT Transaction discarded because of: " + std::string(why));
+  return true;
+}
+
+// The error is definite, because nothing was proposed. Reads continue, and writes resume as soon as there is free space
+// (storage-faults row 7).
+bool Refusals::refuse_write(Session& session, const Command& command) {
+  answer_error(session, command,
+               group_.disk_full()
+                   ? "MISCONF Errors writing to the log: No space left on device"
+                   : "MISCONF No majority of the nodes has written anything to disk for some time: see their logs");
+  return true;
+}
+
+void Refusals::answer_error(Session& session, const Command& command, std::string_view error) {
+  const bool may_write = command.where == commands::Where::kLeader && !command.is(commands::kReadonly);
+  const bool covered = command.id == CommandId::kExec || (may_write && !session.transaction.open);
+  const bool may_be_retry = covered && session.authenticated && group_.leading() && Answers::read(session.once.id());
+  if (!may_be_retry) return output_.answer(session, [error](resp::Writer& reply) { reply.error(error); });
+  Pending pending{.kind = Pending::Kind::kRead,
+                  .silent = session.silent,
+                  .refused = true,
+                  .command = &command,
+                  .number = session.command_number};
+  CommandHeader header{.id = command.id};
+  std::vector<std::string_view> with_id;
+  const auto arguments = append_id(session, pending, header, std::span(&error, 1), with_id);
+  keep_arguments(host_, session, pending, header, arguments);
+  pending.round = group_.reads().join(session.id());
+  session.pending.push_back(pending);
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,48 @@
+#pragma once
+
+#include <span>
+#include <string_view>
+
+#include "server/replica/clients/backpressure.h"
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/idempotency.h"
+#include "server/replica/clients/memory_admission.h"
+#include "server/replica/clients/min_replicas.h"
+#include "server/replica/clients/proposer.h"
+#include "server/replica/clients/redirects.h"
+#include "server/replica/clients/refusals.h"
+#include "server/replica/state/once.h"
+
+namespace redraft::replica {
+
+// Decides whether a client's write may enter the log now, and proposes it.
+class Writes {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  Writes(const ClientServices& services, Backpressure& backpressure, Redirects& redirects, MinReplicas& min_replicas,
+         Idempotency& idempotency, Refusals& refusals, Proposer& proposer, MemoryAdmission& memory);
+
+  // Proposes or refuses the write and returns true, or holds the session and returns false. `id` is the command that is
+  // logged, which differs from `command` for EXEC and for some EVALSHA.
+  bool propose(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments);
+  // Turns the read at the front of the session into a write, because its script wants to write. Returns true if the
+  // request was answered with an error instead.
+  bool promote_script(Session& session, Pending& head, Arguments arguments, const Once& once);
+
+ private:
+  Host& host_;
+  Group& group_;
+  StateMachine& state_;
+  const Self& self_;
+  ClientOutput& output_;
+  Backpressure& backpressure_;
+  Redirects& redirects_;
+  MinReplicas& min_replicas_;
+  Idempotency& idempotency_;
+  Refusals& refusals_;
+  Proposer& proposer_;
+  MemoryAdmission& memory_;
+};
+
+}  // namespace redraft::replica

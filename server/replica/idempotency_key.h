@@ -1,0 +1,40 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace redraft::replica {
+
+// The id that CLIENT ONCE has given to a connection's next command or transaction. `request` is always the
+// connection's number of the request that is being dispatched.
+class IdempotencyKey {
+ public:
+  // Stands in for an id that was refused, so that the command it was meant for does not run without it.
+  static constexpr std::string_view kRefused = "refused";
+
+  [[nodiscard]] bool empty() const { return id_.empty(); }
+  [[nodiscard]] std::string_view id() const { return id_; }
+  [[nodiscard]] bool refused() const { return id_ == kRefused; }
+  // Returns true if CLIENT ONCE was answered with a redirect.
+  [[nodiscard]] bool redirected() const { return redirected_; }
+
+  void set(std::string_view id, std::uint64_t request) {
+    id_ = id;
+    request_ = request;
+    redirected_ = false;
+  }
+  void refuse(std::uint64_t request) { set(kRefused, request); }
+  void set_redirected(bool redirected) { redirected_ = redirected; }
+  // Clears the id after the command that it covers. Keeps it after CLIENT ONCE itself.
+  void expire(std::uint64_t request) {
+    if (request != request_) id_.clear();
+  }
+
+ private:
+  std::string id_;
+  std::uint64_t request_ = 0;  // the number of the CLIENT ONCE request
+  bool redirected_ = false;
+};
+
+}  // namespace redraft::replica
