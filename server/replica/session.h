@@ -20,8 +20,8 @@
 #include "server/replica/host.h"
 #include "server/replica/idempotency_key.h"
 #include "server/replica/input.h"
-#include "server/replica/proxy_link.h"
 #include "server/replica/session_id.h"
+#include "server/replica/session_state.h"
 
 namespace redraft::replica {
 
@@ -131,9 +131,6 @@ struct TrackingState {
   std::set<std::string, std::less<>> prefixes;
 };
 
-// CLIENT MAINT_NOTIFICATIONS: whether a client is told of hand-overs, and how another node is named to it.
-enum class Notices : std::uint8_t { kNone, kByAddress, kByHostname, kUnnamed };
-
 // One client connection as the replica sees it: bytes in, requests whose replies are outstanding, bytes out, and the
 // state that Redis keeps per client. Owned by `Sessions`; lives until the host has closed it.
 class Session {
@@ -143,114 +140,114 @@ class Session {
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 
+  // ---- Identity
+
   // Grows with every connection of this start of the node.
   [[nodiscard]] SessionId id() const { return id_; }
   // The id that clients see. It differs from `id` for proxied clients, which keep theirs when the leader changes.
-  [[nodiscard]] std::uint64_t client_id() const { return link != nullptr ? link->client_id : id_; }
+  [[nodiscard]] std::uint64_t client_id() const { return proxy.link != nullptr ? proxy.link->client_id : id_; }
   // Whether the client is to be told TLS ports. For a proxied client, `address` describes the proxy's connection.
-  [[nodiscard]] bool client_uses_tls() const { return link != nullptr ? link->client_uses_tls : address().tls; }
+  [[nodiscard]] bool client_uses_tls() const {
+    return proxy.link != nullptr ? proxy.link->client_uses_tls : address().tls;
+  }
   [[nodiscard]] const ClientAddress& address() const { return address_; }
-  // It came through a proxy port, and not from this machine.
-  void comes_from_afar() { address_.loopback = address_.unix_socket = false; }
+  // Records that the client came through a proxy port from another machine.
+  void mark_remote() { address_.loopback = address_.unix_socket = false; }
+  // A proxied client cannot send READONLY, so only SYNC and PSYNC set that flag.
+  [[nodiscard]] bool is_proxied_replica() const { return proxy.active && options.readonly; }
+
+  // ---- The host's side: the buffers and flags that the host and the replica share
 
   // Bytes to be written by the host, which erases what it has written from the front. `output_sent` counts from the
   // front what is already written, so that the host need not erase after every partial write.
   [[nodiscard]] std::string& output() { return output_; }
   [[nodiscard]] const std::string& output() const { return output_; }
-  // What was written since it had that size.
+  // Returns the output that was added since the buffer had the size `begin`.
   [[nodiscard]] std::string_view output_from(std::size_t begin) const {
     return std::string_view(output_).substr(std::min(begin, output_.size()));
   }
-  std::size_t output_sent = 0;
-  std::size_t output_at_host = 0;  // bytes that the host has taken over and not written yet
-  bool output_reported = false;    // Host::output_ready was called in this turn
-  static constexpr std::size_t kUnsentMin = std::size_t{64} << 10;  // no reason to hold anybody
-  [[nodiscard]] std::size_t unsent() const { return output_.size() - output_sent + output_at_host; }
   [[nodiscard]] resp::Writer& writer() { return writer_; }
   [[nodiscard]] const resp::Writer& writer() const { return writer_; }
+  [[nodiscard]] std::size_t unsent() const { return output_.size() - output_sent + output_at_host; }
+  static constexpr std::size_t kUnsentMin = std::size_t{64} << 10;  // this many unsent bytes never hold a session
+
+  // The host writes these.
+  std::size_t output_sent = 0;
+  std::size_t output_at_host = 0;  // bytes that the host has taken over and not written yet
+  std::uint64_t bytes_out = 0;
+  bool hung_up = false;  // half-closed: the host has read all that the client will ever send
+  bool deaf = false;     // the socket cannot be written to any more
+  bool admin = false;    // one of the few that are admitted past maxclients
+
+  // Both sides write these.
+  bool output_reported = false;  // Host::output_ready was called in this turn
+  bool host_looks = false;       // call Host::output_ready after dispatching requests, even if there is no output
+  bool taken_all = true;         // `input` holds no complete request
+  // With `redirect-mode proxy`, the first request shows whether the client is another node's proxy, which stays. Any
+  // other client is held, and the host passes it on to this node's proxy.
+  bool may_pass = false;
+  resp::RequestParser parser;
+  Input input;
+
+  // ---- Requests, which the parts of `Clients` write
 
   [[nodiscard]] bool held() const { return holds_ != 0; }
   [[nodiscard]] bool held(Hold hold) const { return (holds_ & static_cast<std::uint16_t>(hold)) != 0; }
   void hold(Hold hold) { holds_ = static_cast<std::uint16_t>(holds_ | static_cast<std::uint16_t>(hold)); }
   void release(Hold hold) { holds_ = static_cast<std::uint16_t>(holds_ & ~static_cast<std::uint16_t>(hold)); }
-
-  void note_reply(std::size_t size) { newest_replies = std::max(size, newest_replies - newest_replies / 8); }
-
-  // It waits for no reply and nothing keeps its next request.
+  // Returns true if the session waits for no reply and can dispatch its next request.
   [[nodiscard]] bool idle() const { return pending.empty() && !held() && !closing; }
-
-  // Parsing.
-  resp::RequestParser parser;
-  Input input;
-  ArrivalTimes arrivals;
-
-  // Outstanding requests.
-  Ring<Pending> pending;
-  std::string arena;  // arguments and replies of `pending`, emptied when that is
-  std::uint32_t writes_pending = 0;
-  std::uint32_t tries = 0;             // scripts in `pending` that may become writes
-  std::uint64_t last_write_index = 0;  // of its newest applied write, for WAIT and CLIENT LASTINDEX
-  std::uint64_t last_write_batch = 0;  // the batch of the newest kWrite in `pending`
   // No acknowledged write of this client is past that log index, on this node or at an earlier leader.
   [[nodiscard]] std::uint64_t writes_up_to() const {
-    return std::max(last_write_index, link != nullptr ? link->inherited_index : 0);
+    return std::max(writes.last_index, proxy.link != nullptr ? proxy.link->inherited_index : 0);
   }
 
-  // Connection state, redis.io/commands/client-list.
-  std::uint32_t db = 0;
-  std::uint64_t command_number = 0;  // of the request that was taken last, counted from 1
-  bool authenticated = false;
-  bool readonly = false;  // READONLY: a follower serves reads at the leader's read index
-  bool asking = false;
-  bool closing = false;          // no more input; close once `pending` is empty
-  bool hung_up = false;          // the host has read all that the client will ever send
-  bool deaf = false;             // replies reach nobody any more
-  bool taken_all = true;         // what is left of `input` is no whole request
-  bool host_looks = false;       // Host::output_ready is wanted whenever requests were taken, output or not
-  bool admin = false;            // one of the few that are admitted past maxclients
-  bool waited_for_users = false;
-  bool no_evict = false;
-  bool no_touch = false;
-  Notices notices = Notices::kNone;
-  bool monitor = false;
-  bool silent = false;  // the request being taken gets no reply
-  // It came through a node's proxy port: it is to see one plain Redis, and none but the leader answers it anything.
-  // Once it was sent elsewhere with one request, it is with all behind that, so that their order stays.
-  bool proxied = false;
-  bool redirected = false;
-  std::unique_ptr<ProxyLink> link;  // set by Sessions::link
-  // A proxied client cannot send READONLY, so only SYNC and PSYNC set that flag.
-  [[nodiscard]] bool is_proxied_replica() const { return proxied && readonly; }
-  // `redirect-mode proxy`: its first request tells whether it is another node's proxy, which stays. Anybody else is
-  // held for the host to pass on to this node's.
-  bool may_pass = false;
-  enum class ReplyMode : std::uint8_t { kOn, kOff, kSkip } reply_mode = ReplyMode::kOn;
-  std::string name;
-  std::string library_name;
-  std::string library_version;
-  std::string user = "default";
-  std::uint32_t user_id = 0;  // what its entries carry
-  bool restricted = false;    // the user may not do everything: each command is checked
-  std::string_view last_command = "NULL";
-  std::uint64_t connected_ms = 0;  // monotonic milliseconds
-  std::uint64_t active_ms = 0;
-  std::uint64_t bytes_in = 0;
-  std::uint64_t bytes_in_when_read = 0;  // when it had read nearly all replies for the last time
-  std::uint64_t bytes_out = 0;
-  std::uint64_t commands_processed = 0;
-  std::size_t newest_replies = 0;  // bytes: the largest of late
-
+  ArrivalTimes arrivals;
+  Ring<Pending> pending;
+  std::string arena;  // arguments and replies of `pending`, emptied when that is
+  WriteProgress writes;
+  std::uint64_t command_number = 0;  // of the request that was dispatched last, counted from 1
+  bool silent = false;               // the request being dispatched gets no reply
+  bool closing = false;              // no more input; close once `pending` is empty
+  ProxyState proxy;
+  Traffic traffic;
   IdempotencyKey once;
-
   Transaction transaction;
   std::vector<Watched> watched;
 
-  std::unique_ptr<Subscriptions> subscriptions;  // only while it listens to something
-  std::unique_ptr<TrackingState> tracking;       // only while tracking is on
+  // ---- Blocking commands
+
+  // Returns true if the client waits for something that may never happen. As in Redis, such a client is closed when it
+  // half-closes its connection.
+  [[nodiscard]] bool waits() const {
+    return blocked_command != nullptr || (blocking.for_replicas && held(Hold::kBlocked));
+  }
+  // When the timeout of its newest request starts: now, unless the request was already blocked at an earlier leader.
+  [[nodiscard]] std::uint64_t wait_began_us(std::uint64_t now_us) const {
+    const ProxyLink* const link = proxy.link.get();
+    const bool continues = link != nullptr && link->wait_began_us != 0 && link->wait_request == command_number;
+    return continues ? link->wait_began_us : now_us;
+  }
+  // Returns true if the newest pending request is a logged command that blocks or may do so.
+  [[nodiscard]] bool newest_request_may_block() const {
+    return !pending.empty() && pending.back().kind == Pending::Kind::kWrite && pending.back().may_wait;
+  }
+  // Called when a read is answered. Does nothing unless that read had blocked.
+  void end_blocked_read() {
+    if (blocked_command == nullptr) return;
+    blocked_command = nullptr;
+    blocking.until_us = 0;
+    release(Hold::kBlocked);
+  }
+
+  const commands::Command* blocked_command = nullptr;
+  Blocking blocking;
+
+  // ---- The connection state that CLIENT LIST shows (redis.io/commands/client-list). The host only reads it.
+
   [[nodiscard]] bool subscribed() const { return subscriptions != nullptr; }
   // Returns whether CLIENT CACHING was called, and resets that: it applies only to the next command or transaction.
   bool consume_caching() { return tracking != nullptr && std::exchange(tracking->caching, false); }
-
   // What the connection holds: the figure of maxmemory-clients and of CLIENT LIST's tot-mem. Names of channels and keys
   // are counted by their number, so that this costs nothing.
   [[nodiscard]] std::size_t memory() const {
@@ -264,29 +261,19 @@ class Session {
            transaction.commands.capacity() + pending.size() * sizeof(Pending) + names * kPerName;
   }
 
-  // The client waits for something that may never happen. Who has hung up gives that up, as in Redis.
-  [[nodiscard]] bool waits() const { return blocked_command != nullptr || (waits_for_copies && held(Hold::kBlocked)); }
-  bool waits_for_copies = false;  // its last command was WAIT or WAITAOF
-
-  // Blocking commands: when the node's own timer fires (0: never), and what is asked for.
-  std::uint64_t blocked_until_us = 0;
-  const commands::Command* blocked_command = nullptr;
-  // When the timeout of its newest request starts: now, unless the request was already blocked at an earlier leader.
-  [[nodiscard]] std::uint64_t wait_began_us(std::uint64_t now_us) const {
-    const bool continues = link != nullptr && link->wait_began_us != 0 && link->wait_request == command_number;
-    return continues ? link->wait_began_us : now_us;
-  }
-  // Returns true if the newest pending request is a logged command that blocks or may do so.
-  [[nodiscard]] bool newest_request_may_block() const {
-    return !pending.empty() && pending.back().kind == Pending::Kind::kWrite && pending.back().may_wait;
-  }
-  // Called when a read is answered. Does nothing unless that read had blocked.
-  void end_blocked_read() {
-    if (blocked_command == nullptr) return;
-    blocked_command = nullptr;
-    blocked_until_us = 0;
-    release(Hold::kBlocked);
-  }
+  std::uint32_t db = 0;
+  bool authenticated = false;
+  bool no_evict = false;
+  bool monitor = false;
+  Login login;
+  ClientOptions options;
+  std::string name;
+  std::string user = "default";
+  std::string_view last_command = "NULL";
+  std::uint64_t connected_ms = 0;  // monotonic milliseconds
+  std::uint64_t active_ms = 0;
+  std::unique_ptr<Subscriptions> subscriptions;  // only while it listens to something
+  std::unique_ptr<TrackingState> tracking;       // only while tracking is on
 
  private:
   std::uint64_t id_;

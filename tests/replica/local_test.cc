@@ -79,7 +79,7 @@ TEST(LocalClient, ListShowsOneLinePerConnection) {
   session.connected_ms = 40000;
   session.active_ms = 48000;
   session.last_command = "client|list";
-  session.library_name = "lib";
+  session.options.library_name = "lib";
   node.add_session(8).hold(Hold::kBlocked);
   const std::string list = node.text({"client", "list"});
   EXPECT_EQ(std::ranges::count(list, '\n'), 2);
@@ -137,7 +137,7 @@ TEST(LocalClient, UnblockPauseReplyAndNames) {
   EXPECT_EQ(node.run({"client", "pause", "1", "x"}), "-ERR CLIENT PAUSE mode must be WRITE or ALL\r\n");
   EXPECT_EQ(node.run({"client", "reply", "off"}), "");
   EXPECT_EQ(node.run({"client", "reply", "skip"}), "");
-  EXPECT_EQ(node.sessions.front()->reply_mode, Session::ReplyMode::kOff);
+  EXPECT_EQ(node.sessions.front()->options.reply_mode, ReplyMode::kOff);
   node.sessions.front()->silent = true;
   EXPECT_EQ(node.run({"client", "reply", "on"}), "+OK\r\n");
   EXPECT_FALSE(node.sessions.front()->silent);
@@ -148,7 +148,7 @@ TEST(LocalClient, UnblockPauseReplyAndNames) {
             "-ERR lib-name cannot contain spaces, newlines or special characters.\r\n");
   EXPECT_EQ(node.run({"client", "setinfo", "x", "y"}), "-ERR Unrecognized option 'x'\r\n");
   EXPECT_EQ(node.run({"client", "no-touch", "on"}), "+OK\r\n");
-  EXPECT_TRUE(node.sessions.front()->no_touch);
+  EXPECT_TRUE(node.sessions.front()->options.no_touch);
   EXPECT_EQ(node.run({"client", "getredir"}), ":-1\r\n");
 }
 

@@ -75,7 +75,7 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
            "a connection's writes are applied in the order they were sent (pitfall H1)");
   }
   pushes_.begin_command();
-  state_.store()->access_clock().set_touching(serving_.session == nullptr || !serving_.session->no_touch);
+  state_.store()->access_clock().set_touching(serving_.session == nullptr || !serving_.session->options.no_touch);
   if (serving_.session == nullptr) {
     running_.session = 0;
     const Command* const shown = monitors_.any() ? commands::find_command(command.header.id) : nullptr;

@@ -28,10 +28,10 @@ void Backpressure::hold_for_log(Session& session) {
 bool Backpressure::hold_slow_reader(Session& session) {
   const std::size_t unsent = session.unsent();
   if (unsent <= Session::kUnsentMin) {
-    session.bytes_in_when_read = session.bytes_in;
+    session.traffic.caught_up();
     return false;
   }
-  if (unsent <= session.bytes_in - session.bytes_in_when_read) return false;
+  if (unsent <= session.traffic.bytes_in_since_caught_up()) return false;
   const Values& values = settings_.values();
   if (const std::uint64_t limit = std::max(values.output_normal.hard_bytes, values.output_normal.soft_bytes)) {
     if (unsent <= limit || unsent - limit <= kPastLimitMax) return false;

@@ -27,12 +27,12 @@ void BlockedClients::begin(Session& session, std::uint64_t timeout_ms) {
   head.blocked = true;
   head.batch = 0;
   session.blocked_command = head.command;
-  if (session.blocked_until_us == 0 && timeout_ms != 0) {
-    session.blocked_until_us = session.wait_began_us(now_.monotonic_us) + timeout_ms * 1000;
+  if (session.blocking.until_us == 0 && timeout_ms != 0) {
+    session.blocking.until_us = session.wait_began_us(now_.monotonic_us) + timeout_ms * 1000;
   }
   proxied_.pop_blocked(session);
   waiting_.insert(session.id());
-  if (session.blocked_until_us != 0) by_end_.emplace(session.blocked_until_us, session.id());
+  if (session.blocking.until_us != 0) by_end_.emplace(session.blocking.until_us, session.id());
   if (session.hung_up) host_.close_client(session);
 }
 
@@ -67,8 +67,8 @@ void BlockedClients::end(const Served& served) {
 }
 
 void BlockedClients::answered(Session& session, std::uint64_t index) {
-  by_end_.erase({session.blocked_until_us, session.id()});
-  session.blocked_until_us = 0;
+  by_end_.erase({session.blocking.until_us, session.id()});
+  session.blocking.until_us = 0;
   session.blocked_command = nullptr;
   reply_order_.answered_write(session, index);
 }
@@ -85,7 +85,7 @@ bool BlockedClients::unblock(const Session& session, bool with_error) {
 void BlockedClients::remove(Session& session) {
   withdraw_blocked(group_, self_, session);
   waiting_.erase(session.id());
-  by_end_.erase({session.blocked_until_us, session.id()});
+  by_end_.erase({session.blocking.until_us, session.id()});
 }
 
 // ---- Timeouts
@@ -119,7 +119,7 @@ void BlockedClients::end_in_doubt() {
       const ClientOutput::Reply written(output_, *session, session->pending.front().silent);
       session->writer().error("INDOUBT outcome unknown: the wait may or may not have been served");
     }
-    answered(*session, session->last_write_index);
+    answered(*session, session->writes.last_index);
   }
 }
 
@@ -145,7 +145,7 @@ void BlockedClients::restart() {
       const ClientOutput::Reply written(output_, *session, head.silent);
       redirects_.redirect(*session, head, arguments, session->writer());
     }
-    answered(*session, session->last_write_index);
+    answered(*session, session->writes.last_index);
   }
 }
 

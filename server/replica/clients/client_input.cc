@@ -49,7 +49,7 @@ std::span<char> ClientInput::space(Session& session, std::size_t suggested) {
 void ClientInput::received(Session& session, std::size_t size) {
   if (!session.input.received(size)) return close_on_error(session, "more input came than there was space for");
   leader_wait_.input_arrived(session, size);
-  session.bytes_in += size;
+  session.traffic.received(size);
   statistics_.bytes_in.total += size;
   session.active_ms = now_.monotonic_us / 1000;
   // Hundreds of megabytes may arrive in one event loop iteration, so yield to Raft as other long work does.

@@ -23,7 +23,7 @@ void ClientOutput::report(Session& session) {
 
 void ClientOutput::end_reply(Session& session, bool silent, std::size_t begin) {
   count_errors(session, begin);
-  session.note_reply(session.output().size() - begin);
+  session.traffic.replied(session.output().size() - begin);
   if (silent) session.output().resize(begin);
   report(session);
 }
@@ -51,7 +51,7 @@ bool ClientOutput::is_own(const Session& session, const Command& command) {
 void ClientOutput::count(Session& session, const Command& command) {
   if (is_own(session, command)) return;
   ++statistics_.commands.total;
-  ++session.commands_processed;
+  session.traffic.command_accepted();
   session.last_command = command.name;
   ++statistics_.per_command[static_cast<std::size_t>(command.id)].calls;
 }

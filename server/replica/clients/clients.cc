@@ -131,8 +131,8 @@ void Clients::follow(bool led) {
   // instead.
   sessions_.for_each([&](Session& session) {
     const bool asks_sentinel = session.subscribed() && session.subscriptions->channels.contains("+switch-master");
-    const bool is_told = session.proxied || session.notices != Notices::kNone || asks_sentinel;
-    if (!session.readonly && !is_told) closer_.close_after_replies(session);
+    const bool is_told = session.proxy.active || session.options.notices != Notices::kNone || asks_sentinel;
+    if (!session.options.readonly && !is_told) closer_.close_after_replies(session);
   });
 }
 
@@ -180,7 +180,7 @@ void Clients::reset(Session& session) {
   monitors_.remove(session);
   while (pubsub_.forget_some(session)) host_.pump();
   tracking_.disable(session);
-  session.notices = Notices::kNone;
+  session.options.notices = Notices::kNone;
   users_.log_out(session);
 }
 

@@ -17,7 +17,7 @@ void Closer::close_after_replies(Session& session) {
 // The proxy port moves a client to the next leader when this node shuts down. kDismissed tells it that this node closed
 // the client deliberately, so that it does not.
 void Closer::close_now(Session& session) {
-  if (session.proxied && !shutting_down_ && !session.is_proxied_replica()) session.writer().error(kDismissed);
+  if (session.proxy.active && !shutting_down_ && !session.is_proxied_replica()) session.writer().error(kDismissed);
   host_.close_client(session);
 }
 

@@ -71,8 +71,8 @@ Dispatcher::Dispatcher(const ClientServices& services, Users& users, ConfigSync&
       scripts_(scripts) {}
 
 bool Dispatcher::dispatch(Session& session, Arguments arguments) {
-  session.silent = session.reply_mode != Session::ReplyMode::kOn;
-  const bool skip_once = session.reply_mode == Session::ReplyMode::kSkip;
+  session.silent = session.options.reply_mode != ReplyMode::kOn;
+  const bool skip_once = session.options.reply_mode == ReplyMode::kSkip;
   ++session.command_number;
   if (!route(session, arguments)) {
     --session.command_number;
@@ -80,7 +80,7 @@ bool Dispatcher::dispatch(Session& session, Arguments arguments) {
   }
   if (!session.once.empty() && !session.transaction.open) session.once.expire(session.command_number);
   // CLIENT REPLY SKIP applies only to the next command, unless that command is CLIENT REPLY again.
-  if (skip_once && session.silent) session.reply_mode = Session::ReplyMode::kOn;
+  if (skip_once && session.silent) session.options.reply_mode = ReplyMode::kOn;
   return true;
 }
 
@@ -95,7 +95,7 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
     return true;
   }
   if (command != nullptr && is_proxy_greeting(*command, arguments)) {
-    session.proxied = true;
+    session.proxy.active = true;
     session.may_pass = false;
   }
   if (session.may_pass) {
@@ -103,8 +103,9 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
     session.host_looks = true;
     return false;
   }
-  if (command != nullptr && session.proxied &&
-      (session.redirected || !group_.leading() || config_sync_.withholds_data()) && !session.is_proxied_replica()) {
+  if (command != nullptr && session.proxy.active &&
+      (session.proxy.redirected || !group_.leading() || config_sync_.withholds_data()) &&
+      !session.is_proxied_replica()) {
     return redirects_.redirect_or_hold(session, *command, arguments);
   }
   if (const std::string why = check(session, command, arguments); !why.empty()) {
@@ -116,7 +117,7 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
     return redirects_.redirect_or_hold(session, *command, arguments);
   }
   if (pause_.hold(session, *command)) return false;
-  if (session.proxied && proxied_.hold(session, *command, arguments)) return false;
+  if (session.proxy.active && proxied_.hold(session, *command, arguments)) return false;
   if (memory_.out_of_memory(session, *command)) {
     return refusals_.refuse(session, command, "OOM command not allowed when used memory > 'maxmemory'.");
   }
@@ -160,7 +161,7 @@ std::string Dispatcher::check(Session& session, const Command* command, Argument
       command->id == CommandId::kQuit || command->id == CommandId::kMulti || command->id == CommandId::kDiscard;
   if (!users_.known() && !session.address().own_process) return harmless ? std::string() : std::string(kLoadingError);
   if (!session.authenticated && !command->is(commands::kNoAuth)) return "NOAUTH Authentication required.";
-  if (session.restricted || session.subscribed() || session.monitor) {
+  if (session.login.restricted || session.subscribed() || session.monitor) {
     if (std::string why = users_.objection(session, *command, arguments, now_); !why.empty()) return why;
   }
   if (command->is(commands::kProtected) && !debug_allowed(session)) {
@@ -265,7 +266,7 @@ bool Dispatcher::dispatch_data(Session& session, const Command& command, Argumen
 bool Dispatcher::changes_count(const Session& session, const Command& command, Arguments arguments) const {
   if (command.id != CommandId::kPfcount || arguments.size() != 2 || !group_.leading()) return false;
   if (state_.store()->follows()) return false;
-  return session.writes_pending > 0 || commands::count_is_stale(*state_.store(), session.db, arguments[1]);
+  return session.writes.pending > 0 || commands::count_is_stale(*state_.store(), session.db, arguments[1]);
 }
 
 // Like WATCH, MIGRATE is the only pending request of its connection. Later requests stay unparsed until it is answered.

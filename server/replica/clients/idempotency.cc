@@ -42,7 +42,7 @@ bool Idempotency::answer_as_retry(Session& session, const Pending& head, std::st
   const Answers::Use use = state_.look_up_id(*id, answer);
   if (use == Answers::Use::kAnswered) {
     repeat_reply(answer, session.writer());
-    if (answer.index != 0) session.last_write_index = answer.index;
+    if (answer.index != 0) session.writes.last_index = answer.index;
     return true;
   }
   if (use == Answers::Use::kForgotten && (head.refused || head.tries)) {

@@ -10,7 +10,7 @@ LeaderWait::LeaderWait(const ClientServices& services, ReadyQueue& ready)
 // The wait counts from the request's arrival, or from the loss of the leader if that was later, so the waits of a
 // pipeline's requests do not add up.
 bool LeaderWait::hold(Session& session) {
-  const std::uint64_t end = session.bytes_in - session.input.size() + session.parser.consumed();
+  const std::uint64_t end = session.traffic.bytes_in() - session.input.size() + session.parser.consumed();
   const std::uint64_t lost_us = leader_lost_us_.value_or(now_.monotonic_us);
   const std::uint64_t since_us = std::max(session.arrivals.of_request(end), lost_us);
   const std::uint64_t until_us = since_us + std::uint64_t{settings_.values().leaderless_wait_ms} * 1000;

@@ -49,7 +49,7 @@ bool LocalCommands::dispatch(Session& session, const Command& command, Arguments
     return false;
   }
   if (!command.name.starts_with("client|")) session.consume_caching();
-  session.waits_for_copies = command.id == CommandId::kWait || command.id == CommandId::kWaitaof;
+  session.blocking.for_replicas = command.id == CommandId::kWait || command.id == CommandId::kWaitaof;
   run(session, command, arguments, session.writer());
   // Count the command afterwards, so that INFO omits itself and RESETSTAT is the first of the new count.
   output_.count(session, command);

@@ -98,7 +98,7 @@ void LostWrites::lose_write(Session& session, const CommandHeader& header, Argum
       const ClientOutput::Reply written(output_, session, lost->silent);
       say(session.writer());
     }
-    reply_order_.answered_write(session, session.last_write_index);
+    reply_order_.answered_write(session, session.writes.last_index);
     return;
   }
   // Older writes of the connection are still in flight, so this reply is queued after theirs (pitfall H1).
@@ -108,7 +108,7 @@ void LostWrites::lose_write(Session& session, const CommandHeader& header, Argum
   lost->size = session.arena.size() - lost->offset;
   lost->kind = Pending::Kind::kReply;
   reply_order_.settled_write(session, lost->may_wait);
-  if (session.proxied) reply_order_.drain(session);
+  if (session.proxy.active) reply_order_.drain(session);
 }
 
 }  // namespace redraft::replica

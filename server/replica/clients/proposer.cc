@@ -15,7 +15,7 @@ void Proposer::log_for(Session& session, const Pending& pending, const CommandHe
   } else {
     Pieces pieces(host_, header.connection, header.number, header, arguments);
     session.pending.push_back(pending);
-    ++session.writes_pending;
+    ++session.writes.pending;
     send_in_fragments(session, std::move(pieces));
   }
 }
@@ -39,14 +39,14 @@ void Proposer::log_again(Session& session, const CommandHeader& header, Argument
 
 std::uint64_t Proposer::log(const CommandHeader& header, Arguments arguments, Session* writer) {
   if (writer == nullptr) return group_.log(header, arguments);
-  return writer->last_write_batch = group_.log(header, arguments, writer->id());
+  return writer->writes.last_batch = group_.log(header, arguments, writer->id());
 }
 
 // The session's queue and the batch must always agree, so no exception may come between the two updates.
 void Proposer::add_write(Session& session, const Pending& pending, const CommandHeader& header,
                          Arguments arguments) noexcept {
   session.pending.push_back(pending);
-  ++session.writes_pending;
+  ++session.writes.pending;
   session.pending.back().batch = log(header, arguments, &session);
 }
 
@@ -56,14 +56,14 @@ void Proposer::reserve_memory(const Session& session, const MemoryDemand& demand
   if (fragmented) {
     fragmenting_.back().demand = demand;
   } else {
-    group_.reserve_memory(session.last_write_batch, demand);
+    group_.reserve_memory(session.writes.last_batch, demand);
   }
 }
 
 // Starts proposing the session's newest request in fragments, as backpressure allows.
 void Proposer::send_in_fragments(Session& session, Pieces pieces) {
   fragmenting_.push_back({session.id(), std::move(pieces)});
-  session.last_write_batch = 0;
+  session.writes.last_batch = 0;
   session.hold(Hold::kFragments);
   propose_fragments();
 }

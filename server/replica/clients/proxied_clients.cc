@@ -34,7 +34,7 @@ bool concerns_other_connections(const commands::Command& command, ProxiedClients
 
 // Notes would corrupt the stream of a Redis replica, which stays on this node when the leader changes.
 bool takes_notes(const Session& session) {
-  return session.link != nullptr && !session.is_proxied_replica();
+  return session.proxy.link != nullptr && !session.is_proxied_replica();
 }
 
 // Returns `from_us` less `milliseconds`, but at least 1.
@@ -68,7 +68,7 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
     return commands::equals_ignoring_case(arguments[2], form) && numbers.size() == count;
   };
   if (is("leader", 0)) return name_leader(session, reply);
-  if (session.link == nullptr) {
+  if (session.proxy.link == nullptr) {
     const bool greets = is("local", 3) || is("remote", 3) || is("local", 4) || is("remote", 4);
     if (greets && group_.leading()) return greet(session, numbers, reply);
   } else if (is("missed", 1)) {
@@ -120,7 +120,7 @@ std::string ProxiedClients::leader_address(const Session& session) const {
 // previous leader only after the subscriber had left, so they count in any case.
 bool ProxiedClients::missed_messages(const Session& session, std::uint64_t gap_ms) const {
   if (!session.subscribed()) return false;
-  const std::uint64_t since_us = std::min(earlier_by(session.link->greeted_us, gap_ms), term_began_us_);
+  const std::uint64_t since_us = std::min(earlier_by(session.proxy.link->greeted_us, gap_ms), term_began_us_);
   return events_.recent_channels().any_since(std::max<std::uint64_t>(since_us, 1), *session.subscriptions,
                                              store::Steps(group_.state().breather()));
 }
@@ -148,27 +148,27 @@ void ProxiedClients::note(Session& session, std::initializer_list<std::string_vi
 }
 
 void ProxiedClients::pop_blocked(Session& session) {
-  if (session.link != nullptr) session.link->blocked_rank = ++last_rank_;
+  if (session.proxy.link != nullptr) session.proxy.link->blocked_rank = ++last_rank_;
 }
 
 void ProxiedClients::pop_interrupted(Session& session) {
-  if (session.link != nullptr) note(session, {"rank", std::to_string(session.link->blocked_rank)});
+  if (session.proxy.link != nullptr) note(session, {"rank", std::to_string(session.proxy.link->blocked_rank)});
 }
 
 // In `resolved` each "$" of an XREAD is replaced by the id that it stood for.
 void ProxiedClients::read_blocked(Session& session, Arguments resolved) {
-  if (session.link != nullptr) note(session, {"retry-as", resp::encode_request(resolved)});
+  if (session.proxy.link != nullptr) note(session, {"retry-as", resp::encode_request(resolved)});
 }
 
 void ProxiedClients::key_watched(Session& session) {
-  if (session.link == nullptr) return;
+  if (session.proxy.link == nullptr) return;
   const commands::WatchedKey& seen = session.watched.back().seen;
   if (seen.deadline_ms == 0 && session.watched.size() > 1) return;  // nothing that the first note has not said
   note(session, {"watched", std::to_string(seen.index), std::to_string(seen.deadline_ms)});
 }
 
 void ProxiedClients::tracking_redirected(Session& receiver) {
-  if (receiver.link == nullptr || std::exchange(receiver.link->receives_invalidations, true)) return;
+  if (receiver.proxy.link == nullptr || std::exchange(receiver.proxy.link->receives_invalidations, true)) return;
   note(receiver, {"invalidations"});
 }
 
@@ -206,7 +206,7 @@ void ProxiedClients::term_began() {
 // gets at the data.
 bool ProxiedClients::hold(Session& session, const commands::Command& command, Arguments arguments) {
   std::uint64_t rank = kUnranked;
-  if (ProxyLink* const link = session.link.get(); link != nullptr && commands::may_block(command)) {
+  if (ProxyLink* const link = session.proxy.link.get(); link != nullptr && commands::may_block(command)) {
     if (link->wait_request == 0) link->wait_request = session.command_number;
     if (link->wait_request == session.command_number && link->wait_rank != 0) rank = link->wait_rank;
   }

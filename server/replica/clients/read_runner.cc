@@ -80,14 +80,14 @@ bool ReadRunner::run(Session& session) {
     running_.session = outer;
   }
   --read_depth_;
-  if (answered && head.tries) --session.tries;
+  if (answered && head.tries) --session.writes.undecided;
   return answered;
 }
 
 // The user's rights may have changed since the read was sent: while it waited for its barrier, or for a stream.
 bool ReadRunner::refuse_if_denied(Session& session, const Pending& head, Arguments arguments) {
-  if (!session.restricted) return false;
-  const std::string why = state_.refusal(session.user_id, *head.command, arguments);
+  if (!session.login.restricted) return false;
+  const std::string why = state_.refusal(session.login.user_id, *head.command, arguments);
   if (why.empty()) return false;
   users_.note_denial(&session, *head.command, arguments, "toplevel", now_);
   session.writer().error(why);
@@ -109,12 +109,12 @@ bool ReadRunner::execute(Session& session, Pending& head, Arguments arguments, c
   commands::ReadWait wait;
   if (head.command->is(commands::kBlocking) && !head.settled) context.read_wait = &wait;
   context.migration = migrations_.wanted();
-  context.user = session.user_id;
+  context.user = session.login.user_id;
   running_.caching = head.caching;
   const std::size_t begin = session.output().size();
   const std::uint64_t begin_ns = running_.queued_began_ns = host_.measure_ns();
   output_.inner_runs().begin_read();
-  state_.store()->access_clock().set_touching(!session.no_touch);
+  state_.store()->access_clock().set_touching(!session.options.no_touch);
   Monitors::Held lines(monitors_);
   try {
     const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);  // also applies between two commands of an entry
@@ -178,13 +178,13 @@ void ReadRunner::block(Session& session, Pending& head, commands::ReadWait wait)
     session.blocked_command = head.command;
     session.hold(Hold::kBlocked);
     const std::uint64_t began_us = session.wait_began_us(now_.monotonic_us);
-    if (wait.timeout_ms != 0) session.blocked_until_us = began_us + wait.timeout_ms * 1000;
+    if (wait.timeout_ms != 0) session.blocking.until_us = began_us + wait.timeout_ms * 1000;
     const std::vector<std::string_view> arguments(wait.arguments.begin(), wait.arguments.end());
     keep_arguments(host_, session, head, {.id = head.command->id, .db = head.db}, arguments);
     proxied_.read_blocked(session, arguments);
   }
   head.blocked = true;
-  read_waits_.add(session.id(), head.db, std::move(wait.keys), session.blocked_until_us);
+  read_waits_.add(session.id(), head.db, std::move(wait.keys), session.blocking.until_us);
   state_.store()->observe_for_readers(&read_waits_);
   if (session.hung_up) closer_.close_now(session);
 }

@@ -39,7 +39,7 @@ void Reads::add(Session& session, const Command& command, Arguments arguments, b
   Pending pending{
       .kind = Pending::Kind::kRead, .silent = session.silent, .command = &command, .number = session.command_number};
   pending.tries = tries;
-  if (tries) ++session.tries;
+  if (tries) ++session.writes.undecided;
   pending.db = session.db;
   pending.caching = session.consume_caching();
   CommandHeader header{.id = command.id, .db = session.db};
@@ -54,8 +54,8 @@ void Reads::add(Session& session, const Command& command, Arguments arguments, b
 // A read between writes of its own connection needs no ReadIndex round: the entry proposed after it arrived is its
 // barrier.
 void Reads::place(Session& session, Pending pending) {
-  if (session.writes_pending > 0 && session.last_write_batch == group_.open_batch()) {
-    pending.batch = session.last_write_batch;
+  if (session.writes.pending > 0 && session.writes.last_batch == group_.open_batch()) {
+    pending.batch = session.writes.last_batch;
   } else if (settings_.values().read_mode == ReadMode::kStale) {
     pending.round = group_.reads().passed();
   } else {

@@ -32,7 +32,7 @@ bool Redirects::cluster_enabled() const {
 
 bool Redirects::redirect_or_hold(Session& session, const Command& command, Arguments arguments) {
   const bool no_leader = (!group_.leader_known() && !group_.leading()) || config_sync_.withholds_data();
-  if (!group_.removed() && no_leader && !session.redirected && leader_wait_.hold(session)) return false;
+  if (!group_.removed() && no_leader && !session.proxy.redirected && leader_wait_.hold(session)) return false;
   if (session.transaction.open) session.transaction.aborted = true;
   const Pending request{.kind = Pending::Kind::kReply,
                         .has_id = !session.once.empty() && !session.once.refused() && !command.is(commands::kReadonly),
@@ -42,15 +42,15 @@ bool Redirects::redirect_or_hold(Session& session, const Command& command, Argum
 }
 
 void Redirects::redirect(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
-  if (session.proxied && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
+  if (session.proxy.active && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
   if (group_.removed())
     return reply.error("CLUSTERDOWN This node was removed from the cluster and serves nothing any more");
-  session.redirected = session.proxied;
+  session.proxy.redirected = session.proxy.active;
   if (group_.halted() && !group_.leader_known()) return reply.error(cluster_down());
   if (config_sync_.withholds_data() && (group_.leader_known() || group_.leading())) {
     return reply.error("CLUSTERDOWN This node waits until the users of its configuration are in force in the cluster");
   }
-  if (!cluster_enabled() && !session.proxied) {
+  if (!cluster_enabled() && !session.proxy.active) {
     if (group_.leader_known() || group_.leading()) {
       reply.error("READONLY You can't write against a read only replica.");
     } else {
@@ -60,7 +60,7 @@ void Redirects::redirect(Session& session, const Command& command, Arguments arg
   }
   const auto endpoint = [this, &session](const MemberAddress& address) -> std::string {
     const std::string& type = *settings_.find("cluster-preferred-endpoint-type");
-    if (type == "ip" || session.proxied) return address.host;
+    if (type == "ip" || session.proxy.active) return address.host;
     const raft::Member* member = group_.raft()->configuration().find(group_.raft()->leader());
     if (type != "hostname") return {};  // an empty host tells the client to use the host it is connected to
     return member == nullptr || member->hostname.empty() ? "?" : member->hostname;
@@ -80,7 +80,7 @@ void Redirects::redirect(Session& session, const Command& command, Arguments arg
 
 // Client libraries follow a redirect with the command alone, so the next node would not get its id.
 void Redirects::redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply) {
-  if (!pending.has_id || session.proxied) return redirect(session, *pending.command, arguments, reply);
+  if (!pending.has_id || session.proxy.active) return redirect(session, *pending.command, arguments, reply);
   reply.error("INDOUBT outcome unknown: send the command again with its id");
 }
 

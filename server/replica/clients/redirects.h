@@ -24,7 +24,7 @@ class Redirects {
   // Returns true if this node serves the client's reads even as a follower, at the leader's read index. That is so
   // after READONLY, and when cluster mode is off, because no redirect then tells clients where the leader is.
   [[nodiscard]] bool reads_here(const Session& session) const {
-    return (session.readonly || (!session.proxied && !cluster_enabled())) && !group_.halted();
+    return (session.options.readonly || (!session.proxy.active && !cluster_enabled())) && !group_.halted();
   }
 
   // Handles a request that this node cannot serve. Returns true if the request was answered with a redirect, and false

@@ -78,7 +78,7 @@ void RedisReplicas::sync(Session& session, std::optional<local::StreamPosition> 
   if (replica.stage != Stage::kGreeting) return;  // as in Redis, ignore SYNC from a client that is already a replica
   if (group_.raft() == nullptr) return reply.error("NOMASTERLINK Can't SYNC while this node has no cluster");
   // The connection survives leader changes, and is not evicted however much output it has not read.
-  session.readonly = session.no_evict = true;
+  session.options.readonly = session.no_evict = true;
   replica.session = &session;
   replica.resumes = has.has_value();
   replica.heard_us = now_.monotonic_us;

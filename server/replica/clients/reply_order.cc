@@ -71,7 +71,7 @@ void ReplyOrder::answer_before_write(Session& session) {
       head.batch = 0;
       head.round = 0;
       head.settled = true;
-      head.cancelled = head.cancelled && !session.proxied;
+      head.cancelled = head.cancelled && !session.proxy.active;
       if (!read_runner_.run(session)) fail("a read that its own connection's write overtakes needs no later clock");
     } else {
       const ClientOutput::Reply written(output_, session, head.silent);
@@ -84,19 +84,19 @@ void ReplyOrder::answer_before_write(Session& session) {
 void ReplyOrder::answered_write(Session& session, std::uint64_t index) {
   const Pending done = session.pending.front();
   session.pending.pop_front();
-  session.last_write_index = index;
+  session.writes.last_index = index;
   settled_write(session, done.may_wait);
   drain(session);
 }
 
 void ReplyOrder::settled_write(Session& session, bool might_wait) {
-  --session.writes_pending;
+  --session.writes.pending;
   if (might_wait) ready_.resume(session, Hold::kBlocked);
   if (session.held(Hold::kFragments)) ready_.resume(session, Hold::kFragments);
 }
 
 bool ReplyOrder::read_awaits_write(const Session& session) {
-  return session.proxied && session.writes_pending > 0 && session.pending.front().kind == Pending::Kind::kRead;
+  return session.proxy.active && session.writes.pending > 0 && session.pending.front().kind == Pending::Kind::kRead;
 }
 
 }  // namespace redraft::replica

@@ -13,7 +13,7 @@ StartupWait::StartupWait(const ClientServices& services, Users& users, ConfigSyn
       ready_(ready) {}
 
 bool StartupWait::hold(Session& session) {
-  if (std::exchange(session.waited_for_users, true)) return false;
+  if (std::exchange(session.login.waited_for_users, true)) return false;
   session.hold(Hold::kNoUsers);
   waiting_.push_back({now_.monotonic_us + std::uint64_t{settings_.values().leaderless_wait_ms} * 1000, session.id()});
   return true;

@@ -60,8 +60,8 @@ std::string_view reason_of(AclDenial denial) {
 }  // namespace
 
 std::string Users::objection(const Session& session, const Command& command, Arguments arguments, Time now) {
-  if (session.restricted && !command.is(commands::kNoAuth)) {
-    const AclVerdict verdict = verdict_of(present(), session.user_id, command, arguments, breather_);
+  if (session.login.restricted && !command.is(commands::kNoAuth)) {
+    const AclVerdict verdict = verdict_of(present(), session.login.user_id, command, arguments, breather_);
     if (!verdict.ok()) {
       note_denial(&session, command, arguments, session.transaction.open ? "multi" : "toplevel", now);
       return "NOPERM " + commands::describe_denial(session.user, command, verdict);
@@ -79,7 +79,7 @@ std::string Users::objection(const Session& session, const Command& command, Arg
 void Users::note_denial(const Session* session, const Command& command, Arguments arguments, std::string_view context,
                         Time now) {
   if (session == nullptr) return;
-  const AclVerdict verdict = verdict_of(present(), session->user_id, command, arguments, breather_);
+  const AclVerdict verdict = verdict_of(present(), session->login.user_id, command, arguments, breather_);
   if (verdict.ok()) return;
   local::AclLog::Entry entry;
   entry.reason = reason_of(verdict.denial);
@@ -98,8 +98,8 @@ void Users::log_in(Session& session, std::string_view name) {
   forget(session);
   session.user = name;
   if (session.user != "default") logged_in_.emplace(session.user, session.id());
-  session.user_id = user->id;
-  session.restricted = !user->unrestricted();
+  session.login.user_id = user->id;
+  session.login.restricted = !user->unrestricted();
   session.authenticated = true;
   session.parser.set_authenticated(true);  // lifts the low request limits for unauthenticated connections
 }
@@ -111,17 +111,18 @@ void Users::forget(const Session& session) {
 void Users::log_out(Session& session) {
   forget(session);
   session.user = "default";
-  session.user_id = 0;
+  session.login.user_id = 0;
   if (session.address().own_process) {
     session.authenticated = true;
     return session.parser.set_authenticated(true);
   }
   // Ignore the certificate of a proxied connection: it belongs to a node, not to the client.
-  for (const std::string& name : session.proxied ? std::vector<std::string>() : session.address().certified_users) {
+  for (const std::string& name :
+       session.proxy.active ? std::vector<std::string>() : session.address().certified_users) {
     const AclUser* user = known() ? present().find(name) : nullptr;
     if (user != nullptr && user->enabled) return log_in(session, name);
   }
-  session.restricted = !present().unrestricted(0);
+  session.login.restricted = !present().unrestricted(0);
   session.authenticated = known() && present().open_to_strangers();
   // While the users are unknown, do not disconnect a client for a long request. It is told that the node is loading.
   session.parser.set_authenticated(session.authenticated || !known());
@@ -151,15 +152,15 @@ void Users::all_changed(const std::set<std::string>& replaced) {
 // Closes the connection if its user was deleted, or has lost access to a channel to which the session is subscribed.
 void Users::follow_change(Session& session) {
   if (session.address().own_process) return;
-  const AclUser* user = users_.find(session.user_id);
-  if (user != nullptr) session.restricted = !user->unrestricted();
-  if (!session.authenticated && session.user_id == 0 && users_.open_to_strangers()) log_in(session, "default");
-  const bool ends = user == nullptr || (session.restricted && session.subscribed() && !may_listen(session));
+  const AclUser* user = users_.find(session.login.user_id);
+  if (user != nullptr) session.login.restricted = !user->unrestricted();
+  if (!session.authenticated && session.login.user_id == 0 && users_.open_to_strangers()) log_in(session, "default");
+  const bool ends = user == nullptr || (session.login.restricted && session.subscribed() && !may_listen(session));
   if (ends && !session.closing) close_(session);
 }
 
 bool Users::may_listen(const Session& session) const {
-  const AclUser* user = present().find(session.user_id);
+  const AclUser* user = present().find(session.login.user_id);
   const auto all = [&](std::string_view command_name, CommandId id, const Subscriptions::Names& names) {
     // Only channel permissions are checked.
     const Command command{.name = command_name, .id = id, .flags = commands::kNoAuth};
@@ -237,9 +238,9 @@ void Users::judge_anew(Session& session, const commands::AclUsers& before) {
   const AclUser* was = before.find(session.user);
   const AclUser* now = present().find(session.user);
   if (was == nullptr || now == nullptr || !lets_in(*was, *now)) return close_(session);
-  session.user_id = now->id;
-  session.restricted = !now->unrestricted();
-  if (!session.restricted) return;
+  session.login.user_id = now->id;
+  session.login.restricted = !now->unrestricted();
+  if (!session.login.restricted) return;
   const Command* monitor = commands::find_command(CommandId::kMonitor);
   const bool may_monitor = !session.monitor || verdict_of(present(), now->id, *monitor, {}, breather_).ok();
   if (!may_monitor || (session.subscribed() && !may_listen(session))) close_(session);

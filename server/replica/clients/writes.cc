@@ -29,8 +29,8 @@ bool may_be_answered_much(const Session& session) {
   constexpr std::size_t kSmall = 64;  // bytes
   const std::size_t asked = session.pending.size();
   if (asked < kFew) return false;
-  if (session.commands_processed < asked + kFew) return true;
-  return session.newest_replies > kSmall && session.newest_replies * asked > Backpressure::kUnsentMax;
+  if (session.traffic.commands() < asked + kFew) return true;
+  return session.traffic.recent_reply() > kSmall && session.traffic.recent_reply() * asked > Backpressure::kUnsentMax;
 }
 
 }  // namespace
@@ -54,7 +54,7 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
 bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments) {
   // Wait if an earlier script may still turn into a write, or the pending requests are too many or may have large
   // replies.
-  if (session.tries != 0 || may_be_answered_much(session) || session.pending.size() >= kPendingMax) {
+  if (session.writes.undecided != 0 || may_be_answered_much(session) || session.pending.size() >= kPendingMax) {
     session.hold(Hold::kOrder);
     return false;
   }
@@ -64,7 +64,7 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
   }
   CommandHeader header{.id = id, .connection = connection_of(self_, session), .number = session.command_number};
   header.db = session.db;
-  header.user = session.user_id;
+  header.user = session.login.user_id;
   if (!group_.takes_writes()) return refusals_.refuse_write(session, command);
   if (!group_.room_for(std::min(encoded_size(header, arguments), kPayloadMax))) {
     backpressure_.hold_for_log(session);
@@ -132,7 +132,7 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
   if (id == CommandId::kExec) id = CommandId::kTransaction;
   CommandHeader header{.id = id, .connection = connection_of(self_, session), .number = head.number};
   header.db = head.db;
-  header.user = session.user_id;
+  header.user = session.login.user_id;
   std::vector<std::string_view> with_id;
   if (!once.id.empty()) {
     with_id.assign(logged.begin(), logged.end());
@@ -146,12 +146,12 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
   idempotency_.proposed(once.id);
   head.kind = Pending::Kind::kWrite;
   head.tries = false;
-  --session.tries;
+  --session.writes.undecided;
   head.round = 0;
   group_.grant_memory(0);
   head.batch = proposer_.log(header, logged, &session);
   if (group_.limits_memory()) group_.reserve_memory(head.batch, {.open_ended_bytes = head.size, .open_ended = 1});
-  ++session.writes_pending;
+  ++session.writes.pending;
   return false;
 }
 

@@ -38,9 +38,9 @@ std::string flags_of(const Session& session) {
   }
   if (session.closing) flags += 'c';
   if (session.address().unix_socket) flags += 'U';
-  if (session.readonly) flags += 'r';
+  if (session.options.readonly) flags += 'r';
   if (session.no_evict) flags += 'e';
-  if (session.no_touch) flags += 'T';
+  if (session.options.no_touch) flags += 'T';
   return flags.empty() ? "N" : flags;
 }
 
@@ -93,8 +93,8 @@ std::string line_of(const Session& session, std::uint64_t now_ms) {
   field("user", session.user);
   field("redir", session.tracking == nullptr ? "-1" : std::to_string(session.tracking->redirect));
   number("resp", session.writer().resp3() ? 3 : 2);
-  field("lib-name", session.library_name);
-  field("lib-ver", session.library_version);
+  field("lib-name", session.options.library_name);
+  field("lib-ver", session.options.library_version);
   return line + "\n";
 }
 
@@ -177,7 +177,7 @@ void client_id(LocalContext& context) {
 
 // The token of a lock that its last write took (docs/develop/locks.md).
 void client_lastindex(LocalContext& context) {
-  context.reply.integer(static_cast<std::int64_t>(context.session.last_write_index));
+  context.reply.integer(static_cast<std::int64_t>(context.session.writes.last_index));
 }
 
 void client_getname(LocalContext& context) {
@@ -196,8 +196,8 @@ void client_setname(LocalContext& context) {
 // redis.io/commands/client-setinfo, new in 7.2
 void client_setinfo(LocalContext& context) {
   std::string* field = nullptr;
-  if (argument_is(context, 2, "lib-name")) field = &context.session.library_name;
-  if (argument_is(context, 2, "lib-ver")) field = &context.session.library_version;
+  if (argument_is(context, 2, "lib-name")) field = &context.session.options.library_name;
+  if (argument_is(context, 2, "lib-ver")) field = &context.session.options.library_version;
   const std::string attribute(context.arguments[2]);
   if (field == nullptr) return context.reply.error("ERR Unrecognized option '" + attribute + "'");
   if (!printable_word(context.arguments[3])) {
@@ -319,14 +319,14 @@ void client_unpause(LocalContext& context) {
 // redis.io/commands/client-reply: only ON is answered.
 void client_reply(LocalContext& context) {
   if (argument_is(context, 2, "on")) {
-    context.session.reply_mode = Session::ReplyMode::kOn;
+    context.session.options.reply_mode = ReplyMode::kOn;
     context.session.silent = false;  // this very reply is the first that goes out again
     context.reply.ok();
   } else if (argument_is(context, 2, "off")) {
-    context.session.reply_mode = Session::ReplyMode::kOff;
+    context.session.options.reply_mode = ReplyMode::kOff;
   } else if (argument_is(context, 2, "skip")) {
-    if (context.session.reply_mode != Session::ReplyMode::kOff) {
-      context.session.reply_mode = Session::ReplyMode::kSkip;
+    if (context.session.options.reply_mode != ReplyMode::kOff) {
+      context.session.options.reply_mode = ReplyMode::kSkip;
     }
   } else {
     context.reply.error(kSyntaxError);
@@ -356,7 +356,7 @@ void client_maint_notifications(LocalContext& context) {
     return context.reply.error("ERR Maintenance notifications are pushes of RESP3: say HELLO 3 first");
   }
   // A proxied client stays where it is when the leader changes, so there is nothing to announce.
-  context.session.notices = *on && !context.session.proxied ? notices : Notices::kNone;
+  context.session.options.notices = *on && !context.session.proxy.active ? notices : Notices::kNone;
   context.reply.ok();
 }
 
@@ -370,7 +370,7 @@ void client_no_evict(LocalContext& context) {
 void client_no_touch(LocalContext& context) {
   const std::optional<bool> on = on_or_off(context);
   if (!on) return;
-  context.session.no_touch = *on;
+  context.session.options.no_touch = *on;
   context.reply.ok();
 }
 

@@ -25,7 +25,7 @@ struct ClientCounts {
     if (session.address().own_process) return;
     ++connected;
     blocked += session.held(Hold::kBlocked) || session.held(Hold::kPaused) ? 1U : 0U;
-    timed += session.blocked_until_us != 0 ? 1U : 0U;
+    timed += session.blocking.until_us != 0 ? 1U : 0U;
     subscribed += session.subscribed() ? 1U : 0U;
     watching += session.watched.empty() ? 0U : 1U;
     watched_keys += session.watched.size();

@@ -101,7 +101,7 @@ void hello(LocalContext& context) {
         version == 3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2;
     context.reply.set_protocol(protocol);
     context.session.writer().set_protocol(protocol);
-    if (version == 2) context.session.notices = Notices::kNone;  // which are pushes of RESP3
+    if (version == 2) context.session.options.notices = Notices::kNone;  // which are pushes of RESP3
   }
   const NodeView view = view_for(context);
   context.reply.map(7);
@@ -155,12 +155,12 @@ void reset(LocalContext& context) {
   context.actions.forget_connection_state(session);
   session.db = 0;
   session.name.clear();
-  session.readonly = false;
-  session.asking = false;
+  session.options.readonly = false;
+  session.options.asking = false;
   session.no_evict = false;
-  session.no_touch = false;
+  session.options.no_touch = false;
   session.monitor = false;
-  session.reply_mode = Session::ReplyMode::kOn;
+  session.options.reply_mode = ReplyMode::kOn;
   session.silent = false;
   session.writer().set_protocol(resp::Writer::Protocol::kResp2);
   context.reply.set_protocol(resp::Writer::Protocol::kResp2);
@@ -169,19 +169,19 @@ void reset(LocalContext& context) {
 
 void readonly(LocalContext& context) {
   if (!view_for(context).cluster_enabled) return context.reply.error(kNoClusterSupport);
-  context.session.readonly = true;
+  context.session.options.readonly = true;
   context.reply.ok();
 }
 
 void readwrite(LocalContext& context) {
   if (!view_for(context).cluster_enabled) return context.reply.error(kNoClusterSupport);
-  context.session.readonly = false;
+  context.session.options.readonly = false;
   context.reply.ok();
 }
 
 void asking(LocalContext& context) {
   if (!view_for(context).cluster_enabled) return context.reply.error(kNoClusterSupport);
-  context.session.asking = true;
+  context.session.options.asking = true;
   context.reply.ok();
 }
 

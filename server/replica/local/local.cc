@@ -52,7 +52,7 @@ std::optional<std::uint64_t> timeout_argument(LocalContext& context, std::size_t
 
 NodeView view_for(const LocalContext& context) {
   NodeView view = context.actions.view();
-  view.cluster_enabled = view.cluster_enabled && !context.session.proxied;
+  view.cluster_enabled = view.cluster_enabled && !context.session.proxy.active;
   if (!context.session.client_uses_tls()) return view;
   for (MemberView& member : view.members) {
     if (member.tls_port != 0) member.port = member.tls_port;

@@ -8,10 +8,10 @@ namespace redraft::replica::local {
 void client_proxied(LocalContext& context) {
   Session& session = context.session;
   const bool remote = argument_is(context, 2, "remote");
-  const bool greets = session.link == nullptr && (remote || argument_is(context, 2, "local"));
+  const bool greets = session.proxy.link == nullptr && (remote || argument_is(context, 2, "local"));
   if (greets && !session.address().certified_users.empty()) context.actions.forget_connection_state(session);
   if (greets && remote) {
-    session.comes_from_afar();
+    session.mark_remote();
     if (context.actions.settings().values().protected_mode && session.authenticated && session.user == "default") {
       context.reply.error(
           "DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the "

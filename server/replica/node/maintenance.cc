@@ -104,9 +104,9 @@ void Maintenance::move(std::uint64_t term, std::uint64_t leader) {
   moving_until_us_ = node_.now().monotonic_us + kPatience_us;
   tell([&](const Session& session, resp::Writer& push) {
     begin_push(push, 4, "MOVING", term);
-    const bool unnamed = session.notices == Notices::kUnnamed;
+    const bool unnamed = session.options.notices == Notices::kUnnamed;
     push.integer(unnamed ? kMoved_s : kMovedTo_s);
-    unnamed ? push.null() : push.bulk(address_of(*to, session, session.notices == Notices::kByHostname));
+    unnamed ? push.null() : push.bulk(address_of(*to, session, session.options.notices == Notices::kByHostname));
   });
 }
 
@@ -114,13 +114,13 @@ bool Maintenance::awaits_moves() const {
   if (node_.now().monotonic_us >= moving_until_us_) return false;
   bool any = false;
   node_.clients().sessions().for_each(
-      [&](const Session& session) { any = any || (session.notices != Notices::kNone && !session.closing); });
+      [&](const Session& session) { any = any || (session.options.notices != Notices::kNone && !session.closing); });
   return any;
 }
 
 void Maintenance::tell(const std::function<void(const Session&, resp::Writer&)>& write) {
   node_.clients().sessions().for_each([&](Session& session) {
-    if (session.notices == Notices::kNone) return;
+    if (session.options.notices == Notices::kNone) return;
     std::string bytes;
     resp::Writer push(bytes, resp::Writer::Protocol::kResp3);
     write(session, push);

@@ -210,7 +210,7 @@ bool NodeActions::answer_copies(Session& session, const WaitingForCopies& waitin
   const bool leads = node_.group().raft_leads();
   if (leads && !enough && !over) return false;
   node_.clients().answer_later(session.id(), [&](resp::Writer& reply) {
-    if (!leads && session.proxied) {
+    if (!leads && session.proxy.active) {
       return node_.clients().redirects().redirect(session, *commands::find_command(CommandId::kWait), {}, reply);
     }
     if (!leads) {

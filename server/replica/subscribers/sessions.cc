@@ -29,19 +29,19 @@ Session& Sessions::open(ClientAddress address) {
 void Sessions::close(Session& session) {
   if (session.address().own_process) --of_own_process_;
   recent_[session.id() % recent_.size()] = {};
-  if (session.link != nullptr) linked_.erase(session.link->client_id);
+  if (session.proxy.link != nullptr) linked_.erase(session.proxy.link->client_id);
   by_id_.erase(session.id());
 }
 
 Session* Sessions::find_client(std::uint64_t client_id) {
   if (const auto found = linked_.find(client_id); found != linked_.end()) return found->second;
   Session* const session = find(client_id);
-  return session != nullptr && session->link == nullptr ? session : nullptr;
+  return session != nullptr && session->proxy.link == nullptr ? session : nullptr;
 }
 
 void Sessions::link(Session& session, const ProxyLink& link) {
-  ensure(session.link == nullptr && !linked_.contains(link.client_id), "a client id names one connection");
-  session.link = std::make_unique<ProxyLink>(link);
+  ensure(session.proxy.link == nullptr && !linked_.contains(link.client_id), "a client id names one connection");
+  session.proxy.link = std::make_unique<ProxyLink>(link);
   linked_.emplace(link.client_id, &session);
 }
 

@@ -1,0 +1,84 @@
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "server/replica/proxy_link.h"
+
+// The parts of a Session. The comment of each type names the code that writes it.
+
+namespace redraft::replica {
+
+// CLIENT MAINT_NOTIFICATIONS: whether a client is told of leadership transfers, and how another node is named to it.
+enum class Notices : std::uint8_t { kNone, kByAddress, kByHostname, kUnnamed };
+
+// CLIENT REPLY.
+enum class ReplyMode : std::uint8_t { kOn, kOff, kSkip };
+
+// The options that a client sets for its own connection. The handlers in `local/` write them.
+struct ClientOptions {
+  bool readonly = false;  // READONLY: a follower serves reads at the leader's read index
+  bool asking = false;
+  bool no_touch = false;
+  Notices notices = Notices::kNone;
+  ReplyMode reply_mode = ReplyMode::kOn;
+  std::string library_name;
+  std::string library_version;
+};
+
+// Facts about the session's ACL user, which `Users` keeps up to date.
+struct Login {
+  std::uint32_t user_id = 0;      // identifies the user in log entries
+  bool restricted = false;        // the user may not do everything, so each command is checked
+  bool waited_for_users = false;  // `StartupWait` has held the session once
+};
+
+// The state of a connection that came through a node's proxy port. Its client is to see one plain Redis, so only the
+// leader answers it. The `Dispatcher` and `Redirects` write the flags, and `Sessions::link` sets the link.
+struct ProxyState {
+  bool active = false;
+  // One request was redirected, so all later ones are too, which keeps them in order.
+  bool redirected = false;
+  std::unique_ptr<ProxyLink> link;
+};
+
+// The session's writes on their way through the log. The code that adds or removes pending requests maintains it.
+struct WriteProgress {
+  std::uint32_t pending = 0;     // the pending requests of kind kWrite
+  std::uint32_t undecided = 0;   // the pending scripts that run as reads and may still become writes
+  std::uint64_t last_batch = 0;  // the batch of the newest pending write
+  std::uint64_t last_index = 0;  // the log index of the newest applied write, for WAIT and CLIENT LASTINDEX
+};
+
+// The wait of a blocked session. `BlockedClients`, `ReadRunner` and `LocalCommands` write it.
+struct Blocking {
+  std::uint64_t until_us = 0;  // the monotonic time at which the blocked command times out; 0 means never
+  bool for_replicas = false;   // the session's last node-local command was WAIT or WAITAOF
+};
+
+// Counts a connection's traffic, from which backpressure is decided.
+class Traffic {
+ public:
+  void received(std::size_t bytes) { bytes_in_ += bytes; }
+  void command_accepted() { ++commands_; }
+  void replied(std::size_t bytes) { recent_reply_ = std::max(bytes, recent_reply_ - recent_reply_ / 8); }
+  // Records that the client has read nearly all of its replies.
+  void caught_up() { bytes_in_when_caught_up_ = bytes_in_; }
+
+  [[nodiscard]] std::uint64_t bytes_in() const { return bytes_in_; }
+  [[nodiscard]] std::uint64_t bytes_in_since_caught_up() const { return bytes_in_ - bytes_in_when_caught_up_; }
+  [[nodiscard]] std::uint64_t commands() const { return commands_; }
+  // Returns the size in bytes of the largest recent reply. It decays by an eighth with each reply.
+  [[nodiscard]] std::size_t recent_reply() const { return recent_reply_; }
+
+ private:
+  std::uint64_t bytes_in_ = 0;
+  std::uint64_t bytes_in_when_caught_up_ = 0;
+  std::uint64_t commands_ = 0;
+  std::size_t recent_reply_ = 0;
+};
+
+}  // namespace redraft::replica
