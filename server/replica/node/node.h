@@ -10,6 +10,7 @@
 #include "server/replica/disk/storage.h"
 #include "server/replica/group/group.h"
 #include "server/replica/metrics/timings.h"
+#include "server/replica/node/cluster_member.h"
 #include "server/replica/node/maintenance.h"
 #include "server/replica/node/node_actions.h"
 #include "server/replica/node/skip_requests.h"
@@ -24,11 +25,10 @@ namespace redraft::replica {
 // The implementation of a Replica. It holds what exists once per process: the node's identity, its links to the other
 // nodes, its settings and its shutdown state. It owns the group and the clients and drives them in each event loop
 // iteration. It runs no commands itself.
-class Node final : public Peers::Listener, public Membership::Node {
+class Node final : public Peers::Listener {
  public:
   Node(Settings& settings, Host& host, std::uint64_t seed, Time now);
 
-  // lifecycle.cc
   void start(std::unique_ptr<Recovered> recovered);
   void observe(Time now) { now_ = now; }
   void advance(Time now);
@@ -50,8 +50,8 @@ class Node final : public Peers::Listener, public Membership::Node {
   [[nodiscard]] Phase phase() const { return phase_; }
   [[nodiscard]] const Time& now() const { return now_; }
   [[nodiscard]] const Time& started() const { return started_; }
-  [[nodiscard]] const Self& self() const { return self_; }
-  [[nodiscard]] const ClusterId& cluster() const { return cluster_; }
+  [[nodiscard]] const Self& self() const { return member_.self(); }
+  [[nodiscard]] const ClusterId& cluster() const { return member_.cluster(); }
 
   [[nodiscard]] Host& host() { return host_; }
   [[nodiscard]] Settings& settings() { return settings_; }
@@ -64,11 +64,11 @@ class Node final : public Peers::Listener, public Membership::Node {
   [[nodiscard]] SkipRequests& skip_requests() { return skip_requests_; }
 
   // Called when a setting has changed this node's advertised address or hostname.
-  void announce();
+  void announce() { member_.announce(); }
   // Called when a setting of the replication link (REPLICAOF) has changed, so that the host reconnects.
   void connect_source_anew() { source_.clear(); }
 
-  // Peers::Listener, in messages.cc
+  // Peers::Listener
   void peer_message(raft::Envelope envelope) override;
   void peer_ready(std::uint64_t node) override;
   void peer_lost(std::uint64_t node) override;
@@ -82,27 +82,18 @@ class Node final : public Peers::Listener, public Membership::Node {
   void halt_reported(std::uint64_t node, std::string_view report) override {
     group_.poison().report_from(node, report);
   }
-  void cluster_agreed(const ClusterId& cluster, const raft::Configuration& configuration) override;
+  void cluster_agreed(const ClusterId& cluster, const raft::Configuration& configuration) override {
+    member_.cluster_agreed(cluster, configuration);
+  }
   void bulk_frame(std::uint64_t from, SharedBytes frame) override { group_.bulk_frame(from, frame); }
   void relay_ready(std::uint64_t node) override { clients_.events().relay_ready(node); }
   void relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame) override {
     clients_.events().relay_frame(from, boot, std::move(frame));
   }
 
-  // Membership::Node, in belonging.cc
-  [[nodiscard]] const raft::Raft* raft() const override { return group_.removed() ? nullptr : group_.raft(); }
-  [[nodiscard]] raft::ProposalStatus change_members(std::vector<raft::MemberChange> changes) override;
-  void answer_change(std::uint64_t session, const std::string& error) override;
-  void assigned(const ClusterId& cluster, std::uint64_t node) override;
-  void was_removed(const std::string& sentence) override;
-  void must_join(const std::string& sentence) override;
-
  private:
   static constexpr std::uint64_t kStopBound_us = 1'000'000;  // the longest wait at shutdown if no node can take over
 
-  // lifecycle.cc
-  void begin_raft();
-  void begin_membership();
   void apply_committed();
   void settle_role();
   void follow_source();
@@ -113,17 +104,6 @@ class Node final : public Peers::Listener, public Membership::Node {
   void leave(int exit_status);
   void retire();
 
-  // belonging.cc
-  void form_cluster();
-  [[nodiscard]] bool founding_failed(bool founded_alone) const;
-  void found_again();
-  void follow_configuration();
-  void link_to_initial_members();
-  [[nodiscard]] bool own_host_is_guessed() const;
-  [[nodiscard]] MemberAddress own_address() const;
-  // Returns the reason why no leader is known; may be empty.
-  [[nodiscard]] std::string trouble() const;
-
   Settings& settings_;
   Host& host_;
   Time now_;
@@ -133,14 +113,8 @@ class Node final : public Peers::Listener, public Membership::Node {
   Statistics statistics_;
   Timings timings_;
 
-  // This node's identity; all zero while loading.
-  Self self_;
-  raft::Incarnation incarnation_;
-  ClusterId cluster_{};
-  wal::Identity identity_;
-  raft::Configuration forming_;  // the initial configuration, if this node bootstraps the cluster
-
   NodeActions actions_{*this};
+  ClusterMember member_;
   Peers peers_;
   Membership membership_;
   Group group_;
@@ -148,9 +122,8 @@ class Node final : public Peers::Listener, public Membership::Node {
   Maintenance maintenance_{*this, actions_};
   SkipRequests skip_requests_{group_.poison(), clients_};
 
-  std::string source_;        // the source of REPLICAOF that the host was told to connect to
-  bool removal_due_ = false;  // this node was removed from the cluster, and its clients have yet to be told
-  bool retired_ = false;      // the state has diverged, and the clients were closed
+  std::string source_;    // the source of REPLICAOF that the host was told to connect to
+  bool retired_ = false;  // the state has diverged, and the clients were closed
   std::uint64_t last_status_us_ = 0;
   std::uint64_t last_sample_us_ = 0;
   std::uint64_t stopping_since_us_ = 0;

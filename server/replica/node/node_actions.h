@@ -13,6 +13,7 @@
 #include "base/result.h"
 #include "server/commands/command.h"
 #include "server/replica/local/actions.h"
+#include "server/replica/node/node_views.h"
 #include "server/replica/subscribers/master_news.h"
 
 namespace redraft::replica {
@@ -26,8 +27,8 @@ class NodeActions final : public local::Actions {
   explicit NodeActions(Node& node) : node_(node) {}
 
   // local::Actions
-  [[nodiscard]] local::NodeView view() const override;  // node_view.cc
-  void add_usage(local::NodeView& view) override;
+  [[nodiscard]] local::NodeView view() const override { return views_.view(); }
+  void add_usage(local::NodeView& view) override { views_.add_usage(view); }
   [[nodiscard]] std::uint64_t term() const override;
   [[nodiscard]] Settings& settings() override;
   [[nodiscard]] Statistics& statistics() override;
@@ -64,8 +65,7 @@ class NodeActions final : public local::Actions {
                       bool force) override;
   void snapshot_and_answer(Session& session) override;
   void sleep(Session& session, std::uint64_t microseconds) override;
-  void populate(Session& session, std::uint64_t count, std::string_view prefix,
-                std::uint64_t size) override;  // populating.cc
+  void populate(Session& session, std::uint64_t count, std::string_view prefix, std::uint64_t size) override;
   void log_poison(Session& session, std::span<const std::string_view> arguments) override;
   void skip_halting_command(Session& session, std::uint64_t index) override;
   [[nodiscard]] Result<std::string> describe_halt() const override;
@@ -105,16 +105,11 @@ class NodeActions final : public local::Actions {
   };
 
   [[nodiscard]] bool answer_copies(Session& session, const WaitingForCopies& waiting);
-  void view_raft(local::NodeView& view) const;
-  void view_data(local::NodeView& view) const;
-  void view_conditions(local::NodeView& view) const;
-  [[nodiscard]] local::ClientCounts count_clients();
 
   Node& node_;
+  NodeViews views_{node_};
   std::deque<WaitingForCopies> waiting_for_copies_;
   MasterNews master_news_;
-  local::ClientCounts counted_;
-  std::uint64_t counted_us_ = 0;
 };
 
 }  // namespace redraft::replica

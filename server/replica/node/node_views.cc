@@ -1,14 +1,13 @@
+#include "server/replica/node/node_views.h"
+
 #include <algorithm>
 
 #include "server/commands/replicated.h"
 #include "server/replica/node/node.h"
-#include "server/replica/node/node_actions.h"
-
-// Collects the data that node-local commands show from the node's components.
 
 namespace redraft::replica {
 
-local::NodeView NodeActions::view() const {
+local::NodeView NodeViews::view() const {
   local::NodeView view;
   view.cluster_id = std::string(reinterpret_cast<const char*>(node_.cluster().data()), node_.cluster().size());
   view.node = node_.self().node;
@@ -46,14 +45,14 @@ local::NodeView NodeActions::view() const {
   return view;
 }
 
-void NodeActions::add_usage(local::NodeView& view) {
+void NodeViews::add_usage(local::NodeView& view) {
   view.process = node_.host().process();
   view.clients = count_clients();
   if (node_.group().state().store() != nullptr) view_data(view);
   if (node_.group().raft() != nullptr) view_conditions(view);
 }
 
-void NodeActions::view_conditions(local::NodeView& view) const {
+void NodeViews::view_conditions(local::NodeView& view) const {
   constexpr std::uint64_t kSyncOverdue_us = 2'000'000;
   const Group& group = node_.group();
   const Values& values = node_.settings().values();
@@ -77,11 +76,11 @@ void NodeActions::view_conditions(local::NodeView& view) const {
 }
 
 // Some libraries send INFO whenever they connect, so with many clients the counts are cached briefly.
-local::ClientCounts NodeActions::count_clients() {
-  constexpr std::size_t kCrowd = 1000;
+local::ClientCounts NodeViews::count_clients() {
+  constexpr std::size_t kManyClients = 1000;
   constexpr std::uint64_t kFresh_us = 100'000;
   const Sessions& sessions = node_.clients().sessions();
-  if (sessions.count() <= kCrowd || node_.now().monotonic_us >= counted_us_ + kFresh_us) {
+  if (sessions.count() <= kManyClients || node_.now().monotonic_us >= counted_us_ + kFresh_us) {
     counted_us_ = node_.now().monotonic_us;
     counted_ = {};
     sessions.for_each([this](const Session& session) { counted_.add(session); });
@@ -90,11 +89,7 @@ local::ClientCounts NodeActions::count_clients() {
   return counted_;
 }
 
-std::uint64_t NodeActions::term() const {
-  return node_.group().raft() == nullptr ? 0 : node_.group().raft()->term().value;
-}
-
-void NodeActions::view_raft(local::NodeView& view) const {
+void NodeViews::view_raft(local::NodeView& view) const {
   switch (node_.group().raft()->role()) {
     case raft::Role::kLeader:
       view.role = local::NodeRole::kLeader;
@@ -161,7 +156,7 @@ void NodeActions::view_raft(local::NodeView& view) const {
   }
 }
 
-void NodeActions::view_data(local::NodeView& view) const {
+void NodeViews::view_data(local::NodeView& view) const {
   for (std::uint32_t db = 0; db < node_.group().state().store()->database_count(); ++db) {
     const store::DatabaseCounts counts = node_.group().state().store()->counts(db);
     if (counts.keys == 0) continue;

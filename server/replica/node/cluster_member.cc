@@ -1,42 +1,97 @@
+#include "server/replica/node/cluster_member.h"
+
 #include <algorithm>
-
-#include "server/replica/node/node.h"
-
-// To which cluster this node belongs: founding one, joining one, following its configuration, being removed. What
-// changes the configuration is membership.cc's.
+#include <optional>
+#include <span>
 
 namespace redraft::replica {
 namespace {
 
-// Bootstrap makes a term, and who is alone wins the next one at once.
-constexpr raft::Term kFoundingTermMax{2};
+// Bootstrapping creates term 1, and a single node wins term 2 at once.
+constexpr raft::Term kBootstrapTermMax{2};
 
 }  // namespace
 
-// The founder died between making the cluster's id durable and its first entry. Nobody has heard of that cluster, since
-// members are told only of a configuration that is on disk, and nobody but itself was voted for: it begins anew.
-bool Node::founding_failed(bool founded_alone) const {
+void ClusterMember::restore(Recovered& recovered) {
+  self_.node = recovered.identity.node_id;
+  self_.boot = recovered.identity.boot;
+  cluster_ = recovered.identity.cluster_id;
+  incarnation_ = raft::Incarnation{recovered.identity.incarnation};
+  group_.restore(recovered);
+  for (const std::string& warning : recovered.warnings) host_.log(LogLevel::kWarning, warning);
+  if (recovered.repair == Repair::kVote) {
+    host_.log(
+        LogLevel::kWarning,
+        "This node has forgotten whom it voted for: it follows, but never votes again under this identity. Remove "
+        "it from the cluster (CLUSTER FORGET), empty its directory and let it join anew.");
+  } else if (!group_.replicated_log().restored().may_vote) {
+    host_.log(LogLevel::kWarning,
+              "This node may have lost entries it had acknowledged: it neither votes nor counts until a leader has "
+              "brought them back.");
+  }
+  if (bootstrap_was_interrupted(recovered.identity.founded_alone)) {
+    cluster_ = {};
+    recovered.identity.cluster_id = {};
+  }
+  peers_.set_own_address(own_address(), own_host_is_guessed());
+  peers_.set_identity(recovered.identity);
+  identity_ = recovered.identity;
+}
+
+void ClusterMember::start() {
+  if (cluster_ != ClusterId{}) {
+    begin_raft();
+  } else {
+    form_cluster();
+  }
+}
+
+void ClusterMember::begin_raft() {
+  group_.start(identity_);
+  follow_configuration();
+  if (group_.disk_full()) group_.feed(raft::DiskRoom{true});
+  // A single voter need not wait for an election timeout, because no other node can become the leader.
+  if (group_.raft()->configuration().members().size() == 1) group_.feed(raft::Campaign{});
+}
+
+void ClusterMember::cluster_id_saved() {
+  identity_.cluster_id = cluster_;
+  identity_.node_id = self_.node;
+  peers_.set_identity(identity_);
+  membership_.joined();
+  begin_raft();
+  if (!forming_.empty()) {
+    group_.found();
+    group_.feed(raft::Bootstrap{std::exchange(forming_, {})});
+  } else {
+    clients_.users().join_cluster();
+  }
+}
+
+// Returns true if this node was bootstrapping and stopped after the cluster's id was durable but before its first entry
+// was. No other node knows that cluster, because members are told only of a configuration that is on disk, and this
+// node has voted for no other. So it can bootstrap again.
+bool ClusterMember::bootstrap_was_interrupted(bool alone) const {
   const std::vector<InitialMember>& members = settings_.values().initial_cluster;
-  const bool founder =
+  const bool bootstraps =
       std::ranges::all_of(members, [&](const InitialMember& member) { return member.node >= self_.node; });
   const raft::Restored& found = group_.replicated_log().restored();
   const raft::NodeId voted_for = found.hard_state.voted_for;
   const bool empty = found.may_vote && found.entries.empty() && found.snapshot.index.value == 0 &&
-                     found.hard_state.term <= kFoundingTermMax &&
+                     found.hard_state.term <= kBootstrapTermMax &&
                      (voted_for.value == 0 || voted_for.value == self_.node);
-  if (cluster_ == ClusterId{} || !founder || !empty) return false;
-  if (members.empty() && !founded_alone) {
+  if (cluster_ == ClusterId{} || !bootstraps || !empty) return false;
+  if (members.empty() && !alone) {
     // A single node, or a member of several that was started without --initial-cluster: only the operator knows.
     host_.log(
         LogLevel::kWarning,
         "This directory belongs to a cluster whose first entry never reached its disk. It holds no data: remove it "
         "and start again, or start with --initial-cluster.");
   }
-  return founded_alone || !members.empty();
+  return alone || !members.empty();
 }
 
-// The founder's disk lost the first entry before any other member had it: nobody else can bring it back.
-void Node::found_again() {
+void ClusterMember::bootstrap_again_if_lost() {
   if (group_.raft()->last_index().value != 0 || group_.removed()) return;
   std::optional<raft::Configuration> configuration = peers_.lost_configuration();
   if (!configuration) return;
@@ -45,11 +100,11 @@ void Node::found_again() {
   group_.feed(raft::Bootstrap{std::move(*configuration)});
 }
 
-// No cluster yet: a single node forms its own, several need every initial member once, and who was started with `join`
-// asks members of one.
-void Node::form_cluster() {
+// A single node bootstraps its own cluster, and several nodes need each initial member to connect once. A node that was
+// started with `join` asks the members of an existing cluster.
+void ClusterMember::form_cluster() {
   if (self_.node == 0 || !settings_.values().join.empty()) {
-    // A directory that once was to found a cluster, and is told now to join one, gives up the id it was to have there.
+    // A directory that was meant to bootstrap a cluster, and is now told to join one, gives up its node id.
     if (self_.node != 0) {
       self_.node = 0;
       identity_.node_id = 0;
@@ -76,7 +131,7 @@ void Node::form_cluster() {
   cluster_agreed(cluster, raft::Configuration(to_hex(cluster), {self}));
 }
 
-void Node::cluster_agreed(const ClusterId& cluster, const raft::Configuration& configuration) {
+void ClusterMember::cluster_agreed(const ClusterId& cluster, const raft::Configuration& configuration) {
   if (cluster_ != ClusterId{}) return;
   cluster_ = cluster;
   forming_ = configuration;
@@ -87,14 +142,14 @@ void Node::cluster_agreed(const ClusterId& cluster, const raft::Configuration& c
 }
 
 // Nothing in the settings says under which host others reach this node.
-bool Node::own_host_is_guessed() const {
+bool ClusterMember::own_host_is_guessed() const {
   const Values& values = settings_.values();
   const bool listed =
       std::ranges::find(values.initial_cluster, values.node_id, &InitialMember::node) != values.initial_cluster.end();
   return values.announce_ip.empty() && !listed && bound_host(values).empty();
 }
 
-MemberAddress Node::own_address() const {
+MemberAddress ClusterMember::own_address() const {
   const Values& values = settings_.values();
   MemberAddress own;
   for (const InitialMember& member : values.initial_cluster) {
@@ -116,19 +171,19 @@ MemberAddress Node::own_address() const {
   return own;
 }
 
-void Node::announce() {
+void ClusterMember::announce() {
   peers_.set_own_address(own_address(), own_host_is_guessed());
   peers_.announce();
 }
 
-std::string Node::trouble() const {
+std::string ClusterMember::no_leader_reason() const {
   if (group_.halted()) return "is down at this node: " + group_.poison().explain();
   if (const std::string missing = peers_.missing(); !missing.empty()) return "waits for " + missing;
   const std::string why = membership_.trouble();
   return why.empty() ? why : "is down: " + why;
 }
 
-void Node::link_to_initial_members() {
+void ClusterMember::link_to_initial_members() {
   std::vector<PeerAddress> members;
   for (const InitialMember& member : settings_.values().initial_cluster) {
     if (member.node == settings_.values().node_id) continue;
@@ -141,7 +196,7 @@ void Node::link_to_initial_members() {
 // until that is committed. A node that started again before it had one on disk can only go by its settings, and by
 // members that dial it (Peers::adopt): without links it could not even answer the leader that wants to send it the
 // first entry.
-void Node::follow_configuration() {
+void ClusterMember::follow_configuration() {
   const raft::Configuration& configuration = group_.raft()->configuration();
   if (configuration.empty()) {
     link_to_initial_members();
@@ -168,18 +223,18 @@ void Node::follow_configuration() {
 
 // ---- Membership::Node
 
-raft::ProposalStatus Node::change_members(std::vector<raft::MemberChange> changes) {
+raft::ProposalStatus ClusterMember::change_members(std::vector<raft::MemberChange> changes) {
   group_.feed(raft::ChangeMembers{std::move(changes)});
   ensure(group_.replicated_log().said().proposal.has_value(), "a proposal is answered in its own step");
   return group_.replicated_log().said().proposal->status;
 }
 
-void Node::answer_change(std::uint64_t session_id, const std::string& error) {
+void ClusterMember::answer_change(std::uint64_t session_id, const std::string& error) {
   clients_.answer_later(session_id, [&](resp::Writer& reply) { error.empty() ? reply.ok() : reply.error(error); });
 }
 
 // The cluster gave this directory an id: durable before anything is done under it.
-void Node::assigned(const ClusterId& cluster, std::uint64_t node) {
+void ClusterMember::assigned(const ClusterId& cluster, std::uint64_t node) {
   if (cluster_ != ClusterId{}) return;
   cluster_ = cluster;
   self_.node = node;
@@ -191,7 +246,7 @@ void Node::assigned(const ClusterId& cluster, std::uint64_t node) {
 
 // The cluster of --initial-cluster exists and this directory is not its member's of that id: it was emptied, or the
 // member was removed. It acts under that id no more (storage-faults row 16, pitfall D10) and joins under another.
-void Node::must_join(const std::string& sentence) {
+void ClusterMember::must_join(const std::string& sentence) {
   if (cluster_ != ClusterId{} || self_.node == 0 || group_.founding()) return;
   host_.log(LogLevel::kWarning, "A member says: " + sentence + ". This node joins as a new member.");
   std::vector<MemberAddress> contacts;
@@ -206,7 +261,7 @@ void Node::must_join(const std::string& sentence) {
 }
 
 // From now on this node only tells so (pitfall D4). Its directory stays for the operator to look at.
-void Node::was_removed(const std::string& sentence) {
+void ClusterMember::was_removed(const std::string& sentence) {
   if (group_.removed()) return;
   group_.leave();
   removal_due_ = true;

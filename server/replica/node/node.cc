@@ -1,9 +1,7 @@
-#include <algorithm>
-#include <utility>
-
 #include "server/replica/node/node.h"
 
-// The node's lifecycle: startup, the passage of time, the end of each event loop iteration, and shutdown.
+#include <algorithm>
+#include <utility>
 
 namespace redraft::replica {
 namespace {
@@ -19,77 +17,29 @@ Node::Node(Settings& settings, Host& host, std::uint64_t seed, Time now)
       now_(now),
       started_(now),
       timings_(settings),
+      member_(settings, host, peers_, membership_, group_, clients_),
       peers_(host, settings, *this),
-      membership_(host, settings, peers_, *this),
-      group_(settings, host, peers_, clients_, statistics_, timings_, self_, now_, seed),
-      clients_(settings, host, group_, peers_, actions_, statistics_, timings_, self_, now_,
-               [this] { return trouble(); }) {
+      membership_(host, settings, peers_, member_),
+      group_(settings, host, peers_, clients_, statistics_, timings_, member_.self(), now_, seed),
+      clients_(settings, host, group_, peers_, actions_, statistics_, timings_, member_.self(), now_,
+               [this] { return member_.no_leader_reason(); }) {
   statistics_.per_command.resize(commands::kCommandIdsEnd);
   statistics_.last_save_s = now.wall_ms / 1000;
 }
 
 void Node::start(std::unique_ptr<Recovered> recovered) {
   ensure(phase_ == Phase::kLoading, "a replica starts once");
-  self_.node = recovered->identity.node_id;
-  self_.boot = recovered->identity.boot;
-  cluster_ = recovered->identity.cluster_id;
-  incarnation_ = raft::Incarnation{recovered->identity.incarnation};
-  group_.restore(*recovered);
-  for (const std::string& warning : recovered->warnings) host_.log(LogLevel::kWarning, warning);
-  if (recovered->repair == Repair::kVote) {
-    host_.log(
-        LogLevel::kWarning,
-        "This node has forgotten whom it voted for: it follows, but never votes again under this identity. Remove "
-        "it from the cluster (CLUSTER FORGET), empty its directory and let it join anew.");
-  } else if (!group_.replicated_log().restored().may_vote) {
-    host_.log(LogLevel::kWarning,
-              "This node may have lost entries it had acknowledged: it neither votes nor counts until a leader has "
-              "brought them back.");
-  }
-  if (founding_failed(recovered->identity.founded_alone)) {
-    cluster_ = {};
-    recovered->identity.cluster_id = {};
-  }
-  peers_.set_own_address(own_address(), own_host_is_guessed());
-  peers_.set_identity(recovered->identity);
-  identity_ = recovered->identity;
+  member_.restore(*recovered);
   group_.adopt_settings();
-  clients_.start(recovered->user_changes, cluster_ != ClusterId{});
+  clients_.start(recovered->user_changes, member_.cluster() != ClusterId{});
   phase_ = Phase::kServing;
-  if (cluster_ != ClusterId{}) {
-    begin_raft();
-  } else {
-    form_cluster();
-  }
-}
-
-void Node::begin_raft() {
-  group_.start(identity_);
-  follow_configuration();
-  if (group_.disk_full()) group_.feed(raft::DiskRoom{true});
-  // A single voter need not wait for an election timeout, because no other node can become the leader.
-  if (group_.raft()->configuration().members().size() == 1) group_.feed(raft::Campaign{});
+  member_.start();
 }
 
 void Node::disk_done(DiskDone done) {
   const bool bootstrapped = done.bootstrapped && !done.no_space;
   group_.disk_done(std::move(done));
-  if (bootstrapped) begin_membership();
-}
-
-// Called once the id of this node's cluster is durable in the data directory.
-void Node::begin_membership() {
-  identity_.cluster_id = cluster_;
-  identity_.node_id = self_.node;
-  peers_.set_identity(identity_);
-  membership_.joined();
-  begin_raft();
-  if (!forming_.empty()) {
-    group_.found();
-    group_.feed(raft::Bootstrap{std::exchange(forming_, {})});
-  } else {
-    clients_.users().join_cluster();
-  }
+  if (bootstrapped) member_.cluster_id_saved();
 }
 
 // ---- Time and event loop iterations
@@ -107,7 +57,7 @@ void Node::advance(Time now) {
   peers_.advance(now_);
   if (group_.raft() == nullptr) return;
   group_.look_at_process();
-  found_again();
+  member_.bootstrap_again_if_lost();
   peers_.send_status(group_.status());
 }
 
@@ -146,7 +96,7 @@ void Node::end_turn() {
   group_.replicated_log().plan_spread(now_);
   clients_.push_events();
   actions_.check_copies();
-  membership_.turn(now_, cluster_);
+  membership_.turn(now_, member_.cluster());
   group_.take_snapshots(clients_.awaits_snapshot() || phase_ == Phase::kStopping);
   group_.feed_later();
   maintenance_.turn();
@@ -165,9 +115,9 @@ void Node::settle_role() {
   if (group_.applying() || group_.raft() == nullptr) return;
   Group::News& news = group_.news();
   if (news.role || news.leads || news.configuration) actions_.tell_of_leader();
-  if (std::exchange(news.configuration, false)) follow_configuration();
+  if (std::exchange(news.configuration, false)) member_.follow_configuration();
   if (std::exchange(news.role, false) && !group_.raft_leads()) clients_.follow(group_.follow());
-  if (std::exchange(removal_due_, false)) {
+  if (member_.consume_removal()) {
     peers_.set_members({});
     clients_.leave();
   }
@@ -206,6 +156,52 @@ void Node::ask_to_wake() {
   const bool busy = !group_.condemned() && (group_.work_is_left() || clients_.work_is_left());
   const std::uint64_t sample_us = now_.monotonic_us + kSampleInterval_us;
   host_.wake_at(busy ? now_.monotonic_us : std::min({sample_us, group_.next_step_us(), clients_.next_step_us()}));
+}
+
+// ---- Messages and link events from the other nodes
+
+void Node::peer_message(raft::Envelope envelope) {
+  if (group_.raft() != nullptr) group_.receive(std::move(envelope));
+}
+
+void Node::peer_ready(std::uint64_t node) {
+  host_.log(LogLevel::kVerbose, "Connected to node " + std::to_string(node));
+  if (group_.raft() != nullptr) group_.poison().report_to(node);
+  // The peer needs this node's clock before it becomes the leader.
+  peers_.send_status_to(node, group_.status());
+  if (group_.raft() != nullptr) group_.feed(raft::LinkRestored{raft::NodeId{node}});
+}
+
+void Node::peer_lost(std::uint64_t node) {
+  host_.log(LogLevel::kNotice, "Lost the connection to node " + std::to_string(node));
+  group_.forget_clock(node);
+  if (group_.raft() != nullptr) group_.feed(raft::PeerUnreachable{raft::NodeId{node}});
+}
+
+void Node::peer_refused(std::uint64_t node) {
+  host_.log(LogLevel::kNotice, "Node " + std::to_string(node) + " is down: nobody listens at its address");
+  if (group_.raft() != nullptr) group_.feed(raft::LinkRefused{raft::NodeId{node}});
+}
+
+void Node::peer_status(std::uint64_t node, const PeerStatus& status) {
+  group_.heard(node, status);
+  clients_.events().heard(node);
+  if (!group_.applying()) actions_.tell_of_leader();  // the status has the peer's TLS port
+}
+
+void Node::transfer_asked(std::uint64_t to_node) {
+  if (group_.raft_leads() && to_node != self().node) group_.feed(raft::TransferLeadership{raft::NodeId{to_node}});
+}
+
+// A follower has forwarded its client's change to settings or users. This node proposes it, and the follower replies.
+void Node::settings_forwarded(SharedBytes command) {
+  if (!group_.leading()) return;
+  CommandReader reader(command.view());
+  CommandHeader header;
+  std::vector<std::string_view> arguments;
+  if (!reader.next(header, arguments)) return;
+  if (header.id != commands::CommandId::kSetSetting && header.id != commands::CommandId::kChangeUsers) return;
+  group_.log(header, arguments);
 }
 
 // ---- Shutdown

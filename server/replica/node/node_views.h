@@ -1,0 +1,33 @@
+#pragma once
+
+#include <cstdint>
+
+#include "server/replica/local/client_counts.h"
+#include "server/replica/local/node_view.h"
+
+namespace redraft::replica {
+
+class Node;
+
+// Collects the data that node-local commands show from the node's components.
+class NodeViews {
+ public:
+  // `node` must outlive this object.
+  explicit NodeViews(Node& node) : node_(node) {}
+
+  // These implement the functions of the same name in `local::Actions`.
+  [[nodiscard]] local::NodeView view() const;
+  void add_usage(local::NodeView& view);
+
+ private:
+  void view_raft(local::NodeView& view) const;
+  void view_data(local::NodeView& view) const;
+  void view_conditions(local::NodeView& view) const;
+  [[nodiscard]] local::ClientCounts count_clients();
+
+  Node& node_;
+  local::ClientCounts counted_;
+  std::uint64_t counted_us_ = 0;
+};
+
+}  // namespace redraft::replica
