@@ -18,7 +18,7 @@ inline constexpr std::string_view kProxyNote = "proxy-note";
 // connections have none.
 struct ProxyLink {
   std::uint64_t client_id = 0;  // the reply to CLIENT ID, the same at every leader
-  std::uint64_t greeted_us = 0;
+  std::uint64_t handshake_us = 0;
   std::uint64_t inherited_index = 0;  // its writes at earlier leaders are at or below this log index
   bool receives_invalidations = false;
   bool client_uses_tls = false;  // at the proxy port

@@ -10,14 +10,14 @@
 #include <vector>
 
 #include "server/commands/script_host.h"
-#include "server/replica/subscribers/master_news.h"
-#include "server/replica/subscribers/pubsub.h"
-#include "server/replica/subscribers/tracking.h"
 #include "server/replica/local/acl_log.h"
 #include "server/replica/local/local.h"
 #include "server/replica/metrics/command_log.h"
 #include "server/replica/metrics/latency_monitor.h"
 #include "server/replica/state/password_hash.h"
+#include "server/replica/subscribers/pubsub.h"
+#include "server/replica/subscribers/switch_master.h"
+#include "server/replica/subscribers/tracking.h"
 
 namespace redraft::replica::local {
 
@@ -100,7 +100,7 @@ class FakeNode final : public Actions {
     return nullptr;
   }
   PubSub& pubsub() override { return pubsub_value; }
-  MasterNews& master_news() override { return news; }
+  SwitchMaster& switch_master() override { return switch_master_events; }
   Tracking& tracking() override { return tracking_value; }
   std::uint64_t publish(std::string_view channel, std::string_view message, bool sharded) override {
     return pubsub_value.publish(channel, message, sharded);
@@ -215,7 +215,7 @@ class FakeNode final : public Actions {
   store::NoBreather no_breather;
   Pushes pushes{none, no_breather, [](Session&) {}};
   PubSub pubsub_value{pushes};
-  MasterNews news;
+  SwitchMaster switch_master_events;
   Tracking tracking_value{none, pushes, [] {}};
   std::string done;
   std::string written;

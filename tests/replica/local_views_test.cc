@@ -47,7 +47,7 @@ TEST(LocalInfo, SectionsAndFields) {
   EXPECT_NE(node.text({"info", "persistence"}).find("loading_loaded_perc:25.00"), std::string::npos);
 }
 
-TEST(LocalInfo, AllNodesAndTheLogsTimes) {
+TEST(LocalInfo, ShowsAllNodesAndLogLatencies) {
   FakeNode node;
   node.node.members[1].memory_bytes = 70;
   node.node.members[1].round_trip_us = 300;
@@ -231,7 +231,7 @@ TEST(LocalCommandLog, KeepsAListForEachType) {
   EXPECT_EQ(node.run({"commandlog", "len", "large-reply"}), ":0\r\n");
 }
 
-TEST(LocalHotKeys, SaysWhichKeysCostMost) {
+TEST(LocalHotKeys, ReportsTheMostExpensiveKeys) {
   FakeNode node;
   node.node.wall_us = 5'000'000;
   const auto ran = [&node](const std::vector<std::string_view>& words, std::uint64_t ns, std::uint64_t bytes) {
@@ -264,7 +264,7 @@ TEST(LocalHotKeys, SaysWhichKeysCostMost) {
 
 // Among a hundred times as many keys as it counts, those that are hot are found, and none is told to cost more than it
 // did.
-TEST(LocalHotKeys, RemembersTheHotOnesInBoundedMemory) {
+TEST(LocalHotKeys, TracksHotKeysInBoundedMemory) {
   TopKeys top;
   for (std::uint64_t i = 0; i < 100'000; ++i) {
     top.add("rare" + std::to_string(i), 1);
@@ -278,7 +278,7 @@ TEST(LocalHotKeys, RemembersTheHotOnesInBoundedMemory) {
   EXPECT_LE(top.first(1'000'000).size(), 1024u);
 }
 
-TEST(LocalHotKeys, LooksAtSomeSlotsAndSomeCommandsForATime) {
+TEST(LocalHotKeys, HonoursSlotsSampleRatioAndDuration) {
   FakeNode node;
   const auto start = [&node](std::vector<std::string_view> options) {
     options.insert(options.begin(), {"hotkeys", "start"});

@@ -177,7 +177,7 @@ TEST_F(UsersTest, ATransactionChangesUsersAndSettingsOnAllNodes) {
 }
 
 // The log alone knows the password, also while it is applied again.
-TEST_F(UsersTest, NobodyGetsInWhileANodeStarts) {
+TEST_F(UsersTest, NoClientIsAuthenticatedWhileANodeStarts) {
   const Command set{"CONFIG", "SET", "requirepass", "secret"};
   const Command user{"ACL", "SETUSER", "default", "resetpass", ">secret"};
   const std::vector<std::vector<Command>> changes{{set}, {{"MULTI"}, set, {"EXEC"}}, {{"MULTI"}, user, {"EXEC"}}};

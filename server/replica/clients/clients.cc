@@ -107,7 +107,7 @@ void Clients::serve_while_loading() {
 
 void Clients::push_events() {
   events_.publish_relayed();
-  events_.notice_lost_touch();
+  events_.detect_isolation();
   if (tracking_.any()) tracking_.broadcast();
   redis_replicas_.turn();
   dump_file_.turn();
@@ -218,7 +218,7 @@ void Clients::state_replaced() {
 }
 
 bool Clients::snapshot_taken(const std::optional<Error>& error) {
-  redis_replicas_.snapshot_over(error.has_value());
+  redis_replicas_.snapshot_done(error.has_value());
   return !error && dump_file_.begin();
 }
 

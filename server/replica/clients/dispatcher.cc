@@ -29,7 +29,7 @@ bool speaks_http(std::string_view first_word) {
   return commands::equals_ignoring_case(first_word, "post") || commands::equals_ignoring_case(first_word, "host:");
 }
 
-bool is_proxy_greeting(const commands::Command& command, Dispatcher::Arguments arguments) {
+bool is_proxy_handshake(const commands::Command& command, Dispatcher::Arguments arguments) {
   return command.id == commands::CommandId::kClientProxied && arguments.size() > 2 &&
          (commands::equals_ignoring_case(arguments[2], "local") ||
           commands::equals_ignoring_case(arguments[2], "remote"));
@@ -94,7 +94,7 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
     drop_http(session);
     return true;
   }
-  if (command != nullptr && is_proxy_greeting(*command, arguments)) {
+  if (command != nullptr && is_proxy_handshake(*command, arguments)) {
     session.proxy.active = true;
     session.may_pass = false;
   }
@@ -162,7 +162,7 @@ std::string Dispatcher::check(Session& session, const Command* command, Argument
   if (!users_.known() && !session.address().own_process) return harmless ? std::string() : std::string(kLoadingError);
   if (!session.authenticated && !command->is(commands::kNoAuth)) return "NOAUTH Authentication required.";
   if (session.login.restricted || session.subscribed() || session.monitor) {
-    if (std::string why = users_.objection(session, *command, arguments, now_); !why.empty()) return why;
+    if (std::string why = users_.check(session, *command, arguments, now_); !why.empty()) return why;
   }
   if (command->is(commands::kProtected) && !debug_allowed(session)) {
     return std::string(command->name.starts_with("debug") ? "ERR DEBUG" : "ERR MODULE") +

@@ -33,11 +33,11 @@ bool DumpFile::due() const {
 bool DumpFile::begin() {
   if (settings_.values().save_points.empty()) return false;
   next_ = group_.snapshots().index().value;
-  if (snapshot_ == 0) go_on();
+  if (snapshot_ == 0) write_next_piece();
   return true;
 }
 
-void DumpFile::go_on() {
+void DumpFile::write_next_piece() {
   if (snapshot_ == 0) snapshot_ = std::exchange(next_, 0);
   BulkRequest next{.kind = BulkRequest::Kind::kDumpFile};
   next.index = snapshot_;
@@ -47,9 +47,9 @@ void DumpFile::go_on() {
 }
 
 void DumpFile::written(const BulkDone& done) {
-  if (!done.error && !done.last) return go_on();
+  if (!done.error && !done.last) return write_next_piece();
   snapshot_ = 0;
-  if (next_ != 0) return go_on();
+  if (next_ != 0) return write_next_piece();
   if (done.error) host_.log(LogLevel::kWarning, "The dump for Redis failed: " + done.error->message);
   group_.saved(done.error);
 }

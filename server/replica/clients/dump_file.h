@@ -28,7 +28,7 @@ class DumpFile {
 
  private:
   [[nodiscard]] bool due() const;
-  void go_on();
+  void write_next_piece();
 
   Group& group_;
   Host& host_;

@@ -103,7 +103,7 @@ void Events::heard(std::uint64_t node) {
 
 // Returns true if a majority, including this node, was heard from recently. No message is then lost unnoticed, because
 // each unreachable node is asked what was missed when its link comes back.
-bool Events::in_touch() const {
+bool Events::quorum_is_reachable() const {
   if (group_.raft() == nullptr) return true;
   std::size_t heard = 1;
   for (const raft::Member& member : group_.raft()->configuration().members()) {
@@ -113,16 +113,16 @@ bool Events::in_touch() const {
   return 2 * heard > group_.raft()->configuration().members().size();
 }
 
-void Events::notice_lost_touch() {
-  if (group_.leading() || group_.leader_known() || in_touch()) {
-    out_of_touch_us_ = 0;
-    told_out_of_touch_ = false;
+void Events::detect_isolation() {
+  if (group_.leading() || group_.leader_known() || quorum_is_reachable()) {
+    isolated_since_us_ = 0;
+    isolation_handled_ = false;
     return;
   }
-  if (out_of_touch_us_ == 0) out_of_touch_us_ = now_.monotonic_us;
+  if (isolated_since_us_ == 0) isolated_since_us_ = now_.monotonic_us;
   const std::uint64_t wait_us = std::uint64_t{settings_.values().leaderless_wait_ms} * 1000;
-  if (told_out_of_touch_ || now_.monotonic_us < out_of_touch_us_ + wait_us) return;
-  told_out_of_touch_ = true;
+  if (isolation_handled_ || now_.monotonic_us < isolated_since_us_ + wait_us) return;
+  isolation_handled_ = true;
   forget_tracked();
   miss_messages();
 }

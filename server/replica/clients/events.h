@@ -68,7 +68,7 @@ class Events final : public store::Observer {
   void miss_messages();
   void heard(std::uint64_t node);
   // Each turn: without leader and majority for a while this node may be cut off from where things happen.
-  void notice_lost_touch();
+  void detect_isolation();
 
  private:
   struct Relayed {
@@ -79,7 +79,7 @@ class Events final : public store::Observer {
   };
 
   void keep_relayed(const Relay::Message& message);
-  [[nodiscard]] bool in_touch() const;
+  [[nodiscard]] bool quorum_is_reachable() const;
 
   Group& group_;
   Peers& peers_;
@@ -101,8 +101,8 @@ class Events final : public store::Observer {
   std::uint32_t event_bits_ = 0;                           // notify-keyspace-events
   bool told_to_forget_ = false;                            // by the command that runs
   std::map<std::uint64_t, std::uint64_t> peers_heard_us_;  // by node: its last status
-  std::uint64_t out_of_touch_us_ = 0;                      // since when no leader is known; 0: one is
-  bool told_out_of_touch_ = false;
+  std::uint64_t isolated_since_us_ = 0;                    // since when no leader is known; 0: one is
+  bool isolation_handled_ = false;
 };
 
 }  // namespace redraft::replica

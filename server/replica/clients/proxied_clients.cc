@@ -33,7 +33,7 @@ bool concerns_other_connections(const commands::Command& command, ProxiedClients
 }
 
 // Notes would corrupt the stream of a Redis replica, which stays on this node when the leader changes.
-bool takes_notes(const Session& session) {
+bool accepts_notes(const Session& session) {
   return session.proxy.link != nullptr && !session.is_proxied_replica();
 }
 
@@ -69,8 +69,8 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   };
   if (is("leader", 0)) return name_leader(session, reply);
   if (session.proxy.link == nullptr) {
-    const bool greets = is("local", 3) || is("remote", 3) || is("local", 4) || is("remote", 4);
-    if (greets && group_.leading()) return greet(session, numbers, reply);
+    const bool is_handshake = is("local", 3) || is("remote", 3) || is("local", 4) || is("remote", 4);
+    if (is_handshake && group_.leading()) return handshake(session, numbers, reply);
   } else if (is("missed", 1)) {
     return missed_messages(session, numbers[0]) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
   } else if (is("watched", 2)) {
@@ -81,9 +81,9 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
 
 // `numbers`: the client's id, for how many milliseconds it has been blocked, and its rank. Each is 0 if there is none.
 // A fourth number, 1, says that the client uses TLS.
-void ProxiedClients::greet(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
+void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
   const std::uint64_t term = group_.raft()->term().value;
-  ProxyLink link{.client_id = numbers[0], .greeted_us = now_.monotonic_us};
+  ProxyLink link{.client_id = numbers[0], .handshake_us = now_.monotonic_us};
   link.client_uses_tls = numbers.size() > 3 && numbers[3] == 1;
   if (link.client_id == 0) {
     next_client_id_ = std::max(next_client_id_, kProxiedIdBase + (term << 32));
@@ -116,11 +116,11 @@ std::string ProxiedClients::leader_address(const Session& session) const {
   return leader->host + ':' + std::to_string(session.address().tls && tls_port != 0 ? tls_port : leader->port);
 }
 
-// The subscriber had no connection for `gap_ms` before its greeting. Messages of this term may have reached the
+// The subscriber had no connection for `gap_ms` before its handshake. Messages of this term may have reached the
 // previous leader only after the subscriber had left, so they count in any case.
 bool ProxiedClients::missed_messages(const Session& session, std::uint64_t gap_ms) const {
   if (!session.subscribed()) return false;
-  const std::uint64_t since_us = std::min(earlier_by(session.proxy.link->greeted_us, gap_ms), term_began_us_);
+  const std::uint64_t since_us = std::min(earlier_by(session.proxy.link->handshake_us, gap_ms), term_began_us_);
   return events_.recent_channels().any_since(std::max<std::uint64_t>(since_us, 1), *session.subscriptions,
                                              store::Steps(group_.state().breather()));
 }
@@ -138,7 +138,7 @@ bool ProxiedClients::watched_keys_changed(const Session& session, std::uint64_t 
 // ---- Notes
 
 void ProxiedClients::note(Session& session, std::initializer_list<std::string_view> words) {
-  if (!takes_notes(session)) return;
+  if (!accepts_notes(session)) return;
   std::string bytes;
   resp::Writer push(bytes, resp::Writer::Protocol::kResp3);
   push.push(1 + words.size());
@@ -191,7 +191,7 @@ void ProxiedClients::turn() {
 bool ProxiedClients::awaits_moves() const {
   const bool successor_known = must_name_successor_ ? group_.leader_known() : now_.monotonic_us < moves_until_us_;
   return successor_known && std::ranges::any_of(sessions_.linked(), [](const auto& one) {
-           return takes_notes(*one.second) && !one.second->closing && one.second->last_command != "shutdown";
+           return accepts_notes(*one.second) && !one.second->closing && one.second->last_command != "shutdown";
          });
 }
 

@@ -46,7 +46,7 @@ class ProxiedClients {
   [[nodiscard]] bool awaits_moves() const;
 
  private:
-  void greet(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply);
+  void handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply);
   void name_leader(const Session& session, resp::Writer& reply) const;
   [[nodiscard]] bool missed_messages(const Session& session, std::uint64_t gap_ms) const;
   [[nodiscard]] bool watched_keys_changed(const Session& session, std::uint64_t index, std::uint64_t expiry_ms) const;

@@ -14,7 +14,7 @@ namespace redraft::replica {
 namespace {
 
 // Pause the stream to a replica while this many bytes are unsent.
-constexpr std::size_t kUnreadMax = std::size_t{512} << 10;
+constexpr std::size_t kReplicaUnsentMax = std::size_t{512} << 10;
 constexpr std::size_t kPieceOfDump = std::size_t{256} << 10;
 constexpr std::uint64_t kRejoinRound_us = 100'000;
 constexpr std::uint64_t kConfirmWaitMin_us = 5'000'000;
@@ -42,7 +42,7 @@ void RedisReplicas::configure(Session& session, std::span<const std::string_view
     const std::string_view value = options[i + 1];
     if (is("ack")) {
       replica.acknowledged = resp::parse_uint64(value).value_or(replica.acknowledged);
-      replica.heard_us = now_.monotonic_us;
+      replica.last_ack_us = now_.monotonic_us;
       if (replica.stage == Stage::kLoading) replica.stage = Stage::kOnline;
       return;
     }
@@ -51,9 +51,9 @@ void RedisReplicas::configure(Session& session, std::span<const std::string_view
     } else if (is("ip-address")) {
       replica.address = value;
     } else if (is("capa")) {
-      replica.takes_mark = replica.takes_mark || value == "eof";
-      replica.takes_pieces = replica.takes_pieces || value == "pieces";
-      replica.takes_stale = replica.takes_stale || value == "stale";
+      replica.accepts_eof_mark = replica.accepts_eof_mark || value == "eof";
+      replica.accepts_pieces = replica.accepts_pieces || value == "pieces";
+      replica.accepts_stale = replica.accepts_stale || value == "stale";
     } else if (is("rdb-only")) {
       replica.dump_only = value == "1";
       replica.form = replica.dump_only ? SnapshotDump::Form::kRdbAlone : SnapshotDump::Form::kRdb;
@@ -75,17 +75,17 @@ void RedisReplicas::configure(Session& session, std::span<const std::string_view
 
 void RedisReplicas::sync(Session& session, std::optional<local::StreamPosition> has, resp::Writer& reply) {
   Replica& replica = replicas_[session.id()];
-  if (replica.stage != Stage::kGreeting) return;  // as in Redis, ignore SYNC from a client that is already a replica
+  if (replica.stage != Stage::kHandshake) return;  // as in Redis, ignore SYNC from a client that is already a replica
   if (group_.raft() == nullptr) return reply.error("NOMASTERLINK Can't SYNC while this node has no cluster");
   // The connection survives leader changes, and is not evicted however much output it has not read.
   session.options.readonly = session.no_evict = true;
   replica.session = &session;
   replica.resumes = has.has_value();
-  replica.heard_us = now_.monotonic_us;
+  replica.last_ack_us = now_.monotonic_us;
   const bool continues = has && effects_.watching() && has->stream == stream_ && has->next > 0 &&
                          backlog_.has(has->next - 1) && !replica.dump_only;
   if (!continues) {
-    replica.stage = replica.takes_stale ? Stage::kWaiting : Stage::kConfirming;
+    replica.stage = replica.accepts_stale ? Stage::kWaiting : Stage::kConfirming;
     replica.round = replica.joined_us = 0;
     replica.progress_us = now_.monotonic_us;
     return;
@@ -126,7 +126,7 @@ void RedisReplicas::confirm(Replica& replica) {
   }
   const std::uint64_t elections_us = std::uint64_t{settings_.values().election_timeout_ms} * 3000;
   if (now_us < replica.progress_us + std::max(kConfirmWaitMin_us, elections_us)) return;
-  replica.stage = Stage::kGreeting;
+  replica.stage = Stage::kHandshake;
   write(
       replica,
       "-NOMASTERLINK Can't SYNC while this node cannot confirm with a leader that it has all acknowledged writes\r\n");
@@ -157,24 +157,25 @@ void RedisReplicas::begin_snapshot() {
   }
 }
 
-void RedisReplicas::snapshot_over(bool failed) {
+void RedisReplicas::snapshot_done(bool failed) {
   for (auto& [id, replica] : replicas_) {
     if (replica.stage != Stage::kSnapshot) continue;
     if (failed) {
-      cut_off(replica, "the snapshot for it failed");
+      disconnect(replica, "the snapshot for it failed");
       continue;
     }
     replica.snapshot = group_.snapshots().index().value;
-    const bool starts = replica.takes_mark || replica.takes_pieces;
+    const bool starts = replica.accepts_eof_mark || replica.accepts_pieces;
     starts ? begin_dump(replica) : void(replica.stage = Stage::kMeasured);
   }
 }
 
 void RedisReplicas::begin_dump(Replica& replica) {
   replica.stage = Stage::kDump;
-  if (replica.takes_pieces) return;
-  if (replica.takes_mark) replica.mark = random_name();
-  write(replica, replica.takes_mark ? "$EOF:" + replica.mark + "\r\n" : "$" + std::to_string(replica.size) + "\r\n");
+  if (replica.accepts_pieces) return;
+  if (replica.accepts_eof_mark) replica.mark = random_name();
+  write(replica,
+        replica.accepts_eof_mark ? "$EOF:" + replica.mark + "\r\n" : "$" + std::to_string(replica.size) + "\r\n");
 }
 
 void RedisReplicas::dumped(const BulkDone& done) {
@@ -182,13 +183,13 @@ void RedisReplicas::dumped(const BulkDone& done) {
   if (found == replicas_.end()) return;
   Replica& replica = found->second;
   replica.asked = false;
-  if (done.error) return cut_off(replica, done.error->message);
+  if (done.error) return disconnect(replica, done.error->message);
   if (replica.stage == Stage::kMeasured) {
     replica.size += done.bytes.size();
     if (done.last) begin_dump(replica);
     return;
   }
-  if (replica.takes_pieces && done.bytes.size() != 0) {
+  if (replica.accepts_pieces && done.bytes.size() != 0) {
     replica.session->writer().bulk(done.bytes.view());
   } else {
     replica.session->output().append(done.bytes.view());
@@ -199,15 +200,15 @@ void RedisReplicas::dumped(const BulkDone& done) {
 
 // After an end marker, nothing more may be sent until the replica has acknowledged the file.
 void RedisReplicas::end_dump(Replica& replica) {
-  if (replica.takes_pieces) {
-    replica.stage = Stage::kGreeting;
+  if (replica.accepts_pieces) {
+    replica.stage = Stage::kHandshake;
     return write(replica, "$0\r\n\r\n");
   }
   write(replica, replica.mark);
-  replica.stage = replica.takes_mark ? Stage::kLoading : Stage::kOnline;
-  replica.heard_us = now_.monotonic_us;
+  replica.stage = replica.accepts_eof_mark ? Stage::kLoading : Stage::kOnline;
+  replica.last_ack_us = now_.monotonic_us;
   if (!replica.dump_only) return;
-  replica.stage = Stage::kGreeting;
+  replica.stage = Stage::kHandshake;
   closer_.close_after_replies(*replica.session);
 }
 
@@ -223,14 +224,14 @@ void RedisReplicas::turn() {
   begin_snapshot();
   if (now_.monotonic_us >= last_second_us_ + kSecond_us) each_second();
   for (auto& [id, replica] : replicas_) {
-    go_on(replica);
+    send_more(replica);
     // Checked in every event loop iteration: within one second, clients can write many times the limit.
-    if (too_slow(replica)) cut_off(replica, "it is behind by more than client-output-buffer-limit allows");
+    if (too_slow(replica)) disconnect(replica, "it is behind by more than client-output-buffer-limit allows");
   }
 }
 
-void RedisReplicas::go_on(Replica& replica) {
-  if (replica.session->unsent() >= kUnreadMax || replica.session->closing) return;
+void RedisReplicas::send_more(Replica& replica) {
+  if (replica.session->unsent() >= kReplicaUnsentMax || replica.session->closing) return;
   if (replica.stage == Stage::kMeasured || replica.stage == Stage::kDump) {
     if (std::exchange(replica.asked, true)) return;
     BulkRequest next{.kind = BulkRequest::Kind::kDump, .node = replica.session->id()};
@@ -240,7 +241,7 @@ void RedisReplicas::go_on(Replica& replica) {
     host_.submit(std::move(next));
   }
   if (replica.stage != Stage::kOnline || replica.offset == backlog_.end()) return;
-  const std::string_view news = backlog_.from(replica.offset).substr(0, kUnreadMax);
+  const std::string_view news = backlog_.from(replica.offset).substr(0, kReplicaUnsentMax);
   replica.offset += news.size();
   write(replica, news);
 }
@@ -268,12 +269,12 @@ void RedisReplicas::each_second() {
   }
   for (auto& [id, replica] : replicas_) {
     const bool waits = replica.stage >= Stage::kConfirming && replica.stage <= Stage::kMeasured;
-    if (waits) write(replica, replica.takes_pieces ? "+\r\n" : "\n");  // keepalive
-    const bool silent =
-        replica.stage == Stage::kOnline && now_.monotonic_us > replica.heard_us + number("repl-timeout") * kSecond_us;
-    if (silent) cut_off(replica, "it says nothing any more");
+    if (waits) write(replica, replica.accepts_pieces ? "+\r\n" : "\n");  // keepalive
+    const bool silent = replica.stage == Stage::kOnline &&
+                        now_.monotonic_us > replica.last_ack_us + number("repl-timeout") * kSecond_us;
+    if (silent) disconnect(replica, "it says nothing any more");
   }
-  shorten_backlog();
+  trim_backlog();
 }
 
 bool RedisReplicas::too_slow(Replica& replica) {
@@ -290,11 +291,11 @@ bool RedisReplicas::too_slow(Replica& replica) {
   return too_long || (limit.hard_bytes != 0 && behind > limit.hard_bytes);
 }
 
-void RedisReplicas::cut_off(const Replica& replica, std::string_view why) {
+void RedisReplicas::disconnect(const Replica& replica, std::string_view why) {
   if (replica.session->closing) return;
   host_.log(LogLevel::kWarning,
             "The replica at " + replica.session->address().peer + " is cut off: " + std::string(why));
-  if (replica.takes_pieces) {
+  if (replica.accepts_pieces) {
     replica.session->writer().error("ERR " + std::string(why));
   } else {
     replica.session->deaf = true;  // discard its output, since it may never read it
@@ -305,7 +306,7 @@ void RedisReplicas::cut_off(const Replica& replica, std::string_view why) {
 
 // Keeps as much backlog as the slowest replica needs, and `repl-backlog-size` for replicas that reconnect. The stream
 // ends after `repl-backlog-ttl` without a replica, or at once if no replica that could reconnect was ever online.
-void RedisReplicas::shorten_backlog() {
+void RedisReplicas::trim_backlog() {
   std::uint64_t needed = backlog_.end();
   bool read = false;
   for (const auto& [id, replica] : replicas_) {
@@ -325,14 +326,14 @@ void RedisReplicas::shorten_backlog() {
 // Called when a full resync from the source of REPLICAOF has replaced the data.
 void RedisReplicas::end_stream() {
   for (const auto& [id, replica] : replicas_) {
-    if (replica.stage > Stage::kWaiting && !replica.dump_only) cut_off(replica, "this node has taken over a dump");
+    if (replica.stage > Stage::kWaiting && !replica.dump_only) disconnect(replica, "this node has taken over a dump");
   }
 }
 
 // The next full resync starts a stream with a new replication id.
 void RedisReplicas::state_replaced() {
   for (const auto& [id, replica] : replicas_) {
-    if (replica.stage > Stage::kWaiting) cut_off(replica, "this node has taken over a snapshot");
+    if (replica.stage > Stage::kWaiting) disconnect(replica, "this node has taken over a snapshot");
   }
   effects_.lose_store();
   backlog_ = {};
@@ -352,7 +353,7 @@ std::string RedisReplicas::random_name() {
 std::vector<local::RedisReplicaView> RedisReplicas::view() const {
   std::vector<local::RedisReplicaView> all;
   for (const auto& [id, replica] : replicas_) {
-    if (replica.stage == Stage::kGreeting) continue;
+    if (replica.stage == Stage::kHandshake) continue;
     const std::string& peer = replica.session->address().peer;
     local::RedisReplicaView one;
     one.host = replica.address.empty() ? peer.substr(0, peer.rfind(':')) : replica.address;
@@ -361,7 +362,7 @@ std::vector<local::RedisReplicaView> RedisReplicas::view() const {
                 : replica.stage < Stage::kMeasured ? "wait_bgsave"
                                                    : "send_bulk";
     one.offset = replica.acknowledged;
-    one.lag_s = (now_.monotonic_us - replica.heard_us) / kSecond_us;
+    one.lag_s = (now_.monotonic_us - replica.last_ack_us) / kSecond_us;
     all.push_back(std::move(one));
   }
   return all;

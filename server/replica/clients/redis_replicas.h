@@ -37,7 +37,7 @@ class RedisReplicas {
   void turn();
   [[nodiscard]] bool awaits_snapshot() const;
   [[nodiscard]] bool busy() const;
-  void snapshot_over(bool failed);
+  void snapshot_done(bool failed);
   void dumped(const BulkDone& done);
   // Called when a snapshot from the leader has replaced the state, which leaves a gap in the stream.
   void state_replaced();
@@ -47,7 +47,7 @@ class RedisReplicas {
 
  private:
   enum class Stage : std::uint8_t {
-    kGreeting,    // has sent REPLCONF
+    kHandshake,   // has sent REPLCONF
     kConfirming,  // waits until this node has applied everything that was acknowledged before the request
     kWaiting,     // waits for a snapshot to begin
     kSnapshot,    // waits for the snapshot that is being taken
@@ -58,13 +58,13 @@ class RedisReplicas {
   };
   struct Replica {
     Session* session = nullptr;
-    Stage stage = Stage::kGreeting;
-    bool takes_mark = false;  // capa eof: the RDB file may end with a marker instead of starting with its size
+    Stage stage = Stage::kHandshake;
+    bool accepts_eof_mark = false;  // capa eof: the RDB file may end with a marker instead of starting with its size
     // "capa pieces", our extension: the file is sent as bulk strings and ends with an empty one, and errors may come at
     // any time.
-    bool takes_pieces = false;
-    bool takes_stale = false;  // capa stale, our extension: this node's state is acceptable even if it is out of date
-    bool resumes = false;      // the replica sent PSYNC, not SYNC
+    bool accepts_pieces = false;
+    bool accepts_stale = false;  // capa stale, our extension: this node's state is acceptable even if it is out of date
+    bool resumes = false;        // the replica sent PSYNC, not SYNC
     bool dump_only = false;
     bool functions_only = false;  // rdb-filter-only functions
     SnapshotDump::Form form = SnapshotDump::Form::kRdb;
@@ -72,7 +72,7 @@ class RedisReplicas {
     std::string address;
     std::uint64_t offset = 0;  // the stream offset of the next byte to send
     std::uint64_t acknowledged = 0;
-    std::uint64_t heard_us = 0;
+    std::uint64_t last_ack_us = 0;
     std::uint64_t behind_since_us = 0;  // since when the replica's lag has exceeded the soft limit
     std::uint64_t snapshot = 0;
     std::uint64_t size = 0;
@@ -91,12 +91,12 @@ class RedisReplicas {
   void begin_snapshot();
   void begin_dump(Replica& replica);
   void end_dump(Replica& replica);
-  void go_on(Replica& replica);
+  void send_more(Replica& replica);
   void write(Replica& replica, std::string_view bytes);
   void each_second();
   [[nodiscard]] bool too_slow(Replica& replica);
-  void cut_off(const Replica& replica, std::string_view why);
-  void shorten_backlog();
+  void disconnect(const Replica& replica, std::string_view why);
+  void trim_backlog();
   void end_stream();
   [[nodiscard]] std::string random_name();
 

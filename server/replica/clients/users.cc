@@ -59,7 +59,7 @@ std::string_view reason_of(AclDenial denial) {
 
 }  // namespace
 
-std::string Users::objection(const Session& session, const Command& command, Arguments arguments, Time now) {
+std::string Users::check(const Session& session, const Command& command, Arguments arguments, Time now) {
   if (session.login.restricted && !command.is(commands::kNoAuth)) {
     const AclVerdict verdict = verdict_of(present(), session.login.user_id, command, arguments, breather_);
     if (!verdict.ok()) {
@@ -219,7 +219,7 @@ void Users::become(State state) {
   state_ = state;
   sessions_.for_each([&](Session& session) {
     if (session.closing || session.address().own_process) return;
-    session.authenticated ? judge_anew(session, before) : admit(session);
+    session.authenticated ? recheck(session, before) : admit(session);
   });
 }
 
@@ -234,7 +234,7 @@ void Users::admit(Session& session) {
   close_(session);
 }
 
-void Users::judge_anew(Session& session, const commands::AclUsers& before) {
+void Users::recheck(Session& session, const commands::AclUsers& before) {
   const AclUser* was = before.find(session.user);
   const AclUser* now = present().find(session.user);
   if (was == nullptr || now == nullptr || !lets_in(*was, *now)) return close_(session);

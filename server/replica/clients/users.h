@@ -54,8 +54,8 @@ class Users {
 
   // Returns the complete error text if this session may not run the command, and otherwise an empty string. It is
   // called only for the few sessions that are restricted in some way.
-  [[nodiscard]] std::string objection(const Session& session, const commands::Command& command, Arguments arguments,
-                                      Time now);
+  [[nodiscard]] std::string check(const Session& session, const commands::Command& command, Arguments arguments,
+                                  Time now);
   // Adds an entry to ACL LOG if the session's user may not run the command. Only the client's own node does that, so
   // `session` is null on other nodes and during log replay.
   void note_denial(const Session* session, const commands::Command& command, Arguments arguments,
@@ -86,7 +86,7 @@ class Users {
   void follow_change(Session& session);
   void become(State state);
   void admit(Session& session);
-  void judge_anew(Session& session, const commands::AclUsers& before);
+  void recheck(Session& session, const commands::AclUsers& before);
   [[nodiscard]] bool may_listen(const Session& session) const;
 
   const Settings& settings_;

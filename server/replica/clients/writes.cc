@@ -18,13 +18,13 @@ namespace {
 // them.
 constexpr std::size_t kPendingMax = 32768;
 
-constexpr std::string_view kDisputedError =
+constexpr std::string_view kDivergedError =
     "MISCONF The nodes' copies of the data differ and no majority agrees: see their logs";
 
 // Returns true if the pending requests may produce a large volume of replies, in which case the next write must wait.
 // Once a write is applied, it and all reads before it are answered, whether or not the client is reading. A
 // connection's first requests are assumed to have large replies; later, its most recent replies provide the estimate.
-bool may_be_answered_much(const Session& session) {
+bool expects_large_replies(const Session& session) {
   constexpr std::size_t kFew = 16;
   constexpr std::size_t kSmall = 64;  // bytes
   const std::size_t asked = session.pending.size();
@@ -54,12 +54,12 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
 bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments) {
   // Wait if an earlier script may still turn into a write, or the pending requests are too many or may have large
   // replies.
-  if (session.writes.undecided != 0 || may_be_answered_much(session) || session.pending.size() >= kPendingMax) {
+  if (session.writes.undecided != 0 || expects_large_replies(session) || session.pending.size() >= kPendingMax) {
     session.hold(Hold::kOrder);
     return false;
   }
   if (state_.disputed()) {
-    refusals_.answer_error(session, command, kDisputedError);
+    refusals_.answer_error(session, command, kDivergedError);
     return true;
   }
   CommandHeader header{.id = id, .connection = connection_of(self_, session), .number = session.command_number};
@@ -119,7 +119,7 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
     return true;
   }
   if (state_.disputed()) {
-    session.writer().error(kDisputedError);
+    session.writer().error(kDivergedError);
     return true;
   }
   if (once.id == IdempotencyKey::kRefused) {

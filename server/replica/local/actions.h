@@ -20,7 +20,7 @@
 #include "server/store/breather.h"
 
 namespace redraft::replica {
-class MasterNews;
+class SwitchMaster;
 class PubSub;
 class Tracking;
 }  // namespace redraft::replica
@@ -109,7 +109,7 @@ class Actions {
 
   // What clients of this node are told unasked.
   [[nodiscard]] virtual PubSub& pubsub() = 0;
-  [[nodiscard]] virtual MasterNews& master_news() = 0;
+  [[nodiscard]] virtual SwitchMaster& switch_master() = 0;
   [[nodiscard]] virtual Tracking& tracking() = 0;
   // To the subscribers on all nodes; returns how many got it on this one.
   virtual std::uint64_t publish(std::string_view channel, std::string_view message, bool sharded) = 0;

@@ -4,7 +4,7 @@
 #include "server/commands/table/sentinel.h"
 #include "server/replica/local/handlers.h"
 #include "server/replica/local/node_names.h"
-#include "server/replica/subscribers/master_news.h"
+#include "server/replica/subscribers/switch_master.h"
 
 namespace redraft::replica::local {
 
@@ -72,7 +72,7 @@ void add_master(LocalContext& context, const NodeView& view, const MemberView& l
 
 // Only a leader that is known now: a client that was told the last one would connect to a dead node again.
 void sentinel_get_master_addr_by_name(LocalContext& context) {
-  context.actions.master_news().asked_for(context.arguments[2]);
+  context.actions.switch_master().add_name(context.arguments[2]);
   const NodeView view = view_for(context);
   const MemberView* leader = member_of(view, view.leader);
   if (leader == nullptr) return context.reply.null_array();

@@ -44,14 +44,14 @@ void Maintenance::turn() {
   if (node_.group().raft_leads()) {
     led_ = true;
     const bool handing_over = raft->transfer_target().value != 0;
-    if (std::exchange(handing_over_, handing_over) == handing_over) return;
+    if (std::exchange(transferring_, handing_over) == handing_over) return;
     return handing_over ? begin(term) : end(term, leader);
   }
   const bool stopping = node_.phase() == Phase::kStopping;
   if (!stopping) moved_ = false;
   if (leader == 0) return;
   if (std::exchange(led_, false)) {
-    handing_over_ = false;
+    transferring_ = false;
     moved_ = true;
     end(term, leader);
   } else if (stopping && !std::exchange(moved_, true)) {
@@ -61,7 +61,7 @@ void Maintenance::turn() {
 
 void Maintenance::begin(std::uint64_t term) {
   const bool cluster = actions_.view().cluster_enabled;
-  tell([&](const Session&, resp::Writer& push) {
+  notify_clients([&](const Session&, resp::Writer& push) {
     if (cluster) {
       begin_push(push, 3, "SMIGRATING", term);
       push.bulk(kSlots);
@@ -78,7 +78,7 @@ void Maintenance::end(std::uint64_t term, std::uint64_t leader) {
   const NodeView view = actions_.view();
   if (!view.cluster_enabled) {
     if (leader != view.node) move(term, leader);
-    return tell([&](const Session&, resp::Writer& push) {
+    return notify_clients([&](const Session&, resp::Writer& push) {
       begin_push(push, 3, "FAILED_OVER", term);
       push.bulk(kShard);
     });
@@ -87,7 +87,7 @@ void Maintenance::end(std::uint64_t term, std::uint64_t leader) {
   const MemberView* const to = local::member_of(view, leader);
   if (from == nullptr || to == nullptr) return;
   const bool by_hostname = *node_.settings().find("cluster-preferred-endpoint-type") == "hostname";
-  tell([&](const Session& session, resp::Writer& push) {
+  notify_clients([&](const Session& session, resp::Writer& push) {
     begin_push(push, 3, "SMIGRATED", term);
     push.array(1);
     push.array(3);
@@ -102,7 +102,7 @@ void Maintenance::move(std::uint64_t term, std::uint64_t leader) {
   const MemberView* const to = local::member_of(view, leader);
   if (view.cluster_enabled || to == nullptr) return;
   moving_until_us_ = node_.now().monotonic_us + kPatience_us;
-  tell([&](const Session& session, resp::Writer& push) {
+  notify_clients([&](const Session& session, resp::Writer& push) {
     begin_push(push, 4, "MOVING", term);
     const bool unnamed = session.options.notices == Notices::kUnnamed;
     push.integer(unnamed ? kMoved_s : kMovedTo_s);
@@ -118,7 +118,7 @@ bool Maintenance::awaits_moves() const {
   return any;
 }
 
-void Maintenance::tell(const std::function<void(const Session&, resp::Writer&)>& write) {
+void Maintenance::notify_clients(const std::function<void(const Session&, resp::Writer&)>& write) {
   node_.clients().sessions().for_each([&](Session& session) {
     if (session.options.notices == Notices::kNone) return;
     std::string bytes;

@@ -37,12 +37,12 @@ class Maintenance {
   void begin(std::uint64_t term);
   void end(std::uint64_t term, std::uint64_t leader);
   void move(std::uint64_t term, std::uint64_t leader);
-  void tell(const std::function<void(const Session&, resp::Writer&)>& write);
+  void notify_clients(const std::function<void(const Session&, resp::Writer&)>& write);
 
   Node& node_;
   const local::Actions& actions_;
   bool led_ = false;           // this node was the leader, and no other leader has been known since
-  bool handing_over_ = false;  // clients were told that a leadership transfer has begun
+  bool transferring_ = false;  // clients were told that a leadership transfer has begun
   bool moved_ = false;         // this node is shutting down, and clients were told where to go
   std::uint64_t moving_until_us_ = 0;
 };

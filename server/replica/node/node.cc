@@ -68,7 +68,7 @@ void Node::end_turn() {
     return;
   }
   if (group_.condemned()) {
-    retire();
+    shut_down_diverged();
     ask_to_wake();
     return;
   }
@@ -95,12 +95,12 @@ void Node::end_turn() {
   follow_source();
   group_.replicated_log().plan_spread(now_);
   clients_.push_events();
-  actions_.check_copies();
+  actions_.check_replica_waits();
   membership_.turn(now_, member_.cluster());
   group_.take_snapshots(clients_.awaits_snapshot() || phase_ == Phase::kStopping);
   group_.feed_later();
   maintenance_.turn();
-  if (phase_ == Phase::kStopping) go_on_stopping();
+  if (phase_ == Phase::kStopping) continue_shutdown();
   ask_to_wake();
 }
 
@@ -114,7 +114,7 @@ void Node::apply_committed() {
 void Node::settle_role() {
   if (group_.applying() || group_.raft() == nullptr) return;
   Group::News& news = group_.news();
-  if (news.role || news.leads || news.configuration) actions_.tell_of_leader();
+  if (news.role || news.leads || news.configuration) actions_.publish_leader();
   if (std::exchange(news.configuration, false)) member_.follow_configuration();
   if (std::exchange(news.role, false) && !group_.raft_leads()) clients_.follow(group_.follow());
   if (member_.consume_removal()) {
@@ -186,7 +186,7 @@ void Node::peer_refused(std::uint64_t node) {
 void Node::peer_status(std::uint64_t node, const PeerStatus& status) {
   group_.heard(node, status);
   clients_.events().heard(node);
-  if (!group_.applying()) actions_.tell_of_leader();  // the status has the peer's TLS port
+  if (!group_.applying()) actions_.publish_leader();  // the status has the peer's TLS port
 }
 
 void Node::transfer_asked(std::uint64_t to_node) {
@@ -216,24 +216,24 @@ void Node::terminate(int exit_status) {
     // While the node is loading, bootstrapping or joining, no peer depends on it, so stop at once. A loading node stays
     // in that phase, because it has no data to serve.
     if (phase_ != Phase::kLoading) phase_ = Phase::kStopping;
-    leave(exit_status);
+    stop_host(exit_status);
     return;
   }
   phase_ = Phase::kStopping;
   stopping_since_us_ = now_.monotonic_us;
-  hand_over();
+  transfer_leadership();
 }
 
 void Node::shut_down(Session& session, bool now) {
   terminate(0);
-  if (now) return leave(0);
+  if (now) return stop_host(0);
   session.hold(Hold::kBlocked);
   shutting_down_.push_back(session.id());
 }
 
 // As in Redis, this also aborts a shutdown that a signal started.
-bool Node::call_off_stop() {
-  if (phase_ != Phase::kStopping || left_ || retired_) return false;
+bool Node::abort_shutdown() {
+  if (phase_ != Phase::kStopping || stopped_ || diverged_) return false;
   phase_ = Phase::kServing;
   host_.log(LogLevel::kWarning, "Shutdown manually aborted.");
   for (const std::uint64_t session : std::exchange(shutting_down_, {})) {
@@ -243,12 +243,12 @@ bool Node::call_off_stop() {
   return true;
 }
 
-void Node::leave(int exit_status) {
-  left_ = true;
+void Node::stop_host(int exit_status) {
+  stopped_ = true;
   host_.stop(exit_status);
 }
 
-void Node::hand_over() {
+void Node::transfer_leadership() {
   if (!group_.raft_leads() || group_.raft()->transfer_target().value != 0) return;
   // Transfer leadership to the follower whose log is most up to date (thesis 3.10).
   const raft::Progress* best = nullptr;
@@ -260,29 +260,29 @@ void Node::hand_over() {
 }
 
 // A leader whose followers lag waits for one of them for shutdown-timeout, as Redis waits for its replicas.
-void Node::go_on_stopping() {
-  if (left_) return;
-  hand_over();
+void Node::continue_shutdown() {
+  if (stopped_) return;
+  transfer_leadership();
   const bool awaits = group_.raft_leads() && group_.raft()->transfer_target().value != 0;
-  const std::uint64_t patience_us = std::uint64_t{settings_.values().shutdown_timeout_s} * 1'000'000;
+  const std::uint64_t timeout_us = std::uint64_t{settings_.values().shutdown_timeout_s} * 1'000'000;
   const bool over =
-      now_.monotonic_us >= stopping_since_us_ + (awaits ? patience_us : std::min(patience_us, kStopBound_us));
+      now_.monotonic_us >= stopping_since_us_ + (awaits ? timeout_us : std::min(timeout_us, kStopBound_us));
   const bool alone = group_.raft()->configuration().members().size() <= 1;
   if (!over && !(group_.settled() && (alone || (!group_.raft_leads() && group_.raft()->leader().value != 0)))) return;
-  if (!maintenance_.awaits_moves() && !clients_.proxied().awaits_moves()) leave(exit_status_);
+  if (!maintenance_.awaits_moves() && !clients_.proxied().awaits_moves()) stop_host(exit_status_);
 }
 
 // The event loop iteration of a node whose state has diverged. It closes its clients, transfers leadership, and exits
 // once the divergence is recorded on disk.
-void Node::retire() {
-  if (!retired_) {
-    retired_ = true;
+void Node::shut_down_diverged() {
+  if (!diverged_) {
+    diverged_ = true;
     clients_.close_all();
     terminate(kRebuildStatus);
   }
   group_.feed_later();
   const bool over = now_.monotonic_us >= stopping_since_us_ + kStopBound_us;
-  if (over || (group_.condemned_durably() && !group_.raft_leads())) leave(exit_status_);
+  if (over || (group_.condemned_durably() && !group_.raft_leads())) stop_host(exit_status_);
 }
 
 }  // namespace redraft::replica

@@ -39,7 +39,7 @@ class Node final : public Peers::Listener {
   // reply only if the shutdown is aborted.
   void shut_down(Session& session, bool now);
   // Handles SHUTDOWN ABORT. Returns false if no shutdown is in progress or it is too late to abort.
-  [[nodiscard]] bool call_off_stop();
+  [[nodiscard]] bool abort_shutdown();
   void loading_progress(std::uint64_t bytes_read, std::uint64_t bytes_total) { loading_ = {bytes_read, bytes_total}; }
 
   struct Loading {
@@ -66,7 +66,7 @@ class Node final : public Peers::Listener {
   // Called when a setting has changed this node's advertised address or hostname.
   void announce() { member_.announce(); }
   // Called when a setting of the replication link (REPLICAOF) has changed, so that the host reconnects.
-  void connect_source_anew() { source_.clear(); }
+  void reconnect_source() { source_.clear(); }
 
   // Peers::Listener
   void peer_message(raft::Envelope envelope) override;
@@ -99,10 +99,10 @@ class Node final : public Peers::Listener {
   void follow_source();
   void sample_statistics();
   void ask_to_wake();
-  void hand_over();
-  void go_on_stopping();
-  void leave(int exit_status);
-  void retire();
+  void transfer_leadership();
+  void continue_shutdown();
+  void stop_host(int exit_status);
+  void shut_down_diverged();
 
   Settings& settings_;
   Host& host_;
@@ -122,13 +122,13 @@ class Node final : public Peers::Listener {
   Maintenance maintenance_{*this, actions_};
   SkipRequests skip_requests_{group_.poison(), clients_};
 
-  std::string source_;    // the source of REPLICAOF that the host was told to connect to
-  bool retired_ = false;  // the state has diverged, and the clients were closed
+  std::string source_;     // the source of REPLICAOF that the host was told to connect to
+  bool diverged_ = false;  // the state has diverged, and the clients were closed
   std::uint64_t last_status_us_ = 0;
   std::uint64_t last_sample_us_ = 0;
   std::uint64_t stopping_since_us_ = 0;
   int exit_status_ = 0;
-  bool left_ = false;                         // the host was told to stop
+  bool stopped_ = false;                      // the host was told to stop
   std::vector<std::uint64_t> shutting_down_;  // the sessions that sent SHUTDOWN
 };
 

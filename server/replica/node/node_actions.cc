@@ -180,34 +180,34 @@ bool NodeActions::durable_here(const Session& session) const {
 }
 
 void NodeActions::wait(Session& session, const local::WaitRequest& request) {
-  WaitingForCopies waiting{request, session.id()};
+  ReplicaWait waiting{request, session.id()};
   const std::uint64_t began_us = session.wait_began_us(node_.now().monotonic_us);
   if (request.timeout_ms != 0) waiting.until_us = began_us + request.timeout_ms * 1000;
   session.hold(Hold::kBlocked);
-  if (!answer_copies(session, waiting)) waiting_for_copies_.push_back(waiting);
+  if (!answer_replica_wait(session, waiting)) replica_waits_.push_back(waiting);
 }
 
-void NodeActions::tell_of_leader() {
+void NodeActions::publish_leader() {
   const std::optional<MemberAddress> leader = node_.group().leader_address();
   if (!leader) return;
   const std::uint16_t tls_port = node_.peers().tls_port_of(node_.group().raft()->leader().value);
-  master_news_.leads(leader->host, leader->port, tls_port, pubsub());
+  switch_master_.publish(leader->host, leader->port, tls_port, pubsub());
 }
 
 // Checks a limited number of waiting clients per event loop iteration, so that many of them do not slow down the
 // others.
-void NodeActions::check_copies() {
+void NodeActions::check_replica_waits() {
   constexpr std::size_t kPerTurn = 1000;
-  for (std::size_t left = std::min(waiting_for_copies_.size(), kPerTurn); left > 0; --left) {
-    const WaitingForCopies waiting = waiting_for_copies_.front();
-    waiting_for_copies_.pop_front();
+  for (std::size_t left = std::min(replica_waits_.size(), kPerTurn); left > 0; --left) {
+    const ReplicaWait waiting = replica_waits_.front();
+    replica_waits_.pop_front();
     Session* session = node_.clients().sessions().find(waiting.session);
-    if (session != nullptr && !answer_copies(*session, waiting)) waiting_for_copies_.push_back(waiting);
+    if (session != nullptr && !answer_replica_wait(*session, waiting)) replica_waits_.push_back(waiting);
   }
 }
 
 // Returns false if the client has to keep waiting.
-bool NodeActions::answer_copies(Session& session, const WaitingForCopies& waiting) {
+bool NodeActions::answer_replica_wait(Session& session, const ReplicaWait& waiting) {
   const std::uint64_t replicas = durable_replicas(session);
   const bool local = durable_here(session);
   const bool enough = replicas >= waiting.request.replicas && (waiting.request.local == 0 || local);
@@ -336,7 +336,7 @@ Status NodeActions::shutdown(Session& session, const local::ShutdownOptions& opt
 }
 
 bool NodeActions::abort_shutdown() {
-  return node_.call_off_stop();
+  return node_.abort_shutdown();
 }
 
 Status NodeActions::write_config_file(const std::string& path, const std::string& text) {
@@ -367,8 +367,8 @@ void NodeActions::setting_changed(std::string_view name) {
   if (node_.group().state().store() != nullptr) node_.group().adopt_memory_settings();
   if (name == "notify-keyspace-events") node_.clients().events().observe_keys();
   if (name.starts_with("cluster-announce-") || name == "port" || name == "tls-port") node_.announce();
-  if (name.ends_with("tls-port")) tell_of_leader();
-  if (name.starts_with("master") || name.starts_with("tls-")) node_.connect_source_anew();
+  if (name.ends_with("tls-port")) publish_leader();
+  if (name.starts_with("master") || name.starts_with("tls-")) node_.reconnect_source();
   const raft::Raft* raft = node_.group().raft();
   if (name == "read-mode" && settings().values().lease_us() != 0 && raft != nullptr && raft->config().lease_us == 0) {
     node_.host().log(LogLevel::kWarning,

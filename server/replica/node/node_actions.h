@@ -14,14 +14,14 @@
 #include "server/commands/command.h"
 #include "server/replica/local/actions.h"
 #include "server/replica/node/node_views.h"
-#include "server/replica/subscribers/master_news.h"
+#include "server/replica/subscribers/switch_master.h"
 
 namespace redraft::replica {
 
 class Node;
 
-// What commands that run on one node may ask of it, handed to whatever part has it; and the clients that wait for
-// copies of their writes (WAIT, WAITAOF).
+// Implements the interface of node-local commands by calling the node's components. It also holds the clients that wait
+// for replicas to have their writes (WAIT, WAITAOF).
 class NodeActions final : public local::Actions {
  public:
   explicit NodeActions(Node& node) : node_(node) {}
@@ -47,7 +47,7 @@ class NodeActions final : public local::Actions {
   void serve_proxy(Session& session, std::span<const std::string_view> arguments, resp::Writer& reply) override;
   void redirect_tracking_to(std::uint64_t client_id) override;
   [[nodiscard]] PubSub& pubsub() override;
-  [[nodiscard]] MasterNews& master_news() override { return master_news_; }
+  [[nodiscard]] SwitchMaster& switch_master() override { return switch_master_; }
   [[nodiscard]] Tracking& tracking() override;
   std::uint64_t publish(std::string_view channel, std::string_view message, bool sharded) override;
   void start_monitor(Session& session) override;
@@ -92,24 +92,24 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] commands::ScriptHost* script_host() override;
   [[nodiscard]] LibraryCounts library_counts() const override;
 
-  // Each turn: who waits for copies of its writes no longer.
-  void check_copies();
-  // Another node leads, or this one does.
-  void tell_of_leader();
+  // Answers the clients whose WAIT or WAITAOF is over. Call it in each event loop iteration.
+  void check_replica_waits();
+  // Publishes +switch-master if the leader's address has changed.
+  void publish_leader();
 
  private:
-  struct WaitingForCopies {
+  struct ReplicaWait {
     local::WaitRequest request;
     std::uint64_t session = 0;
     std::uint64_t until_us = 0;
   };
 
-  [[nodiscard]] bool answer_copies(Session& session, const WaitingForCopies& waiting);
+  [[nodiscard]] bool answer_replica_wait(Session& session, const ReplicaWait& waiting);
 
   Node& node_;
   NodeViews views_{node_};
-  std::deque<WaitingForCopies> waiting_for_copies_;
-  MasterNews master_news_;
+  std::deque<ReplicaWait> replica_waits_;
+  SwitchMaster switch_master_;
 };
 
 }  // namespace redraft::replica

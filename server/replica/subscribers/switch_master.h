@@ -11,11 +11,11 @@ namespace redraft::replica {
 
 // Publishes Sentinel's +switch-master event to this node's subscribers when the master's address changes. The event is
 // published once for each master name that a client has asked for.
-class MasterNews {
+class SwitchMaster {
  public:
-  void asked_for(std::string_view name);
+  void add_name(std::string_view name);
   // Publishes the leader's address if it has changed. TLS subscribers are told `tls_port`, unless that is 0.
-  void leads(const std::string& host, std::uint16_t port, std::uint16_t tls_port, PubSub& pubsub);
+  void publish(const std::string& host, std::uint16_t port, std::uint16_t tls_port, PubSub& pubsub);
 
  private:
   std::set<std::string, std::less<>> names_{"mymaster"};

@@ -1,15 +1,15 @@
-#include "server/replica/subscribers/master_news.h"
+#include "server/replica/subscribers/switch_master.h"
 
 #include <utility>
 
 namespace redraft::replica {
 
-void MasterNews::asked_for(std::string_view name) {
+void SwitchMaster::add_name(std::string_view name) {
   constexpr std::size_t kNamesMax = 64;  // clients can ask for arbitrary names
   if (names_.size() < kNamesMax) names_.emplace(name);
 }
 
-void MasterNews::leads(const std::string& host, std::uint16_t port, std::uint16_t tls_port, PubSub& pubsub) {
+void SwitchMaster::publish(const std::string& host, std::uint16_t port, std::uint16_t tls_port, PubSub& pubsub) {
   for (const bool tls : {false, true}) {
     const std::string address = host + " " + std::to_string(tls && tls_port != 0 ? tls_port : port);
     const std::string before = std::exchange(tls ? last_tls_ : last_plain_, address);
