@@ -257,7 +257,8 @@ class Migrate(BesideRedis):
             self.cluster.hand_over()
             target.connection.sendall(b"+OK\r\n+OK\r\n")
             waiting.join(10)
-        self.answers("ERR the target has the keys, but another node leads here now: they were not deleted", replies[0])
+        self.answers("ERR MIGRATE copied the keys to the target but did not delete them here, because the leader "
+                     "changed", replies[0])
         self.__class__.port = self.cluster.wait_leader().port
         with Connection(self.port) as leader:
             self.assertEqual(b"v", leader.ask("GET", "k"))

@@ -226,8 +226,7 @@ TEST(LocalServer, RoleTimeSavesAndShutdown) {
   EXPECT_EQ(node.run({"shutdown", "abort"}), "-ERR No shutdown in progress.\r\n");
   EXPECT_EQ(node.run({"replicaof", "no", "one"}), "+OK\r\n");
   EXPECT_EQ(node.run({"replicaof", "127.0.0.1", "x"}), "-ERR Invalid master port\r\n");
-  EXPECT_EQ(node.run({"replicaof", "127.0.0.1", "1"}),
-            "-ERR REPLICAOF works once every node of the cluster has this version\r\n");
+  EXPECT_EQ(node.run({"replicaof", "127.0.0.1", "1"}), "-ERR REPLICAOF needs feature level 2 on all members\r\n");
   node.done.clear();
   EXPECT_EQ(node.run({"psync", "?", "-1"}), "");
   EXPECT_EQ(node.done, "sync;");

@@ -6,4 +6,4 @@ add_library(clients
   memory_admission.cc migrations.cc min_replicas.cc prefetching.cc proposer.cc proxied_clients.cc read_runner.cc
   read_waits.cc reads.cc redirects.cc redis_replicas.cc refusals.cc relay.cc reply_order.cc request_encoding.cc
   scripts.cc startup_wait.cc transactions.cc unblocking.cc users.cc watched_keys.cc watches.cc writes.cc)
-target_link_libraries(clients PUBLIC group subscribers local)
+target_link_libraries(clients PUBLIC group subscribers local PRIVATE fmt::fmt)

@@ -1,5 +1,7 @@
 #include "server/replica/clients/administration.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cctype>
@@ -53,7 +55,7 @@ void log_administration(Host& host, const Session& session, const commands::Comm
     shown.push_back(may_be_read(command, arguments, i) ? arguments[i] : "(redacted)");
   }
   std::string line =
-      "User " + session.user + " at " + session.address().peer + " asks for " + command_name(command.name);
+      fmt::format("User {} at {} asks for {}", session.user, session.address().peer, command_name(command.name));
   for (const std::string& argument : local::CommandLog::shorten(shown)) {
     const bool plain = !argument.empty() && argument.find_first_of(" \"\\") == std::string::npos;
     line += ' ' + (plain ? argument : Json().text(argument).result());
@@ -64,8 +66,7 @@ void log_administration(Host& host, const Session& session, const commands::Comm
     const Directive* const directive = find_directive(arguments[i]);
     if (directive == nullptr || !seen.insert(directive).second) break;  // the command fails there
     if (directive->is(Directive::kEffect)) continue;
-    host.log(LogLevel::kWarning,
-             "CONFIG SET: '" + std::string(directive->name) + "' " + no_effect_note(directive->name));
+    host.log(LogLevel::kWarning, fmt::format("CONFIG SET: '{}' {}", directive->name, no_effect_note(directive->name)));
   }
 }
 

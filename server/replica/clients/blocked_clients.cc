@@ -117,7 +117,7 @@ void BlockedClients::end_in_doubt() {
     if (session == nullptr || session->pending.empty() || !session->pending.front().blocked) continue;
     {
       const ClientOutput::Reply written(output_, *session, session->pending.front().silent);
-      session->writer().error("INDOUBT outcome unknown: the wait may or may not have been served");
+      session->writer().error("INDOUBT outcome unknown: the blocked command may or may not have been served");
     }
     answered(*session, session->writes.last_index);
   }

@@ -1,5 +1,7 @@
 #include "server/replica/clients/client_input.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <exception>
 #include <string>
@@ -47,7 +49,8 @@ std::span<char> ClientInput::space(Session& session, std::size_t suggested) {
 }
 
 void ClientInput::received(Session& session, std::size_t size) {
-  if (!session.input.received(size)) return close_on_error(session, "more input came than there was space for");
+  if (!session.input.received(size))
+    return close_on_error(session, "internal error: the bytes read exceed the input buffer");
   leader_wait_.input_arrived(session, size);
   session.traffic.received(size);
   statistics_.bytes_in.total += size;
@@ -78,7 +81,8 @@ void ClientInput::parse_requests(Session& session) {
     if (backpressure_.hold_slow_reader(session)) break;
     const auto outcome = session.parser.parse(session.input.unparsed());
     const std::size_t consumed = session.parser.consumed();
-    if (consumed > session.input.size()) return close_on_error(session, "the parser's place lies outside of the input");
+    if (consumed > session.input.size())
+      return close_on_error(session, "internal error: the parser has passed the end of the input");
     if (outcome == resp::RequestParser::Outcome::kError) {
       output_.answer(session, [&](resp::Writer& reply) { reply.error(session.parser.error()); });
       closer_.close_after_replies(session);
@@ -103,8 +107,8 @@ void ClientInput::parse_requests(Session& session) {
 }
 
 void ClientInput::close_on_error(Session& session, std::string_view why) {
-  host_.log(LogLevel::kWarning, "Closing client id=" + std::to_string(session.id()) +
-                                    " addr=" + session.address().peer + ": " + std::string(why));
+  host_.log(LogLevel::kWarning,
+            fmt::format("Closing client id={} addr={}: {}", session.id(), session.address().peer, why));
   closer_.close_after_replies(session);
 }
 

@@ -1,5 +1,7 @@
 #include "server/replica/clients/config_sync.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -147,8 +149,10 @@ void ConfigSync::read_record() {
   if (!text) return;
   recorded_ = ConfigRecord::decode(*text);
   if (recorded_) return;
-  host_.log(LogLevel::kWarning, path + " is corrupt, so this start cannot tell which lines of the configuration have " +
-                                    "changed. Lines that are not in force are reported, and the file is written again");
+  host_.log(LogLevel::kWarning,
+            fmt::format("{} is corrupt, so this node cannot tell which configuration lines have changed since its last "
+                        "start. It will log the lines that are not in effect, and rewrite the file",
+                        path));
 }
 
 void ConfigSync::write_record() {
@@ -156,8 +160,10 @@ void ConfigSync::write_record() {
   ConfigRecord record(lines_);
   if (path.empty() || record == recorded_) return;
   if (const Status written = host_.write_config_file(path, record.encode()); !written) {
-    return host_.log(LogLevel::kWarning, "Cannot write " + path + ", so the next start may misjudge which lines of " +
-                                             "the configuration have changed: " + written.error().message);
+    return host_.log(
+        LogLevel::kWarning,
+        fmt::format("Cannot write {}: {}. The next start may not detect which configuration lines have changed", path,
+                    written.error().message));
   }
   recorded_ = std::move(record);
 }

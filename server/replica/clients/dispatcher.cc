@@ -1,5 +1,7 @@
 #include "server/replica/clients/dispatcher.h"
 
+#include <fmt/core.h>
+
 #include <vector>
 
 #include "server/commands/feature_level.h"
@@ -189,11 +191,10 @@ void Dispatcher::drop_http(Session& session) {
   constexpr std::uint64_t kLogInterval_us = 60'000'000;
   if (http_logged_us_ == 0 || now_.monotonic_us >= http_logged_us_ + kLogInterval_us) {
     http_logged_us_ = now_.monotonic_us;
-    host_.log(
-        LogLevel::kWarning,
-        "Possible SECURITY ATTACK detected: somebody sends POST or Host: commands to this port, perhaps a browser "
-        "by cross-protocol scripting. Connection from " +
-            session.address().peer + " aborted.");
+    host_.log(LogLevel::kWarning,
+              fmt::format("Possible SECURITY ATTACK detected: a client sent POST or Host: to this port, which suggests "
+                          "cross-protocol scripting from a browser. Connection from {} aborted.",
+                          session.address().peer));
   }
   session.closing = true;
   closer_.close_now(session);
@@ -217,7 +218,7 @@ bool Dispatcher::dispatch_while_loading(Session& session, const commands::Comman
 bool Dispatcher::dispatch_once(Session& session, const Command& command, Arguments arguments) {
   if (!Answers::read(arguments[2])) {
     return refusals_.refuse(session, &command,
-                            "ERR The id must be the time in milliseconds, '-' and what makes it unique");
+                            "ERR Invalid CLIENT ONCE id: expected <unix time in milliseconds>-<unique suffix>");
   }
   const std::string id(arguments[2]);
   if (session.transaction.open) {

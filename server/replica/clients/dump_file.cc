@@ -1,5 +1,7 @@
 #include "server/replica/clients/dump_file.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -50,7 +52,9 @@ void DumpFile::written(const BulkDone& done) {
   if (!done.error && !done.last) return write_next_piece();
   snapshot_ = 0;
   if (next_ != 0) return write_next_piece();
-  if (done.error) host_.log(LogLevel::kWarning, "The dump for Redis failed: " + done.error->message);
+  if (done.error)
+    host_.log(LogLevel::kWarning,
+              fmt::format("Cannot write the RDB file for the 'save' directive: {}", done.error->message));
   group_.saved(done.error);
 }
 

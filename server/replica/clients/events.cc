@@ -1,5 +1,7 @@
 #include "server/replica/clients/events.h"
 
+#include <fmt/core.h>
+
 #include "server/commands/scripts.h"
 #include "server/replica/clients/keyspace_events.h"
 #include "server/replica/slice.h"
@@ -60,7 +62,9 @@ void Events::relay_ready(std::uint64_t node) {
 void Events::relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame) {
   const auto keep = [this](const Relay::Message& message) { keep_relayed(message); };
   if (relay_.receive(from, boot, frame.view(), keep)) return;
-  host_.log(LogLevel::kNotice, "Messages published on node " + std::to_string(from) + " were missed");
+  host_.log(LogLevel::kNotice, fmt::format("Missed pub/sub messages that were published on node {}: disconnecting the "
+                                           "subscribers of this node so that they notice",
+                                           from));
   miss_messages();
 }
 
@@ -68,8 +72,9 @@ void Events::keep_relayed(const Relay::Message& message) {
   recent_channels_.published(message.channel, now_.monotonic_us);
   if (!pubsub_.any()) return;
   if (relayed_memory_ > kRelayedMax) {
-    host_.log(LogLevel::kNotice,
-              "Messages of other nodes came faster than this node's subscribers could be given them");
+    host_.log(LogLevel::kNotice, fmt::format("More than {} MB of pub/sub messages from other nodes are waiting for "
+                                             "delivery: dropping them and disconnecting the subscribers of this node",
+                                             kRelayedMax >> 20));
     return miss_messages();
   }
   relayed_.push_back({message.sharded, std::string(message.channel), std::string(message.text)});

@@ -20,10 +20,10 @@ std::string_view Idempotency::check(const Session& session, const Command& comma
   if (session.once.refused() && (group_.leading() || !session.once.redirected())) return kIdRefusedError;
   if (!group_.leading()) return {};
   if (group_.feature_level() < commands::kSecondLevel) {
-    return "ERR Not all nodes know CLIENT ONCE any more";
+    return "ERR CLIENT ONCE needs feature level 2 on all members";
   }
   if (command.where == commands::Where::kForward || command.id == CommandId::kMigrate) {
-    return "ERR CLIENT ONCE is not for this command. PUBLISH can have an id inside MULTI";
+    return "ERR CLIENT ONCE does not support this command. To use it with PUBLISH, put PUBLISH inside MULTI";
   }
   return {};
 }

@@ -13,7 +13,8 @@ namespace redraft::replica {
 class Idempotency {
  public:
   // The error for a command whose CLIENT ONCE was refused.
-  static constexpr std::string_view kIdRefusedError = "ERR The id before this command was not taken, so it has not run";
+  static constexpr std::string_view kIdRefusedError =
+      "ERR The command did not run because the preceding CLIENT ONCE failed";
 
   explicit Idempotency(const ClientServices& services);
 

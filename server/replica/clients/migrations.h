@@ -19,7 +19,7 @@ class Migrations {
  public:
   // Of one whose last step came to nothing. It did something, so no word that clients send again for.
   static constexpr std::string_view kCopiedOnly =
-      "ERR the target has the keys, but another node leads here now: they were not deleted";
+      "ERR MIGRATE copied the keys to the target but did not delete them here, because the leader changed";
 
   Migrations(const ClientServices& services, Proposer& proposer);
 

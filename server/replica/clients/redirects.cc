@@ -44,11 +44,12 @@ bool Redirects::redirect_or_hold(Session& session, const Command& command, Argum
 void Redirects::redirect(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
   if (session.proxy.active && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
   if (group_.removed())
-    return reply.error("CLUSTERDOWN This node was removed from the cluster and serves nothing any more");
+    return reply.error("CLUSTERDOWN This node was removed from the cluster and no longer serves requests");
   session.proxy.redirected = session.proxy.active;
   if (group_.halted() && !group_.leader_known()) return reply.error(cluster_down());
   if (config_sync_.withholds_data() && (group_.leader_known() || group_.leading())) {
-    return reply.error("CLUSTERDOWN This node waits until the users of its configuration are in force in the cluster");
+    return reply.error(
+        "CLUSTERDOWN This node serves no data until the cluster has applied the ACL users from its configuration");
   }
   if (!cluster_enabled() && !session.proxy.active) {
     if (group_.leader_known() || group_.leading()) {
@@ -81,7 +82,7 @@ void Redirects::redirect(Session& session, const Command& command, Arguments arg
 // Client libraries follow a redirect with the command alone, so the next node would not get its id.
 void Redirects::redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply) {
   if (!pending.has_id || session.proxy.active) return redirect(session, *pending.command, arguments, reply);
-  reply.error("INDOUBT outcome unknown: send the command again with its id");
+  reply.error("INDOUBT outcome unknown: retry the command with the same CLIENT ONCE id");
 }
 
 std::string Redirects::cluster_down() const {

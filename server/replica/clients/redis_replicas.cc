@@ -1,5 +1,7 @@
 #include "server/replica/clients/redis_replicas.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -64,7 +66,7 @@ void RedisReplicas::configure(Session& session, std::span<const std::string_view
       replica.dump_only = value == "1";
       replica.form = replica.dump_only ? SnapshotDump::Form::kOwn : SnapshotDump::Form::kRdb;
     } else if (is("rdb-for")) {
-      if (value != "valkey" && value != "redis-7.0") return reply.error("ERR A dump can be for valkey or redis-7.0");
+      if (value != "valkey" && value != "redis-7.0") return reply.error("ERR rdb-for must be valkey or redis-7.0");
       replica.form = value == "valkey" ? SnapshotDump::Form::kValkey : SnapshotDump::Form::kRdb;
     } else if (!is("version")) {
       return reply.error("ERR Unrecognized REPLCONF option: " + std::string(options[i]));
@@ -161,7 +163,7 @@ void RedisReplicas::snapshot_done(bool failed) {
   for (auto& [id, replica] : replicas_) {
     if (replica.stage != Stage::kSnapshot) continue;
     if (failed) {
-      disconnect(replica, "the snapshot for it failed");
+      disconnect(replica, "the snapshot for the full resync failed");
       continue;
     }
     replica.snapshot = group_.snapshots().index().value;
@@ -226,7 +228,7 @@ void RedisReplicas::turn() {
   for (auto& [id, replica] : replicas_) {
     send_more(replica);
     // Checked in every event loop iteration: within one second, clients can write many times the limit.
-    if (too_slow(replica)) disconnect(replica, "it is behind by more than client-output-buffer-limit allows");
+    if (too_slow(replica)) disconnect(replica, "its replication lag exceeds client-output-buffer-limit");
   }
 }
 
@@ -272,7 +274,7 @@ void RedisReplicas::each_second() {
     if (waits) write(replica, replica.accepts_pieces ? "+\r\n" : "\n");  // keepalive
     const bool silent = replica.stage == Stage::kOnline &&
                         now_.monotonic_us > replica.last_ack_us + number("repl-timeout") * kSecond_us;
-    if (silent) disconnect(replica, "it says nothing any more");
+    if (silent) disconnect(replica, "it sent no acknowledgement within repl-timeout");
   }
   trim_backlog();
 }
@@ -294,7 +296,7 @@ bool RedisReplicas::too_slow(Replica& replica) {
 void RedisReplicas::disconnect(const Replica& replica, std::string_view why) {
   if (replica.session->closing) return;
   host_.log(LogLevel::kWarning,
-            "The replica at " + replica.session->address().peer + " is cut off: " + std::string(why));
+            fmt::format("Disconnecting the Redis replica at {}: {}", replica.session->address().peer, why));
   if (replica.accepts_pieces) {
     replica.session->writer().error("ERR " + std::string(why));
   } else {
@@ -326,14 +328,16 @@ void RedisReplicas::trim_backlog() {
 // Called when a full resync from the source of REPLICAOF has replaced the data.
 void RedisReplicas::end_stream() {
   for (const auto& [id, replica] : replicas_) {
-    if (replica.stage > Stage::kWaiting && !replica.dump_only) disconnect(replica, "this node has taken over a dump");
+    if (replica.stage > Stage::kWaiting && !replica.dump_only)
+      disconnect(replica, "a full resync from the source of REPLICAOF has replaced this node's data");
   }
 }
 
 // The next full resync starts a stream with a new replication id.
 void RedisReplicas::state_replaced() {
   for (const auto& [id, replica] : replicas_) {
-    if (replica.stage > Stage::kWaiting) disconnect(replica, "this node has taken over a snapshot");
+    if (replica.stage > Stage::kWaiting)
+      disconnect(replica, "a snapshot from the leader has replaced this node's data");
   }
   effects_.lose_store();
   backlog_ = {};

@@ -48,10 +48,11 @@ bool Refusals::refuse_exec(Session& session, const Command& command, std::string
 // The error is definite, because nothing was proposed. Reads continue, and writes resume as soon as there is free space
 // (storage-faults row 7).
 bool Refusals::refuse_write(Session& session, const Command& command) {
-  answer_error(session, command,
-               group_.disk_full()
-                   ? "MISCONF Errors writing to the log: No space left on device"
-                   : "MISCONF No majority of the nodes has written anything to disk for some time: see their logs");
+  answer_error(
+      session, command,
+      group_.disk_full()
+          ? "MISCONF Errors writing to the log: No space left on device"
+          : "MISCONF Writes are refused because disk writes have stalled on a majority of the nodes: see their logs");
   return true;
 }
 

@@ -1,5 +1,7 @@
 #include "server/replica/clients/scripts.h"
 
+#include <fmt/core.h>
+
 #include <cstddef>
 
 #include "base/out_of_memory.h"
@@ -71,11 +73,10 @@ void Scripts::script_runs(commands::ScriptHost::Running& running) {
   if (threshold_ms == 0 || now_ms - running.since_ms < threshold_ms) return;
   if (!running.slow) {
     running.slow = true;
-    host_.log(LogLevel::kWarning, "Slow script detected: still in execution after " +
-                                      std::to_string(now_ms - running.since_ms) +
-                                      " milliseconds. You can try killing the script using the " +
-                                      (running.function ? "FUNCTION" : "SCRIPT") +
-                                      " KILL command. Script name is: " + std::string(running.name) + ".");
+    host_.log(LogLevel::kWarning,
+              fmt::format("Slow script detected: still in execution after {} milliseconds. You can try killing the "
+                          "script using the {} KILL command. Script name is: {}.",
+                          now_ms - running.since_ms, running.function ? "FUNCTION" : "SCRIPT", running.name));
   }
   flush_log();
   const OnOutOfMemory other_clients(OnOutOfMemory::kThrow);

@@ -140,7 +140,7 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
     logged = with_id;
   }
   if (!Pipeline::fits(encoded_size(header, logged))) {
-    session.writer().error("ERR script too large to be logged by its digest: send EVAL");
+    session.writer().error("ERR The script is too large for EVALSHA to be replicated: send it with EVAL");
     return true;
   }
   idempotency_.proposed(once.id);

@@ -353,7 +353,7 @@ void client_maint_notifications(LocalContext& context) {
     notices = type->second;
   }
   if (*on && !context.reply.resp3()) {
-    return context.reply.error("ERR Maintenance notifications are pushes of RESP3: say HELLO 3 first");
+    return context.reply.error("ERR Maintenance notifications require RESP3: send HELLO 3 first");
   }
   // A proxied client stays where it is when the leader changes, so there is nothing to announce.
   context.session.options.notices = *on && !context.session.proxy.active ? notices : Notices::kNone;

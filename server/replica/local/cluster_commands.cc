@@ -390,8 +390,8 @@ void cluster_refuse(LocalContext& context) {
     case Id::kClusterReset:
     case Id::kClusterReplicate:
       return context.reply.error(
-          "ERR Cluster members are decided by Raft: all are replicas of whoever leads them, and leave by CLUSTER "
-          "FORGET");
+          "ERR Cluster members are decided by Raft: every node replicates from the elected leader. Use CLUSTER FORGET "
+          "to remove a node");
     case Id::kClusterSetConfigEpoch:
       return context.reply.error("ERR The config epoch is the term of the Raft log and cannot be set");
     default:

@@ -64,7 +64,7 @@ void config_set(LocalContext& context) {
         !protected_action_allowed(*settings.find("enable-protected-configs"), context.session)) {
       return failed(arguments[i], "can't set protected config");
     }
-    if (directive->name == "dir") return failed(arguments[i], "the data directory stays where the server started");
+    if (directive->name == "dir") return failed(arguments[i], "the data directory cannot be changed at run time");
     if (std::ranges::find(directives, directive) != directives.end()) {
       return failed(arguments[i], "duplicate parameter");
     }

@@ -27,7 +27,7 @@ void replicaof(LocalContext& context) {
     return source.empty() ? context.reply.ok() : context.reply.simple("OK Already connected to specified master");
   }
   if (context.actions.view().applied_level < commands::kSecondLevel) {
-    return context.reply.error("ERR REPLICAOF works once every node of the cluster has this version");
+    return context.reply.error("ERR REPLICAOF needs feature level 2 on all members");
   }
   const std::vector<std::pair<std::string, std::string>> change{{std::string(store::Store::kSource), source}};
   context.actions.set_cluster_settings(context.session, change);

@@ -1,5 +1,7 @@
 #include "server/replica/node/cluster_member.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <optional>
 #include <span>
@@ -20,14 +22,13 @@ void ClusterMember::restore(Recovered& recovered) {
   group_.restore(recovered);
   for (const std::string& warning : recovered.warnings) host_.log(LogLevel::kWarning, warning);
   if (recovered.repair == Repair::kVote) {
-    host_.log(
-        LogLevel::kWarning,
-        "This node has forgotten whom it voted for: it follows, but never votes again under this identity. Remove "
-        "it from the cluster (CLUSTER FORGET), empty its directory and let it join anew.");
+    host_.log(LogLevel::kWarning,
+              "This node has lost the record of its Raft vote, so it replicates but can never vote again under this "
+              "node id. Remove it from the cluster (CLUSTER FORGET), empty its data directory and join it again.");
   } else if (!group_.replicated_log().restored().may_vote) {
     host_.log(LogLevel::kWarning,
-              "This node may have lost entries it had acknowledged: it neither votes nor counts until a leader has "
-              "brought them back.");
+              "This node may have lost entries it had acknowledged: it does not vote or count toward quorum until the "
+              "leader has replicated them to it again.");
   }
   if (bootstrap_was_interrupted(recovered.identity.founded_alone)) {
     cluster_ = {};
@@ -83,10 +84,9 @@ bool ClusterMember::bootstrap_was_interrupted(bool alone) const {
   if (cluster_ == ClusterId{} || !bootstraps || !empty) return false;
   if (members.empty() && !alone) {
     // A single node, or a member of several that was started without --initial-cluster: only the operator knows.
-    host_.log(
-        LogLevel::kWarning,
-        "This directory belongs to a cluster whose first entry never reached its disk. It holds no data: remove it "
-        "and start again, or start with --initial-cluster.");
+    host_.log(LogLevel::kWarning,
+              "The bootstrap of this data directory was interrupted before the first log entry was written, so it "
+              "holds no data. Remove the directory and start again, or start with --initial-cluster.");
   }
   return alone || !members.empty();
 }
@@ -95,7 +95,8 @@ void ClusterMember::bootstrap_again_if_lost() {
   if (group_.raft()->last_index().value != 0 || group_.removed()) return;
   std::optional<raft::Configuration> configuration = peers_.lost_configuration();
   if (!configuration) return;
-  host_.log(LogLevel::kWarning, "No member has the cluster's first entry, and nothing was written: it is made anew");
+  host_.log(LogLevel::kWarning,
+            "No member has the cluster's first log entry, and no data was written: bootstrapping the cluster again");
   group_.found();
   group_.feed(raft::Bootstrap{std::move(*configuration)});
 }
@@ -248,7 +249,8 @@ void ClusterMember::assigned(const ClusterId& cluster, std::uint64_t node) {
 // member was removed. It acts under that id no more (storage-faults row 16, pitfall D10) and joins under another.
 void ClusterMember::must_join(const std::string& sentence) {
   if (cluster_ != ClusterId{} || self_.node == 0 || group_.founding()) return;
-  host_.log(LogLevel::kWarning, "A member says: " + sentence + ". This node joins as a new member.");
+  host_.log(LogLevel::kWarning,
+            fmt::format("A member rejected node id {}: {}. This node joins as a new member.", self_.node, sentence));
   std::vector<MemberAddress> contacts;
   for (const InitialMember& member : settings_.values().initial_cluster) {
     if (member.node != settings_.values().node_id) contacts.push_back({member.host, member.port, member.peer_port});
@@ -266,10 +268,10 @@ void ClusterMember::was_removed(const std::string& sentence) {
   group_.leave();
   removal_due_ = true;
   group_.news().role = true;
-  host_.log(
-      LogLevel::kWarning,
-      "This node was removed from its cluster: " + sentence +
-          ". It serves nothing from now on. To use the machine again, stop it, empty the directory and join anew.");
+  host_.log(LogLevel::kWarning,
+            fmt::format("This node was removed from its cluster: {}. It no longer serves requests. To add the machine "
+                        "again, stop the node, empty its data directory and start it with --join.",
+                        sentence));
 }
 
 }  // namespace redraft::replica

@@ -1,5 +1,7 @@
 #include "server/replica/node/node.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -165,7 +167,7 @@ void Node::peer_message(raft::Envelope envelope) {
 }
 
 void Node::peer_ready(std::uint64_t node) {
-  host_.log(LogLevel::kVerbose, "Connected to node " + std::to_string(node));
+  host_.log(LogLevel::kVerbose, fmt::format("Connected to node {}", node));
   if (group_.raft() != nullptr) group_.poison().report_to(node);
   // The peer needs this node's clock before it becomes the leader.
   peers_.send_status_to(node, group_.status());
@@ -173,13 +175,13 @@ void Node::peer_ready(std::uint64_t node) {
 }
 
 void Node::peer_lost(std::uint64_t node) {
-  host_.log(LogLevel::kNotice, "Lost the connection to node " + std::to_string(node));
+  host_.log(LogLevel::kNotice, fmt::format("Lost the connection to node {}", node));
   group_.forget_clock(node);
   if (group_.raft() != nullptr) group_.feed(raft::PeerUnreachable{raft::NodeId{node}});
 }
 
 void Node::peer_refused(std::uint64_t node) {
-  host_.log(LogLevel::kNotice, "Node " + std::to_string(node) + " is down: nobody listens at its address");
+  host_.log(LogLevel::kNotice, fmt::format("Node {} is down: connection refused on its peer port", node));
   if (group_.raft() != nullptr) group_.feed(raft::LinkRefused{raft::NodeId{node}});
 }
 

@@ -266,7 +266,8 @@ void NodeActions::snapshot_and_answer(Session& session) {
 }
 
 Status NodeActions::start_snapshot() {
-  if (node_.group().raft() == nullptr) return Error{ErrorCode::kInvalid, "ERR the cluster is not formed yet"};
+  if (node_.group().raft() == nullptr)
+    return Error{ErrorCode::kInvalid, "ERR This node has not bootstrapped or joined a cluster yet"};
   Status begun = node_.group().snapshots().begin(node_.now());
   if (begun) node_.statistics().save_in_progress = true;
   return begun;
@@ -274,10 +275,10 @@ Status NodeActions::start_snapshot() {
 
 Status NodeActions::start_audit() {
   if (!node_.group().leading()) {
-    return Error{ErrorCode::kInvalid, "ERR This node does not lead: send CLUSTER AUDIT to the leader"};
+    return Error{ErrorCode::kInvalid, "ERR This node is not the leader: send CLUSTER AUDIT to the leader"};
   }
   if (node_.group().raft()->configuration().members().size() < 2) {
-    return Error{ErrorCode::kInvalid, "ERR A single node has no other to be compared with"};
+    return Error{ErrorCode::kInvalid, "ERR CLUSTER AUDIT needs at least two members to compare"};
   }
   node_.group().audits().want_pass();
   return Done{};
@@ -315,7 +316,7 @@ Status NodeActions::transfer_leadership(std::uint64_t to_node) {
     return node_.peers().ask_transfer(node_.group().raft() == nullptr ? 0 : node_.group().raft()->leader().value,
                                       to_node)
                ? Status(Done{})
-               : Status(Error{ErrorCode::kInvalid, "ERR no leader is known that could hand leadership over"});
+               : Status(Error{ErrorCode::kInvalid, "ERR Cannot transfer leadership: no leader is reachable"});
   }
   if (to_node == node_.self().node) return Done{};
   node_.group().feed(raft::TransferLeadership{raft::NodeId{to_node}});

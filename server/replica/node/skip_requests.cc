@@ -23,7 +23,8 @@ void SkipRequests::turn(Time now) {
     if (!skipped && now.monotonic_us < request.until_us) return false;
     clients_.answer_later(request.session, [&](resp::Writer& reply) {
       skipped ? reply.verbatim("txt", request.loss)
-              : reply.error("INDOUBT No leader has committed the decision so far, but one still may. See INFO raft");
+              : reply.error(
+                    "INDOUBT The decision to skip the command is not committed yet, but still may be. See INFO raft");
     });
     return true;
   });
