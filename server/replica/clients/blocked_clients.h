@@ -17,17 +17,17 @@
 
 namespace redraft::replica {
 
-// Clients of this node that wait in a blocking pop. That they wait, and for what, is replicated state
-// (commands/waiters.h); here is whose reply it is, when a wait ends by its time, and what becomes of it when the term
-// does (redis-semantics, "Blocking"). What ends a wait goes through the log.
+// The clients of this node that are blocked in a pop such as BLPOP (redis-semantics, "Blocking"). Which clients wait
+// for which keys is replicated state (commands/waiters.h), so a wait is ended through the log. This class delivers the
+// replies, logs the timeouts, and handles the end of a term.
 class BlockedClients {
  public:
   BlockedClients(const ClientServices& services, ProxiedClients& proxied, Redirects& redirects, Proposer& proposer,
                  ReplyOrder& reply_order);
 
-  // The write at the session's front was applied and waits. `timeout_ms` 0: for ever.
+  // Called when the write at the front of the session was applied and has blocked. A timeout of 0 means forever.
   void begin(Session& session, std::uint64_t timeout_ms);
-  // Where the reply to that waiting command goes; null if its client is not here any more or does not wait. Followed by
+  // Returns the writer for the reply to a blocked command, or null if its client is not blocked on this node. Call
   // `finish_served` when the entry's command has run.
   [[nodiscard]] resp::Writer* serve(const commands::Origin& origin);
   void finish_served();
@@ -37,15 +37,15 @@ class BlockedClients {
   // Must be called before the session is destroyed.
   void remove(Session& session);
 
-  // Each turn.
+  // Logs the unblocks of clients whose timeout has passed. Call it in each event loop iteration.
   void time_out();
   // Returns true once per step-down, if this node has learned nothing of the next term for a while. The caller then
   // ends the waits.
   [[nodiscard]] bool doubt_is_due();
-  // Whether a push served a waiter is in doubt, a read certainly has not been answered.
+  // Answers -INDOUBT to all blocked clients, because a push may have served them.
   void end_in_doubt();
-  // A new term's first entry released the waiters of earlier terms: those connected here either wait anew, on the same
-  // node that leads again, or go to the new leader. Their pops certainly did not happen.
+  // Called when a new term's first entry has removed all waiters from the state, so their pops have not happened. Each
+  // client blocks again if this node is the leader, and is redirected otherwise.
   void restart();
 
  private:

@@ -49,8 +49,9 @@ std::span<char> ClientInput::space(Session& session, std::size_t suggested) {
 }
 
 void ClientInput::received(Session& session, std::size_t size) {
-  if (!session.input.received(size))
+  if (!session.input.received(size)) {
     return close_on_error(session, "internal error: the bytes read exceed the input buffer");
+  }
   leader_wait_.input_arrived(session, size);
   session.traffic.received(size);
   statistics_.bytes_in.total += size;
@@ -81,15 +82,18 @@ void ClientInput::parse_requests(Session& session) {
     if (backpressure_.hold_slow_reader(session)) break;
     const auto outcome = session.parser.parse(session.input.unparsed());
     const std::size_t consumed = session.parser.consumed();
-    if (consumed > session.input.size())
+    if (consumed > session.input.size()) {
       return close_on_error(session, "internal error: the parser has passed the end of the input");
+    }
     if (outcome == resp::RequestParser::Outcome::kError) {
       output_.answer(session, [&](resp::Writer& reply) { reply.error(session.parser.error()); });
       closer_.close_after_replies(session);
       break;
     }
-    if (outcome == resp::RequestParser::Outcome::kRequest && !dispatcher_.dispatch(session, session.parser.arguments()))
+    if (outcome == resp::RequestParser::Outcome::kRequest &&
+        !dispatcher_.dispatch(session, session.parser.arguments())) {
       break;
+    }
     session.input.consume(consumed);
     session.taken_all = outcome == resp::RequestParser::Outcome::kIncomplete;
     if (session.taken_all) break;

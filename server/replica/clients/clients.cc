@@ -191,8 +191,8 @@ void Clients::settings_changed() {
   const std::uint32_t databases = state_.store()->database_count();
   if (databases < std::exchange(databases_, databases)) {
     sessions_.for_each([&](Session& session) {
-      if (session.db >= databases && !session.closing)
-        closer_.kill(session);  // selected before this node joined the cluster
+      // The session selected that database before this node joined the cluster.
+      if (session.db >= databases && !session.closing) closer_.kill(session);
     });
   }
   std::uint64_t& bulk_max = settings_.values().proto_max_bulk_len;
@@ -232,7 +232,7 @@ void Clients::dumped(const BulkDone& done) {
   done.kind == BulkRequest::Kind::kDumpFile ? dump_file_.written(done) : redis_replicas_.dumped(done);
 }
 
-void Clients::denied(const Command& command, Arguments arguments, std::string_view where) {
+void Clients::denied(const commands::Command& command, Arguments arguments, std::string_view where) {
   users_.note_denial(sessions_.find(running_.session), command, arguments, where, now_);
 }
 

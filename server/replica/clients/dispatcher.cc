@@ -202,8 +202,9 @@ void Dispatcher::drop_http(Session& session) {
 
 // Handles a command that arrives before this node knows its users.
 bool Dispatcher::dispatch_while_loading(Session& session, const commands::Command& command, Arguments arguments) {
-  if (!command.is(commands::kLoading) || session.transaction.open)
+  if (!command.is(commands::kLoading) || session.transaction.open) {
     return refusals_.refuse(session, &command, kLoadingError);
+  }
   if (startup_wait_.hold(session)) return false;
   if (asks_whether_loading(command, arguments)) {
     output_.answer(session, [](resp::Writer& reply) { reply.verbatim("txt", kLoadingInfo); });

@@ -18,8 +18,9 @@ class LeaderWait {
   // Records the arrival time of `size` bytes. Call it after they were added to the session's input, and before they are
   // counted.
   void input_arrived(Session& session, std::size_t size) {
-    if (leader_lost_us_)
+    if (leader_lost_us_) {
       session.arrivals.received(session.traffic.bytes_in(), session.input.size() - size, now_.monotonic_us);
+    }
   }
   // Holds the session and returns true, unless its next request has waited long enough.
   [[nodiscard]] bool hold(Session& session);

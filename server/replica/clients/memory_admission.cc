@@ -37,8 +37,9 @@ std::string_view MemoryAdmission::size_error(const MemoryDemand& demand, std::si
   const commands::MemoryLimit& limit = group_.memory_limit();
   if (demand.bytes > limit.with_margin()) return commands::kOverBudget;
   // A large request is in memory several times over on its way through the log, whether or not it stores anything.
-  if (encoded_bytes > limit.transient_max())
+  if (encoded_bytes > limit.transient_max()) {
     return "OOM the request is larger than both 64 MB and half of 'maxmemory'.";
+  }
   return {};
 }
 

@@ -43,8 +43,9 @@ bool Redirects::redirect_or_hold(Session& session, const Command& command, Argum
 
 void Redirects::redirect(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
   if (session.proxy.active && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
-  if (group_.removed())
+  if (group_.removed()) {
     return reply.error("CLUSTERDOWN This node was removed from the cluster and no longer serves requests");
+  }
   session.proxy.redirected = session.proxy.active;
   if (group_.halted() && !group_.leader_known()) return reply.error(cluster_down());
   if (config_sync_.withholds_data() && (group_.leader_known() || group_.leading())) {

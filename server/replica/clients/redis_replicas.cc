@@ -328,16 +328,18 @@ void RedisReplicas::trim_backlog() {
 // Called when a full resync from the source of REPLICAOF has replaced the data.
 void RedisReplicas::end_stream() {
   for (const auto& [id, replica] : replicas_) {
-    if (replica.stage > Stage::kWaiting && !replica.dump_only)
+    if (replica.stage > Stage::kWaiting && !replica.dump_only) {
       disconnect(replica, "a full resync from the source of REPLICAOF has replaced this node's data");
+    }
   }
 }
 
 // The next full resync starts a stream with a new replication id.
 void RedisReplicas::state_replaced() {
   for (const auto& [id, replica] : replicas_) {
-    if (replica.stage > Stage::kWaiting)
+    if (replica.stage > Stage::kWaiting) {
       disconnect(replica, "a snapshot from the leader has replaced this node's data");
+    }
   }
   effects_.lose_store();
   backlog_ = {};

@@ -41,8 +41,9 @@ void ReplyOrder::drain(Session& session) {
           head.batch != 0 ? head.batch <= group_.resolved_batch() : head.round <= group_.reads().passed();
       if (head.cancelled && read_awaits_write(session)) return;
       if (head.blocked || (!head.cancelled && (!passed || backpressure_.hold_slow_reader(session)))) return;
-      if (!head.prefetched && !head.cancelled && session.pending.size() > 1)
+      if (!head.prefetched && !head.cancelled && session.pending.size() > 1) {
         read_runner_.prefetch(std::array{session.id()});
+      }
       if (!read_runner_.run(session)) return;
       session.end_blocked_read();
     } else {

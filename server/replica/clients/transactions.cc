@@ -155,8 +155,9 @@ bool Transactions::dispatch_exec(Session& session, const Command& command) {
   // Scripts that may write are tried as reads, so that an endless one can be killed.
   const bool tries = transaction.scripts && !transaction.local && Pipeline::fits(encoded_size({}, arguments));
   if (transaction.writes || (transaction.scripts && !tries)) {
-    if (transaction.scripts && min_replicas_.refuses(session))
+    if (transaction.scripts && min_replicas_.refuses(session)) {
       return refusals_.refuse(session, &command, MinReplicas::kError);
+    }
     if (transaction.scripts) group_.make_room();
     const std::size_t count = transaction.scripts && group_.lacks_memory() ? 4 : 3;
     if (!writes_.propose(session, CommandId::kTransaction, command, std::span(arguments).first(count))) return false;

@@ -266,8 +266,9 @@ void NodeActions::snapshot_and_answer(Session& session) {
 }
 
 Status NodeActions::start_snapshot() {
-  if (node_.group().raft() == nullptr)
+  if (node_.group().raft() == nullptr) {
     return Error{ErrorCode::kInvalid, "ERR This node has not bootstrapped or joined a cluster yet"};
+  }
   Status begun = node_.group().snapshots().begin(node_.now());
   if (begun) node_.statistics().save_in_progress = true;
   return begun;
