@@ -26,7 +26,7 @@
 #include "server/net/server.h"
 #include "server/net/shared_archive_feed.h"
 #include "server/proxy/proxy_port.h"
-#include "server/redis_link/follower.h"
+#include "server/redis_link/replication_thread.h"
 #include "server/replica/clients/command_names.h"
 #include "server/replica/disk/log_bounds.h"
 #include "server/replica/disk/storage.h"
@@ -242,7 +242,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
 
   auto server = std::make_unique<redraft::net::Server>(settings, *files, **storage);
   server->use_apply_record(apply_record.record());
-  server->use_source_link(std::make_unique<redraft::net::Follower>(server->shared_settings()));
+  server->use_source_link(std::make_unique<redraft::redis_link::ReplicationThread>(server->shared_settings()));
   if (const Status listening = server->listen(); !listening.ok()) {
     return refuse(listening.error(), ExitStatus::kConfiguration);
   }
@@ -283,11 +283,11 @@ int main(int argc, char** argv) {
     std::fputs(kUsage, stdout);
     return 0;
   }
-  if (const std::optional<int> status = redraft::net::run_offline_tool(arguments)) return *status;
-  if (const std::optional<int> status = redraft::net::run_import_tool(arguments)) return *status;
-  if (const std::optional<int> status = redraft::net::run_export_tool(arguments)) return *status;
-  if (const std::optional<int> status = redraft::net::run_backup_tool(arguments)) return *status;
-  if (const std::optional<int> status = redraft::net::run_restore_tool(arguments)) return *status;
+  if (const std::optional<int> status = redraft::tools::run_offline_tool(arguments)) return *status;
+  if (const std::optional<int> status = redraft::tools::run_import_tool(arguments)) return *status;
+  if (const std::optional<int> status = redraft::tools::run_export_tool(arguments)) return *status;
+  if (const std::optional<int> status = redraft::tools::run_backup_tool(arguments)) return *status;
+  if (const std::optional<int> status = redraft::tools::run_restore_tool(arguments)) return *status;
   std::vector<std::string> warnings;
   auto settings = redraft::replica::Settings::from_command_line(arguments, warnings);
   if (!settings.ok()) {

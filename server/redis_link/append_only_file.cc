@@ -17,7 +17,7 @@
 #include "server/commands/rdb/values.h"
 #include "server/redis_link/restore_command.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 namespace {
 
 constexpr std::size_t kFreedPerCommand = 64;
@@ -222,4 +222,4 @@ Result<RdbItem> AppendOnlyFile::next() {
   return pending.item;
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

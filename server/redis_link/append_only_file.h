@@ -13,7 +13,7 @@
 #include "server/store/breather.h"
 #include "server/store/store.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // The data that results from an append-only file. The commands are replayed in this process's memory, as a starting
 // Redis replays them, and only the resulting keys are imported. Each key is therefore sent once and can safely be
@@ -76,4 +76,4 @@ class AppendOnlyFile final : public Items, private commands::Surroundings, priva
   std::uint64_t size_ = 0;
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

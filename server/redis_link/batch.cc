@@ -7,7 +7,7 @@
 #include "resp/parser.h"
 #include "resp/request.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 using resp::encode_request;
 
@@ -81,4 +81,4 @@ Batch::Outcome Batch::evaluate(const std::vector<resp::Reply>& replies, std::vec
   return outcome;
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

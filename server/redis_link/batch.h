@@ -8,7 +8,7 @@
 
 #include "resp/reply_reader.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // Commands of the source that take effect in one transaction, together with the position in the source's stream after
 // them (StateMachine::run_transaction).
@@ -45,4 +45,4 @@ class Batch {
   std::uint32_t db_ = 0;
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -14,7 +14,7 @@
 #include "base/check.h"
 #include "resp/request.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 namespace {
 
 constexpr int kTimeout_ms = 30'000;
@@ -103,13 +103,13 @@ Status BlockingClient::wait_readable() {
 
 Status BlockingClient::tls_handshake(const std::string& host) {
   ciphertext_.resize(kReadSize);
-  codec_ = std::make_unique<tls::Codec>(tls_->connect(host));
+  codec_ = std::make_unique<net::tls::Codec>(tls_->connect(host));
   for (;;) {
     codec_->shake_hands();
     codec_->keep_input();
     if (Status sent = send_all(std::exchange(codec_->unsent(), {})); !sent) return sent;
     if (codec_->open()) return Done{};
-    if (codec_->state() == tls::Codec::State::kFailed) {
+    if (codec_->state() == net::tls::Codec::State::kFailed) {
       const Error error{ErrorCode::kInvalid,
                         fmt::format("TLS handshake with {} failed: {}", server_, codec_->trouble())};
       close();
@@ -161,7 +161,8 @@ Result<std::size_t> BlockingClient::read_now(std::span<char> into) {
   if (codec_ == nullptr) return recv_now(into);
   for (;;) {
     if (const std::size_t got = codec_->read(into); got > 0) return got;
-    if (codec_->state() == tls::Codec::State::kEnded) return fail(fmt::format("{} closed the connection", server_));
+    if (codec_->state() == net::tls::Codec::State::kEnded)
+      return fail(fmt::format("{} closed the connection", server_));
     if (!codec_->open()) return fail(fmt::format("TLS connection to {} failed: {}", server_, codec_->trouble()));
     Result<std::size_t> got = recv_now(ciphertext_);
     if (!got || *got == 0) return got;
@@ -229,4 +230,4 @@ Result<std::vector<resp::Reply>> BlockingClient::exchange(std::string_view pipel
   return replies;
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -16,7 +16,7 @@
 #include "server/net/tls/codec.h"
 #include "server/net/tls/context.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 struct ServerAddress {
   std::string host;
@@ -36,7 +36,8 @@ class BlockingClient {
   };
 
   // `tls` outlives this object, and is null for plaintext. All waiting ends once `interrupt` is readable.
-  explicit BlockingClient(const tls::Context* tls = nullptr, int interrupt = -1) : tls_(tls), interrupt_(interrupt) {}
+  explicit BlockingClient(const net::tls::Context* tls = nullptr, int interrupt = -1)
+      : tls_(tls), interrupt_(interrupt) {}
 
   // Returns kInvalid if the TLS handshake is rejected, in which case a retry is of no use.
   [[nodiscard]] Status connect(const ServerAddress& address);
@@ -73,13 +74,13 @@ class BlockingClient {
   [[nodiscard]] Status parse_replies(std::size_t count, std::vector<resp::Reply>& replies);
   [[nodiscard]] Error fail(std::string message);
 
-  const tls::Context* tls_;
+  const net::tls::Context* tls_;
   int interrupt_;
   std::string server_;  // names the other end in error messages
   UniqueFd socket_;
-  std::unique_ptr<tls::Codec> codec_;  // null without TLS
-  std::vector<char> ciphertext_;       // received, and not yet decrypted
-  std::string input_;                  // received, and not yet parsed
+  std::unique_ptr<net::tls::Codec> codec_;  // null without TLS
+  std::vector<char> ciphertext_;            // received, and not yet decrypted
+  std::string input_;                       // received, and not yet parsed
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // Returns the value of a field in the text of INFO, or an empty string.
 [[nodiscard]] inline std::string info_field(std::string_view info, std::string_view name) {
@@ -14,4 +14,4 @@ namespace redraft::net {
   return std::string(rest.substr(0, rest.find('\r')));
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -10,7 +10,7 @@
 #include "server/redis_link/manifest.h"
 #include "server/redis_link/mapped_file.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 namespace {
 
 class RdbItems final : public Items {
@@ -89,4 +89,4 @@ Result<std::unique_ptr<Items>> open_items(const std::string& path) {
   return std::unique_ptr<Items>(std::move(aof));
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

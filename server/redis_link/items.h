@@ -7,7 +7,7 @@
 #include "base/result.h"
 #include "server/redis_link/rdb_file.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // An iterator over the items to be imported.
 class Items {
@@ -27,4 +27,4 @@ class Items {
 // The whole input is checked first. Errors are sentences for the operator.
 [[nodiscard]] Result<std::unique_ptr<Items>> open_items(const std::string& path);
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -14,7 +14,7 @@
 #include "server/commands/letter_case.h"
 #include "server/redis_link/mapped_file.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 namespace {
 
 struct ManifestLine {
@@ -104,4 +104,4 @@ Result<std::vector<std::string>> files_in_manifest(const std::string& path) {
   return read_manifest(*manifest);
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -5,7 +5,7 @@
 
 #include "base/result.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // Whether `path` is the manifest of a multi-part append-only file, or a directory, which should hold one.
 [[nodiscard]] bool is_manifest_or_directory(const std::string& path);
@@ -14,4 +14,4 @@ namespace redraft::net {
 // History files are left out, because the base file contains their commands.
 [[nodiscard]] Result<std::vector<std::string>> files_in_manifest(const std::string& path);
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -21,7 +21,7 @@
 #include "base/unique_fd.h"
 #include "server/redis_link/spool.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 namespace {
 
 constexpr std::size_t kChunkSize = std::size_t{1} << 20;
@@ -126,4 +126,4 @@ MappedFile::~MappedFile() {
   if (data_ != nullptr) munmap(const_cast<char*>(data_), size_);
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

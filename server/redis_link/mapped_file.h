@@ -6,7 +6,7 @@
 
 #include "base/result.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // A file mapped into memory for reading. Input from a pipe is copied to a temporary file first, and gzip files are
 // decompressed.
@@ -26,4 +26,4 @@ class MappedFile {
   std::size_t size_;
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

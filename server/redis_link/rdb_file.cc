@@ -11,7 +11,7 @@
 #include "server/commands/rdb/crc64.h"
 #include "server/commands/rdb/skip.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 namespace {
 
 constexpr std::size_t kHeaderSize = 9;
@@ -283,4 +283,4 @@ Result<RdbItem> RdbFile::next() {
                   RdbItem::text(item.key), opcode));
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

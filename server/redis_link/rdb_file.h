@@ -7,7 +7,7 @@
 #include "base/result.h"
 #include "server/commands/rdb/reader.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // What a dump of Redis holds, one thing after the other (redis/redis:src/rdb.c). Views point into the file.
 struct RdbItem {
@@ -63,8 +63,8 @@ class RdbFile {
   std::string_view behind_;
   std::uint64_t keys_with_metadata_ = 0;   // of modules, read so far
   std::uint64_t unreported_metadata_ = 0;  // such keys in the whole file, until `next` has reported them
-  bool valkey_ = false;  // its own format, which began as Redis's 11
-  bool newer_ = false;   // something came that nobody knew when this was written
+  bool valkey_ = false;                    // its own format, which began as Redis's 11
+  bool newer_ = false;                     // something came that nobody knew when this was written
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -16,7 +16,7 @@
 #include "server/redis_link/info_field.h"
 #include "server/redis_link/restore_command.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 using resp::encode_request;
 
@@ -331,4 +331,4 @@ void Replication::report() {
   report_(view_);
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

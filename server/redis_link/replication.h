@@ -17,7 +17,7 @@
 #include "server/redis_link/source.h"
 #include "server/replica/source_view.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // The replica's clock (CLOCK_BOOTTIME).
 [[nodiscard]] std::uint64_t monotonic_s();
@@ -77,4 +77,4 @@ class Replication {
   replica::local::SourceView view_;
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -8,7 +8,7 @@
 #include "server/commands/letter_case.h"
 #include "server/commands/rdb/values.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 std::string dump_payload(const RdbItem& item) {
   ensure(item.kind == RdbItem::Kind::kKey, "only a key has a payload");
@@ -43,4 +43,4 @@ std::string restore_command(const RdbItem& item) {
   return resp::encode_request(words);
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -6,7 +6,7 @@
 
 #include "server/redis_link/rdb_file.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // Returns the client command that imports an item of an RDB file: RESTORE or FUNCTION LOAD. It is idempotent.
 [[nodiscard]] std::string restore_command(const RdbItem& item);
@@ -16,4 +16,4 @@ namespace redraft::net {
 // are not taken from a dump either.
 [[nodiscard]] bool is_skippable(std::span<const std::string_view> words);
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

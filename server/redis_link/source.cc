@@ -14,7 +14,7 @@
 #include "resp/number.h"
 #include "resp/request.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 namespace {
 
 constexpr std::size_t kReceiveSize = std::size_t{1} << 20;
@@ -232,4 +232,4 @@ void Source::acknowledge(std::uint64_t offset, bool now) {
   if (!sent) error_ = sent.error().message;
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -13,7 +13,7 @@
 #include "server/redis_link/mapped_file.h"
 #include "server/redis_link/spool.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // A position in a Redis's replication stream: the replication id, the offset, and the database selected there. The
 // cluster's position is replicated in the form that `text` returns.
@@ -34,8 +34,8 @@ class Source {
     std::string user;
     std::string password;
     bool by_tls = false;
-    std::shared_ptr<const tls::Context> tls;  // with `by_tls`, Follower sets it for each connection
-    std::string directory;                    // for temporary files that buffer input
+    std::shared_ptr<const net::tls::Context> tls;  // with `by_tls`, ReplicationThread sets it for each connection
+    std::string directory;                         // for temporary files that buffer input
   };
 
   // All waiting ends once `interrupt` is readable.
@@ -84,4 +84,4 @@ class Source {
   Clock::time_point last_ack_sent_;
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -13,7 +13,7 @@
 
 #include "base/check.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 namespace {
 
 Error errno_error(std::string_view what) {
@@ -73,4 +73,4 @@ Status Spool::read(std::string& to, std::size_t size_max) {
   return Done{};
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -9,7 +9,7 @@
 #include "base/result.h"
 #include "base/unique_fd.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // Buffers bytes that arrive faster than they are consumed, in an unnamed file. The writes of a Redis while its RDB file
 // is still being logged may not fit into memory, and it disconnects a replica that does not read.
@@ -35,4 +35,4 @@ class Spool {
 // Writes all of `bytes` at `offset`. On failure, returns false and sets errno.
 [[nodiscard]] bool write_at(int file, std::span<const char> bytes, std::uint64_t offset);
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

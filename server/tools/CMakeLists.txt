@@ -1,4 +1,4 @@
-# The modes of redraft-server that start no node: --import, --export, --backup, --restore, --check, --dump-log, --recover.
+# The modes of redraft-server that start no node: import, export, backup, restore, check, dump-log and recover.
 add_library(tools
   archive_dump.cc backup_tool.cc directory_owner.cc exporter.cc importer.cc offline_tools.cc output_file.cc
   restore_tool.cc tool_options.cc utc_time.cc)

@@ -17,7 +17,7 @@
 #include "server/replica/state/logged_command.h"
 #include "server/replica/state/once.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 namespace {
 
 using commands::CommandId;
@@ -146,4 +146,4 @@ Status dump_archive(FileSystem& files, const std::string& folder, const std::fun
   return Error{ErrorCode::kCorrupt, message};
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

@@ -7,7 +7,7 @@
 #include "base/file_system.h"
 #include "base/result.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 
 // Lists the commands in the archive `folder` in log order, one per line, each with the index and time that --restore
 // accepts. Entries that a later leader overwrote are left out, long arguments are shortened, and passwords are hidden.
@@ -15,4 +15,4 @@ namespace redraft::net {
 [[nodiscard]] Status dump_archive(FileSystem& files, const std::string& folder,
                                   const std::function<void(std::string_view)>& print);
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

@@ -16,7 +16,7 @@
 #include "server/tools/tool_options.h"
 #include "snapshot/stream_check.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 namespace {
 
 using std::chrono::steady_clock;
@@ -38,7 +38,7 @@ class RateLimiter {
   steady_clock::time_point begin_ = steady_clock::now();
 };
 
-Status request_snapshot(BlockingClient& client, bool allow_stale) {
+Status request_snapshot(redis_link::BlockingClient& client, bool allow_stale) {
   std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "snapshot-only", "1"};
   if (allow_stale) words.insert(words.end(), {"capa", "stale"});
   const Result<resp::Reply> reply = client.call(words);
@@ -50,7 +50,8 @@ Status request_snapshot(BlockingClient& client, bool allow_stale) {
 }
 
 // The node sends empty status replies as keepalives while it takes its snapshot.
-Status receive_snapshot(BlockingClient& client, RateLimiter limiter, OutputFile& output, snapshot::StreamCheck& check) {
+Status receive_snapshot(redis_link::BlockingClient& client, RateLimiter limiter, OutputFile& output,
+                        snapshot::StreamCheck& check) {
   for (;;) {
     const Result<resp::Reply> reply = client.receive();
     if (!reply) return reply.error();
@@ -63,9 +64,9 @@ Status receive_snapshot(BlockingClient& client, RateLimiter limiter, OutputFile&
   }
 }
 
-Status back_up(const ToolOptions& options, const ServerAddress& server, bool allow_stale, RateLimiter limiter,
-               OutputFile& output, snapshot::StreamCheck& check) {
-  BlockingClient client(options.tls.get());
+Status back_up(const ToolOptions& options, const redis_link::ServerAddress& server, bool allow_stale,
+               RateLimiter limiter, OutputFile& output, snapshot::StreamCheck& check) {
+  redis_link::BlockingClient client(options.tls.get());
   if (Status logged_in = options.log_in(client, server); !logged_in) return logged_in;
   if (Status opened = output.open(); !opened) return opened;
   if (Status requested = request_snapshot(client, allow_stale); !requested) return requested;
@@ -83,7 +84,8 @@ int fail(const std::string& message) {
 
 std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
   if (arguments.empty() || arguments[0] != "--backup") return std::nullopt;
-  const Result<ServerAddress> server = ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
+  const Result<redis_link::ServerAddress> server =
+      redis_link::ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
   if (!server) {
     return fail(
         "Usage: redraft-server --backup HOST:PORT FILE|- [--rate MEGABYTES-A-SECOND] [--user NAME] [--pass PASSWORD]\n"
@@ -108,4 +110,4 @@ std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
   return 0;
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

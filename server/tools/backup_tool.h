@@ -4,7 +4,7 @@
 #include <span>
 #include <string>
 
-namespace redraft::net {
+namespace redraft::tools {
 
 // Runs the backup tool if the arguments ask for it: --backup HOST:PORT FILE, with redis-cli's options for passwords and
 // TLS, and --rate in megabytes per second. Any node can serve the backup. The output is a snapshot in the format of the
@@ -12,4 +12,4 @@ namespace redraft::net {
 // durable; "-" means standard output. Returns the exit status, which is 0 on success.
 [[nodiscard]] std::optional<int> run_backup_tool(std::span<const std::string> arguments);
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

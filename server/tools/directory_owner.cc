@@ -8,7 +8,7 @@
 #include <cstring>
 #include <system_error>
 
-namespace redraft::net {
+namespace redraft::tools {
 
 DirectoryOwner::DirectoryOwner(const std::string& directory) : directory_(directory) {
   for (const std::filesystem::path& path : list()) existing_.insert(path);
@@ -39,4 +39,4 @@ Status DirectoryOwner::chown_new_files() const {
   return Done{};
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

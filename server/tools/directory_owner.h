@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 
 // Keeps a data directory usable by its service user when root runs a tool on it. Construct it before the tool writes.
 class DirectoryOwner {
@@ -25,4 +25,4 @@ class DirectoryOwner {
   std::set<std::filesystem::path> existing_;
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

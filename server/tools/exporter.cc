@@ -14,7 +14,7 @@
 #include "server/tools/sync_error.h"
 #include "server/tools/tool_options.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 namespace {
 
 // Verifies the checksum at the end of an RDB file, which covers all preceding bytes.
@@ -35,7 +35,8 @@ class RdbChecksum {
 };
 
 // The node sends empty status replies as keepalives while it takes its snapshot.
-Status receive_rdb(BlockingClient& client, std::string_view format_for, bool allow_stale, OutputFile& target) {
+Status receive_rdb(redis_link::BlockingClient& client, std::string_view format_for, bool allow_stale,
+                   OutputFile& target) {
   std::vector<std::string_view> replconf{"REPLCONF", "capa", "pieces", "rdb-only", "1"};
   if (!format_for.empty()) replconf.insert(replconf.end(), {"rdb-for", format_for});
   if (allow_stale) replconf.insert(replconf.end(), {"capa", "stale"});
@@ -54,9 +55,9 @@ Status receive_rdb(BlockingClient& client, std::string_view format_for, bool all
   return Error{ErrorCode::kCorrupt, "the RDB file from the server is corrupt: its checksum is wrong"};
 }
 
-Status export_to(const ToolOptions& options, const ServerAddress& server, std::string_view format_for, bool allow_stale,
-                 OutputFile& target) {
-  BlockingClient client(options.tls.get());
+Status export_to(const ToolOptions& options, const redis_link::ServerAddress& server, std::string_view format_for,
+                 bool allow_stale, OutputFile& target) {
+  redis_link::BlockingClient client(options.tls.get());
   if (Status logged_in = options.log_in(client, server); !logged_in) return logged_in;
   if (Status opened = target.open(); !opened) return opened;
   if (Status received = receive_rdb(client, format_for, allow_stale, target); !received) return received;
@@ -71,7 +72,8 @@ std::optional<int> run_export_tool(std::span<const std::string> arguments) {
     std::fprintf(stderr, "%s\n", message.c_str());
     return 1;
   };
-  const Result<ServerAddress> server = ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
+  const Result<redis_link::ServerAddress> server =
+      redis_link::ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
   if (!server) {
     return fail(
         "Usage: redraft-server --export HOST:PORT FILE|- [--for valkey|redis-7.0] [--user NAME] [--pass PASSWORD]\n"
@@ -90,4 +92,4 @@ std::optional<int> run_export_tool(std::span<const std::string> arguments) {
   return 0;
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

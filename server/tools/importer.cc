@@ -12,8 +12,12 @@
 #include "server/redis_link/info_field.h"
 #include "server/redis_link/restore_command.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 namespace {
+
+using redis_link::Items;
+using redis_link::RdbItem;
+using redis_link::ServerAddress;
 
 constexpr std::size_t kUnansweredMax = std::size_t{8} << 20;
 constexpr std::chrono::seconds kPatience{60};
@@ -30,7 +34,7 @@ bool not_executed(std::string_view error) {
 }  // namespace
 
 int Importer::run() {
-  const Result<std::unique_ptr<Items>> items = open_items(options_.path);
+  const Result<std::unique_ptr<Items>> items = redis_link::open_items(options_.path);
   if (!items) {
     std::fprintf(stderr, "Nothing was imported: %s\n", items.error().message.c_str());
     return 1;
@@ -100,7 +104,7 @@ Status Importer::check_room(std::uint64_t bytes) {
   const Result<resp::Reply> reply = client_.call({"INFO", "memory", "raft"});
   if (!reply || reply->type == resp::Reply::Type::kError) return Done{};
   const auto number = [&](std::string_view name) {
-    return resp::parse_uint64(info_field(reply->text, name)).value_or(0);
+    return resp::parse_uint64(redis_link::info_field(reply->text, name)).value_or(0);
   };
   const auto refuse = [&](std::uint64_t room, std::string_view limit) {
     return Error{ErrorCode::kInvalid,
@@ -122,8 +126,9 @@ Status Importer::check_room(std::uint64_t bytes) {
 Result<std::uint64_t> Importer::count_evictions() {
   const Result<resp::Reply> reply = client_.call({"INFO", "server", "stats"});
   if (!reply) return reply.error();
-  const std::uint64_t evicted = resp::parse_uint64(info_field(reply->text, "evicted_keys")).value_or(0);
-  const std::uint64_t before = evicted_before_.emplace(info_field(reply->text, "run_id"), evicted).first->second;
+  const std::uint64_t evicted = resp::parse_uint64(redis_link::info_field(reply->text, "evicted_keys")).value_or(0);
+  const std::uint64_t before =
+      evicted_before_.emplace(redis_link::info_field(reply->text, "run_id"), evicted).first->second;
   return evicted - std::min(before, evicted);
 }
 
@@ -147,7 +152,7 @@ void Importer::add(const RdbItem& item) {
   } else {
     request.name = RdbItem::text(item.key);
   }
-  request.bytes = restore_command(item);
+  request.bytes = redis_link::restore_command(item);
   if (request.bytes.size() > request_max_) {
     return leave_out(
         request.name,
@@ -302,4 +307,4 @@ std::optional<int> run_import_tool(std::span<const std::string> arguments) {
   return Importer(std::move(options)).run();
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

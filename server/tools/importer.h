@@ -14,7 +14,7 @@
 #include "server/redis_link/items.h"
 #include "server/tools/tool_options.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 
 // Loads what a Redis has saved (items.h) through the log of a running cluster: every key as RESTORE with REPLACE, every
 // function library as FUNCTION LOAD REPLACE, many under way at once. Follows MOVED, and sends again whatever was not
@@ -24,7 +24,7 @@ class Importer {
  public:
   struct Options {
     std::string path;
-    ServerAddress server;
+    redis_link::ServerAddress server;
     ToolOptions login;
   };
   explicit Importer(Options options)
@@ -40,15 +40,15 @@ class Importer {
     std::string name;  // for messages
   };
 
-  [[nodiscard]] Status load(Items& items);
+  [[nodiscard]] Status load(redis_link::Items& items);
   // Before the first key: whether the server has as many databases as are needed, and room.
-  [[nodiscard]] Status check_server(const Items& items);
+  [[nodiscard]] Status check_server(const redis_link::Items& items);
   [[nodiscard]] Status check_room(std::uint64_t bytes);
   [[nodiscard]] std::optional<std::uint64_t> setting(std::string_view name);
   [[nodiscard]] Result<std::uint64_t> count_evictions();
   [[nodiscard]] Status check_evictions();
   void leave_out(const std::string& name, const std::string& reason);
-  void add(const RdbItem& item);
+  void add(const redis_link::RdbItem& item);
   // Until no more than so many bytes are unanswered.
   [[nodiscard]] Status settle(std::size_t bytes_max);
   // For these three, kInvalid is a refusal by the server and ends the import. Other errors are retried.
@@ -64,8 +64,8 @@ class Importer {
   void show_progress(std::uint64_t done, std::uint64_t size, bool last);
 
   Options options_;
-  ServerAddress address_;
-  BlockingClient client_;
+  redis_link::ServerAddress address_;
+  redis_link::BlockingClient client_;
   std::deque<Request> requests_;  // unanswered, in order
   std::size_t sent_ = 0;          // of those, on this connection
   std::size_t bytes_ = 0;
@@ -88,4 +88,4 @@ class Importer {
 // options for TLS. The password may also be in the environment, as redis-cli's REDISCLI_AUTH.
 [[nodiscard]] std::optional<int> run_import_tool(std::span<const std::string> arguments);
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

@@ -19,9 +19,10 @@
 #include "server/tools/directory_owner.h"
 #include "snapshot/snapshot_reader.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 namespace {
 
+using net::ExitStatus;
 using replica::DirectoryReport;
 
 constexpr std::string_view kConfirmation = "--yes-abandon-the-lost-majority";
@@ -32,7 +33,7 @@ void print(std::string_view line) {
 
 int refuse(const Error& error) {
   std::fprintf(stderr, "%s\n", error.message.c_str());
-  return static_cast<int>(status_of_start(error));
+  return static_cast<int>(net::status_of_start(error));
 }
 
 int check_backup(FileSystem& files, const std::string& path) {
@@ -137,7 +138,7 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
   }
   if (best != 0) return static_cast<int>(ExitStatus::kConfiguration);
   std::array<std::uint8_t, 28> random{};
-  random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
+  net::random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
   decision +=
       fmt::format("Kept {} with its entries up to index {}. Those after index {} may not have been acknowledged. ",
                   paths[0], reports[0].last_index.value, reports[0].commit_index.value);
@@ -173,4 +174,4 @@ std::optional<int> run_offline_tool(std::span<const std::string> arguments) {
   return status != 0 ? status : static_cast<int>(ExitStatus::kConfiguration);
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

@@ -4,7 +4,7 @@
 #include <span>
 #include <string>
 
-namespace redraft::net {
+namespace redraft::tools {
 
 // The tools for the directory of a node that is not running:
 //
@@ -16,4 +16,4 @@ namespace redraft::net {
 // Prints to standard output. The exit status (exit_status.h), or nothing when `arguments` ask for none of these.
 [[nodiscard]] std::optional<int> run_offline_tool(std::span<const std::string> arguments);
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

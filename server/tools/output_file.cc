@@ -13,7 +13,7 @@
 
 #include "base/check.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 namespace {
 
 // Returns the regular file that `path` names or would create, after following symbolic links. Returns nothing for any
@@ -87,4 +87,4 @@ Status OutputFile::finish() {
   return files_->sync_directory(slash == std::string::npos ? "." : path_.substr(0, slash + 1));
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

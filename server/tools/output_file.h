@@ -10,7 +10,7 @@
 #include "base/result.h"
 #include "base/unique_fd.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 
 // The destination of a tool's output.
 //
@@ -41,4 +41,4 @@ class OutputFile {
   std::uint64_t size_ = 0;
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

@@ -28,7 +28,7 @@
 #include "server/tools/utc_time.h"
 #include "snapshot/snapshot_reader.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 namespace {
 
 struct RestoreOptions {
@@ -133,7 +133,7 @@ void wait_until_archived(FileSystem& files, const std::string& folder, std::uint
     if (!manifest || manifest->idle_until_ms.empty()) return;
     const std::uint64_t end_ms = manifest->idle_until_ms.rbegin()->second;
     const std::uint64_t overdue_ms = end_ms + manifest->interval_ms + kSlack_ms;
-    const std::uint64_t now_ms = read_clocks().wall_ms;
+    const std::uint64_t now_ms = net::read_clocks().wall_ms;
     if (time_ms <= end_ms || time_ms > now_ms + kSlack_ms || now_ms >= overdue_ms) return;
     if (first) {
       std::fprintf(stderr, "The archive ends at %s. Waiting until %s for its node to archive the requested time\n",
@@ -158,7 +158,7 @@ Result<std::string> restore(FileSystem& files, const RestoreOptions& options) {
     return Error{ErrorCode::kInvalid, "a backup holds one point in time: --to-index and --to-time need an archive"};
   }
   replica::NewNames random{};
-  random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
+  net::random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
   auto cluster = replica::NewCluster::begin(files, options.directory, random, options.node);
   if (!cluster) return cluster.error();
   const Result<replica::RestoredMoment> moment =
@@ -182,7 +182,7 @@ std::optional<int> run_restore_tool(std::span<const std::string> arguments) {
   const Result<RestoreOptions> options = parse_options(arguments);
   if (!options) {
     std::fprintf(stderr, "%s\n%s\n", options.error().message.c_str(), kUsage);
-    return static_cast<int>(ExitStatus::kConfiguration);
+    return static_cast<int>(net::ExitStatus::kConfiguration);
   }
   const DirectoryOwner owner(options->directory);
   const Result<std::string> summary = restore(*posix_file_system(), *options);
@@ -190,10 +190,10 @@ std::optional<int> run_restore_tool(std::span<const std::string> arguments) {
   if (!summary || !owned) {
     const Error& error = summary ? owned.error() : summary.error();
     std::fprintf(stderr, "Restore failed: %s\n", error.message.c_str());
-    return static_cast<int>(status_of_start(error));
+    return static_cast<int>(net::status_of_start(error));
   }
   std::printf("%s\n", summary->c_str());
-  return static_cast<int>(ExitStatus::kClean);
+  return static_cast<int>(net::ExitStatus::kClean);
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

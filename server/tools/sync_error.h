@@ -5,7 +5,7 @@
 
 #include "base/result.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 
 // Turns a node's error reply to SYNC into the message of --backup and --export.
 [[nodiscard]] inline Error sync_error(const std::string& reply) {
@@ -16,4 +16,4 @@ namespace redraft::net {
   return {ErrorCode::kInvalid, fmt::format("the server refused SYNC: {}{}", reply, advice)};
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

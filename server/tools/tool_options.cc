@@ -5,12 +5,12 @@
 #include <string_view>
 #include <utility>
 
-namespace redraft::net {
+namespace redraft::tools {
 
 Result<ToolOptions> ToolOptions::parse(std::span<const std::string> arguments, ValueOptions values, Flags flags) {
   ToolOptions options;
   if (const char* password = std::getenv("REDISCLI_AUTH")) options.password = password;
-  tls::Options files;
+  net::tls::Options files;
   values.insert({{"--user", &options.user},
                  {"--pass", &options.password},
                  {"--cacert", &files.ca_cert_file},
@@ -31,17 +31,17 @@ Result<ToolOptions> ToolOptions::parse(std::span<const std::string> arguments, V
       *value->second = arguments[++i];
     }
   }
-  if (!use_tls && files != tls::Options()) {
+  if (!use_tls && files != net::tls::Options()) {
     return Error{ErrorCode::kInvalid, "--cacert, --cacertdir, --cert and --key need --tls"};
   }
   if (!use_tls) return options;
-  auto context = tls::Context::read_for_client(files);
+  auto context = net::tls::Context::read_for_client(files);
   if (!context) return context.error();
   options.tls = std::move(*context);
   return options;
 }
 
-Status ToolOptions::log_in(BlockingClient& client, const ServerAddress& address) const {
+Status ToolOptions::log_in(redis_link::BlockingClient& client, const redis_link::ServerAddress& address) const {
   if (Status connected = client.connect(address); !connected || password.empty()) return connected;
   const Result<resp::Reply> reply =
       user.empty() ? client.call({"AUTH", password}) : client.call({"AUTH", user, password});
@@ -50,4 +50,4 @@ Status ToolOptions::log_in(BlockingClient& client, const ServerAddress& address)
   return Error{ErrorCode::kInvalid, fmt::format("the server refused AUTH (check --user and --pass): {}", reply->text)};
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

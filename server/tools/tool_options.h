@@ -9,7 +9,7 @@
 #include "server/net/tls/context.h"
 #include "server/redis_link/blocking_client.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 
 // The options with which a tool connects to a server, as in redis-cli: --user NAME, --pass PASSWORD, --tls, --cacert
 // FILE, --cacertdir DIR, --cert FILE, --key FILE. The password may also come from the environment variable
@@ -17,7 +17,7 @@ namespace redraft::net {
 struct ToolOptions {
   std::string user;
   std::string password;
-  std::unique_ptr<const tls::Context> tls;  // null without TLS
+  std::unique_ptr<const net::tls::Context> tls;  // null without TLS
 
   // `values` and `flags` map the tool's own options, with and without a value, to their destinations. `parse` returns
   // kInvalid for any other option.
@@ -26,7 +26,7 @@ struct ToolOptions {
   [[nodiscard]] static Result<ToolOptions> parse(std::span<const std::string> arguments, ValueOptions values = {},
                                                  Flags flags = {});
   // Connects and logs in. Returns kInvalid if the server refuses.
-  [[nodiscard]] Status log_in(BlockingClient& client, const ServerAddress& address) const;
+  [[nodiscard]] Status log_in(redis_link::BlockingClient& client, const redis_link::ServerAddress& address) const;
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

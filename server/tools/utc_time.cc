@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-namespace redraft::net {
+namespace redraft::tools {
 namespace {
 
 // Consumes the text of a time from the left. A mismatch is remembered until the end.
@@ -82,4 +82,4 @@ std::optional<std::uint64_t> parse_time_with_zone(std::string_view text) {
   return time.count() < 0 ? std::nullopt : std::optional(static_cast<std::uint64_t>(time.count()));
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::tools

@@ -11,11 +11,11 @@
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace redraft;
   std::string_view commands(reinterpret_cast<const char*>(data), size);
-  const auto file = net::make_small_importer();
-  if (Result<net::RdbFile> preamble = net::RdbFile::check(commands)) {
+  const auto file = redis_link::make_small_importer();
+  if (Result<redis_link::RdbFile> preamble = redis_link::RdbFile::check(commands)) {
     if (!file->load(*preamble)) return 0;
     commands = preamble->behind();
   }
-  if (file->replay(commands, true)) net::check_imported_items(*file);
+  if (file->replay(commands, true)) redis_link::check_imported_items(*file);
   return 0;
 }

@@ -8,7 +8,7 @@
 #include "server/redis_link/append_only_file.h"
 #include "server/redis_link/restore_command.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // Small limits keep each input cheap: by default one command may build a value of 512 MB, or run for seconds.
 inline std::unique_ptr<AppendOnlyFile> make_small_importer() {
@@ -43,4 +43,4 @@ inline void check_imported_items(AppendOnlyFile& file) {
   ensure(first->kind != RdbItem::Kind::kLeftOut, "a node accepts what the importer sends, but: " + first->reason);
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -11,15 +11,15 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace redraft;
-  Result<net::RdbFile> dump = net::RdbFile::check({reinterpret_cast<const char*>(data), size});
+  Result<redis_link::RdbFile> dump = redis_link::RdbFile::check({reinterpret_cast<const char*>(data), size});
   if (!dump) return 0;
-  for (net::RdbFile items = *dump;;) {
-    const Result<net::RdbItem> item = items.next();
+  for (redis_link::RdbFile items = *dump;;) {
+    const Result<redis_link::RdbItem> item = items.next();
     ensure(item.ok(), "a file that passed the check can be read to its end");
-    if (item->kind == net::RdbItem::Kind::kEnd) break;
+    if (item->kind == redis_link::RdbItem::Kind::kEnd) break;
     ensure(item->db < dump->databases(), "the check counts every database that the file uses");
   }
-  const auto file = net::make_small_importer();
-  if (file->load(*dump)) net::check_imported_items(*file);
+  const auto file = redis_link::make_small_importer();
+  if (file->load(*dump)) redis_link::check_imported_items(*file);
   return 0;
 }

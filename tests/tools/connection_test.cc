@@ -16,7 +16,7 @@
 #include "server/redis_link/source.h"
 #include "tests/tools/fake_server.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 namespace {
 
 const BlockingClient::BackgroundTask kNoTask{.fd = [] { return -1; }, .run = [] {}};
@@ -103,4 +103,4 @@ TEST(Source, BuffersNothingAfterAFailedWrite) {
 }
 
 }  // namespace
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

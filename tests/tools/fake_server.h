@@ -12,7 +12,7 @@
 #include "base/unique_fd.h"
 #include "server/redis_link/blocking_client.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // A listening socket with one blocking connection, through which a test plays the server.
 class FakeServer {
@@ -63,4 +63,4 @@ class FakeServer {
   UniqueFd connection_;
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -9,7 +9,7 @@
 #include "server/redis_link/append_only_file.h"
 #include "server/redis_link/rdb_file.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 using resp::encode_request;
 
@@ -48,4 +48,4 @@ TEST(ImportedAppendOnlyFile, ASelectOfTheLargestNumberNeedsMoreDatabasesThanTher
 }
 
 }  // namespace
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

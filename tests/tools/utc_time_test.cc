@@ -7,7 +7,7 @@
 
 #include "base/format_utc.h"
 
-namespace redraft::net {
+namespace redraft::tools {
 namespace {
 
 constexpr std::uint64_t kNoon_ms = 1'769'860'800'000;  // 2026-01-31T12:00:00Z
@@ -42,4 +42,4 @@ TEST(UtcTime, ParsesItsOwnOutput) {
 }
 
 }  // namespace
-}  // namespace redraft::net
+}  // namespace redraft::tools

@@ -1,4 +1,4 @@
-#include "server/redis_link/follower.h"
+#include "server/redis_link/replication_thread.h"
 
 #include <fmt/core.h>
 #include <poll.h>
@@ -13,17 +13,17 @@
 #include "resp/number.h"
 #include "server/net/say.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 namespace {
 
 constexpr int kReconnectDelay_ms = 1000;
 
 }  // namespace
 
-Follower::Follower(const SharedSettings& settings)
+ReplicationThread::ReplicationThread(const net::SharedSettings& settings)
     : settings_(settings), interrupt_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
-Follower::~Follower() {
+ReplicationThread::~ReplicationThread() {
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
@@ -32,7 +32,7 @@ Follower::~Follower() {
   if (thread_.joinable()) thread_.join();
 }
 
-void Follower::start(const Source& source) {
+void ReplicationThread::start(const net::SourceLink::Source& source) {
   Replication::Options options;
   options.internal_socket = source.internal_socket;
   options.databases = source.databases;
@@ -44,7 +44,7 @@ void Follower::start(const Source& source) {
   set_source(std::move(options));
 }
 
-void Follower::set_source(std::optional<Replication::Options> options) {
+void ReplicationThread::set_source(std::optional<Replication::Options> options) {
   if (!options && !thread_.joinable()) return;
   {
     const std::lock_guard lock(mutex_);
@@ -59,7 +59,7 @@ void Follower::set_source(std::optional<Replication::Options> options) {
   pthread_setname_np(thread_.native_handle(), "replicaof");
 }
 
-void Follower::run() {
+void ReplicationThread::run() {
   for (;;) {
     std::optional<Replication::Options> options = current_options();
     if (options && options->source.by_tls) {
@@ -76,19 +76,19 @@ void Follower::run() {
   }
 }
 
-std::optional<Replication::Options> Follower::current_options() {
+std::optional<Replication::Options> ReplicationThread::current_options() {
   const std::lock_guard lock(mutex_);
   eventfd_t changes = 0;
   if (!stopping_) eventfd_read(interrupt_.get(), &changes);
   return options_;
 }
 
-bool Follower::interrupted(int timeout_ms) const {
+bool ReplicationThread::interrupted(int timeout_ms) const {
   pollfd polled{interrupt_.get(), POLLIN, 0};
   return poll(&polled, 1, timeout_ms) > 0;
 }
 
-void Follower::replicate(const Replication::Options& options) {
+void ReplicationThread::replicate(const Replication::Options& options) {
   Replication replication(options, interrupt_.get(),
                           [&](const replica::local::SourceView& view) { report(options, view); });
   const std::string reason = replication.run().message;
@@ -105,7 +105,7 @@ void Follower::replicate(const Replication::Options& options) {
 }
 
 // A connection may keep running briefly after the options have changed. Its reports are ignored.
-void Follower::report(const Replication::Options& options, replica::local::SourceView view) {
+void ReplicationThread::report(const Replication::Options& options, replica::local::SourceView view) {
   view.host = options.source.address.host;
   view.port = static_cast<std::uint16_t>(resp::parse_uint64(options.source.address.port).value_or(0));
   const std::lock_guard lock(mutex_);
@@ -114,9 +114,9 @@ void Follower::report(const Replication::Options& options, replica::local::Sourc
   view_ = std::move(view);
 }
 
-replica::local::SourceView Follower::view() const {
+replica::local::SourceView ReplicationThread::view() const {
   const std::lock_guard lock(mutex_);
   return view_;
 }
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link

@@ -10,19 +10,19 @@
 #include "server/net/source_link.h"
 #include "server/redis_link/replication.h"
 
-namespace redraft::net {
+namespace redraft::redis_link {
 
 // Runs the replication link of REPLICAOF on its own thread, which talks to the node as a client. The link reconnects
 // whenever it ends. Only the shutdown of the process waits for that thread.
-class Follower final : public SourceLink {
+class ReplicationThread final : public net::SourceLink {
  public:
   // `settings` outlives this object.
-  explicit Follower(const SharedSettings& settings);
-  ~Follower() override;
-  Follower(const Follower&) = delete;
-  Follower& operator=(const Follower&) = delete;
+  explicit ReplicationThread(const net::SharedSettings& settings);
+  ~ReplicationThread() override;
+  ReplicationThread(const ReplicationThread&) = delete;
+  ReplicationThread& operator=(const ReplicationThread&) = delete;
 
-  void start(const Source& source) override;
+  void start(const net::SourceLink::Source& source) override;
   void stop() override { set_source({}); }
   [[nodiscard]] replica::local::SourceView view() const override;
 
@@ -35,7 +35,7 @@ class Follower final : public SourceLink {
   void replicate(const Replication::Options& options);
   void report(const Replication::Options& options, replica::local::SourceView view);
 
-  const SharedSettings& settings_;
+  const net::SharedSettings& settings_;
   UniqueFd interrupt_;  // an eventfd that is readable when the options have changed
   std::thread thread_;
   std::string last_error_;  // not logged again until the link has been up
@@ -46,4 +46,4 @@ class Follower final : public SourceLink {
   replica::local::SourceView view_;
 };
 
-}  // namespace redraft::net
+}  // namespace redraft::redis_link
