@@ -142,7 +142,7 @@ void ClusterMember::cluster_agreed(const ClusterId& cluster, const raft::Configu
   host_.submit(std::move(request));
 }
 
-// Nothing in the settings says under which host others reach this node.
+// Returns true if no setting gives the host at which other nodes reach this one.
 bool ClusterMember::own_host_is_guessed() const {
   const Values& values = settings_.values();
   const bool listed =
@@ -193,10 +193,10 @@ void ClusterMember::link_to_initial_members() {
   peers_.set_members(members);
 }
 
-// Links to every member of the newest configuration, and of the one that is known committed: whoever leaves is needed
-// until that is committed. A node that started again before it had one on disk can only go by its settings, and by
-// members that dial it (Peers::adopt): without links it could not even answer the leader that wants to send it the
-// first entry.
+// Links to every member of the newest configuration and of the newest committed one, because a leaving member is needed
+// until its removal is committed. A node that restarted before it had a configuration on disk relies on its settings
+// and on members that dial it (Peers::adopt). Without links it could not answer the leader that sends it the first
+// entry.
 void ClusterMember::follow_configuration() {
   const raft::Configuration& configuration = group_.raft()->configuration();
   if (configuration.empty()) {
@@ -205,7 +205,7 @@ void ClusterMember::follow_configuration() {
   }
   peers_.set_own_address(own_address(), own_host_is_guessed());
   group_.snapshots().follow(configuration, raft::NodeId{self_.node});
-  // Others hear of it when it is on disk here; until then this is tried again.
+  // Peers are told the configuration once it is durable here. Until then this function is called again.
   group_.news().configuration = group_.raft()->durable_index() < group_.raft()->configuration_index();
   if (!group_.news().configuration) peers_.set_configuration(configuration, group_.raft()->committed_configuration());
   std::vector<PeerAddress> members;
@@ -234,7 +234,7 @@ void ClusterMember::answer_change(std::uint64_t session_id, const std::string& e
   clients_.answer_later(session_id, [&](resp::Writer& reply) { error.empty() ? reply.ok() : reply.error(error); });
 }
 
-// The cluster gave this directory an id: durable before anything is done under it.
+// The cluster has assigned a node id to this directory. The id must be durable before the node uses it.
 void ClusterMember::assigned(const ClusterId& cluster, std::uint64_t node) {
   if (cluster_ != ClusterId{}) return;
   cluster_ = cluster;
@@ -245,8 +245,9 @@ void ClusterMember::assigned(const ClusterId& cluster, std::uint64_t node) {
   host_.submit(std::move(request));
 }
 
-// The cluster of --initial-cluster exists and this directory is not its member's of that id: it was emptied, or the
-// member was removed. It acts under that id no more (storage-faults row 16, pitfall D10) and joins under another.
+// The cluster of --initial-cluster exists, but this directory is not its member with that id: the directory was
+// emptied, or the member was removed. The node gives up the id (storage-faults row 16, pitfall D10) and joins under a
+// new one.
 void ClusterMember::must_join(const std::string& sentence) {
   if (cluster_ != ClusterId{} || self_.node == 0 || group_.founding()) return;
   host_.log(LogLevel::kWarning,
@@ -262,7 +263,7 @@ void ClusterMember::must_join(const std::string& sentence) {
   membership_.join(std::move(contacts));
 }
 
-// From now on this node only tells so (pitfall D4). Its directory stays for the operator to look at.
+// From now on this node only reports its removal (pitfall D4). Its directory is kept for the operator to inspect.
 void ClusterMember::was_removed(const std::string& sentence) {
   if (group_.removed()) return;
   group_.leave();
