@@ -211,7 +211,7 @@ class Session {
   bool closing = false;              // no more input; close once `pending` is empty
   ProxyState proxy;
   Traffic traffic;
-  IdempotencyKey once;
+  IdempotencyKey idempotency_key;
   Transaction transaction;
   std::vector<Watched> watched;
 

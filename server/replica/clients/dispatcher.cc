@@ -80,7 +80,8 @@ bool Dispatcher::dispatch(Session& session, Arguments arguments) {
     --session.command_number;
     return false;
   }
-  if (!session.once.empty() && !session.transaction.open) session.once.expire(session.command_number);
+  if (!session.idempotency_key.empty() && !session.transaction.open)
+    session.idempotency_key.expire(session.command_number);
   // CLIENT REPLY SKIP applies only to the next command, unless that command is CLIENT REPLY again.
   if (skip_once && session.silent) session.options.reply_mode = ReplyMode::kOn;
   return true;
@@ -131,8 +132,8 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
       !commands::libraries_load_in_time(*command, arguments, state_.scripts(), state_.breather())) {
     return refusals_.refuse(session, command, commands::kLoadTimeout);
   }
-  if (command->id == CommandId::kClientOnce) return dispatch_once(session, *command, arguments);
-  if (!session.once.empty()) {
+  if (command->id == CommandId::kClientOnce) return dispatch_client_once(session, *command, arguments);
+  if (!session.idempotency_key.empty()) {
     if (const std::string_view why = idempotency_.check(session, *command); !why.empty()) {
       return refusals_.refuse(session, command, why);
     }
@@ -216,7 +217,7 @@ bool Dispatcher::dispatch_while_loading(Session& session, const commands::Comman
   return true;
 }
 
-bool Dispatcher::dispatch_once(Session& session, const Command& command, Arguments arguments) {
+bool Dispatcher::dispatch_client_once(Session& session, const Command& command, Arguments arguments) {
   if (!Answers::read(arguments[2])) {
     return refusals_.refuse(session, &command,
                             "ERR Invalid CLIENT ONCE id: expected <unix time in milliseconds>-<unique suffix>");
@@ -229,15 +230,15 @@ bool Dispatcher::dispatch_once(Session& session, const Command& command, Argumen
     // A cluster client follows this redirect together with that of the next command.
     if (!group_.leading()) {
       const bool consumed = redirects_.redirect_or_hold(session, command, arguments);
-      if (consumed) session.once.refuse(session.command_number);
-      session.once.set_redirected(consumed);
+      if (consumed) session.idempotency_key.refuse(session.command_number);
+      session.idempotency_key.set_redirected(consumed);
       return consumed;
     }
     output_.count(session, command);
     output_.executed(session, command, arguments, host_.measure_ns(), {});
     output_.answer(session, [](resp::Writer& reply) { reply.ok(); });
   }
-  session.once.set(id, session.command_number);
+  session.idempotency_key.set(id, session.command_number);
   return true;
 }
 

@@ -47,7 +47,7 @@ class Dispatcher {
   [[nodiscard]] bool debug_allowed(const Session& session) const;
   void drop_http(Session& session);
   bool dispatch_while_loading(Session& session, const commands::Command& command, Arguments arguments);
-  bool dispatch_once(Session& session, const commands::Command& command, Arguments arguments);
+  bool dispatch_client_once(Session& session, const commands::Command& command, Arguments arguments);
   bool dispatch_data(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] bool changes_count(const Session& session, const commands::Command& command, Arguments arguments) const;
   bool dispatch_migrate(Session& session, const commands::Command& command, Arguments arguments);

@@ -17,7 +17,8 @@ std::string_view Idempotency::check(const Session& session, const Command& comma
   const bool runs = session.transaction.open ? command.id == CommandId::kExec : command.id != CommandId::kMulti;
   if (!runs) return {};
   // A follower refuses it too: after a redirect, the client would run the command without an id.
-  if (session.once.refused() && (group_.leading() || !session.once.redirected())) return kIdRefusedError;
+  if (session.idempotency_key.refused() && (group_.leading() || !session.idempotency_key.redirected()))
+    return kIdRefusedError;
   if (!group_.leading()) return {};
   if (group_.feature_level() < commands::kSecondLevel) {
     return "ERR CLIENT ONCE needs feature level 2 on all members";
@@ -30,7 +31,7 @@ std::string_view Idempotency::check(const Session& session, const Command& comma
 
 // A transaction that has run must reach its EXEC without an error, so this cannot wait for a barrier.
 bool Idempotency::has_run(const Session& session) const {
-  const std::optional<Answers::Id> id = Answers::read(session.once.id());
+  const std::optional<Answers::Id> id = Answers::read(session.idempotency_key.id());
   Answers::Answer answer;
   return id && session.authenticated && group_.leading() && state_.look_up_id(*id, answer) == Answers::Use::kAnswered;
 }

@@ -44,7 +44,7 @@ void Reads::add(Session& session, const Command& command, Arguments arguments, b
   pending.caching = session.consume_caching();
   CommandHeader header{.id = command.id, .db = session.db};
   std::vector<std::string_view> with_id;
-  if (!session.once.empty() && (tries || (group_.leading() && may_have_written(command)))) {
+  if (!session.idempotency_key.empty() && (tries || (group_.leading() && may_have_written(command)))) {
     arguments = append_id(session, pending, header, arguments, with_id);
   }
   keep_arguments(host_, session, pending, header, arguments);

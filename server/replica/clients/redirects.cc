@@ -35,7 +35,8 @@ bool Redirects::redirect_or_hold(Session& session, const Command& command, Argum
   if (!group_.removed() && no_leader && !session.proxy.redirected && leader_wait_.hold(session)) return false;
   if (session.transaction.open) session.transaction.aborted = true;
   const Pending request{.kind = Pending::Kind::kReply,
-                        .has_id = !session.once.empty() && !session.once.refused() && !command.is(commands::kReadonly),
+                        .has_id = !session.idempotency_key.empty() && !session.idempotency_key.refused() &&
+                                  !command.is(commands::kReadonly),
                         .command = &command};
   output_.answer(session, [&](resp::Writer& reply) { redirect(session, request, arguments, reply); });
   return true;

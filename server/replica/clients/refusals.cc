@@ -25,7 +25,8 @@ Refusals::Refusals(const ClientServices& services, WatchedKeys& watched_keys, Id
 bool Refusals::refuse(Session& session, const Command* command, std::string_view why) {
   if (command != nullptr) ++statistics_.per_command[static_cast<std::size_t>(command->id)].rejected;
   if (command != nullptr && command->id == CommandId::kExec) return refuse_exec(session, *command, why);
-  if (command != nullptr && command->id == CommandId::kClientOnce) session.once.refuse(session.command_number);
+  if (command != nullptr && command->id == CommandId::kClientOnce)
+    session.idempotency_key.refuse(session.command_number);
   if (session.transaction.open) session.transaction.aborted = true;
   if (command == nullptr) {
     output_.answer(session, [why](resp::Writer& reply) { reply.error(why); });
@@ -59,7 +60,8 @@ bool Refusals::refuse_write(Session& session, const Command& command) {
 void Refusals::answer_error(Session& session, const Command& command, std::string_view error) {
   const bool may_write = command.where == commands::Where::kLeader && !command.is(commands::kReadonly);
   const bool covered = command.id == CommandId::kExec || (may_write && !session.transaction.open);
-  const bool may_be_retry = covered && session.authenticated && group_.leading() && Answers::read(session.once.id());
+  const bool may_be_retry =
+      covered && session.authenticated && group_.leading() && Answers::read(session.idempotency_key.id());
   if (!may_be_retry) return output_.answer(session, [error](resp::Writer& reply) { reply.error(error); });
   Pending pending{.kind = Pending::Kind::kRead,
                   .silent = session.silent,

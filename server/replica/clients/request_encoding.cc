@@ -29,7 +29,7 @@ std::span<const std::string_view> append_id(const Session& session, Pending& pen
                                             std::vector<std::string_view>& with_id) {
   pending.has_id = true;
   with_id.assign(arguments.begin(), arguments.end());
-  add_id({session.once.id(), session.writer().resp3()}, header, with_id);
+  add_id({session.idempotency_key.id(), session.writer().resp3()}, header, with_id);
   return with_id;
 }
 

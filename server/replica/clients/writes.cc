@@ -83,9 +83,9 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
   pending.db = session.db;
   pending.caching = session.consume_caching();
   std::vector<std::string_view> with_id;
-  if (!session.once.empty()) {
+  if (!session.idempotency_key.empty()) {
     arguments = append_id(session, pending, header, arguments, with_id);
-    idempotency_.proposed(session.once.id());
+    idempotency_.proposed(session.idempotency_key.id());
   }
   pending.may_wait =
       command.is(commands::kBlocking) && (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));

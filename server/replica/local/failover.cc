@@ -25,26 +25,26 @@ const MemberView* best_follower(const NodeView& view, const Target& target) {
   return best;
 }
 
-struct Wish {
+struct FailoverOptions {
   Target target;
   bool force = false;
   bool timeout = false;
 };
 
 // Parses the options of FAILOVER. On an error, replies and returns nullopt.
-std::optional<Wish> read_wish(LocalContext& context) {
-  Wish wish;
+std::optional<FailoverOptions> parse_failover_options(LocalContext& context) {
+  FailoverOptions options;
   const std::size_t count = context.arguments.size();
   for (std::size_t i = 1; i < count; ++i) {
-    if (argument_is(context, i, "to") && i + 2 < count && !wish.target.given()) {
-      wish.target = {context.arguments[i + 1], context.arguments[i + 2]};
+    if (argument_is(context, i, "to") && i + 2 < count && !options.target.given()) {
+      options.target = {context.arguments[i + 1], context.arguments[i + 2]};
       i += 2;
     } else if (argument_is(context, i, "force")) {
-      wish.force = true;
-    } else if (argument_is(context, i, "timeout") && i + 1 < count && !wish.timeout) {
+      options.force = true;
+    } else if (argument_is(context, i, "timeout") && i + 1 < count && !options.timeout) {
       const std::optional<std::int64_t> milliseconds = resp::parse_int64(context.arguments[++i]);
-      wish.timeout = milliseconds.value_or(0) > 0;
-      if (wish.timeout) continue;
+      options.timeout = milliseconds.value_or(0) > 0;
+      if (options.timeout) continue;
       context.reply.error(milliseconds ? "ERR FAILOVER timeout must be greater than 0" : kNotAnInteger);
       return std::nullopt;
     } else {
@@ -52,7 +52,7 @@ std::optional<Wish> read_wish(LocalContext& context) {
       return std::nullopt;
     }
   }
-  return wish;
+  return options;
 }
 
 }  // namespace
@@ -67,16 +67,16 @@ void failover(LocalContext& context) {
   if (context.arguments.size() == 2 && argument_is(context, 1, "abort")) {
     return context.reply.error("ERR No failover in progress.");
   }
-  const std::optional<Wish> wish = read_wish(context);
-  if (!wish) return;
+  const std::optional<FailoverOptions> options = parse_failover_options(context);
+  if (!options) return;
   if (view.role != NodeRole::kLeader) {
     return context.reply.error("ERR FAILOVER is not valid when server is a replica.");
   }
-  if (wish->force && (!wish->timeout || !wish->target.given())) {
+  if (options->force && (!options->timeout || !options->target.given())) {
     return context.reply.error("ERR FAILOVER with force option requires both a timeout and target HOST and IP.");
   }
   if (best_follower(view, {}) == nullptr) return context.reply.error("ERR FAILOVER requires connected replicas.");
-  const MemberView* next = best_follower(view, wish->target);
+  const MemberView* next = best_follower(view, options->target);
   if (next == nullptr) return context.reply.error("ERR FAILOVER target HOST and PORT is not a replica.");
   const Status going = context.actions.transfer_leadership(next->node);
   going ? context.reply.ok() : context.reply.error(going.error().message);

@@ -3,14 +3,14 @@
 namespace redraft::replica::local {
 
 // CLIENT PROXIED is how a proxy port talks to a node (docs/internals/decisions/0018-proxy-connections.md). The forms
-// LOCAL and REMOTE are the greeting, the first command of each of its connections. Without further arguments the
-// greeting answers the term in which this node leads.
+// LOCAL and REMOTE are the handshake, the first command of each of its connections. Without further arguments the
+// handshake answers the term in which this node leads.
 void client_proxied(LocalContext& context) {
   Session& session = context.session;
   const bool remote = argument_is(context, 2, "remote");
-  const bool greets = session.proxy.link == nullptr && (remote || argument_is(context, 2, "local"));
-  if (greets && !session.address().certified_users.empty()) context.actions.forget_connection_state(session);
-  if (greets && remote) {
+  const bool is_handshake = session.proxy.link == nullptr && (remote || argument_is(context, 2, "local"));
+  if (is_handshake && !session.address().certified_users.empty()) context.actions.forget_connection_state(session);
+  if (is_handshake && remote) {
     session.mark_remote();
     if (context.actions.settings().values().protected_mode && session.authenticated && session.user == "default") {
       context.reply.error(
@@ -19,7 +19,7 @@ void client_proxied(LocalContext& context) {
       return context.actions.kill(session);
     }
   }
-  if (greets && context.arguments.size() == 3) {
+  if (is_handshake && context.arguments.size() == 3) {
     return context.reply.integer(static_cast<std::int64_t>(context.actions.term()));
   }
   context.actions.serve_proxy(session, context.arguments, context.reply);
