@@ -28,7 +28,7 @@ Result<Handshake> decode_handshake(std::string_view bytes) {
   if (bytes.size() > kHandshakeSizeMax || !proto.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
       (proto.node() == 0 && !proto.cluster_id().empty()) || proto.protocol().lowest() > proto.protocol().highest() ||
       proto.features().lowest() > proto.features().highest()) {
-    return Error{ErrorCode::kCorrupt, "not a handshake"};
+    return Error{ErrorCode::kCorrupt, "cannot decode the handshake"};
   }
   Handshake handshake;
   handshake.protocol = {proto.protocol().lowest(), proto.protocol().highest()};

@@ -1,5 +1,7 @@
 #include "raft/membership.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "base/check.h"
@@ -10,7 +12,7 @@ namespace redraft::raft {
 namespace {
 
 Error refuse(const Member& member, const char* why) {
-  return Error{ErrorCode::kInvalid, "node " + std::to_string(member.id.value) + " " + why};
+  return Error{ErrorCode::kInvalid, fmt::format("node {} {}", member.id.value, why)};
 }
 
 using Members = std::vector<Member>;
@@ -20,8 +22,8 @@ Status apply(const MemberChange& change, Members& members, NodeId& highest_id) {
   const auto known = std::find_if(members.begin(), members.end(), [&](const Member& m) { return m.id == named.id; });
   if (change.kind == MemberChangeKind::kAdd) {
     if (known != members.end()) return refuse(named, "is a member already");
-    if (named.id <= highest_id) return refuse(named, "has been a member before, and ids are not used twice");
-    if (members.size() == kMembersMax) return refuse(named, "would be one member too many");
+    if (named.id <= highest_id) return refuse(named, "was a member before, and node ids are never reused");
+    if (members.size() == kMembersMax) return refuse(named, "would exceed the maximum number of members");
     highest_id = named.id;
     Member& added = members.emplace_back(named);
     added.voter = added.outgoing_voter = false;
@@ -46,7 +48,8 @@ Status apply(const MemberChange& change, Members& members, NodeId& highest_id) {
       members.erase(known);
       break;
     case MemberChangeKind::kUpdate:
-      if (known->incarnation != named.incarnation) return refuse(named, "is another incarnation than the member");
+      if (known->incarnation != named.incarnation)
+        return refuse(named, "has a different data directory than the member with that id");
       known->address = named.address;
       known->hostname = named.hostname;
       break;

@@ -26,17 +26,17 @@ inline void to_proto(const Configuration& configuration, wire::Configuration& pr
 }
 
 inline Result<Configuration> from_proto(const wire::Configuration& proto) {
-  if (proto.format() > 1) return Error{ErrorCode::kUnsupported, "a configuration of a later version"};
+  if (proto.format() > 1) return Error{ErrorCode::kUnsupported, "the Raft configuration is from a newer version"};
   if (proto.format() == 0 && proto.members_size() == 0) return Configuration{};
   if (proto.format() != 1 || proto.members_size() > static_cast<int>(kMembersMax)) {
-    return Error{ErrorCode::kCorrupt, "not a configuration"};
+    return Error{ErrorCode::kCorrupt, "cannot decode the Raft configuration"};
   }
   std::vector<Member> members;
   for (const wire::Member& member : proto.members()) {
     const NodeId id{member.id()};
     bool valid = id.value != 0;
     for (const Member& other : members) valid = valid && other.id != id;
-    if (!valid) return Error{ErrorCode::kCorrupt, "a configuration lists nobody, or somebody twice"};
+    if (!valid) return Error{ErrorCode::kCorrupt, "the Raft configuration has a zero or duplicate node id"};
     Member into;
     into.id = id;
     into.incarnation = Incarnation{member.incarnation()};

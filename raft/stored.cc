@@ -1,5 +1,7 @@
 #include "raft/stored.h"
 
+#include <fmt/core.h>
+
 #include <cstring>
 
 #include "raft/messages.pb.h"
@@ -10,7 +12,7 @@ namespace redraft::raft {
 namespace {
 
 Error corrupt(const char* what) {
-  return Error{ErrorCode::kCorrupt, std::string("not a ") + what};
+  return Error{ErrorCode::kCorrupt, fmt::format("cannot decode the {}", what)};
 }
 
 template <class Message>
@@ -39,7 +41,7 @@ std::string encode_hard_state(const HardState& hard_state) {
 
 Result<HardState> decode_hard_state(std::string_view bytes) {
   wire::HardState proto;
-  if (!parse(bytes, proto)) return corrupt("hard state");
+  if (!parse(bytes, proto)) return corrupt("term and vote");
   return HardState{Term{proto.term()}, NodeId{proto.voted_for()}};
 }
 

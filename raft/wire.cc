@@ -121,27 +121,29 @@ Result<Message> read(const wire::AppendEntries& proto, Term term, const SharedBy
   message.repair_index = LogIndex{proto.repair_index()};
   message.acknowledged_index = LogIndex{proto.acknowledged_index()};
   if (proto.entries_size() > static_cast<int>(kEntriesPerMessageMax)) return bad_frame("too many entries");
-  if (proto.prev_log_index() > kIndexMax || proto.commit_index() > kIndexMax) return bad_frame("an impossible index");
-  if (proto.prev_log_term() > term.value) return bad_frame("an entry from the future");
+  if (proto.prev_log_index() > kIndexMax || proto.commit_index() > kIndexMax)
+    return bad_frame("a log index is out of range");
+  if (proto.prev_log_term() > term.value)
+    return bad_frame("the previous entry's term is higher than the message's term");
   message.entries.reserve(static_cast<std::size_t>(proto.entries_size()));
   std::size_t offset = 0;
   Term previous_term = message.prev_log_term;
   for (const wire::EntryHeader& header : proto.entries()) {
     const std::size_t size = header.payload_size();
-    if (size > payload.size() - offset) return bad_frame("payloads longer than the frame");
-    if (header.type() == 0) return bad_frame("an entry without a type");
+    if (size > payload.size() - offset) return bad_frame("the payloads are longer than the frame");
+    if (header.type() == 0) return bad_frame("an entry has no type");
     if (header.type() > static_cast<std::uint32_t>(EntryType::kConfiguration)) {
-      return Error{ErrorCode::kUnsupported, "peer frame: an entry of a later version"};
+      return Error{ErrorCode::kUnsupported, "peer frame: an entry has a type that this version does not support"};
     }
     Entry entry;
     entry.index = message.prev_log_index + message.entries.size() + 1;
     entry.term = Term{header.term()};
-    if (entry.term < previous_term || entry.term > term) return bad_frame("terms that decrease along the log");
+    if (entry.term < previous_term || entry.term > term) return bad_frame("the entries' terms are out of order");
     previous_term = entry.term;
     entry.type = static_cast<EntryType>(header.type());
     entry.payload_crc = header.payload_crc();
     entry.payload = payload.slice(offset, size);
-    if (crc32c(entry.payload.view()) != entry.payload_crc) return bad_frame("a payload that differs from its checksum");
+    if (crc32c(entry.payload.view()) != entry.payload_crc) return bad_frame("a payload does not match its checksum");
     if (entry.type == EntryType::kConfiguration) {
       const Result<Configuration> configuration = decode_configuration(entry.payload.view());
       if (!configuration.ok()) return configuration.error();
@@ -149,7 +151,7 @@ Result<Message> read(const wire::AppendEntries& proto, Term term, const SharedBy
     offset += size;
     message.entries.push_back(std::move(entry));
   }
-  if (offset != payload.size()) return bad_frame("bytes behind the last payload");
+  if (offset != payload.size()) return bad_frame("unexpected bytes after the last payload");
   return Message{std::move(message)};
 }
 
@@ -191,9 +193,10 @@ Message read(const wire::InstallSnapshotReply& proto, Term term) {
 
 Result<Message> read_message(const wire::Envelope& proto, const SharedBytes& payload) {
   const Term term{proto.term()};
-  if (proto.term() > kIndexMax) return bad_frame("an impossible term");
+  if (proto.term() > kIndexMax) return bad_frame("the term is out of range");
   using Case = wire::Envelope::MessageCase;
-  if (proto.message_case() != Case::kAppendEntries && !payload.empty()) return bad_frame("a payload nobody asked for");
+  if (proto.message_case() != Case::kAppendEntries && !payload.empty())
+    return bad_frame("unexpected payload in a message other than AppendEntries");
   switch (proto.message_case()) {
     case Case::kAppendEntries:
       return read(proto.append_entries(), term, payload);
@@ -210,7 +213,7 @@ Result<Message> read_message(const wire::Envelope& proto, const SharedBytes& pay
       Result<SnapshotMetadata> snapshot = from_proto(proto.install_snapshot().snapshot());
       if (!snapshot.ok()) return snapshot.error();
       if (snapshot->index.value == 0 || snapshot->index.value > kIndexMax || snapshot->term > term) {
-        return bad_frame("an impossible snapshot");
+        return bad_frame("the snapshot's metadata is invalid");
       }
       return Message{InstallSnapshot{term, std::move(snapshot).value()}};
     }
@@ -224,9 +227,9 @@ Result<Message> read_message(const wire::Envelope& proto, const SharedBytes& pay
       return Message{ReadIndexReply{term, ReadId{proto.read_index_reply().id()}, proto.read_index_reply().ok(),
                                     LogIndex{proto.read_index_reply().index()}}};
     case Case::MESSAGE_NOT_SET:
-      return Error{ErrorCode::kUnsupported, "peer frame: a message of a later version"};
+      return Error{ErrorCode::kUnsupported, "peer frame: the message has a type that this version does not support"};
   }
-  return bad_frame("no message");
+  return bad_frame("the frame contains no message");
 }
 
 }  // namespace
@@ -250,12 +253,12 @@ void encode(const Envelope& envelope, WireFrame& frame) {
 }
 
 Result<Envelope> decode(std::string_view header, SharedBytes payload) {
-  if (header.size() > kHeaderSizeMax) return bad_frame("a header beyond the limit");
-  if (payload.size() > kPayloadSizeMax) return bad_frame("a payload beyond the limit");
+  if (header.size() > kHeaderSizeMax) return bad_frame("the header exceeds the size limit");
+  if (payload.size() > kPayloadSizeMax) return bad_frame("the payload exceeds the size limit");
   wire::Envelope proto;
   if (!proto.ParseFromArray(header.data(), static_cast<int>(header.size())))
-    return bad_frame("a header that cannot be read");
-  if (proto.from() == 0 || proto.to() == 0) return bad_frame("from or to nobody");
+    return bad_frame("cannot decode the header");
+  if (proto.from() == 0 || proto.to() == 0) return bad_frame("the sender or recipient is missing");
   Result<Message> message = read_message(proto, payload);
   if (!message.ok()) return message.error();
   return Envelope{NodeId{proto.from()}, NodeId{proto.to()}, GroupId{proto.group()}, Incarnation{proto.incarnation()},

@@ -1,5 +1,7 @@
 #include "snapshot/codec.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cstring>
@@ -52,11 +54,11 @@ std::string encode_header(const Metadata& metadata) {
 
 Result<std::size_t> decode_header_size(std::string_view prefix) {
   if (prefix.size() < kHeaderSizePrefix || !prefix.starts_with(kMagic)) {
-    return Error{ErrorCode::kCorrupt, "is no snapshot"};
+    return Error{ErrorCode::kCorrupt, "the file is not a snapshot"};
   }
   const std::size_t size = load_little<std::uint32_t>(prefix.data() + 12);
   if (size < kHeaderSizeFixed + 4 || size > kHeaderSizeFixed + 4 + 2 * kMetadataSizeMax) {
-    return Error{ErrorCode::kCorrupt, "the header is damaged"};
+    return Error{ErrorCode::kCorrupt, "the header is corrupt"};
   }
   return size;
 }
@@ -64,13 +66,14 @@ Result<std::size_t> decode_header_size(std::string_view prefix) {
 Result<Metadata> decode_header(std::string_view bytes) {
   auto size = decode_header_size(bytes);
   if (!size) return size.error();
-  const Error damaged{ErrorCode::kCorrupt, "the header is damaged"};
+  const Error damaged{ErrorCode::kCorrupt, "the header is corrupt"};
   if (bytes.size() != *size) return damaged;
   const std::string_view covered = bytes.substr(0, *size - 4);
   if (load_little<std::uint32_t>(bytes.data() + covered.size()) != crc32c(covered)) return damaged;
   const auto version = load_little<std::uint32_t>(bytes.data() + 8);
   if (version != kFormatVersion) {
-    return Error{ErrorCode::kUnsupported, "snapshot format version " + std::to_string(version) + " is not known here"};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("snapshot format version {} is not supported by this release", version)};
   }
   const std::size_t membership_size = load_little<std::uint32_t>(bytes.data() + 44);
   const std::size_t application_size = load_little<std::uint32_t>(bytes.data() + 48);

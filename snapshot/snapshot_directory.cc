@@ -31,7 +31,7 @@ Result<Selection> open_newest(FileSystem& files, const std::string& directory) {
     auto reader = SnapshotReader::open(files, file.path);
     Status verified = reader ? (*reader)->verify() : Status(reader.error());
     if (verified && ((*reader)->key().index != file.index || (*reader)->key().term != file.term)) {
-      verified = Error{ErrorCode::kCorrupt, file.path + ": the name is that of another snapshot"};
+      verified = Error{ErrorCode::kCorrupt, file.path + ": the snapshot does not match its file name"};
     }
     if (verified) {
       selection.reader = std::move(*reader);

@@ -1,5 +1,7 @@
 #include "snapshot/snapshot_reader.h"
 
+#include <fmt/core.h>
+
 #include <lz4.h>
 
 #include <array>
@@ -22,13 +24,13 @@ Result<std::unique_ptr<SnapshotReader>> SnapshotReader::open(FileSystem& files, 
 }
 
 Error SnapshotReader::corrupt(std::uint64_t offset, std::string_view what) const {
-  return {ErrorCode::kCorrupt, path_ + " at offset " + std::to_string(offset) + ": " + std::string(what)};
+  return {ErrorCode::kCorrupt, fmt::format("{} at offset {}: {}", path_, offset, what)};
 }
 
 Status SnapshotReader::read_exactly(std::uint64_t offset, std::span<char> into) {
   auto count = file_->read_at(offset, into);
   if (!count) return count.error();
-  if (*count != into.size()) return corrupt(offset + *count, "the file ends too early");
+  if (*count != into.size()) return corrupt(offset + *count, "the file is truncated");
   return Done{};
 }
 
@@ -40,7 +42,7 @@ Status SnapshotReader::load() {
   if (Status read = read_exactly(0, prefix); !read) return read;
   auto header_size = decode_header_size(prefix);
   if (!header_size) return corrupt(0, header_size.error().message);
-  if (*header_size + kFooterSize > *size) return corrupt(*size, "the file ends too early");
+  if (*header_size + kFooterSize > *size) return corrupt(*size, "the file is truncated");
   header_bytes_.resize(*header_size);
   if (Status read = read_exactly(0, header_bytes_); !read) return read;
   auto metadata = decode_header(header_bytes_);
@@ -52,7 +54,7 @@ Status SnapshotReader::load() {
   if (Status read = read_exactly(chunks_end_, bytes); !read) return read;
   const auto footer = decode_footer({bytes.data(), bytes.size()});
   // A file that was cut at any place does not end with a footer that knows its size (pitfall E2).
-  if (!footer || footer->file_size != *size) return corrupt(chunks_end_, "the footer is damaged");
+  if (!footer || footer->file_size != *size) return corrupt(chunks_end_, "the footer is corrupt");
   chunk_count_ = footer->chunk_count;
   raw_size_ = footer->raw_size;
   key_.index = metadata_.index;
@@ -88,12 +90,12 @@ Result<std::optional<Chunk>> SnapshotReader::next_chunk() {
     }
     return std::optional<Chunk>();
   }
-  if (chunks_end_ - cursor_ < kChunkHeaderSize) return corrupt(cursor_, "a chunk is cut off");
+  if (chunks_end_ - cursor_ < kChunkHeaderSize) return corrupt(cursor_, "a chunk is truncated");
   std::array<char, kChunkHeaderSize> bytes{};
   if (Status read = read_exactly(cursor_, bytes); !read) return read.error();
   const auto header = decode_chunk_header({bytes.data(), bytes.size()});
-  if (!header || header->number != chunks_read_) return corrupt(cursor_, "a chunk's header is damaged");
-  if (header->stored_size > chunks_end_ - cursor_ - kChunkHeaderSize) return corrupt(cursor_, "a chunk is cut off");
+  if (!header || header->number != chunks_read_) return corrupt(cursor_, "a chunk's header is corrupt");
+  if (header->stored_size > chunks_end_ - cursor_ - kChunkHeaderSize) return corrupt(cursor_, "a chunk is truncated");
   stored_.resize(header->stored_size);
   if (Status read = read_exactly(cursor_ + kChunkHeaderSize, stored_); !read) return read.error();
   const std::string_view stored(stored_.data(), stored_.size());

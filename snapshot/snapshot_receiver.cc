@@ -1,5 +1,7 @@
 #include "snapshot/snapshot_receiver.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -19,7 +21,8 @@ SnapshotReceiver::SnapshotReceiver(FileSystem& files, std::string directory, con
 Result<std::unique_ptr<SnapshotReceiver>> SnapshotReceiver::open(FileSystem& files, std::string directory,
                                                                  const FileKey& key) {
   if (key.size < kHeaderSizeFixed + 4 + kFooterSize) {
-    return Error{ErrorCode::kInvalid, "a snapshot of " + std::to_string(key.size) + " bytes cannot be"};
+    return Error{ErrorCode::kInvalid,
+                 fmt::format("the announced snapshot size of {} bytes is too small to be valid", key.size)};
   }
   std::unique_ptr<SnapshotReceiver> receiver(new SnapshotReceiver(files, std::move(directory), key));
   const bool exists = files.exists(receiver->part_path_);
@@ -60,12 +63,12 @@ Status SnapshotReceiver::check(std::string_view bytes) {
   const bool may_end = stream_.ended() ? seen == key_ : received_ < key_.size;
   if (same && may_end) return Done{};
   stream_ = {};
-  return corrupt("this is another snapshot than the announced one");
+  return corrupt("the received snapshot is not the one that the sender announced");
 }
 
 Result<std::uint64_t> SnapshotReceiver::write(std::uint64_t offset, std::string_view bytes) {
   if (offset > key_.size || bytes.size() > key_.size - offset) {
-    return Error{ErrorCode::kInvalid, part_path_ + ": bytes beyond the announced size"};
+    return Error{ErrorCode::kInvalid, part_path_ + ": received more bytes than the sender announced"};
   }
   if (offset > received_ || offset + bytes.size() <= received_) return received_;
   const std::string_view fresh = bytes.substr(received_ - offset);

@@ -1,5 +1,7 @@
 #include "snapshot/stream_check.h"
 
+#include <fmt/core.h>
+
 #include "base/crc32c.h"
 #include "snapshot/codec.h"
 
@@ -20,7 +22,7 @@ Status StreamCheck::add(std::string_view bytes) {
     const std::string_view rest = std::string_view(pending_).substr(done);
     const auto size = check_unit(rest);
     if (!size) {
-      status = Error{size.error().code, "at offset " + std::to_string(checked_) + ": " + size.error().message};
+      status = Error{size.error().code, fmt::format("at offset {}: {}", checked_, size.error().message)};
       break;
     }
     if (*size == 0) break;
@@ -33,13 +35,13 @@ Status StreamCheck::add(std::string_view bytes) {
 }
 
 Status StreamCheck::finish() const {
-  if (!ended_ || !pending_.empty()) return corrupt("the snapshot is cut off");
+  if (!ended_ || !pending_.empty()) return corrupt("the snapshot is truncated");
   if (digest_.digest() != key_.digest) return corrupt("the digest of the whole file does not match");
   return Done{};
 }
 
 Result<std::size_t> StreamCheck::check_unit(std::string_view bytes) {
-  if (ended_) return corrupt("more follows the end");
+  if (ended_) return corrupt("unexpected data after the end of the snapshot");
   if (checked_ == 0) return check_header(bytes);
   // A footer is longer than a chunk's header.
   if (bytes.size() < kChunkHeaderSize) return std::size_t{0};
@@ -59,7 +61,7 @@ Result<std::size_t> StreamCheck::check_header(std::string_view bytes) {
 
 Result<std::size_t> StreamCheck::check_chunk(std::string_view bytes) {
   const auto header = decode_chunk_header(bytes.substr(0, kChunkHeaderSize));
-  if (header->number != chunk_count_) return corrupt("a chunk's header is damaged");
+  if (header->number != chunk_count_) return corrupt("a chunk's header is corrupt");
   const std::size_t size = kChunkHeaderSize + header->stored_size;
   if (bytes.size() < size) return std::size_t{0};
   if (crc32c(bytes.substr(kChunkHeaderSize, header->stored_size)) != header->stored_crc) {
@@ -75,7 +77,7 @@ Result<std::size_t> StreamCheck::check_footer(std::string_view bytes) {
   const auto footer = decode_footer(bytes.substr(0, kFooterSize));
   if (!footer || footer->file_size != checked_ + kFooterSize || footer->chunk_count != chunk_count_ ||
       footer->raw_size != raw_size_) {
-    return corrupt("a chunk's header or the footer is damaged");
+    return corrupt("a chunk's header or the footer is corrupt");
   }
   key_.size = footer->file_size;
   key_.digest = footer->digest;

@@ -20,7 +20,7 @@ Status BlockWriter::begin(File& file, std::uint64_t number, std::uint64_t offset
     used_ = static_cast<std::size_t>(offset - begin_);
     auto read = file.read_at(begin_, {buffer_.get(), used_});
     if (!read) return read.error();
-    if (*read != used_) return Error{ErrorCode::kIo, "a log segment ends in front of its own records"};
+    if (*read != used_) return Error{ErrorCode::kIo, "a log segment is shorter than the records written to it"};
   }
   number_ = number;
   return Done{};

@@ -1,5 +1,7 @@
 #include "wal/codec.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cstring>
@@ -39,7 +41,8 @@ Result<std::optional<SegmentHeader>> decode_segment_header(std::string_view byte
   if (load_little<std::uint32_t>(bytes.data() + 60) != crc32c(bytes.substr(0, 60))) return none;
   const auto version = load_little<std::uint32_t>(bytes.data() + 8);
   if (version != kFormatVersion) {
-    return Error{ErrorCode::kUnsupported, "log format version " + std::to_string(version) + " is not known here"};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("log format version {} is not supported by this release", version)};
   }
   const SegmentHeader header{.number = load_little<std::uint64_t>(bytes.data() + 16),
                              .salt = load_little<std::uint64_t>(bytes.data() + 24),

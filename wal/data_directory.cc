@@ -1,5 +1,7 @@
 #include "wal/data_directory.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 #include <utility>
@@ -31,12 +33,12 @@ std::string encode_identity(const Identity& identity) {
 }
 
 Result<Identity> decode_identity(const std::string& bytes) {
-  if (bytes.size() < 4) return Error{ErrorCode::kCorrupt, "the identity is too short"};
+  if (bytes.size() < 4) return Error{ErrorCode::kCorrupt, "the identity file is too short"};
   if (const auto version = load_little<std::uint32_t>(bytes.data()); version != kIdentityVersion) {
-    return Error{ErrorCode::kUnsupported, "identity version " + std::to_string(version) + " is not known here"};
+    return Error{ErrorCode::kUnsupported, fmt::format("identity version {} is not supported by this release", version)};
   }
   if (bytes.size() < kIdentitySizeMin || bytes.size() > kIdentitySizeMax || bytes.size() % 8 != 0) {
-    return Error{ErrorCode::kCorrupt, "the identity has a wrong size"};
+    return Error{ErrorCode::kCorrupt, "the identity file has the wrong size"};
   }
   Identity identity{.cluster_id = {},
                     .node_id = load_little<std::uint64_t>(bytes.data() + 24),

@@ -53,7 +53,7 @@ Status dump(FileSystem& files, const std::string& directory, const std::function
     auto scan = scan_segment(**file, header, {});
     if (!scan) return scan.error();
     line(name + " segment " + std::to_string(header.number) + " size " + std::to_string(header.size) +
-         (*found ? "" : ", header damaged") + (scan->used ? "" : ", unused"));
+         (*found ? "" : ", header corrupt") + (scan->used ? "" : ", unused"));
     std::uint64_t cursor = kRecordsBegin;
     for (const ScannedRecord& record : scan->records) {
       if (record.offset != cursor) {
@@ -65,7 +65,7 @@ Status dump(FileSystem& files, const std::string& directory, const std::function
       cursor = record.end();
     }
     if (scan->last_trace >= cursor) {
-      line("  offset " + std::to_string(cursor) + " remains of a record that is not whole");
+      line("  offset " + std::to_string(cursor) + " incomplete record");
     }
   }
   return Done{};

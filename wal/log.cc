@@ -1,5 +1,7 @@
 #include "wal/log.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -34,11 +36,12 @@ std::uint64_t size_of(const Record& record) {
 }  // namespace
 
 std::string Damage::describe() const {
-  std::string text = file + " at offset " + std::to_string(offset) + ": ";
-  if (!lost_records()) return text + "damaged, no record lost";
-  if (end_unknown)
-    return text + "the file lost its end, records from " + std::to_string(first.value) + " on may be gone";
-  return text + "records " + std::to_string(first.value) + " to " + std::to_string(last.value) + " are damaged";
+  if (!lost_records()) return fmt::format("{} at offset {}: corrupt, but no record is lost", file, offset);
+  if (end_unknown) {
+    return fmt::format("{} at offset {}: the file is truncated, and records from {} on may be lost", file, offset,
+                       first.value);
+  }
+  return fmt::format("{} at offset {}: records {} to {} are corrupt", file, offset, first.value, last.value);
 }
 
 Log::Log(FileSystem& files, std::string directory, Options options)
@@ -52,7 +55,7 @@ Log::~Log() = default;
 Result<std::unique_ptr<Log>> Log::open(FileSystem& files, std::string directory, Options options,
                                        const Visitor& visitor, const Watermark& watermark) {
   if (options.segment_size < kSegmentSizeMin || options.segment_size % kSectorSize != 0) {
-    return Error{ErrorCode::kInvalid, "a log segment has at least 4096 bytes and whole sectors of 512"};
+    return Error{ErrorCode::kInvalid, "the log segment size must be at least 4096 bytes and a multiple of 512"};
   }
   std::unique_ptr<Log> log(new Log(files, std::move(directory), options));
   if (Status started = log->start(visitor, watermark); !started) return started.error();
@@ -428,11 +431,11 @@ Result<File*> Log::open_to_read(Segment& segment) {
 
 Result<RecordView> Log::read(Sequence sequence) {
   if (sequence < first_sequence_ || sequence >= next_) {
-    return Error{ErrorCode::kNotFound, "record " + std::to_string(sequence.value) + " is not in the log"};
+    return Error{ErrorCode::kNotFound, fmt::format("record {} is not in the log", sequence.value)};
   }
   const auto position = position_of(sequence);
   if (!position) {
-    return Error{ErrorCode::kCorrupt, directory_ + ": record " + std::to_string(sequence.value) + " is damaged"};
+    return Error{ErrorCode::kCorrupt, fmt::format("{}: record {} is corrupt", directory_, sequence.value)};
   }
   Segment* segment = nullptr;
   for (const auto& candidate : segments_) {
@@ -441,8 +444,8 @@ Result<RecordView> Log::read(Sequence sequence) {
   auto file = open_to_read(*segment);
   if (!file) return file.error();
   const auto corrupt = [&] {
-    return Error{ErrorCode::kCorrupt, segment->path() + " at offset " + std::to_string(position->offset) + ": record " +
-                                          std::to_string(sequence.value) + " is damaged"};
+    return Error{ErrorCode::kCorrupt, fmt::format("{} at offset {}: record {} is corrupt", segment->path(),
+                                                  position->offset, sequence.value)};
   };
   read_buffer_.resize(kRecordHeaderSize + kHeaderSizeMax);
   auto count = (*file)->read_at(position->offset, read_buffer_);

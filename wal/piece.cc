@@ -1,5 +1,7 @@
 #include "wal/piece.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <map>
 #include <utility>
@@ -17,7 +19,7 @@ constexpr std::size_t kNumberSize = 16;
 constexpr std::string_view kPieceNameEnd = ".wal";
 
 Error corrupt_piece(const Piece& piece, std::uint64_t offset, const std::string& what) {
-  return {ErrorCode::kCorrupt, piece.path + " at offset " + std::to_string(offset) + ": " + what};
+  return {ErrorCode::kCorrupt, fmt::format("{} at offset {}: {}", piece.path, offset, what)};
 }
 
 RecordView view_of(const RecordHeader& header, std::string_view record, Position position) {
@@ -66,7 +68,7 @@ Status PieceReader::read(const Piece& piece, const Visitor& visitor) {
   const auto segment = read_segment_header(**file);
   if (!segment) return segment.error();
   if (!*segment || (*segment)->number != piece.segment)
-    return corrupt_piece(piece, 0, "the segment's header is damaged");
+    return corrupt_piece(piece, 0, "the segment's header is corrupt");
   FileWindow window(**file, piece.end);
   std::uint64_t offset = kRecordsBegin;
   while (offset < piece.end) {
@@ -74,14 +76,14 @@ Status PieceReader::read(const Piece& piece, const Visitor& visitor) {
     if (!beginning) return beginning.error();
     const auto header = decode_record_header(*beginning, offset);
     if (!header || header->salt != (*segment)->salt)
-      return corrupt_piece(piece, offset, "a record is damaged or missing");
+      return corrupt_piece(piece, offset, "a record is corrupt or missing");
     const auto whole = window.at(offset, header->size());
     if (!whole) return whole.error();
-    if (whole->size() != header->size()) return corrupt_piece(piece, offset, "a record is cut off");
+    if (whole->size() != header->size()) return corrupt_piece(piece, offset, "a record is truncated");
     const std::string_view payload = whole->substr(header->payload_offset(), header->payload_size);
     const std::string_view padding = whole->substr(header->payload_offset() + header->payload_size);
     if (crc32c(payload) != header->payload_crc || padding.find_first_not_of('\0') != std::string_view::npos) {
-      return corrupt_piece(piece, offset, "a record is damaged");
+      return corrupt_piece(piece, offset, "a record is corrupt");
     }
     const std::string_view header_bytes = whole->substr(kRecordHeaderSize, header->header_size);
     if (Status follows = follow(piece, *header, header_bytes); !follows) return follows;
@@ -90,7 +92,8 @@ Status PieceReader::read(const Piece& piece, const Visitor& visitor) {
     }
     offset += header->size();
   }
-  if (offset != piece.end) return corrupt_piece(piece, offset, "its records do not end where its name says");
+  if (offset != piece.end)
+    return corrupt_piece(piece, offset, "the records do not end at the offset in the file's name");
   before_ = piece;
   return Done{};
 }
@@ -101,14 +104,15 @@ Status PieceReader::follow(const Piece& piece, const RecordHeader& header, std::
   if (known && header.type == RecordType::kSegmentStart) {
     const InternalBody body = decode_internal_body(header_bytes.data());
     if (body.previous_segment != before_.segment) {
-      return corrupt_piece(piece, 0, "segment " + hex_number(body.previous_segment) + " in front of it is missing");
+      return corrupt_piece(piece, 0,
+                           fmt::format("the previous segment, {}, is missing", hex_number(body.previous_segment)));
     }
     if (body.previous_end != before_.end) {
-      return Error{ErrorCode::kCorrupt, before_.path + ": records behind its end are missing"};
+      return Error{ErrorCode::kCorrupt, before_.path + ": the records after the end of this file are missing"};
     }
   }
   if (known && (header.previous_crc != chain_crc_ || header.sequence != next_)) {
-    return corrupt_piece(piece, kRecordsBegin, "it does not continue what is in front of it");
+    return corrupt_piece(piece, kRecordsBegin, "the file does not continue the previous one");
   }
   next_ = {header.sequence.value + (header.type == RecordType::kCaller ? 1 : 0)};
   chain_crc_ = header.header_crc;

@@ -1,5 +1,7 @@
 #include "wal/recover.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <map>
@@ -282,8 +284,10 @@ Status replay(FileSystem& files, const std::vector<std::unique_ptr<Segment>>& se
       const std::string_view payload = whole->substr(std::min<std::size_t>(payload_offset, whole->size()));
       if (!header || header->sequence != sequence || payload.size() != header->payload_size ||
           crc32c(payload) != header->payload_crc) {
-        return Error{ErrorCode::kCorrupt, segment->path() + " at offset " + std::to_string(offset) +
-                                              ": a record changed between two readings"};
+        return Error{
+            ErrorCode::kCorrupt,
+            fmt::format("{} at offset {}: two reads of a record returned different data; the disk may be faulty",
+                        segment->path(), offset)};
       }
       visitor({.sequence = sequence,
                .kind = header->kind,

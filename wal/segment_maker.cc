@@ -42,7 +42,8 @@ Result<bool> SegmentMaker::prepare(std::uint64_t size, std::uint64_t budget) {
 
 Result<bool> SegmentMaker::prepare_small(std::uint64_t size) {
   size = std::max(size, kSegmentSizeMin);
-  if (size >= options_.segment_size) return Error{ErrorCode::kNoSpace, directory_ + ": no room for a segment"};
+  if (size >= options_.segment_size)
+    return Error{ErrorCode::kNoSpace, directory_ + ": no space left for a new log segment"};
   return fill(size, ~std::uint64_t{0});
 }
 
@@ -112,7 +113,8 @@ Status SegmentMaker::complete(Making making) {
   if (done) done = making.file->sync_data();
   const std::string path = directory_ + "/" + segment_name(making.header.number);
   // Numbers are never used twice, so whatever has this name was not listed: it may be the log.
-  if (done && files_.exists(path)) done = Error{ErrorCode::kIo, path + " exists, and no listing had it"};
+  if (done && files_.exists(path))
+    done = Error{ErrorCode::kIo, path + " already exists, but was missing from the directory listing"};
   if (done) done = files_.rename(making.path, path);
   if (!done) {
     // Harmless if it stays: a name without its header, or a header without records, is cleared away at the next start.

@@ -1,5 +1,7 @@
 #include "wal/two_slot_file.h"
 
+#include <fmt/core.h>
+
 #include <array>
 #include <optional>
 #include <utility>
@@ -40,7 +42,7 @@ Result<std::optional<Slot>> read_slot(File& file, int number) {
   if (load_little<std::uint32_t>(bytes.data() + 24) != slot_crc(bytes, value)) return none;
   const auto version = load_little<std::uint32_t>(bytes.data() + 8);
   if (version != kFormatVersion) {
-    return Error{ErrorCode::kUnsupported, "format version " + std::to_string(version) + " is not known here"};
+    return Error{ErrorCode::kUnsupported, fmt::format("format version {} is not supported by this release", version)};
   }
   return std::optional<Slot>({.counter = load_little<std::uint64_t>(bytes.data() + 16), .value = std::string(value)});
 }
@@ -63,7 +65,7 @@ Result<TwoSlotFile> TwoSlotFile::open(FileSystem& files, std::string directory, 
     if (!slot) return Error{slot.error().code, opened.path_ + ": " + slot.error().message};
     slots[static_cast<std::size_t>(i)] = std::move(*slot);
   }
-  if (!slots[0] && !slots[1]) return Error{ErrorCode::kCorrupt, opened.path_ + ": both copies are damaged"};
+  if (!slots[0] && !slots[1]) return Error{ErrorCode::kCorrupt, opened.path_ + ": both copies are corrupt"};
   const bool second_is_newer = !slots[0] || (slots[1] && slots[1]->counter > slots[0]->counter);
   const Slot& newest = *slots[second_is_newer ? 1 : 0];
   opened.file_ = std::move(*file);

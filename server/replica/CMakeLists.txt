@@ -3,7 +3,7 @@
 
 # redis.conf and its names; everything that reads a setting may use it.
 add_library(settings settings.cc settings_file.cc settings_table.cc settings_text.cc)
-target_link_libraries(settings PUBLIC basics PRIVATE commands)
+target_link_libraries(settings PUBLIC basics PRIVATE commands fmt::fmt)
 
 # What INFO, COMMANDLOG and LATENCY show of commands.
 add_library(metrics metrics/command_log.cc metrics/hot_keys.cc metrics/latency_monitor.cc metrics/secrets.cc metrics/timings.cc)
@@ -14,7 +14,7 @@ add_library(state
   state/config_plan.cc state/config_record.cc
   state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/following.cc state/fragments.cc state/logged_command.cc
   state/lookahead.cc state/skipped_commands.cc state/once.cc state/own_users.cc state/password_hash.cc state/state_machine.cc state/transactions.cc state/user_changes.cc)
-target_link_libraries(state PUBLIC settings commands store raft resp basics PRIVATE OpenSSL::Crypto)
+target_link_libraries(state PUBLIC settings commands store raft resp basics PRIVATE OpenSSL::Crypto fmt::fmt)
 
 # The data directory.
 add_library(disk
@@ -23,13 +23,13 @@ add_library(disk
   disk/write_access.cc disk/ballast.cc disk/directory_report.cc disk/entry_sieve.cc
   disk/log_bounds.cc disk/log_contents.cc disk/log_retention.cc
   disk/new_cluster.cc disk/repair_mark.cc disk/skipped_command_file.cc disk/snapshot_dump.cc disk/snapshot_files.cc disk/storage.cc disk/unsynced_mark.cc)
-target_link_libraries(disk PUBLIC state wal snapshot raft basics)
+target_link_libraries(disk PUBLIC state wal snapshot raft basics PRIVATE fmt::fmt)
 
 # Links to the other nodes, and who is a member.
 add_library(peers
   peers/admission.cc peers/founding.cc peers/joining.cc peers/keepalives.cc peers/member_rules.cc peers/membership.cc peers/peers.cc
   peers/whereabouts.cc)
-target_link_libraries(peers PUBLIC settings commands raft wal basics PRIVATE OpenSSL::Crypto)
+target_link_libraries(peers PUBLIC settings commands raft wal basics PRIVATE OpenSSL::Crypto fmt::fmt)
 
 # One Raft group: the log, the state, and what joins them.
 add_library(group

@@ -1,5 +1,7 @@
 #include "server/replica/settings.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 
@@ -114,38 +116,39 @@ bool Settings::loopback_only() const {
 
 Status Settings::check_ratios() const {
   const auto refuse = [](std::string message) { return Error{ErrorCode::kInvalid, std::move(message)}; };
-  const auto ms = [](std::uint64_t value) { return std::to_string(value) + " ms"; };
   if (values_.election_timeout_ms < 3 * values_.heartbeat_interval_ms) {
-    return refuse("election-timeout (" + ms(values_.election_timeout_ms) +
-                  ") must be at least three times heartbeat-interval (" + ms(values_.heartbeat_interval_ms) +
-                  "), or one late heartbeat costs the leader its place");
+    return refuse(
+        fmt::format("election-timeout ({} ms) must be at least three times heartbeat-interval ({} ms), or one late "
+                    "heartbeat could cause an election",
+                    values_.election_timeout_ms, values_.heartbeat_interval_ms));
   }
   // A lease shorter than a heartbeat interval could never be renewed in time (pitfall C5).
   const std::uint64_t drift_ms = values_.election_timeout_ms * 2 * values_.max_clock_drift_ppm / 1000000;
   if (values_.read_mode == ReadMode::kLease &&
       values_.election_timeout_ms < drift_ms + 3 * values_.heartbeat_interval_ms) {
     return refuse(
-        "read-mode lease needs an election-timeout of three heartbeat-intervals besides what max-clock-drift " +
-        std::string("takes from the lease (") + ms(drift_ms) + ")");
+        fmt::format("read-mode lease needs an election-timeout of at least three times heartbeat-interval plus the "
+                    "allowance for max-clock-drift ({} ms)",
+                    drift_ms));
   }
   if (!values_.initial_cluster.empty()) {
     const auto self = std::ranges::find(values_.initial_cluster, values_.node_id, &InitialMember::node);
     if (values_.node_id == 0) return refuse("node-id must be given together with initial-cluster");
     if (self == values_.initial_cluster.end()) {
-      return refuse("node-id " + std::to_string(values_.node_id) + " is not in initial-cluster");
+      return refuse(fmt::format("node-id {} is not in initial-cluster", values_.node_id));
     }
     if (values_.announce_port == 0 && self->port != values_.main_port()) {
-      return refuse("initial-cluster says port " + std::to_string(self->port) + " for node " +
-                    std::to_string(values_.node_id) + ", but port is " + std::to_string(values_.main_port()));
+      return refuse(fmt::format("initial-cluster says port {} for node {}, but port is {}", self->port, values_.node_id,
+                                values_.main_port()));
     }
     if (values_.announce_bus_port == 0 && values_.peer_port != 0 && self->peer_port != values_.peer_port) {
-      return refuse("initial-cluster says peer port " + std::to_string(self->peer_port) + " for node " +
-                    std::to_string(values_.node_id) + ", but peer-port is " + std::to_string(values_.peer_port));
+      return refuse(fmt::format("initial-cluster says peer port {} for node {}, but peer-port is {}", self->peer_port,
+                                values_.node_id, values_.peer_port));
     }
   }
   if (!values_.join.empty()) {
-    if (!values_.initial_cluster.empty()) return refuse("join and initial-cluster exclude each other");
-    if (values_.node_id != 0) return refuse("node-id is given by the cluster that this node joins");
+    if (!values_.initial_cluster.empty()) return refuse("join and initial-cluster cannot be used together");
+    if (values_.node_id != 0) return refuse("node-id cannot be used with join: the cluster assigns the id");
     if (values_.join != "wait" && !parse_join(values_.join)) {
       return refuse("join must be host:port or host:port@peer-port of a member, or 'wait'");
     }

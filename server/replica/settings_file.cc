@@ -1,5 +1,7 @@
 #include "server/replica/settings_file.h"
 
+#include <fmt/core.h>
+
 #include <glob.h>
 
 #include <algorithm>
@@ -244,7 +246,7 @@ Status SettingsFile::load_files(const std::string& name) {
 }
 
 Status SettingsFile::load_text(std::string_view text) {
-  if (++depth_ > kIncludeDepthMax) return fatal_error("include goes round in a circle");
+  if (++depth_ > kIncludeDepthMax) return fatal_error("include is nested too deeply: does a file include itself?");
   bytes_read_ += std::max(text.size(), kIncludeCost);
   if (bytes_read_ > kTextFileMax) return fatal_error(kTooLarge);
   std::size_t number = 0;
@@ -278,7 +280,7 @@ Status SettingsFile::load_text(std::string_view text) {
 std::string SettingsFile::apply(const std::vector<std::string>& words, std::size_t line, std::optional<Error>& fatal) {
   const std::string& name = words[0];
   const auto warn = [&](const std::string& what) {
-    warnings_.push_back("line " + std::to_string(line) + " of the configuration: '" + name + "' " + what);
+    warnings_.push_back(fmt::format("line {} of the configuration: '{}' {}", line, name, what));
   };
   const Directive* directive = find_directive(name);
   if (directive != nullptr) {
@@ -298,7 +300,7 @@ std::string SettingsFile::apply(const std::vector<std::string>& words, std::size
     Result<std::string> canonical = canonical_text(*directive, arguments, text);
     if (!canonical) return canonical.error().message;
     if (directive->is(Directive::kRefused) && *canonical != directive->text) {
-      return "'" + name + "' is not supported by redraft, and ignoring it would open a door that it closes";
+      return fmt::format("'{}' is not supported by redraft, and ignoring it would weaken security", name);
     }
     if (directive->name == "replicaof") {
       if (*canonical == "no one") canonical = std::string();
@@ -335,7 +337,7 @@ std::string SettingsFile::apply(const std::vector<std::string>& words, std::size
   if (name == "rename-command" && words.size() == 3) {
     settings_.values_.renamed_commands.emplace_back(words[1], words[2]);
     if (seen_.insert(name).second) {
-      warn("counts for what clients send to this node; scripts and the ACL know commands by their own names");
+      warn("applies only to commands that clients send to this node; scripts and ACL rules use the original names");
     }
     return {};
   }
@@ -375,14 +377,16 @@ Status SettingsFile::finish() {
     if (*append_only == "no") {
       // Stock files say `appendonly no` and `appendfsync everysec`, and in Redis the second then means nothing. Nobody
       // should lose the durability of acknowledged writes by a line that was never meant.
-      warnings_.push_back("'appendfsync " + text_of("appendfsync") +
-                          "' is ignored, since it comes with 'appendonly no'; say 'appendonly yes' to mean it");
+      warnings_.push_back(
+          fmt::format("'appendfsync {}' is ignored because of 'appendonly no', so every write is synced. Set "
+                      "'appendonly yes' to apply it",
+                      text_of("appendfsync")));
       values.append_fsync = AppendFsync::kAlways;
       text_of("appendfsync") = "always";
     } else {
       warnings_.push_back(
-          "appendfsync is not 'always': a write that was acknowledged can be lost when a majority of "
-          "the machines loses power within the same moments");
+          "appendfsync is not 'always': acknowledged writes can be lost if a majority of the machines lose power at "
+          "about the same time");
     }
   }
   if (values.read_mode == ReadMode::kStale) {

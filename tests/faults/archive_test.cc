@@ -483,7 +483,7 @@ TEST(Archive, HoldsTheLogUpToItsBound) {
   node.write(1, 10, 1);
   files.fail_always(testing::Operation::kCreate, testing::Fault::kIo, kArchive);
   node.step();
-  EXPECT_THAT(node.said(), HasSubstr("takes nothing"));
+  EXPECT_THAT(node.said(), HasSubstr("Archiving has failed"));
   EXPECT_NE(node.view().trouble, "");
   node.write(11, 100, 1);
   node.take_snapshot();

@@ -235,7 +235,7 @@ TEST_F(RepairTest, AStuckDiskLosesTheLeadershipAndAShortStallDoesNot) {
   client.say({"SET", "key:7", "value"});
   ASSERT_TRUE(world_->run_until(3'000'000, [&] { return world_->leader() != nullptr && leader().id() != stuck; }));
   EXPECT_TRUE(std::ranges::any_of(world_->node(stuck).log_lines, [](const std::string& line) {
-    return line.ends_with("disk has not finished a write for too long");
+    return line.ends_with("a write to this node's disk has stalled");
   }));
   world_->run_for(500'000);
   write(8, 12);

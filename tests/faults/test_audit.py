@@ -51,7 +51,7 @@ class Audit(unittest.TestCase):
         audit(cluster)
         wait_for(lambda: said(node, "it votes and counts"), "the end of the repair", 60)
         cluster.wait_equal(60)
-        self.assertTrue(said(node, "this node's state is not the majority's"))
+        self.assertTrue(said(node, "this node's data has diverged from the majority's"))
         self.assertEqual(node.pid, pid, "the process went on as itself")
         self.assertEqual(stale(node, "key:77"), b"right")
         for one in cluster.nodes:

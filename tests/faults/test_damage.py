@@ -47,7 +47,7 @@ class FollowerDamage(unittest.TestCase):
         self.assertTrue(said(self.victim, "lacks entry"))
         self.victim.stop()
         status, report = tool("--check", self.victim.directory)
-        self.assertNotIn("In repair", report)
+        self.assertNotIn("non-voting until it is repaired", report)
         self.assertEqual(status, 0, report)
 
     def test_log_file_gone(self):
@@ -67,7 +67,7 @@ class FollowerDamage(unittest.TestCase):
         self.victim.kill()
         ruin_slots(Path(self.victim.directory, "vote"))
         self.repaired()
-        self.assertTrue(said(self.victim, "the log has the vote"))
+        self.assertTrue(said(self.victim, "recovered the term and vote from the Raft log"))
 
     def test_snapshot(self):
         with self.victim.connect() as connection:
@@ -76,7 +76,7 @@ class FollowerDamage(unittest.TestCase):
         for path in snapshots(self.victim):
             flip(path, path.stat().st_size // 2)
         self.repaired()
-        self.assertTrue(said(self.victim, "A snapshot is damaged"))
+        self.assertTrue(said(self.victim, "Ignoring a corrupt snapshot"))
 
     def test_identity(self):
         self.victim.kill()

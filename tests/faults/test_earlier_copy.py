@@ -26,7 +26,7 @@ class EarlierCopyOfAFollower(unittest.TestCase):
                 shutil.rmtree(victim.directory)
                 shutil.copytree(copy, victim.directory)
                 victim.start()
-                wait_for(lambda: said(leader, "had acknowledged entry"), "word of what was forgotten")
+                wait_for(lambda: said(leader, "has lost entries"), "word of what was forgotten")
                 wait_for(lambda: said(victim, "it votes and counts"), "end of the repair")
                 other.kill()
                 load.grow()

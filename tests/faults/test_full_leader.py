@@ -37,5 +37,5 @@ class LeadersDiskIsFull(unittest.TestCase):
             self.assertTrue(said(full, "No space left on device"))
             self.assertIsNot(cluster.wait_leader(), full)
             (disks[0] / "filler").unlink()
-            wait_for(lambda: said(full, "There is room on the device again"), "room", 30)
+            wait_for(lambda: said(full, "The disk has free space again"), "room", 30)
             cluster.wait_equal(60)

@@ -58,7 +58,7 @@ TEST(MemberRules, NoHealthyMajorityIsLeftBehind) {
   const auto kPromote = MemberChangeKind::kPromote;
   const Case cases[] = {
       {"a dead voter goes", voters(3), {change(kRemove, 3)}, without({3}), ""},
-      {"a live one while another is dead", voters(3), {change(kRemove, 2)}, without({3}), "only 1 are heard of"},
+      {"a live one while another is dead", voters(3), {change(kRemove, 2)}, without({3}), "only 1 of 2 voters"},
       {"two of three, both alive", voters(3), {change(kRemove, 2), change(kRemove, 3)}, without({}), ""},
       {"the last voter", voters(1), {change(kRemove, 1)}, without({}), "no voter would be left"},
       {"the last voter, for a learner", voters(1, 1), {change(kRemove, 1), change(kPromote, 2)}, without({}), ""},

@@ -450,7 +450,7 @@ TEST(Settings, SaveLinesAddUpAndIncludeReadsOnce) {
   std::ofstream(path) << "timeout 7\n";
   EXPECT_EQ(read("include " + path).values().timeout_s, 7u);
   std::ofstream(path) << "include " + path + "\n";
-  EXPECT_NE(refusal("include " + path).find("circle"), std::string::npos);
+  EXPECT_NE(refusal("include " + path).find("too deeply"), std::string::npos);
   std::remove(path.c_str());
   EXPECT_NE(refusal("include " + path).find("Fatal error, can't open config file '" + path + "'"), std::string::npos);
   EXPECT_EQ(refusal("include " + path + "*"), "accepted") << "no match of a wildcard is fine";

@@ -1,5 +1,7 @@
 #include "server/replica/disk/archive.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <map>
@@ -71,16 +73,18 @@ void describe_ranges(const ArchiveContents& contents, ArchiveReport& report) {
     const RestorableRange& range = report.ranges[i];
     if (i > 0) {
       const RestorableRange& before = report.ranges[i - 1];
-      report.lines.push_back("Gap: no point between " + format_utc(before.last_ms) + " and " +
-                             format_utc(range.first_ms) + " can be restored");
+      report.lines.push_back(fmt::format("Gap: no point between {} and {} can be restored", format_utc(before.last_ms),
+                                         format_utc(range.first_ms)));
     }
     report.lines.push_back("Restorable " + describe(range));
   }
   if (report.ranges.empty()) {
-    report.damage.push_back(contents.folder + ": nothing can be restored, for lack of a snapshot to begin with");
+    report.damage.push_back(
+        fmt::format("{}: nothing can be restored, because the archive has no base snapshot", contents.folder));
   } else if (report.ranges.back().last_index < contents.last_index()) {
-    report.damage.push_back(contents.folder + ": the entries after " + std::to_string(report.ranges.back().last_index) +
-                            " cannot be restored, because no snapshot follows the gap there");
+    report.damage.push_back(
+        fmt::format("{}: the entries after {} cannot be restored, because no snapshot follows the gap there",
+                    contents.folder, report.ranges.back().last_index));
   }
 }
 
@@ -94,7 +98,8 @@ void describe_other_timelines(FileSystem& files, const std::string& folder, Arch
     if (!contents && number > own.number) return;
     if (!contents) continue;
     const Result<ArchiveManifest> manifest = ArchiveManifest::read(files, other);
-    report.lines.push_back((number < own.number ? "Earlier" : "Later") + (" timeline, not checked: " + other));
+    report.lines.push_back(
+        fmt::format("{} timeline, not checked: {}", number < own.number ? "Earlier" : "Later", other));
     for (const RestorableRange& range : contents->ranges(idle_times_of(manifest))) {
       report.lines.push_back("  " + describe(range));
     }
@@ -128,7 +133,7 @@ Result<std::string> find_archive(FileSystem& files, const std::string& path, con
     nodes[timeline.node_name][timeline.number] = folder;
     list += "\n  " + folder;
   }
-  if (nodes.empty()) return Error{ErrorCode::kNotFound, path + " is no archive"};
+  if (nodes.empty()) return Error{ErrorCode::kNotFound, path + " is not an archive"};
   if (nodes.size() > 1)
     return Error{ErrorCode::kInvalid, path + " has the archives of several nodes. Name one:" + list};
   const auto& timelines = nodes.begin()->second;
@@ -174,13 +179,13 @@ Result<ArchiveReport> report_archive(FileSystem& files, const std::string& folde
   if (Status verified = verify_snapshots(files, *contents); !verified) return verified.error();
   for (const ArchiveContents::Unreadable& file : contents->unreadable) report.damage.push_back(file.error.message);
   for (const ArchivedSnapshot& file : contents->snapshots) {
-    report.lines.push_back("Snapshot " + file.path + ": the state at index " + std::to_string(file.index) + ", time " +
-                           std::to_string(file.clock_ms));
+    report.lines.push_back(
+        fmt::format("Snapshot {}: the state at index {}, time {}", file.path, file.index, file.clock_ms));
   }
   const std::size_t log_files = contents->logs.size() + contents->legacy.size();
   for (std::string& line : verify_logs(files, *contents)) report.damage.push_back(std::move(line));
-  report.lines.push_back("Log: " + std::to_string(log_files) + " pieces, up to entry " +
-                         std::to_string(contents->logs.empty() ? 0 : contents->logs.back().last));
+  report.lines.push_back(
+      fmt::format("Log: {} files, up to entry {}", log_files, contents->logs.empty() ? 0 : contents->logs.back().last));
   report.ranges = contents->ranges(idle_times_of(manifest));
   describe_ranges(*contents, report);
   return report;

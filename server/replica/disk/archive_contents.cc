@@ -1,5 +1,7 @@
 #include "server/replica/disk/archive_contents.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -23,15 +25,14 @@ Result<ArchivedSnapshot> read_snapshot_header(FileSystem& files, const std::stri
 }
 
 std::string missing_entries(const std::string& folder, std::uint64_t first, std::uint64_t last) {
-  return folder + "/" + hex_number(first) + "-*.wal is missing: entries " + std::to_string(first) + " to " +
-         std::to_string(last);
+  return fmt::format("{}/{}-*.wal is missing: entries {} to {}", folder, hex_number(first), first, last);
 }
 
 }  // namespace
 
 std::string describe(const RestorableRange& range) {
-  return "from " + format_utc(range.first_ms) + " (index " + std::to_string(range.first_index) + ") to " +
-         format_utc(range.last_ms) + " (index " + std::to_string(range.last_index) + ")";
+  return fmt::format("from {} (index {}) to {} (index {})", format_utc(range.first_ms), range.first_index,
+                     format_utc(range.last_ms), range.last_index);
 }
 
 Result<ArchiveContents> ArchiveContents::list(FileSystem& files, const std::string& folder) {

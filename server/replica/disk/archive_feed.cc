@@ -1,5 +1,7 @@
 #include "server/replica/disk/archive_feed.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -68,7 +70,7 @@ local::ArchiveView ArchiveFeed::view() const {
   }
   if (!view.ranges.empty()) view.lag_ms = clock_ms_ - std::min(clock_ms_, view.ranges.back().last_ms);
   if (silence_us_ >= kArchiveStuck_us) {
-    view.trouble = "a file operation has been blocked for " + std::to_string(silence_us_ / 1'000'000) + " seconds";
+    view.trouble = fmt::format("a file operation has been blocked for {} seconds", silence_us_ / 1'000'000);
   }
   return view;
 }

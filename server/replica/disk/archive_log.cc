@@ -1,5 +1,7 @@
 #include "server/replica/disk/archive_log.h"
 
+#include <fmt/core.h>
+
 #include <array>
 #include <string_view>
 #include <utility>
@@ -31,7 +33,7 @@ std::string log_header(std::uint32_t version) {
 }
 
 Error corrupt_log(const ArchivedLog& log, std::uint64_t offset, const std::string& what) {
-  return {ErrorCode::kCorrupt, log.path + " at offset " + std::to_string(offset) + ": " + what};
+  return {ErrorCode::kCorrupt, fmt::format("{} at offset {}: {}", log.path, offset, what)};
 }
 
 Status check_log_header(wal::FileWindow& window, const ArchivedLog& log) {

@@ -1,5 +1,7 @@
 // restore_archive() of archive.h.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -157,10 +159,11 @@ class ArchiveRestorer {
     const bool has_target = target_.index || target_.time_ms;
     std::string message;
     for (const std::string& line : damage) message += line + "\n";
-    message += contents_.folder + " cannot be restored to " + (has_target ? "that point" : "its newest entry");
+    message +=
+        fmt::format("{} cannot be restored to {}", contents_.folder, has_target ? "that point" : "its newest entry");
     if (moment_.clock_ms != 0) {
-      message += ": the log before it ends at index " + std::to_string(moment_.index.value) + ", " +
-                 format_utc(std::max(moment_.clock_ms, idle_until_ms()));
+      message += fmt::format(": the log before it ends at index {}, {}", moment_.index.value,
+                             format_utc(std::max(moment_.clock_ms, idle_until_ms())));
     }
     if (!damage.empty() || !contents_.legacy.empty()) {
       message += "\n--check lists the ranges that can be restored";

@@ -1,5 +1,7 @@
 #include "server/replica/disk/archiver.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -62,8 +64,10 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
   if (Status copied = copy_all(snapshots); !copied) return copied.error();
   if (session_->diverged) {
     folder_.discard_unfinished();
-    say_("This node's log does not continue the archive in " + view_.folder + ", as happens when the data directory " +
-         "is put back from a copy. That folder is kept, and archiving continues in a new timeline");
+    say_(
+        fmt::format("This node's Raft log does not continue the archive in {}, as happens when the data directory is "
+                    "restored from a copy. That folder is kept, and archiving continues in a new timeline",
+                    view_.folder));
     ++view_.timeline;
     if (Status opened = open_folder(); !opened) return opened.error();
   }
@@ -125,8 +129,9 @@ Status Archiver::notice_changes() {
   if (!changes) return changes.error();
   if (!changes->lost.empty()) {
     view_.lost_files += changes->lost.size();
-    say_("The archive in " + view_.folder + " has lost " + std::to_string(changes->lost.size()) + " files, such as " +
-         changes->lost.front() + ". Copying again what this node still has");
+    say_(fmt::format(
+        "The archive in {} has lost {} files, such as {}. Archiving the data that this node still has again",
+        view_.folder, changes->lost.size(), changes->lost.front()));
     report(Problem{.reason = "files have disappeared from " + view_.folder});
   }
   return changes->any ? open_folder() : Status(Done{});
@@ -256,7 +261,7 @@ Status Archiver::copy_snapshot(const snapshot::SnapshotFile& file) {
   }
   folder_.discard_unfinished();
   next_recheck_us_ = now_us_ + kCorruptSnapshotRetry_us;
-  if (corrupt_.insert(file.path).second) say_("Cannot archive " + file.path + ": " + added.error().message);
+  if (corrupt_.insert(file.path).second) say_(fmt::format("Cannot archive {}: {}", file.path, added.error().message));
   return Done{};
 }
 
@@ -264,8 +269,7 @@ Status Archiver::copy_snapshot(const snapshot::SnapshotFile& file) {
 
 std::optional<Archiver::Problem> Archiver::find_problem(const Snapshots& snapshots) const {
   if (awaits_first_snapshot()) {
-    return Problem{"timeline " + std::to_string(view_.timeline) + " waits for its first snapshot",
-                   session_->start_index};
+    return Problem{fmt::format("timeline {} waits for its first snapshot", view_.timeline), session_->start_index};
   }
   const ArchiveContents& contents = folder_.contents();
   const Cursor& cursor = session_->cursor;
@@ -275,15 +279,15 @@ std::optional<Archiver::Problem> Archiver::find_problem(const Snapshots& snapsho
       std::max(cursor.committed, cursor.filter.lost_tail() ? offer_.committed.index.value : 0);
   if (committed == 0 && ranges.empty()) return std::nullopt;
   if (const std::uint64_t needed = std::max(committed, contents.last_index()); restorable < needed) {
-    return Problem{"the entries after " + std::to_string(restorable) + " cannot be restored until the next snapshot",
-                   needed};
+    return Problem{fmt::format("the entries after {} cannot be restored until the next snapshot", restorable), needed};
   }
   // A node discards its snapshots when a consistency check finds that its state has diverged.
   const std::uint64_t newest = contents.snapshots.empty() ? 0 : contents.snapshots.back().index;
   if (newest > (snapshots.empty() ? 0 : snapshots.front().index)) {
-    return Problem{"the node no longer has the archived snapshot at index " + std::to_string(newest) +
-                       ", which the next snapshot will replace",
-                   newest};
+    return Problem{
+        fmt::format("the node no longer has the archived snapshot at index {}, which the next snapshot will replace",
+                    newest),
+        newest};
   }
   return std::nullopt;
 }
@@ -304,9 +308,9 @@ Status Archiver::progress() {
 void Archiver::report(const std::optional<Problem>& problem) {
   if (problem && (view_.trouble.empty() || failed_ != problem->failed)) {
     failed_ = problem->failed;
-    say_((problem->failed ? "The archive takes nothing, and the log grows until it does: "
-                          : "The archive cannot restore the newest state: ") +
-         problem->reason);
+    say_(problem->failed
+             ? fmt::format("Archiving has failed, and the Raft log grows until it resumes: {}", problem->reason)
+             : fmt::format("The archive cannot restore the newest state: {}", problem->reason));
   }
   view_.ranges = session_ ? folder_.ranges() : std::vector<RestorableRange>();
   const bool healthy = !problem && !view_.ranges.empty();
@@ -323,16 +327,14 @@ void Archiver::report(const std::optional<Problem>& problem) {
 void Archiver::report_losses() {
   const std::uint64_t lost = feed_.view().lost_segments;
   if (std::exchange(reported_lost_segments_, lost) != lost) {
-    say_("The archive was too far behind: " + std::to_string(lost) +
-         " log segments were deleted before they were archived");
+    say_(fmt::format("The archive was too far behind: {} log segments were deleted before they were archived", lost));
   }
   if (view_.ranges.size() < 2) return;
   const RestorableRange& before = view_.ranges[view_.ranges.size() - 2];
   const RestorableRange& after = view_.ranges.back();
   if (std::exchange(reported_gap_, after.first_index) == after.first_index) return;
-  say_("The archive has a gap: no point between " + format_utc(before.last_ms) + " (index " +
-       std::to_string(before.last_index) + ") and " + format_utc(after.first_ms) + " (index " +
-       std::to_string(after.first_index) + ") can be restored from it");
+  say_(fmt::format("The archive has a gap: no point between {} (index {}) and {} (index {}) can be restored from it",
+                   format_utc(before.last_ms), before.last_index, format_utc(after.first_ms), after.first_index));
 }
 
 }  // namespace redraft::replica

@@ -1,5 +1,7 @@
 #include "server/replica/disk/directory_report.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <map>
 #include <utility>
@@ -15,10 +17,6 @@
 
 namespace redraft::replica {
 namespace {
-
-std::string text(std::uint64_t number) {
-  return std::to_string(number);
-}
 
 // Only if there is one: a lock would have to be created otherwise.
 Result<std::unique_ptr<FileLock>> lock_if_any(FileSystem& files, const std::string& path) {
@@ -53,8 +51,8 @@ class Reporter {
     auto look = wal::TwoSlotFile::look(files_, path);
     if (!look && look.error().code == ErrorCode::kNotFound) return std::optional<std::string>();
     if (!look) return look.error();
-    if (look->damaged_slots == 2) blame(path + ": both copies are damaged");
-    if (look->damaged_slots == 1) say(path + ": one of two copies is damaged; the next start mends it");
+    if (look->damaged_slots == 2) blame(path + ": both copies are corrupt");
+    if (look->damaged_slots == 1) say(path + ": one of two copies is corrupt; the next start repairs it");
     return std::move(look->value);
   }
 
@@ -62,14 +60,14 @@ class Reporter {
     auto value = two_slots("identity");
     if (!value) return value.error();
     if (!*value) {
-      if (out_.damage.empty()) say("No identity: this is no node's directory, or a new one");
+      if (out_.damage.empty()) say("No identity file: this is not a data directory, or no node has started in it yet");
       return Done{};
     }
     auto identity = wal::decode_identity(**value);
     if (!identity) return identity.error();
     out_.identity = *identity;
-    say("Node " + text(identity->node_id) + " of cluster " + to_hex(identity->cluster_id) + ", incarnation " +
-        text(identity->incarnation) + ", started " + text(identity->boot) + " times");
+    say(fmt::format("Node {} of cluster {}, incarnation {}, started {} times", identity->node_id,
+                    to_hex(identity->cluster_id), identity->incarnation, identity->boot));
     return Done{};
   }
 
@@ -87,8 +85,8 @@ class Reporter {
         continue;
       }
       const snapshot::FileKey& key = (*reader)->key();
-      say("Snapshot " + file.path + ": up to entry " + text(key.index) + " of term " + text(key.term) + ", " +
-          text(key.size) + " bytes, sound");
+      say(fmt::format("Snapshot {}: up to entry {} of term {}, {} bytes, checksums match", file.path, key.index,
+                      key.term, key.size));
       if (raft::LogIndex{key.index} <= out_.snapshot_index) continue;
       Result<raft::Configuration> members = raft::decode_configuration((*reader)->metadata().membership);
       if (!members) return members.error();
@@ -109,7 +107,7 @@ class Reporter {
       describe(*log);
       if (Status looked = look_at_extent(*log, contents); !looked) return looked;
       judge_damage(*log, contents);
-      if (contents.malformed()) blame(directory + ": records that this version does not read");
+      if (contents.malformed()) blame(directory + ": the log has records that this version cannot read");
     }
     for (const raft::Entry& entry : contents.entries) {
       if (entry.type != raft::EntryType::kConfiguration) continue;
@@ -123,20 +121,22 @@ class Reporter {
     out_.last_index = contents.last_index();
     out_.commit_index = std::max(contents.commit_index, out_.snapshot_index);
     out_.hard_state = contents.hard_state;
-    say("Last entry: index " + text(out_.last_index.value) + ", term " + text(out_.last_term.value) +
-        "; committed for certain up to " + text(out_.commit_index.value));
+    say(fmt::format("Last entry: index {}, term {}; known committed up to index {}", out_.last_index.value,
+                    out_.last_term.value, out_.commit_index.value));
     return Done{};
   }
 
   void describe(const wal::Inspection& log) {
-    say("Log: " + text(log.segments) + " segments, records " + text(log.recovery.first.value) + " to " +
-        text(log.recovery.last.value) + ", known durable up to " + text(log.recovery.watermark.value));
+    say(fmt::format("Log: {} segments, records {} to {}, known durable up to {}", log.segments,
+                    log.recovery.first.value, log.recovery.last.value, log.recovery.watermark.value));
     if (!log.end_file.empty()) {
-      say("The live records end at offset " + text(log.end_offset) + " of " + log.end_file);
+      say(fmt::format("The live records end at offset {} of {}", log.end_offset, log.end_file));
     }
     if (const auto& cut = log.recovery.cut) {
-      say("An unfinished write at offset " + text(cut->offset) + " of " + cut->file + ", records from " +
-          text(cut->first_dropped.value) + " on: never acknowledged, the next start cuts it");
+      say(
+          fmt::format("A torn write at offset {} of {}, from record {} on: it was never acknowledged, and the next "
+                      "start truncates it",
+                      cut->offset, cut->file, cut->first_dropped.value));
     }
   }
 
@@ -147,7 +147,7 @@ class Reporter {
       if (contents.hole()) {
         blame(damage.describe());
       } else {
-        say(damage.describe() + ", and nothing of it is missing any more");
+        say(damage.describe() + "; no data is missing, because a snapshot or a repair has replaced it");
       }
     }
     if (contents.hole()) blame(contents.hole()->describe());
@@ -159,7 +159,7 @@ class Reporter {
     if (!*value || (*value)->size() != 8) return Done{};
     const auto newest = load_little<std::uint64_t>((*value)->data());
     if (log.newest_segment < newest) {
-      contents.lost_end(path_ + "/wal: segment " + text(newest) + ", the newest that was written to, is not there");
+      contents.lost_end(fmt::format("{}/wal: the newest segment, number {}, is missing", path_, newest));
     }
     return Done{};
   }
@@ -173,11 +173,12 @@ class Reporter {
       if (!state) return state.error();
       if (state->term >= out_.hard_state.term) out_.hard_state = *state;
     }
-    if (!*value && !log_has_vote_) blame("Term and vote are lost");
+    if (!*value && !log_has_vote_) blame("The current term and vote are lost");
     if (out_.damage.size() == before) {
-      say("Term " + text(out_.hard_state.term.value) + ", " +
-          (out_.hard_state.voted_for.value == 0 ? std::string("no vote")
-                                                : "vote for node " + text(out_.hard_state.voted_for.value)));
+      const raft::HardState& state = out_.hard_state;
+      say(state.voted_for.value == 0
+              ? fmt::format("Term {}, no vote", state.term.value)
+              : fmt::format("Term {}, voted for node {}", state.term.value, state.voted_for.value));
     }
     return Done{};
   }
@@ -187,7 +188,8 @@ class Reporter {
     if (!value) return value.error();
     if (!*value || (*value)->size() != 2) return Done{};
     out_.repair = static_cast<Repair>((**value)[1]);
-    if (out_.repair != Repair::kNone) blame("In repair by its peers, without a vote: " + to_string(out_.repair));
+    if (out_.repair != Repair::kNone)
+      blame(fmt::format("The node is non-voting until it is repaired: {}", to_string(out_.repair)));
     return Done{};
   }
 
@@ -206,24 +208,24 @@ std::string meaning_of(const wal::RecordView& record) {
       const char* type = entry->type == raft::EntryType::kCommand     ? "commands"
                          : entry->type == raft::EntryType::kTermStart ? "term start"
                                                                       : "configuration";
-      return ": entry " + text(entry->index.value) + " of term " + text(entry->term.value) + ", " + type +
-             ", committed " + text(commit.value);
+      return fmt::format(": entry {} of term {}, {}, committed {}", entry->index.value, entry->term.value, type,
+                         commit.value);
     }
     case kHardStateRecord: {
       Result<raft::HardState> state = raft::decode_hard_state(record.header);
       if (!state) return ": a vote that cannot be read";
-      return ": term " + text(state->term.value) + ", vote for " + text(state->voted_for.value);
+      return fmt::format(": term {}, vote for {}", state->term.value, state->voted_for.value);
     }
     case kRestartRecord: {
       const std::string_view bytes = record.payload.view();
       Result<raft::SnapshotMetadata> behind =
           raft::decode_snapshot_metadata(bytes.substr(0, bytes.empty() ? 0 : bytes.size() - 1));
       if (!behind) return ": a restart that cannot be read";
-      return ": the log starts anew behind snapshot " + text(behind->index.value);
+      return fmt::format(": the log restarts after snapshot {}", behind->index.value);
     }
     case kRepairRecord:
       if (record.header.size() != 16) break;
-      return ": a repair begins behind entry " + text(load_little<std::uint64_t>(record.header.data()));
+      return fmt::format(": a repair begins after entry {}", load_little<std::uint64_t>(record.header.data()));
     default:
       break;
   }
@@ -291,7 +293,7 @@ Result<std::string> found_anew(FileSystem& files, const std::string& path, const
                                const NewNames& random) {
   Result<DirectoryReport> report = report_directory(files, path);
   if (!report) return report.error();
-  if (!report->identity) return Error{ErrorCode::kCorrupt, path + ": no readable identity"};
+  if (!report->identity) return Error{ErrorCode::kCorrupt, path + ": the identity file is missing or corrupt"};
   if (report->identity->node_id == 0) {
     return Error{ErrorCode::kInvalid, path + " never became a member of a cluster: it has no data to recover"};
   }

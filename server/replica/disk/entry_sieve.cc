@@ -1,5 +1,7 @@
 #include "server/replica/disk/entry_sieve.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "base/little_endian.h"
@@ -27,7 +29,7 @@ void EntrySieve::add_entry(const wal::RecordView& record) {
   raft::LogIndex commit_index;
   std::optional<raft::Entry> entry = decode_entry(record, commit_index);
   if (!entry) {
-    trouble_ = "record " + std::to_string(record.sequence.value) + " is of a version that is not known here";
+    trouble_ = fmt::format("log record {} has a format that this version cannot read", record.sequence.value);
     return;
   }
   commit_index_ = std::max(commit_index_, commit_index);
@@ -35,8 +37,10 @@ void EntrySieve::add_entry(const wal::RecordView& record) {
   if (entry->index <= taken_ || !trouble_.empty()) return;
   const raft::LogIndex last = waiting_.empty() ? taken_ : waiting_.back().index;
   if (entry->index > last + 1) {
-    trouble_ = "entries " + std::to_string(last.value + 1) + " to " + std::to_string(entry->index.value - 1) +
-               " are missing: a snapshot from another node took their place, or the archive was behind";
+    trouble_ = fmt::format(
+        "entries {} to {} are missing: the node installed a snapshot instead of them, or deleted them before they were "
+        "archived",
+        last.value + 1, entry->index.value - 1);
     return;
   }
   waiting_.push_back(std::move(*entry));

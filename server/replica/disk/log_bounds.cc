@@ -1,5 +1,7 @@
 #include "server/replica/disk/log_bounds.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace redraft::replica {
@@ -46,19 +48,23 @@ std::optional<std::string> fit_log_to_disk(Settings& settings, FileSystem& files
   const std::uint64_t wanted = log_bounds(settings.values()).bytes;
   if (wanted <= size / kShare) return std::nullopt;
   const Values defaults = Settings().values();
-  const std::string room = "There is room for " + std::to_string(size / kMiB) + " MB in " + directory;
+
   if (settings.values().snapshot_log_bytes != defaults.snapshot_log_bytes ||
       settings.values().snapshot_tail_bytes != defaults.snapshot_tail_bytes) {
-    return room + ", and the log may take " + std::to_string(wanted / kMiB) +
-           " MB of it: make snapshot-log-bytes and snapshot-tail-bytes smaller";
+    return fmt::format(
+        "Only {} MB of disk space are available in {}, and the Raft log may grow to {} MB: lower snapshot-log-bytes "
+        "and snapshot-tail-bytes",
+        size / kMiB, directory, wanted / kMiB);
   }
   const std::uint64_t tail = size / kShare / 5 / kMiB * kMiB;
   const std::uint64_t log = std::max(4 * tail, kMiB);
   const bool set = settings.set("snapshot-log-bytes", std::to_string(log)).ok() &&
                    settings.set("snapshot-tail-bytes", std::to_string(tail)).ok();
   if (!set) return std::nullopt;
-  return room + ": snapshot-log-bytes is " + std::to_string(log / kMiB) + " MB and snapshot-tail-bytes " +
-         std::to_string(tail / kMiB) + " MB";
+  return fmt::format(
+      "Only {} MB of disk space are available in {}: lowering snapshot-log-bytes to {} MB and snapshot-tail-bytes to "
+      "{} MB",
+      size / kMiB, directory, log / kMiB, tail / kMiB);
 }
 
 }  // namespace redraft::replica

@@ -1,5 +1,7 @@
 #include "server/replica/disk/log_contents.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -81,8 +83,8 @@ std::optional<wal::Sequence> EntryPlaces::first_from(raft::LogIndex index) const
 // ---- LogContents
 
 std::string LogContents::Hole::describe() const {
-  std::string text = "the log lacks entry " + std::to_string(index.value) + " and perhaps later ones";
-  if (beyond.value != 0) text += " (seen behind it: up to entry " + std::to_string(beyond.value) + ")";
+  std::string text = fmt::format("the log lacks entry {} and perhaps later ones", index.value);
+  if (beyond.value != 0) text += fmt::format(" (after the gap, it has records up to entry {})", beyond.value);
   return where.empty() ? text : where + "; " + text;
 }
 

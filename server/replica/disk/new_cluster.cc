@@ -1,5 +1,7 @@
 #include "server/replica/disk/new_cluster.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 #include <exception>
@@ -58,8 +60,10 @@ Result<std::unique_ptr<NewCluster>> NewCluster::begin(FileSystem& files, const s
   const bool has_marks = std::ranges::any_of(std::array{"/vote", "/extent", "/repair", "/unsynced"},
                                              [&](const char* name) { return files.exists(directory + name); });
   if (data->identity() || *has_log || has_marks || !others->empty()) {
-    return Error{ErrorCode::kInvalid, directory + " has a node's data, or the files of an interrupted restore: " +
-                                          "empty it, or name another directory"};
+    return Error{
+        ErrorCode::kInvalid,
+        fmt::format("{} has a node's data, or the files of an interrupted restore: empty it, or name another directory",
+                    directory)};
   }
   std::unique_ptr<NewCluster> cluster(new NewCluster(files, std::move(*data), random, node));
   if (Status opened = cluster->open_log(); !opened) return opened.error();

@@ -14,13 +14,13 @@ std::string to_string(Repair repair) {
     case Repair::kNone:
       return "none";
     case Repair::kEntries:
-      return "entries are missing";
+      return "log entries are missing";
     case Repair::kVote:
-      return "the vote is forgotten";
+      return "its term and vote are lost";
     case Repair::kUnsynced:
       return "the newest writes were not synced";
     case Repair::kState:
-      return "the state differs from the majority's";
+      return "its data has diverged from the majority's";
   }
   return "unknown";
 }
@@ -34,7 +34,7 @@ Result<RepairMark> RepairMark::open(FileSystem& files, const std::string& direct
   if (file->absent()) return RepairMark(std::move(*file), Repair::kNone);
   const std::string& value = file->value();
   if (value.size() != 2 || value[0] != kVersion || value[1] < 0 || value[1] > static_cast<char>(Repair::kUnsynced)) {
-    return Error{ErrorCode::kUnsupported, directory + "/repair: this version does not know what is written there"};
+    return Error{ErrorCode::kUnsupported, directory + "/repair: the file has a format that this version cannot read"};
   }
   const auto repair = static_cast<Repair>(value[1]);
   return RepairMark(std::move(*file), repair);

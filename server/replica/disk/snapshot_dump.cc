@@ -20,7 +20,8 @@ Result<std::unique_ptr<SnapshotDump>> SnapshotDump::open(FileSystem& files, cons
   Result<std::vector<snapshot::SnapshotFile>> snapshots = snapshot::list_snapshots(files, directory);
   if (!snapshots) return snapshots.error();
   const auto found = std::ranges::find(*snapshots, index, &snapshot::SnapshotFile::index);
-  if (found == snapshots->end()) return Error{ErrorCode::kNotFound, "the snapshot to be written down is gone"};
+  if (found == snapshots->end())
+    return Error{ErrorCode::kNotFound, "the snapshot was deleted before it could be converted to an RDB file"};
   Result<std::unique_ptr<snapshot::SnapshotReader>> reader = snapshot::SnapshotReader::open(files, found->path);
   if (!reader) return reader.error();
   return std::unique_ptr<SnapshotDump>(new SnapshotDump(std::move(*reader), form));

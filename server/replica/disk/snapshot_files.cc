@@ -43,7 +43,7 @@ Result<LoadedSnapshot> load_snapshot(snapshot::SnapshotReader& reader, const Loa
     CommandHeader header;
     std::vector<std::string_view> arguments;
     if ((*chunk)->kind != kFragmentChunk || !commands.next(header, arguments) || arguments.size() != 1) {
-      return Error{ErrorCode::kCorrupt, reader.path() + " has a chunk that this version does not read"};
+      return Error{ErrorCode::kCorrupt, reader.path() + " has a chunk that this version cannot read"};
     }
     loaded.fragments.append({header.details[0], header.connection, header.number}, arguments.front());
   }
@@ -125,7 +125,7 @@ Status SnapshotFiles::create(const BulkRequest& request) {
 }
 
 Status SnapshotFiles::finish(BulkDone& done) {
-  if (writer_ == nullptr) return Error{ErrorCode::kIo, "the snapshot failed before its end"};
+  if (writer_ == nullptr) return Error{ErrorCode::kIo, "an earlier write to the snapshot file failed"};
   Result<snapshot::FileKey> key = writer_->finish();
   if (!key) return key.error();
   writer_.reset();
@@ -143,7 +143,8 @@ Status SnapshotFiles::read(const BulkRequest& request, BulkDone& done) {
     Result<std::vector<snapshot::SnapshotFile>> files = snapshot::list_snapshots(files_, directory_);
     if (!files) return files.error();
     const auto found = std::ranges::find_if(*files, [&](const auto& file) { return file.index == request.index; });
-    if (found == files->end()) return Error{ErrorCode::kNotFound, "the snapshot to be sent is gone"};
+    if (found == files->end())
+      return Error{ErrorCode::kNotFound, "the snapshot file was deleted before it could be sent"};
     Result<std::unique_ptr<snapshot::SnapshotReader>> reader = snapshot::SnapshotReader::open(files_, found->path);
     if (!reader) return reader.error();
     reader_ = std::move(*reader);

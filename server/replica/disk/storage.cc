@@ -1,5 +1,7 @@
 #include "server/replica/disk/storage.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -52,7 +54,8 @@ Result<std::unique_ptr<Storage>> Storage::open(FileSystem& files, const std::str
     Result<bool> has_log = data.has_log();
     if (!has_log) return has_log.error();
     if (*has_log) {
-      return damaged("the directory " + directory + " has a log but no identity: it is damaged or not a node's own");
+      return damaged(fmt::format(
+          "the directory {} has a Raft log but no identity file: it is corrupt or was copied incompletely", directory));
     }
     wal::Identity fresh;
     fresh.node_id = options.joins ? 0 : options.node == 0 ? 1 : options.node;
@@ -60,10 +63,9 @@ Result<std::unique_ptr<Storage>> Storage::open(FileSystem& files, const std::str
     if (Status set = data.set_identity(fresh); !set) return set.error();
   } else if (options.node != 0 && data.identity()->node_id != options.node &&
              data.identity()->claimed_node != options.node) {
-    const std::string wanted = std::to_string(options.node);
-    return Error{ErrorCode::kInvalid, "the directory " + directory + " belongs to node " +
-                                          std::to_string(data.identity()->node_id) + ", not to node " + wanted +
-                                          ". If --restore made it, repeat that with --node-id " + wanted};
+    return Error{ErrorCode::kInvalid, fmt::format("the directory {0} belongs to node {1}, not to node {2}. If "
+                                                  "--restore created it, repeat the restore with --node-id {2}",
+                                                  directory, data.identity()->node_id, options.node)};
   }
   if (Result<std::uint64_t> boot = data.raise_boot(options.lease_us); !boot) return boot.error();
   storage->identity_ = *data.identity();
@@ -86,7 +88,8 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   const bool condemned = mark_->repair() == Repair::kState;
   if (condemned) {
     if (Status forgotten = forget_state(); !forgotten) return forgotten.error();
-    recovered->warnings.emplace_back("The state of this node differed from the majority's: it comes anew from a peer");
+    recovered->warnings.emplace_back(
+        "This node's data had diverged from the majority's: discarding it and fetching a snapshot from a peer");
   }
   if (Status loaded = load_snapshot_into(*recovered, progress); !loaded) return loaded.error();
   raft::Restored& restored = recovered->restored;
@@ -103,7 +106,9 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   }
   // Alone a node knows no better, and goes on with what is there.
   const bool forgot = unsynced_->lost() && has_peers(*recovered, *contents);
-  if (forgot) recovered->warnings.emplace_back("The machine went down before the newest writes were synced");
+  if (forgot)
+    recovered->warnings.emplace_back(
+        "The machine went down before the newest writes were synced: this node may have lost them");
   if (condemned || contents->hole() || !*vote_known || forgot) {
     if (Status begun = begin_repair(*recovered, *contents, *vote_known); !begun) return begun.error();
   }
@@ -137,7 +142,7 @@ Status Storage::load_snapshot_into(Recovered& recovered, const Progress& progres
   Result<snapshot::Selection> selection = snapshot::open_newest(files_, snapshot_directory_);
   if (!selection) return selection.error();
   for (const std::string& problem : selection->problems) {
-    recovered.warnings.push_back("A snapshot is damaged: " + problem);
+    recovered.warnings.push_back("Ignoring a corrupt snapshot: " + problem);
   }
   if (selection->reader != nullptr) {
     Result<LoadedSnapshot> loaded = load_snapshot(*selection->reader, progress);
@@ -167,9 +172,10 @@ Result<LogContents> Storage::open_log(const raft::SnapshotMetadata& snapshot) {
   log_ = std::move(*log);
   tell_archive();
   contents.finish(log_->recovery());
-  if (log_is_lost_) contents.lost_end(*directory + ": no log is there, though this node had one");
+  if (log_is_lost_) contents.lost_end(*directory + ": all segments of the Raft log are missing");
   if (Status read = read_extent(contents); !read) return read.error();
-  if (contents.malformed()) return damaged("the log in " + *directory + " has records that this version does not read");
+  if (contents.malformed())
+    return damaged(fmt::format("the Raft log in {} has records that this version cannot read", *directory));
   return contents;
 }
 
@@ -189,7 +195,10 @@ Status Storage::mark_lost_log(const raft::SnapshotMetadata& snapshot) {
   log_is_lost_ = !*has_log && has_past;
   if (!log_is_lost_ || mark_->repair() == Repair::kState) return Done{};
   if (!options_.has_peers && snapshot.configuration.members().size() < 2) {
-    return damaged(path + "/wal has no log, though this node had one. It has no peers to repair it: bring back a copy");
+    return damaged(
+        fmt::format("{}/wal: all segments of the Raft log are missing. This node has no peers to repair it: restore it "
+                    "from a backup",
+                    path));
   }
   return mark_->set(Repair::kEntries);
 }
@@ -204,8 +213,7 @@ Status Storage::read_extent(LogContents& contents) {
   const std::string& value = extent_->value();
   noted_segment_ = value.size() == sizeof noted_segment_ ? load_little<std::uint64_t>(value.data()) : 0;
   if (log_->recovered_segment() < noted_segment_) {
-    contents.lost_end(directory + "/wal: " + std::to_string(noted_segment_) +
-                      " is the newest segment that was written to, and it is not there");
+    contents.lost_end(fmt::format("{}/wal: the newest segment, number {}, is missing", directory, noted_segment_));
   }
   return Done{};
 }
@@ -234,13 +242,14 @@ Result<bool> Storage::recover_vote(const LogContents& contents, std::vector<std:
     vote_.emplace(std::move(*vote));
     if (vote_->absent()) return contents.hard_state_known();
     Result<raft::HardState> voted = raft::decode_hard_state(vote_->value());
-    if (!voted) return damaged("the vote file does not hold a vote");
+    if (!voted) return damaged(fmt::format("{}/vote: cannot decode the term and vote", directory_.group_path()));
     // The file is written before the record that follows it, so of two terms the later one counts.
     if (contents.hard_state.term <= voted->term) hard_state_ = *voted;
     return true;
   }
   const bool known = contents.hard_state_known();
-  warnings.push_back(vote.error().message + (known ? "; the log has the vote" : "; the log has lost it too"));
+  warnings.push_back(vote.error().message + (known ? "; recovered the term and vote from the Raft log"
+                                                   : "; the Raft log has lost the term and vote too"));
   vote_.emplace(directory_.new_vote());
   if (known && hard_state_ != raft::HardState{}) {
     if (Status written = write_vote(hard_state_); !written) return written.error();
@@ -258,10 +267,10 @@ bool Storage::has_peers(const Recovered& recovered, const LogContents& contents)
 Status Storage::begin_repair(Recovered& recovered, const LogContents& contents, bool vote_known) {
   const raft::Restored& restored = recovered.restored;
   std::string what = contents.hole() ? contents.hole()->describe() : "";
-  if (!vote_known) what += (what.empty() ? "" : "; ") + std::string("term and vote are lost");
+  if (!vote_known) what += (what.empty() ? "" : "; ") + std::string("the current term and vote are lost");
   if (!has_peers(recovered, contents)) {
     for (const std::string& warning : recovered.warnings) what = warning + "; " + what;
-    return damaged(what + ". This node has no peers to repair it: bring back a copy of its directory");
+    return damaged(what + ". This node has no peers to repair it: restore it from a backup");
   }
   if (!what.empty()) recovered.warnings.push_back(what);
   const bool only_unsynced =
@@ -532,7 +541,7 @@ void Storage::load(const raft::LogRead& read, DiskDone& done) {
     raft::LogIndex commit_index;
     std::optional<raft::Entry> entry = decode_entry(*record, commit_index);
     if (!entry || entry->index != index) {
-      done.unreadable = "the log's record of entry " + std::to_string(index.value) + " is another one";
+      done.unreadable = fmt::format("log record {} does not contain entry {}", sequence->value, index.value);
       break;
     }
     if (!done.loaded.empty() && bytes + entry->payload.size() > read.bytes_max) break;

@@ -1,5 +1,7 @@
 #include "server/replica/disk/write_access.h"
 
+#include <fmt/core.h>
+
 #include <cerrno>
 #include <cstring>
 
@@ -7,9 +9,10 @@ namespace redraft::replica {
 
 Error explain_write_access(Error error, const std::string& directory) {
   if (error.message.ends_with(std::strerror(EROFS)) || error.message.ends_with(std::strerror(EACCES))) {
-    error.message += ". The directory must exist and be writable for the server's user. The systemd unit has " +
-                     std::string("ProtectSystem=strict: run 'systemctl edit redraft-server' and add a drop-in with ") +
-                     "'ReadWritePaths=" + directory + "' under [Service]";
+    error.message += fmt::format(
+        ". The directory must exist and be writable for the server's user. The systemd unit has ProtectSystem=strict: "
+        "run 'systemctl edit redraft-server' and add a drop-in with 'ReadWritePaths={}' under [Service]",
+        directory);
   }
   return error;
 }

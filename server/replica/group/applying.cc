@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "base/crc32c.h"
@@ -93,7 +95,7 @@ void Group::apply(const raft::Entry& entry) {
 
 void Group::apply_commands(const raft::Entry& entry) {
   Result<Payload> payload = read_payload(entry.payload.view());
-  ensure(payload.ok(), "a committed entry has a payload this version reads");
+  ensure(payload.ok(), "a committed entry has a payload that this version can read");
   note_clock(payload->header.clock_ms);
   if (planted::is(planted::Bug::kLocalClock)) payload->header.clock_ms = now_.wall_ms;
   if (planted::is(planted::Bug::kLocalRandom)) payload->header.seed += self_.node;
@@ -145,7 +147,7 @@ void Group::swap_in_snapshot() {
   log_.committed().drop_up_to(state_.applied());
   adopt_settings();
   clients_.state_replaced();
-  host_.log(LogLevel::kNotice, "Installed the snapshot at index " + std::to_string(state_.applied().value));
+  host_.log(LogLevel::kNotice, fmt::format("Installed the snapshot at index {}", state_.applied().value));
 }
 
 void Group::adopt_settings() {

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "base/planted.h"
@@ -59,12 +61,13 @@ void Group::follow_verdict(const StateMachine::Effects::Verdict& decided) {
   const AuditVerdict& verdict = decided.verdict;
   audit_.decided(verdict, now_.monotonic_us);
   if (decided.disputed) {
-    host_.log(LogLevel::kWarning, "Audit: the nodes' copies differ in " + verdict.range.describe() + " at index " +
-                                      std::to_string(verdict.index) +
-                                      ", and no majority agrees: writes are refused until one does. See "
-                                      "docs/operate/recovery.md, \"Diverged data\".");
+    host_.log(LogLevel::kWarning,
+              fmt::format("Audit: the nodes' data has diverged at index {} in {}, and no quorum agrees. Writes are "
+                          "refused until one does. See docs/operate/recovery.md, \"Diverged data\".",
+                          verdict.index, verdict.range.describe()));
   } else if (decided.settled) {
-    host_.log(LogLevel::kWarning, "Audit: a majority agrees on " + verdict.range.describe() + " again: writes go on");
+    host_.log(LogLevel::kWarning,
+              fmt::format("Audit: a quorum agrees on {} again: accepting writes", verdict.range.describe()));
   }
   std::optional<std::string> truth = verdict.truth();
   if (planted::is(planted::Bug::kLeaderDigestAsTruth)) {
@@ -74,15 +77,16 @@ void Group::follow_verdict(const StateMachine::Effects::Verdict& decided) {
   if (!truth) return;
   for (const AuditReport& report : verdict.reports) {
     if (report.digest == *truth || state_.replaying()) continue;
-    host_.log(LogLevel::kWarning, "Audit: node " + std::to_string(report.node) + " differs from the majority in " +
-                                      verdict.range.describe() + " at index " + std::to_string(verdict.index));
+    host_.log(LogLevel::kWarning,
+              fmt::format("Audit: the data of node {} differs from the majority's at index {} in {}", report.node,
+                          verdict.index, verdict.range.describe()));
   }
   // Compare the digest that this process computed, not the logged report, which may describe a state that has since
   // been replaced.
   const std::string* own = audit_.digest_at(verdict.index);
   if (own != nullptr && *own != *truth) {
-    start_anew("Audit: this node's state is not the majority's (index " + std::to_string(verdict.index) + ", " +
-               verdict.range.describe() + ")");
+    start_anew(fmt::format("Audit: this node's data has diverged from the majority's at index {} in {}", verdict.index,
+                           verdict.range.describe()));
   }
 }
 
@@ -93,7 +97,9 @@ void Group::follow_verdict(const StateMachine::Effects::Verdict& decided) {
 void Group::start_anew(const std::string& why) {
   if (condemned_) return;
   condemned_ = true;
-  host_.log(LogLevel::kWarning, why + ". It serves nothing more and starts again, to fetch all of it from a peer.");
+  host_.log(LogLevel::kWarning, fmt::format("{}. The node stops serving clients and exits; when it is restarted, it "
+                                            "discards its data and fetches a snapshot from a peer",
+                                            why));
   DiskRequest request;
   request.condemn_state = true;
   host_.submit(std::move(request));

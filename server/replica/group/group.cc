@@ -1,5 +1,7 @@
 #include "server/replica/group/group.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -50,7 +52,7 @@ void Group::start(const wal::Identity& identity) {
 // ---- Raft's input and output
 
 void Group::feed(raft::Input input) {
-  ensure(!feeding_, "a step of Raft does not lead to another one before its output is carried out");
+  ensure(!feeding_, "Raft steps are not nested");
   feeding_ = true;
   act_upon(log_.step(std::move(input), now_));
   feeding_ = false;
@@ -58,7 +60,9 @@ void Group::feed(raft::Input input) {
 
 void Group::act_upon(const raft::Output& said) {
   if (said.overruled) {
-    start_anew("This node has committed writes that the leader's log lacks (appendfsync is not 'always')");
+    start_anew(
+        "This node has committed writes that the leader's log lacks, because a majority lost unsynced writes "
+        "(appendfsync is not 'always')");
   }
   if (!said.committed.empty()) pipeline_.committed(raft()->commit_index(), now_.monotonic_us);
   for (const raft::ReadState& read : said.reads) reads_.confirmed(read.id.value, read.index, read.by_lease);
@@ -92,7 +96,9 @@ void Group::send(const raft::Envelope& envelope) {
 void Group::loaded(DiskDone done) {
   if (done.unreadable) {
     // This node has already applied the unreadable entry, so a snapshot makes the corrupt part of the log unnecessary.
-    host_.log(LogLevel::kWarning, "The log cannot be read: " + *done.unreadable);
+    host_.log(LogLevel::kWarning,
+              fmt::format("Cannot read the Raft log to replicate it to node {}; taking a snapshot to send instead: {}",
+                          done.load->node.value, *done.unreadable));
     snapshots_.want_soon();
   }
   if (done.loaded.empty()) {
@@ -146,10 +152,7 @@ void Group::disk_done(DiskDone done) {
   snapshots_.log_bytes = done.log_bytes;
   if (done.bootstrapped) return;
   if (done.repaired) {
-    host_.log(LogLevel::kNotice,
-              log_.last_leader().value != 0
-                  ? "Everything this node had acknowledged is on its disk again: it votes and counts"
-                  : "Nobody leads who could bring back what was not synced: this node goes on without");
+    log_.report_repaired();
     feed(raft::VotingRestored{});
   }
   if (done.condemned) condemned_durably_ = true;

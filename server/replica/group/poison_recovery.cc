@@ -37,9 +37,10 @@ void PoisonRecovery::start(const raft::Restored& restored) {
   if (record().crashes() == 0) return;
   const bool gives_up = record().crashes() >= ApplyRecord::kCrashesMax;
   host_.log(LogLevel::kWarning,
-            fmt::format("This node died while it applied the command '{}' at log index {}, position {}. {}",
+            fmt::format("This node crashed while applying the command '{}' at log index {}, position {}. {}",
                         logged_name(id), place.index, place.position,
-                        gives_up ? "It has died there repeatedly and does not try again" : "It tries once more"));
+                        gives_up ? "It has crashed there repeatedly and will not retry the command"
+                                 : "Retrying the command once"));
   if (gives_up) halted_at_ = place;
 }
 
@@ -76,7 +77,7 @@ void PoisonRecovery::skipped(StateMachine::Effects::Skipped skipped) {
                         "the file {} of the data directory for a bug report",
                         logged_name(skipped.id), place.index, place.position,
                         by_operator ? "An operator decided this, and an acknowledged write may be lost"
-                                    : "It was never answered, so no acknowledged write is lost",
+                                    : "No client received a reply to it, so no acknowledged write is lost",
                         skipped_command_file(place)));
   BulkRequest request{.kind = BulkRequest::Kind::kKeepSkipped};
   request.index = place.index;
@@ -204,7 +205,7 @@ PoisonRecovery::Actions PoisonRecovery::turn(Time now, std::uint32_t allowed_lev
   update_halt();
   const HaltWait before = std::exchange(waits_for_, assess(allowed_level));
   if (waits_for_ != before) {
-    halted() ? host_.log(LogLevel::kWarning, "This node is halted: " + explain())
+    halted() ? host_.log(LogLevel::kWarning, fmt::format("This node is halted: {}", explain()))
              : host_.log(LogLevel::kNotice, "This node is no longer halted and applies the log again");
   }
   log_.set_awaits_decision((halted() || !decisions_.empty()) && waits_for_ != HaltWait::kSnapshot);
@@ -249,7 +250,7 @@ void PoisonRecovery::report_to(std::uint64_t node) {
 
 void PoisonRecovery::report_from(std::uint64_t node, std::string_view bytes) {
   std::optional<HaltReport> report = HaltReport::decode(bytes);
-  if (!report) return host_.log(LogLevel::kWarning, fmt::format("Ignoring a malformed halt report of node {}", node));
+  if (!report) return host_.log(LogLevel::kWarning, fmt::format("Ignoring a malformed halt report from node {}", node));
   for (const SkipDecision& decision : report->decisions) {
     if (decision.place.index > state_.applied().value) decisions_.add_committed(decision);
   }

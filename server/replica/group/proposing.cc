@@ -86,7 +86,7 @@ void Group::close_batch() {
   Batch batch = pipeline_.close(header, now_.monotonic_us);
   const std::uint32_t crc = crc32c(batch.payload.view());
   feed(raft::Propose{raft::EntryType::kCommand, crc, batch.payload});
-  ensure(log_.said().proposal.has_value(), "a proposal is answered in its own step");
+  ensure(log_.said().proposal.has_value(), "Raft accepts or refuses a proposal in the same step");
   if (log_.said().proposal->status != raft::ProposalStatus::kAccepted) {
     // The batch never entered any log, so it was definitely not executed.
     lose_batch(std::move(batch), Outcome::kNotExecuted);

@@ -1,5 +1,7 @@
 #include "server/replica/group/replicated_log.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -29,15 +31,15 @@ bool is_follower_keepalive(const raft::Input& input) {
 std::string describe(const raft::LeaderStatus& status) {
   switch (status.role) {
     case raft::Role::kLeader:
-      return "this node leads";
+      return "this node is the leader";
     case raft::Role::kCandidate:
-      return "this node asks for votes";
+      return "starting an election";
     case raft::Role::kPreCandidate:
-      return "no leader is heard, this node asks whether others hear one";
+      return "no leader is reachable, starting a pre-vote";
     case raft::Role::kFollower:
       break;
   }
-  return status.leader.value == 0 ? "no leader is known" : "node " + std::to_string(status.leader.value) + " leads";
+  return status.leader.value == 0 ? "no leader is known" : fmt::format("node {} is the leader", status.leader.value);
 }
 
 }  // namespace
@@ -96,8 +98,8 @@ void ReplicatedLog::carry_out(Time now) {
   }
   if (output_.disk.forgot || output_.forgetful_member) tell_forgotten();
   if (output_.yields_for_disk) {
-    const std::string trouble = disk_full() ? "is full" : "has not finished a write for too long";
-    host_.log(LogLevel::kWarning, "Giving up the leadership: this node's disk " + trouble);
+    host_.log(LogLevel::kWarning, disk_full() ? "Giving up leadership: this node's disk is full"
+                                              : "Giving up leadership: a write to this node's disk has stalled");
   }
   if (output_.disk.wanted()) write(std::exchange(output_.disk, {}), now);
   if (output_.repaired) {
@@ -133,22 +135,23 @@ void ReplicatedLog::submit_reads_and_releases() {
 }
 
 void ReplicatedLog::tell_leader(const raft::LeaderStatus& status) {
-  host_.log(LogLevel::kNotice, "Term " + std::to_string(status.term.value) + ": " + describe(status));
+  host_.log(LogLevel::kNotice, fmt::format("Term {}: {}", status.term.value, describe(status)));
   if (status.leader.value != 0) last_leader_ = status.leader;
 }
 
 void ReplicatedLog::tell_forgotten() const {
   if (output_.disk.forgot) {
-    host_.log(LogLevel::kWarning,
-              "This node's log lacks entries that it had acknowledged (a disk that lied, or an earlier copy of the "
-              "directory): it neither votes nor counts until a leader has brought them back.");
+    host_.log(
+        LogLevel::kWarning,
+        "This node's Raft log lacks entries that it had acknowledged: the disk lost synced writes, or the data "
+        "directory was restored from an older copy. The node is non-voting until the leader has repaired its log");
   }
   if (!output_.forgetful_member) return;
   const raft::ForgetfulMember& member = *output_.forgetful_member;
-  host_.log(LogLevel::kWarning, "Node " + std::to_string(member.node.value) + " had acknowledged entry " +
-                                    std::to_string(member.acknowledged.value) + ", and its log ends at " +
-                                    std::to_string(member.agreed.value) +
-                                    ": it is fed again, and neither votes nor counts until it has all of it");
+  host_.log(LogLevel::kWarning,
+            fmt::format("Node {} has lost entries: it had acknowledged index {}, but its log ends at index {}. "
+                        "Replicating them again; that node does not count toward quorum until it has caught up",
+                        member.node.value, member.acknowledged.value, member.agreed.value));
 }
 
 void ReplicatedLog::send(const raft::Envelope& envelope) {
@@ -185,10 +188,11 @@ bool ReplicatedLog::note_room(const DiskDone& done, Time now) {
   const bool full = done.no_space || done.low_space;
   if (full == disk_full_) return false;
   if (full) {
-    host_.log(LogLevel::kWarning, "No space left on device: writes are refused until there is room");
+    host_.log(LogLevel::kWarning, fmt::format("No space left on device: writes are refused until space is freed in {}",
+                                              settings_.values().dir));
     disk_full_since_us_ = now.monotonic_us;
   } else {
-    host_.log(LogLevel::kNotice, "There is room on the device again: writes go on");
+    host_.log(LogLevel::kNotice, "The disk has free space again: accepting writes");
   }
   disk_full_ = full;
   return true;
@@ -202,6 +206,15 @@ void ReplicatedLog::give_up_unsynced(Time now) {
   DiskRequest request;
   request.repaired = true;
   host_.submit(std::move(request));
+}
+
+void ReplicatedLog::report_repaired() const {
+  if (last_leader_.value != 0) {
+    return host_.log(LogLevel::kNotice, "This node's Raft log is repaired: it votes and counts toward quorum again");
+  }
+  host_.log(LogLevel::kWarning, fmt::format("No leader for {} election timeouts: voting again without the entries that "
+                                            "were not synced. Acknowledged writes may be lost",
+                                            kRepairTimeouts));
 }
 
 // The links are up, or this node would not be the leader. So if nothing commits, a majority's disks are full or stuck.

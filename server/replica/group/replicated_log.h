@@ -52,6 +52,8 @@ class ReplicatedLog {
   // Stops waiting for the repair of unsynced entries if no leader appears in time. When a majority of the machines went
   // down together, no node can restore what they had not synced.
   void give_up_unsynced(Time now);
+  // Logs the end of a repair, with a warning if it ended because no leader appeared.
+  void report_repaired() const;
 
   // Writes are refused from the first sign of a full disk until there is space for the disk reserve again. Earlier
   // proposals continue, using the reserve, and a snapshot compacts the log (storage-faults row 7).

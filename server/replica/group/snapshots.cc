@@ -1,5 +1,7 @@
 #include "server/replica/group/snapshots.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 #include <utility>
@@ -129,10 +131,10 @@ void Snapshots::advise_larger_log() {
   const std::uint64_t data = node_.live_store().used_memory();
   if (!often || data / kDataPerLogMax < bounds_.bytes || now_us < advise_at_us_) return;
   advise_at_us_ = now_us + kAdviceInterval_us;
-  host_.log(LogLevel::kWarning, "All " + std::to_string(data >> 20) + " MB of data go into a snapshot for every " +
-                                    std::to_string(bounds_.snapshot_interval() >> 20) +
-                                    " MB of writes, which slows writes down. If the disk has room, make "
-                                    "snapshot-log-bytes about as large as the data");
+  host_.log(LogLevel::kWarning,
+            fmt::format("Frequent snapshots are slowing down writes: all {} MB of data are saved after every {} MB of "
+                        "writes. If the disk has enough space, raise snapshot-log-bytes to about the size of the data",
+                        data >> 20, bounds_.snapshot_interval() >> 20));
 }
 
 // One slice. Waits while the disk is behind, so that copies do not pile up.
@@ -176,7 +178,8 @@ void Snapshots::drop_walk() {
   if (!taking_) return;
   taking_.reset();
   host_.submit(BulkRequest{.kind = BulkRequest::Kind::kAbort});
-  node_.snapshot_over(Error{ErrorCode::kInvalid, "ERR a newer snapshot was installed"});
+  node_.snapshot_over(
+      Error{ErrorCode::kInvalid, "ERR the snapshot was cancelled because a newer one was received from another node"});
 }
 
 // The log may have kept more than it needs.
@@ -192,7 +195,7 @@ void Snapshots::took(BulkDone done) {
   if (!taking_) return;
   taking_->unwritten_bytes -= std::min(taking_->unwritten_bytes, done.size);
   if (done.error) {
-    host_.log(LogLevel::kWarning, "The snapshot failed and will be taken again: " + done.error->message);
+    host_.log(LogLevel::kWarning, fmt::format("Cannot save the snapshot, will retry: {}", done.error->message));
     if (!taking_->walked) node_.live_store().end_walk();
     entries_since_ += taking_->entries;
     bytes_since_ += taking_->bytes;
@@ -308,7 +311,8 @@ void Snapshots::read(BulkDone done) {
   Sending& sending = found->second;
   sending.reading = false;
   if (done.error) {
-    host_.log(LogLevel::kWarning, "The snapshot for node " + std::to_string(done.node) + ": " + done.error->message);
+    host_.log(LogLevel::kWarning, fmt::format("Cannot send the snapshot at index {} to node {}: {}", done.index,
+                                              done.node, done.error->message));
     end_sending(done.node);
     node_.tell_raft(raft::SnapshotFailed{raft::NodeId{done.node}});
     return;
@@ -371,14 +375,14 @@ void Snapshots::received(BulkDone done) {
   if (!receiving_ || receiving_->metadata.index.value != done.index) return;
   receiving_->writing = false;
   if (done.error) {
-    host_.log(LogLevel::kWarning, "Receiving a snapshot failed: " + done.error->message);
+    host_.log(LogLevel::kWarning, fmt::format("Cannot store the snapshot at index {} received from node {}: {}",
+                                              done.index, done.node, done.error->message));
     give_up_receiving();
     return;
   }
   if (!std::exchange(receiving_->told, true)) {
-    host_.log(LogLevel::kNotice, "Receiving the snapshot at index " + std::to_string(done.index) + " from node " +
-                                     std::to_string(done.node) + ": " + std::to_string(done.received) + " of " +
-                                     std::to_string(done.key.size) + " bytes are here");
+    host_.log(LogLevel::kNotice, fmt::format("Receiving the snapshot at index {} from node {}: {} of {} bytes received",
+                                             done.index, done.node, done.received, done.key.size));
   }
   node_.send_bulk(done.node, encode_frame(kProgress, done.key, done.received), {});
   if (done.received < done.key.size) return;
@@ -392,7 +396,8 @@ void Snapshots::received(BulkDone done) {
 void Snapshots::loaded(BulkDone done) {
   if (!receiving_ || receiving_->metadata.index.value != done.index) return;
   if (done.error) {
-    host_.log(LogLevel::kWarning, "A received snapshot could not be loaded: " + done.error->message);
+    host_.log(LogLevel::kWarning,
+              fmt::format("Cannot load the received snapshot at index {}: {}", done.index, done.error->message));
     give_up_receiving();
     return;
   }
@@ -430,7 +435,8 @@ void Snapshots::bulk_done(BulkDone done) {
       return;
     case BulkRequest::Kind::kKeepSkipped:
       if (done.error)
-        host_.log(LogLevel::kWarning, "Cannot keep the skipped command in a file: " + done.error->message);
+        host_.log(LogLevel::kWarning,
+                  fmt::format("Cannot save the skipped command to a file: {}", done.error->message));
       return;
     case BulkRequest::Kind::kAbort:
     case BulkRequest::Kind::kReadNoMore:

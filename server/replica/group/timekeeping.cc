@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "resp/number.h"
@@ -81,8 +83,10 @@ void Group::follow_wall_clocks() {
   for (; !pipeline_.empty(); close_batch()) {
     if (!raft_has_room()) return;
   }
-  host_.log(LogLevel::kWarning, "The wall clocks differ from the log's clock by " + std::to_string(*offset_ms) +
-                                    " ms: absolute times are translated by that from now on");
+  host_.log(LogLevel::kWarning,
+            fmt::format("The nodes' system clocks differ from the cluster's expiry clock by {} ms. Absolute times, as "
+                        "in EXPIREAT, are now adjusted by this offset. Check the time synchronization",
+                        *offset_ms));
   log(commands::CommandId::kSetSetting, {"0", std::string(store::Store::kWallOffset), std::to_string(*offset_ms)});
   close_batch();
 }

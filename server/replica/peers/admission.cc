@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "base/little_endian.h"
@@ -21,16 +23,16 @@ constexpr std::uint64_t kLastWords_us = 200'000;
 
 // Why this speaker is not listened to, or nothing. What only the proof of the secret entitles to know is `standing`'s.
 std::string Peers::objection(const raft::Handshake& peer) const {
-  if (peer.protocol.lowest > 1 || peer.protocol.highest < 1) return "speaks another version of the peer protocol";
+  if (peer.protocol.lowest > 1 || peer.protocol.highest < 1) return "uses an incompatible version of the peer protocol";
   if (peer.expected_peer.value != 0 && peer.expected_peer.value != identity_.node_id) {
-    return "looks for node " + std::to_string(peer.expected_peer.value) + " at the address of this node";
+    return fmt::format("expects node {} at this node's address", peer.expected_peer.value);
   }
-  if (peer.node.value == 0 && !has_cluster()) return "wants to join, but this node belongs to no cluster itself";
+  if (peer.node.value == 0 && !has_cluster()) return "wants to join, but this node is not in a cluster yet";
   if (has_cluster() && !peer.cluster_id.empty() && peer.cluster_id != cluster_hex()) {
-    return "belongs to cluster " + peer.cluster_id + ", this node to " + cluster_hex();
+    return fmt::format("belongs to cluster {}, but this node belongs to cluster {}", peer.cluster_id, cluster_hex());
   }
-  if (peer.node.value == identity_.node_id) return "says it is this node itself";
-  if (peer.nonce.size() != kNonceSize) return "has a nonce of the wrong size";
+  if (peer.node.value == identity_.node_id) return "has the same node id as this node";
+  if (peer.nonce.size() != kNonceSize) return "sent a handshake with a nonce of the wrong size";
   return {};
 }
 
@@ -53,29 +55,30 @@ std::string Peers::objection_to_copy(const Link& link) {
   const auto known = peers_.find(link.peer.node.value);
   if (known == peers_.end() || known->second.incarnation != link.peer.incarnation) return {};
   if (link.peer.boot < known->second.boot) {
-    return "has boot number " + std::to_string(link.peer.boot) + " after " + std::to_string(known->second.boot) +
-           " was seen: its directory is an old copy";
+    return fmt::format("has boot number {}, but {} was already seen: its data directory is an old copy", link.peer.boot,
+                       known->second.boot);
   }
   std::map<std::string, Copy>& copies = known->second.copies;
   const std::string here =
-      link.peer.address + " (" + host_.remote_host(link.id) + ", boot " + std::to_string(link.peer.boot) + ")";
+      fmt::format("{} ({}, boot {})", link.peer.address, host_.remote_host(link.id), link.peer.boot);
   const Link* other = twin_of(link);
   if (other == nullptr) {
     const auto copy = copies.find(here);
     if (copy != copies.end() && copy->second.proven) {
-      return "was started while another process with a copy of its directory ran. To have it take that one's place all "
-             "the same, start it again";
+      return "was started while another process was running with a copy of its data directory. To replace that "
+             "process, restart this one";
     }
     return {};
   }
   std::string warning(1, static_cast<char>(Refusal::kOther));
-  warning += "node " + std::to_string(link.peer.node.value) + " was also started at " + here +
-             ": one of the two directories is a copy of the other. That process is refused";
+  warning += fmt::format(
+      "node {} was also started at {}: one data directory is a copy of the other. That second process is refused",
+      link.peer.node.value, here);
   send_small(other->id, kRefusal, warning);
   if (copies.size() >= kCopiesMax) copies.clear();
   Copy& copy = copies.try_emplace(here, Copy{.refused_us = link.since_us}).first->second;
   copy.proven = copy.proven || other->heard_us >= copy.refused_us + kLastWords_us;
-  return "runs already, at " + other->peer.address + ": one of the two directories is a copy of the other";
+  return fmt::format("is already running at {}: one data directory is a copy of the other", other->peer.address);
 }
 
 // What a proven peer is to this cluster; a sentence in `reason` if nothing. Only ids beyond all that this node knows of
@@ -89,8 +92,8 @@ Refusal Peers::standing(const raft::Handshake& peer, std::string& reason) const 
   if (member != nullptr && (member->incarnation == peer.incarnation || unchecked)) return Refusal::kOther;
   if (member != nullptr) {
     reason =
-        "is another incarnation than the member of that id: its directory was emptied or replaced, and must join as a "
-        "new member";
+        "has a different data directory than the member with that id: it was wiped or replaced, so the node must join "
+        "as a new member";
     return peer.cluster_id.empty() ? Refusal::kNoMember : Refusal::kOther;
   }
   if (peer.cluster_id.empty()) {
@@ -104,7 +107,7 @@ Refusal Peers::standing(const raft::Handshake& peer, std::string& reason) const 
 
 void Peers::refuse(Link& link, Refusal why, const std::string& reason) {
   std::string body(1, static_cast<char>(why));
-  body += "node " + std::to_string(link.peer.node.value) + " " + reason;
+  body += fmt::format("node {} {}", link.peer.node.value, reason);
   send_small(link.id, kRefusal, body);
   refuse(link, reason);
 }
@@ -116,11 +119,14 @@ void Peers::log_refusal(const Link& link, const std::string& reason) {
   const std::string name = who == 0 || contact ? std::string("the peer") : "node " + std::to_string(who);
   if (told_.size() > kToldMax) told_.clear();
   const bool is_new = told_.insert(name + " " + reason).second;
-  host_.log(is_new ? LogLevel::kWarning : LogLevel::kVerbose, "Peer link refused: " + name + " " + reason);
+  // The leader dials a joining node as soon as it has added it, which is before that node learns its id.
+  const bool expected = identity_.node_id == 0 && link.peer.expected_peer.value != 0;
+  host_.log(is_new && !expected ? LogLevel::kWarning : LogLevel::kVerbose,
+            fmt::format("Peer link refused: {} {}", name, reason));
   const std::uint64_t wanted = link.dialled_node != 0 ? link.dialled_node : who;
   if (wanted == 0 || wanted >= kContactBase || (link.dialled_node == 0 && has_cluster())) return;
   const bool stranger = link.peer.node.value != 0 && link.peer.node.value != wanted;
-  trouble_[wanted].reason = stranger ? name + " answers there" : "it " + reason;
+  trouble_[wanted].reason = stranger ? fmt::format("{} answers at that address", name) : "it " + reason;
 }
 
 void Peers::refuse(Link& link, const std::string& reason) {

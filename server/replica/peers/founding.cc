@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "base/planted.h"
@@ -101,7 +103,7 @@ void Peers::note_trouble(std::uint64_t node, const std::string& reason) {
   trouble.told.push_back(reason);
   const auto where = dialled_.find(node);
   const std::string at = where == dialled_.end() ? "" : " at " + place_of(where->second);
-  host_.log(LogLevel::kNotice, "Node " + std::to_string(node) + at + " is not reached: " + reason);
+  host_.log(LogLevel::kNotice, fmt::format("Node {}{} is unreachable: {}", node, at, reason));
 }
 
 std::string Peers::missing() const {
@@ -112,13 +114,13 @@ std::string Peers::missing() const {
         links_, [&](const auto& one) { return one.second.proven && one.second.dialled_node == member.node; });
     if (linked) continue;
     const auto trouble = trouble_.find(member.node);
-    text += (text.empty() ? "node " : "; node ") + std::to_string(member.node) + " at " + place_of(member) + ": " +
-            (trouble == trouble_.end() ? "no answer yet" : trouble->second.reason);
+    text += fmt::format("{}node {} at {}: {}", text.empty() ? "" : "; ", member.node, place_of(member),
+                        trouble == trouble_.end() ? "no answer yet" : trouble->second.reason);
   }
   if (!text.empty() || members_.empty()) return text;
   const PeerAddress& founder = *std::ranges::min_element(members_, {}, &PeerAddress::node);
   if (founder.node > identity_.node_id) return {};
-  return "node " + std::to_string(founder.node) + ", which founds the cluster when it reaches every member";
+  return fmt::format("node {}, which bootstraps the cluster once it reaches every member", founder.node);
 }
 
 void Peers::tell_what_is_missing(Time now) {
@@ -126,7 +128,8 @@ void Peers::tell_what_is_missing(Time now) {
   const bool first = told_missing_us_ == 0;  // skip the first warning, because members start one after another
   told_missing_us_ = now.monotonic_us;
   const std::string text = first ? std::string() : missing();
-  if (!text.empty()) host_.log(LogLevel::kWarning, "The cluster is not formed yet: it waits for " + text);
+  if (!text.empty())
+    host_.log(LogLevel::kWarning, fmt::format("The cluster is not bootstrapped yet: waiting for {}", text));
 }
 
 }  // namespace redraft::replica

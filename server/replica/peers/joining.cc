@@ -1,5 +1,7 @@
 #include "server/replica/peers/joining.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace redraft::replica {
@@ -14,8 +16,10 @@ constexpr std::size_t kContactsMax = 16;
 
 void Joining::begin(std::vector<MemberAddress> contacts) {
   if (!active_) {
-    host_.log(LogLevel::kNotice, contacts.empty() ? "This node waits for an invitation: CLUSTER MEET on a member"
-                                                  : "This node joins the cluster of " + to_text(contacts.front()));
+    host_.log(LogLevel::kNotice,
+              contacts.empty()
+                  ? "Waiting to join a cluster: run CLUSTER MEET with this node's address on a member"
+                  : fmt::format("Joining the cluster through the member at {}", to_text(contacts.front())));
   }
   active_ = true;
   contacts_.assign(contacts.begin(), contacts.end());
@@ -58,14 +62,14 @@ void Joining::lost(std::uint64_t contact, const std::string& reason) {
   if (contact != contact_) return;
   ready_ = false;
   if (reason.empty()) return;
-  say("The member at " + to_text(contacts_.front()) + " was not reached: " + reason);
+  say(fmt::format("Cannot join through the member at {}: {}", to_text(contacts_.front()), reason));
   if (contacts_.size() > 1) next_us_ = std::min(next_us_, now_us_ + kAskAgain_us);
 }
 
 void Joining::invited(const std::string& address) {
   const std::optional<MemberAddress> member = parse_member_address(address);
   if (!active_ || !member) return;
-  say("Invited by the member at " + address);
+  say(fmt::format("Invited to join by the member at {}", address));
   std::erase_if(contacts_, [&](const MemberAddress& known) { return known == *member; });
   contacts_.push_front(*member);
   if (contacts_.size() > kContactsMax) contacts_.pop_back();
@@ -91,7 +95,7 @@ void Joining::answered(std::uint64_t contact, const JoinAnswer& answer) {
       next_us_ = now_us_ + kAskAgain_us;
       return;
     case JoinAnswer::Kind::kRefused:
-      say("The cluster refuses this node: " + answer.text);
+      say(fmt::format("The cluster refuses to add this node: {}", answer.text));
       next_us_ = now_us_ + kRefusedAgain_us;
       return;
   }

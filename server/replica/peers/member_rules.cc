@@ -1,5 +1,7 @@
 #include "server/replica/peers/member_rules.h"
 
+#include <fmt/core.h>
+
 namespace redraft::replica {
 
 using raft::MemberChange;
@@ -23,7 +25,7 @@ std::optional<std::string> objection_to(const raft::Configuration& now, const st
   if (force) return std::nullopt;
   for (const MemberChange& change : changes) {
     if (change.kind != MemberChangeKind::kPromote || health.caught_up(change.member.id)) continue;
-    return "node " + std::to_string(change.member.id.value) + " has not caught up with the log yet";
+    return fmt::format("node {} has not caught up with the log yet", change.member.id.value);
   }
   std::size_t voters = 0;
   std::size_t heard = 0;
@@ -33,8 +35,7 @@ std::optional<std::string> objection_to(const raft::Configuration& now, const st
     heard += health.heard(member.id) ? 1 : 0;
   }
   if (heard >= voters / 2 + 1) return std::nullopt;
-  return "of the " + std::to_string(voters) + " voters there would be, only " + std::to_string(heard) +
-         " are heard of: no majority";
+  return fmt::format("the change would lose quorum: only {} of {} voters would be reachable", heard, voters);
 }
 
 }  // namespace redraft::replica

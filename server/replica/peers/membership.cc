@@ -1,5 +1,7 @@
 #include "server/replica/peers/membership.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace redraft::replica {
@@ -15,7 +17,7 @@ constexpr std::uint64_t kProgressInterval_us = 1'000'000;
 constexpr std::uint64_t kBehindMax = 1000;  // entries, of a learner that is promoted by name
 
 std::string named(const raft::Member& member) {
-  return "node " + std::to_string(member.id.value) + " (" + member.address + ")";
+  return fmt::format("node {} ({})", member.id.value, member.address);
 }
 
 std::vector<MemberChange> changes_of(const ChangeRequest& request) {
@@ -91,8 +93,8 @@ void Membership::settle_clients(const raft::Raft& raft) {
     if (done) {
       node_.answer_change(wanted.session, {});
     } else {
-      node_.answer_change(wanted.session, begun ? "INDOUBT outcome unknown: the change of members is not committed yet"
-                                                : "TRYAGAIN No leader, or another change of members has not ended");
+      node_.answer_change(wanted.session, begun ? "INDOUBT outcome unknown: the membership change is not committed yet"
+                                                : "TRYAGAIN No leader, or another membership change is in progress");
     }
     return true;
   });
@@ -101,8 +103,8 @@ void Membership::settle_clients(const raft::Raft& raft) {
         meet.incarnation.value != 0 && find_incarnation(raft.committed_configuration(), meet.incarnation) != nullptr;
     if (!known && now_.monotonic_us < meet.until_us) return false;
     node_.answer_change(meet.session, known ? std::string()
-                                            : "ERR The node at " + to_text(meet.address) + " did not join" +
-                                                  (meet.reason.empty() ? "" : ": " + meet.reason));
+                                            : fmt::format("ERR The node at {} did not join{}{}", to_text(meet.address),
+                                                          meet.reason.empty() ? "" : ": ", meet.reason));
     peers_.drop_contact(meet.contact);
     return true;
   });
@@ -118,7 +120,8 @@ void Membership::end_clients(raft::NodeId removed) {
     const bool done =
         wanted.change.kind == MemberChangeKind::kRemove &&
         std::ranges::all_of(wanted.change.nodes, [&](std::uint64_t node) { return node == removed.value; });
-    const std::string doubt = "INDOUBT outcome unknown: this node was removed from the cluster meanwhile";
+    const std::string doubt =
+        "INDOUBT outcome unknown: this node was removed from the cluster before the change was committed";
     node_.answer_change(wanted.session, done ? std::string() : begun ? doubt : no_member);
   }
   for (const Meet& meet : std::exchange(meets_, {})) {
@@ -175,7 +178,7 @@ void Membership::contact_ready(std::uint64_t contact, const raft::Handshake& pee
   if (peer.node.value == 0) {
     static_cast<void>(peers_.invite(contact));
   } else if (peer.cluster_id.empty()) {
-    meet->reason = "it is to found a cluster of its own with its initial-cluster";
+    meet->reason = "its initial-cluster directive makes it bootstrap a cluster of its own";
     meet->until_us = now_.monotonic_us;
   }
 }
@@ -199,7 +202,7 @@ void Membership::join_asked(LinkId link, const raft::Handshake& joiner) {
   }
   if (!address || address->host.empty() || address->port == 0 || address->peer_port == 0) {
     no.kind = JoinAnswer::Kind::kRefused;
-    no.text = "\"" + joiner.address + "\" is no address that others could reach it at";
+    no.text = fmt::format("its advertised address \"{}\" is not a valid host:port@peer-port", joiner.address);
     peers_.answer_join(link, no);
     return;
   }
@@ -215,14 +218,14 @@ void Membership::join_answered(std::uint64_t contact, const JoinAnswer& answer) 
   if (!joining_.active()) return;
   joining_.answered(contact, answer);
   if (answer.kind != JoinAnswer::Kind::kWelcome) return;
-  host_.log(LogLevel::kNotice, "This node is node " + std::to_string(answer.node) + " of cluster " +
-                                   to_hex(answer.cluster) + ", as a learner until it has caught up");
+  host_.log(LogLevel::kNotice, fmt::format("This node is node {} of cluster {}, as a learner until it has caught up",
+                                           answer.node, to_hex(answer.cluster)));
   node_.assigned(answer.cluster, answer.node);
 }
 
 void Membership::refused(Refusal why, const std::string& sentence) {
   if (why == Refusal::kOther && sentence != refusal_) {
-    host_.log(LogLevel::kWarning, "A member says: " + sentence);
+    host_.log(LogLevel::kWarning, fmt::format("Another member reports: {}", sentence));
     refusal_ = sentence;
   }
   refused_us_ = now_.monotonic_us;
@@ -236,7 +239,7 @@ void Membership::refused(Refusal why, const std::string& sentence) {
 std::string Membership::trouble() const {
   if (joining()) return joining_.news();
   const bool lately = !refusal_.empty() && now_.monotonic_us < refused_us_ + kRefusalCounts_us;
-  return lately ? "a member says: " + refusal_ : std::string();
+  return lately ? fmt::format("another member reports: {}", refusal_) : std::string();
 }
 
 // Members hear of a new one's id only when that is committed: an id that is rolled back goes to somebody else.
@@ -280,7 +283,7 @@ void Membership::turn(Time now, const ClusterId& cluster) {
   // A leader that removed itself hands over first.
   const raft::Configuration& committed = raft->committed_configuration();
   const bool gone = !committed.contains(raft->id()) && raft->id() <= committed.highest_id() && !raft->is_leader();
-  if (gone) node_.was_removed("node " + std::to_string(raft->id().value) + " was removed from this cluster");
+  if (gone) node_.was_removed(fmt::format("node {} was removed from this cluster", raft->id().value));
 }
 
 Health Membership::health(const raft::Raft& raft) const {
@@ -323,7 +326,7 @@ bool Membership::change_wanted(const raft::Raft& raft) {
     if (why && too_early && raft::changed(raft.configuration(), changes_wanted).ok()) return false;
     // The leader before, which was asked, may have made it already: then this says nothing.
     if (why && wanted.asked_node != 0) return false;
-    if (why) refuse(wanted, "ERR The members were not changed: " + *why);
+    if (why) refuse(wanted, fmt::format("ERR The members were not changed: {}", *why));
     return why.has_value();
   });
   for (Wanted& wanted : wanted_) {
@@ -337,7 +340,7 @@ bool Membership::change_wanted(const raft::Raft& raft) {
   }
   if (changes.empty()) return false;
   for (const MemberChange& change : changes) {
-    log_change(std::string(verb(change.kind)) + " " + named(*raft.configuration().find(change.member.id)));
+    log_change(fmt::format("{} {}", verb(change.kind), named(*raft.configuration().find(change.member.id))));
   }
   if (node_.change_members(std::move(changes)) != raft::ProposalStatus::kAccepted) return false;
   for (Wanted* wanted : together) wanted->proposed = true;
@@ -353,7 +356,8 @@ bool Membership::add_joiner(const raft::Raft& raft) {
     add.member = join->member;
     add.member.id = raft::NodeId{raft.configuration().highest_id().value + 1};
     std::string why;
-    if (there != members.end() && raft.hears(there->id)) why = named(*there) + " answers at its address";
+    if (there != members.end() && raft.hears(there->id))
+      why = fmt::format("its address is in use by {}", named(*there));
     if (const auto objection = objection_to(raft.configuration(), {add}, health(raft), false); objection) {
       why = *objection;
     }
@@ -362,7 +366,7 @@ bool Membership::add_joiner(const raft::Raft& raft) {
       joins_.erase(join);
       return false;
     }
-    log_change("Adding " + named(add.member) + " as a learner");
+    log_change(fmt::format("Adding {} as a learner", named(add.member)));
     return node_.change_members({std::move(add)}) == raft::ProposalStatus::kAccepted;
   }
   return false;
@@ -384,7 +388,7 @@ bool Membership::record_address(const raft::Raft& raft) {
       update.member.hostname = announced->hostname;
     }
     if (update.member == member) continue;
-    log_change("Recording " + named(update.member) + ", which was at " + member.address);
+    log_change(fmt::format("Updating the address of {}, which was at {}", named(update.member), member.address));
     return node_.change_members({std::move(update)}) == raft::ProposalStatus::kAccepted;
   }
   return false;
@@ -411,14 +415,15 @@ void Membership::follow_learners(const raft::Raft& raft) {
     caught_up = in_step && learner.advance(progress.match_index, raft.last_index(), now_.monotonic_us,
                                            std::uint64_t{settings_.values().election_timeout_ms} * 1000);
     if (!tell || caught_up) continue;
-    std::string line = "Learner " + named(*member);
+    std::string line;
     if (!raft.hears(progress.node)) {
-      line += " is not heard of";
+      line = fmt::format("Learner {} is not reachable yet", named(*member));
     } else if (progress.state == raft::ProgressState::kSnapshot) {
-      line += " receives the snapshot at index " + std::to_string(progress.pending_snapshot.index.value);
+      line = fmt::format("Learner {} is receiving the snapshot at index {}", named(*member),
+                         progress.pending_snapshot.index.value);
     } else {
-      line += " lacks " + std::to_string(raft.last_index().value - progress.match_index.value) + " entries, round " +
-              std::to_string(learner.round());
+      line = fmt::format("Learner {} is {} entries behind, in catch-up round {}", named(*member),
+                         raft.last_index().value - progress.match_index.value, learner.round());
     }
     host_.log(LogLevel::kNotice, line);
   }
@@ -439,14 +444,14 @@ bool Membership::promote(const raft::Raft& raft) {
       if (replaced) more.push_back({MemberChangeKind::kRemove, old});
     }
     if (const auto why = objection_to(now, more, health(raft), false); why) {
-      if (said_ != *why) host_.log(LogLevel::kWarning, "Not promoting " + named(member) + " yet: " + *why);
+      if (said_ != *why) host_.log(LogLevel::kWarning, fmt::format("Not promoting {} yet: {}", named(member), *why));
       said_ = *why;
       continue;
     }
     changes = std::move(more);
   }
   if (changes.empty()) return false;
-  for (const MemberChange& change : changes) log_change(std::string(verb(change.kind)) + " " + named(change.member));
+  for (const MemberChange& change : changes) log_change(fmt::format("{} {}", verb(change.kind), named(change.member)));
   said_.clear();
   return node_.change_members(std::move(changes)) == raft::ProposalStatus::kAccepted;
 }

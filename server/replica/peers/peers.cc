@@ -1,5 +1,7 @@
 #include "server/replica/peers/peers.h"
 
+#include <fmt/core.h>
+
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 
@@ -132,7 +134,7 @@ void Peers::advance(Time now) {
     if (!link.proven && now.monotonic_us >= link.since_us + kHandshakeMax_us) silent.push_back(link.id);
   }
   for (const LinkId id : silent) {
-    if (Link* link = find(id)) refuse(*link, "can not be heard: no handshake within two seconds");
+    if (Link* link = find(id)) refuse(*link, "cannot be identified: no handshake within 2 seconds");
   }
   look_elsewhere();
   end_rests();
@@ -189,7 +191,7 @@ void Peers::link_input(LinkId id, SharedBytes frame, Time now) {
     return;
   }
   if (!link->proven) {
-    refuse(*link, "sent a frame before it had proven who it is");
+    refuse(*link, "sent a frame before authenticating");
     return;
   }
   if (receive_newcomers(*link, kind, body)) return;
@@ -233,7 +235,7 @@ void Peers::receive_frame(Link& link, char kind, const SharedBytes& frame) {
       listener_.relay_frame(link.node, link.peer.boot, frame.slice(1, frame.size() - 1));
       return;
     default:
-      refuse(link, "sent a frame of an unknown kind");
+      refuse(link, "sent a frame of an unknown type");
   }
 }
 
@@ -261,7 +263,7 @@ void Peers::receive_hello(Link& link, std::string_view bytes) {
   }
   const std::uint64_t wanted = link.dialled_node < kContactBase ? link.dialled_node : 0;
   if (wanted != 0 && link.peer.node.value != 0 && link.peer.node.value != wanted) {
-    refuse(link, "answers at the address of node " + std::to_string(wanted));
+    refuse(link, fmt::format("answers at the address of node {}", wanted));
     return;
   }
   if (link.dialled_node == 0) send_handshake(link, false);
@@ -272,13 +274,13 @@ void Peers::receive_proof(Link& link, std::string_view bytes, Time now) {
   Result<raft::Handshake> peer = raft::decode_handshake(bytes);
   if (!peer || link.peer_nonce.empty() || peer->nonce != link.peer_nonce || peer->node != link.peer.node ||
       peer->cluster_id != link.peer.cluster_id || peer->incarnation != link.peer.incarnation) {
-    refuse(link, "sent a proof that does not go with its handshake");
+    refuse(link, "sent an authentication frame that does not match its handshake");
     return;
   }
   const std::string expected = proof_of(link.nonce, link.peer_nonce, peer->node.value);
   if (peer->proof.size() != expected.size() ||
       CRYPTO_memcmp(peer->proof.data(), expected.data(), expected.size()) != 0) {
-    refuse(link, "does not know the cluster-secret");
+    refuse(link, "has a different cluster-secret");
     return;
   }
   if (const std::string reason = objection(*peer); !reason.empty()) {
@@ -348,7 +350,8 @@ void Peers::link_down(LinkId id, bool garbled) {
   const auto found = links_.find(id.value);
   if (found == links_.end()) return;
   const Link link = std::move(found->second);
-  if (garbled) log_refusal(link, "sent what is no frame; a client that uses the port of the peers?");
+  if (garbled)
+    log_refusal(link, "sent data that is not the peer protocol. Is a Redis client connecting to the peer port?");
   links_.erase(found);
   if (const auto contact = contacts_.find(link.dialled_node); contact != contacts_.end()) {
     contact->second.link.reset();
@@ -368,7 +371,7 @@ void Peers::link_down(LinkId id, bool garbled) {
 void Peers::dial_failed(std::uint64_t node, Lane lane, bool refused) {
   if (lane != Lane::kControl) return;
   std::string reason = host_.dial_trouble(node);
-  if (reason.empty()) reason = refused ? "nobody listens there" : "it can not be reached";
+  if (reason.empty()) reason = refused ? "connection refused" : "the connection failed or timed out";
   if (contacts_.contains(node)) {
     newcomers_->contact_lost(node, reason);
     return;
@@ -406,18 +409,18 @@ void Peers::receive_message(Link& link, const SharedBytes& frame) {
   const std::string_view bytes = frame.view();
   const std::size_t size = bytes.size() < 5 ? 0 : load_little<std::uint32_t>(bytes.data() + 1);
   if (bytes.size() < 5 || size > bytes.size() - 5) {
-    refuse(link, "sent a message without a whole header");
+    refuse(link, "sent a message with a truncated header");
     return;
   }
   Result<raft::Envelope> envelope = raft::decode(bytes.substr(5, size), frame.slice(5 + size, bytes.size() - 5 - size));
   if (!envelope) {
-    refuse(link, "sent a message that can not be read: " + envelope.error().message);
+    refuse(link, fmt::format("sent a message that cannot be decoded: {}", envelope.error().message));
     return;
   }
   // Nobody speaks for another node, group or incarnation (pitfall B13).
   if (envelope->from.value != link.node || envelope->incarnation != link.peer.incarnation ||
       envelope->to.value != identity_.node_id) {
-    refuse(link, "sent a message in another node's name");
+    refuse(link, "sent a message whose sender or recipient does not match the handshake");
     return;
   }
   listener_.peer_message(std::move(*envelope));

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "base/little_endian.h"
@@ -85,8 +87,8 @@ void Peers::doubt_own_address(Time now) {
   if (values.announce_bus_port != 0) here.peer_port = values.announce_bus_port;
   const MemberAddress& next = own_address_ == here ? told_address_ : here;
   if (next == own_address_) return;
-  host_.log(LogLevel::kNotice,
-            "No member comes to " + to_text(own_address_) + ": this node says that it is at " + to_text(next) + " now");
+  host_.log(LogLevel::kNotice, fmt::format("No member connects to this node at {}: advertising {} instead",
+                                           to_text(own_address_), to_text(next)));
   own_address_ = next;
   announce();
 }

@@ -1,5 +1,7 @@
 #include "server/replica/state/audit_range.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <map>
@@ -71,14 +73,13 @@ std::optional<AuditRange> AuditRange::take(std::span<const std::string_view>& wo
 std::string AuditRange::describe() const {
   switch (kind) {
     case Kind::kKeys:
-      return "keys of databases " + std::to_string(from.db) + " to " + std::to_string(end.db) + ", slots " +
-             std::to_string(from.slot) + " to " + std::to_string(end.slot);
+      return fmt::format("the keys of databases {} to {}, slots {} to {}", from.db, end.db, from.slot, end.slot);
     case Kind::kPart:
-      return "a part of the value of key '" + name.substr(0, 64) + "' in database " + std::to_string(db);
+      return fmt::format("a part of the value of key '{}' in database {}", name.substr(0, 64), db);
     case Kind::kRest:
       break;
   }
-  return "settings, users, scripts and waiters";
+  return "the settings, users, scripts and blocked clients";
 }
 
 // ---- The verdict

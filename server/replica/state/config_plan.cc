@@ -1,5 +1,7 @@
 #include "server/replica/state/config_plan.h"
 
+#include <fmt/core.h>
+
 #include <string_view>
 #include <utility>
 
@@ -72,14 +74,15 @@ class ConfigPlanner {
 
   void explain(std::string_view name, const std::string& action) {
     const bool removed = !lines_.contains(name);
-    plan_.reasons.push_back("'" + std::string(name) + (removed ? "' was removed from" : "' has changed in") +
-                            " this node's configuration since its last start: " + action + " on all nodes");
+    plan_.reasons.push_back(fmt::format("'{}' {} this node's configuration since its last start: {} on all nodes", name,
+                                        removed ? "was removed from" : "has changed in", action));
   }
   void warn(std::string_view name, const std::string& why, const std::string& advice) {
     const bool removed = !lines_.contains(name);
-    plan_.warnings.push_back((removed ? "The removal of '" : "The line '") + std::string(name) +
-                             (removed ? "' from" : "' in") + " this node's configuration is not in force: " + why +
-                             ". " + advice);
+    plan_.warnings.push_back(
+        removed ? fmt::format("The removal of '{}' from this node's configuration is not in force: {}. {}", name, why,
+                              advice)
+                : fmt::format("The line '{}' in this node's configuration is not in force: {}. {}", name, why, advice));
   }
   void set(std::string_view name, const std::string& value) {
     settings_.words.emplace_back(name);

@@ -46,7 +46,7 @@ void Lookahead::look() {
       group.add(*command, header.db, arguments_);
     }
   }
-  ensure(ahead_ > 0, "whoever steps has another command");
+  ensure(ahead_ > 0, "step is called only while a command remains");
   group.prefetch(store_);
 }
 

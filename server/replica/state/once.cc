@@ -29,7 +29,7 @@ Answers::Use StateMachine::look_up_id(const Answers::Id& id, Answers::Answer& an
 void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran& ran) {
   Answers& answers = store_->answers();
   const std::optional<Answers::Id> id = Answers::read(command.once.id);
-  ensure(id.has_value(), "the leader has read a command's id before it logged it");
+  ensure(id.has_value(), "the leader validated the CLIENT ONCE id before logging the command");
   ran.id = id;
   Answers::Answer answer;
   switch (look_up_id(*id, answer)) {

@@ -128,7 +128,7 @@ void StateMachine::apply_commands(const Payload& payload, std::span<const SkipDe
     replies_.close(command, ran);
     seed += 0x9e3779b97f4a7c15u;
   }
-  ensure(!reader.malformed(), "a committed entry's commands are whole");
+  ensure(!reader.malformed(), "a committed entry's commands are well-formed");
 }
 
 // The entry's clock may have expired streams on which clients are blocked in XREADGROUP. Serve them here, because an
@@ -307,7 +307,7 @@ bool StateMachine::refuse_skipped(const Applied& command, resp::Writer& reply, R
 
 void StateMachine::confirm_skip(const commands::Context& context) {
   const std::optional<SkipDecision> decision = SkipDecision::from_arguments(context.arguments);
-  ensure(decision.has_value(), "a decision to skip names the place of a command");
+  ensure(decision.has_value(), "a skip decision names a command's index and position");
   skipped_.confirm(*store_, decision->place, context.clock_ms);
 }
 
@@ -390,7 +390,7 @@ std::string StateMachine::digest_of(const AuditRange& range) {
 
 void StateMachine::judge(const commands::Context& context, std::uint64_t from) {
   const std::optional<AuditVerdict> verdict = AuditVerdict::read(context.arguments);
-  ensure(verdict.has_value(), "an audit's verdict is one that this version reads");
+  ensure(verdict.has_value(), "an audit result has a format that this version can read");
   const AuditVerdict::Outcome outcome = verdict->outcome();
   const std::string words = encode_words(verdict->range);
   const bool disputed = outcome == AuditVerdict::Outcome::kDisputed;

@@ -81,7 +81,8 @@ bool StateMachine::watched_changed(std::string_view seen) const {
 
 void StateMachine::run_transaction(commands::Context& context) {
   const bool lacks_memory = context.arguments.size() == 4 && context.arguments[3] == kLacksMemory;
-  ensure(context.arguments.size() == 3 || lacks_memory, "a transaction has what was watched and what was queued");
+  ensure(context.arguments.size() == 3 || lacks_memory,
+         "a logged transaction has its watched keys and queued commands");
   const bool judged = planted::is(planted::Bug::kWatchAtProposal);
   if (!judged && watched_changed(context.arguments[1])) {
     context.reply.null_array();
@@ -110,7 +111,7 @@ void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
   std::size_t count = 0;
   store::Steps steps(breather_);
   for (; reader.next(header, arguments); ++count) steps.step();
-  ensure(!reader.malformed(), "an entry's queued commands are whole");
+  ensure(!reader.malformed(), "an entry's queued commands are well-formed");
   reader = CommandReader(context.arguments[2]);
   const std::size_t first = context.reply.out().size();
   context.reply.array(count);

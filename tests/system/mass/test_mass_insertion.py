@@ -138,7 +138,7 @@ class MassInsertion(unittest.TestCase):
                 for keys, count in ((["same"] * 1600, 0), (range(2560), 1)):
                     for key in keys:
                         connection.ask("SET", key, "v" * 100_000)
-                    self.assertEqual(node.log.read_text().count("make snapshot-log-bytes"), count)
+                    self.assertEqual(node.log.read_text().count("raise snapshot-log-bytes"), count)
 
     def test_slow_scripts(self):
         """An entry is applied as a whole, and a thousand scripts of one millisecond each would fit into one."""

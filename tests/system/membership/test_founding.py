@@ -17,7 +17,7 @@ def says(node, *texts):
             text.encode() in reply.value for text in texts)
     wait_for(told, f"client of port {node.port} that hears {texts}")
     wait_for(lambda: any(all(text in line for text in texts) for line in node.log.read_text().splitlines()
-                         if "is not formed yet" in line), f"log that says {texts}")
+                         if "is not bootstrapped yet" in line), f"log that says {texts}")
 
 
 def change(node, flag, old, new):
@@ -59,7 +59,7 @@ class Founding(unittest.TestCase):
         last = cluster.nodes[2]
         right = list(last.command)
         change(last, "--cluster-secret", "ours", "theirs")
-        self.waits(cluster, right, "node 3", "does not know the cluster-secret")
+        self.waits(cluster, right, "node 3", "has a different cluster-secret")
 
     def test_another_node_at_that_address(self):
         """A node has the wrong id, as happens when a command line is copied."""
@@ -68,7 +68,7 @@ class Founding(unittest.TestCase):
         right = list(last.command)
         last.command[last.command.index("--node-id") + 1] = "7"
         change(last, "--initial-cluster", "3=", "7=")
-        self.waits(cluster, right, "node 3", "node 7 answers there")
+        self.waits(cluster, right, "node 3", "node 7 answers at that address")
 
     @unittest.skipUnless(permitted(), "needs root for a network of its own")
     def test_a_name_that_nobody_knows(self):

@@ -2,6 +2,7 @@
 and nothing is executed twice."""
 
 import os
+import re
 import shutil
 import signal
 import unittest
@@ -10,6 +11,8 @@ from cluster import Growing, free_ports, wait_for
 from recorder import Recording
 
 LONG = bool(os.environ.get("REDRAFT_LONG"))
+# Redis logs these lines of a normal shutdown as warnings too.
+REDIS_SHUTDOWN = re.compile("Received SIGTERM scheduling shutdown|ready to exit, bye bye")
 
 
 def role(node):
@@ -70,6 +73,23 @@ class Membership(unittest.TestCase):
                 self.assertEqual(connection.ask("GET", "k"), b"v")
                 self.assertEqual(len(cluster.listed()), 1)
 
+    def test_normal_operations_log_no_warning(self):
+        """Bootstrap, both ways to join, a leadership transfer and a restart."""
+        with Growing(3, ["--loglevel", "warning"]) as cluster:
+            cluster.join(through=cluster.followers()[0])
+            invited = cluster.new_node("--join", "wait")
+            cluster.nodes.append(invited)
+            with cluster.connect() as connection:
+                wait_for(lambda: not connection.call("CLUSTER", "MEET", "127.0.0.1", invited.port).is_error, "MEET")
+            cluster.wait_role(invited, "voter")
+            leader = cluster.wait_leader()
+            cluster.hand_over()
+            leader.stop()
+            cluster.start()
+            cluster.wait_equal()
+            warnings = [line for node in cluster.nodes for line in node.log.read_text().splitlines() if " # " in line]
+            self.assertEqual([line for line in warnings if not REDIS_SHUTDOWN.search(line)], [], "\n".join(warnings))
+
     def test_meet_and_what_is_refused(self):
         with Growing(1, short_timeout=True) as cluster, Growing(1) as other:
             member = cluster.nodes[0]
@@ -96,7 +116,7 @@ class Membership(unittest.TestCase):
             with cluster.connect(timeout=20) as connection:
                 # Three voters, one of them dead: without another one there would be one of two.
                 alive = cluster.id_of(cluster.nodes[0])
-                wait_for(lambda: b"no majority" in connection.call("CLUSTER", "FORGET", alive).value, "refusal")
+                wait_for(lambda: b"lose quorum" in connection.call("CLUSTER", "FORGET", alive).value, "refusal")
                 self.assertEqual(connection.ask("CLUSTER", "FORGET", cluster.id_of(third)), b"OK")
             cluster.nodes.remove(third)
             # Who was away when it was removed hears of it from whoever it dials (pitfall D4).

@@ -145,7 +145,7 @@ class Translated(unittest.TestCase):
                     behind.stop()
                     behind.start()
                     cluster.start()
-                self.assertNotIn("No member comes", behind.log.read_text())
+                self.assertNotIn("No member connects", behind.log.read_text())
 
 
 class Copies(unittest.TestCase):
@@ -166,7 +166,7 @@ class Copies(unittest.TestCase):
                 copy.start()
                 self.addCleanup(copy.kill)
                 for process in copy, node:
-                    wait_for(lambda: "one of the two directories is a copy" in process.log.read_text(),
+                    wait_for(lambda: "one data directory is a copy" in process.log.read_text(),
                              f"reason in {process.log}")
                 with node.connect() as connection:
                     self.assertIn(str(node.port), connection.ask("CLUSTER", "NODES").decode())
