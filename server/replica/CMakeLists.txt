@@ -27,8 +27,9 @@ target_link_libraries(disk PUBLIC state wal snapshot raft basics PRIVATE fmt::fm
 
 # Links to the other nodes, and who is a member.
 add_library(peers
-  peers/admission.cc peers/founding.cc peers/joining.cc peers/keepalives.cc peers/member_rules.cc peers/membership.cc peers/peers.cc
-  peers/whereabouts.cc)
+  peers/address_book.cc peers/admission.cc peers/advertised_address.cc peers/bootstrap.cc peers/joining.cc
+  peers/link_errors.cc peers/link_table.cc peers/member_address.cc peers/member_rules.cc peers/membership.cc
+  peers/membership_channel.cc peers/peers.cc)
 target_link_libraries(peers PUBLIC settings commands raft wal basics PRIVATE OpenSSL::Crypto fmt::fmt)
 
 # One Raft group: the log, the state, and what joins them.

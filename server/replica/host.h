@@ -88,7 +88,7 @@ class Host {
   virtual void resume_reading(Session& session) = 0;
 
   // Peers. The host dials every address given here (both lanes, with backoff) and drops links to others. `node` is only
-  // a name for what is dialled: an address whose node is not known has one above every node's id (peers.h, contacts).
+  // a name for what is dialled: an address whose node is not known has one above every node's id (see kContactBase).
   virtual void set_peers(std::span<const PeerAddress> peers) = 0;
   // The link is up: queue the frame. False when it is gone; Raft sends again by itself.
   virtual bool send(LinkId link, Frame frame) = 0;

@@ -30,7 +30,7 @@ struct Letter {
 };
 
 // One node's end of its links. It stores the frames that it sends and records those that it receives.
-class End final : public Host, public Peers::Listener, public Peers::Newcomers {
+class End final : public Host, public Peers::Listener, public MembershipChannel::Listener {
  public:
   End(std::uint8_t place, std::uint64_t node, std::deque<Letter>& sent, std::string& heard)
       : place_(place), sent_(sent), heard_(heard) {
@@ -39,7 +39,7 @@ class End final : public Host, public Peers::Listener, public Peers::Newcomers {
     identity.node_id = node;
     identity.incarnation = std::uint64_t{100} + place;
     identity.boot = 5;
-    peers_.set_newcomers(*this);
+    peers_.membership_channel().set_listener(*this);
     peers_.set_identity(identity);
     peers_.set_own_address({"10.0.0." + std::to_string(place), 7000, 17000}, false);
   }
@@ -79,7 +79,7 @@ class End final : public Host, public Peers::Listener, public Peers::Newcomers {
     note("relayed " + shown(frame.view()), from, boot);
   }
   void contact_ready(std::uint64_t, const raft::Handshake& peer) override { note("contact", peer.node.value); }
-  void contact_lost(std::uint64_t, const std::string& reason) override { note("no contact: " + reason); }
+  void contact_lost(std::uint64_t, const std::string& reason, bool) override { note("no contact: " + reason); }
   void join_asked(LinkId link, const raft::Handshake& joiner) override {
     note("join of " + joiner.address, link.value);
   }
@@ -187,9 +187,9 @@ class Nodes {
     link(1, one_, 2, two_, Lane::kControl);
     link(2, one_, 2, two_, Lane::kBulk);
     link(3, two_, 1, one_, Lane::kControl);
-    invited_ = two_.peers().dial_contact({"10.0.0.3", 7000, 17000});
+    invited_ = two_.peers().membership_channel().dial_contact({"10.0.0.3", 7000, 17000});
     link(4, two_, invited_, three_, Lane::kControl);
-    asked_ = three_.peers().dial_contact({"10.0.0.2", 7000, 17000});
+    asked_ = three_.peers().membership_channel().dial_contact({"10.0.0.2", 7000, 17000});
     link(5, three_, asked_, two_, Lane::kControl);
   }
 
@@ -212,13 +212,13 @@ class Nodes {
     sends(one_.peers().ask_transfer(2, 1));
     sends(one_.peers().forward(2, "a command"));
     sends(one_.peers().report_audit(2, 8, "digest"));
-    sends(one_.peers().ask_change(2, 31, {raft::MemberChangeKind::kRemove, true, {1}}));
-    sends(two_.peers().refuse_change(1, 31, "not now"));
+    sends(one_.peers().membership_channel().ask_change(2, 31, {raft::MemberChangeKind::kRemove, true, {1}}));
+    sends(two_.peers().membership_channel().refuse_change(1, 31, "not now"));
     sends(one_.peers().send_bulk(2, "header", SharedBytes::copy_of("bytes")));
     sends(one_.peers().send_relay(2, "header", SharedBytes::copy_of("bytes")));
-    sends(two_.peers().invite(invited_));
-    sends(three_.peers().ask_to_join(asked_));
-    sends(two_.peers().answer_join({5}, {JoinAnswer::Kind::kWelcome, 3, kCluster, ""}));
+    sends(two_.peers().membership_channel().invite(invited_));
+    sends(three_.peers().membership_channel().ask_to_join(asked_));
+    sends(two_.peers().membership_channel().answer_join({5}, {JoinAnswer::Kind::kWelcome, 3, kCluster, ""}));
     deliver_all(all);
     return all;
   }

@@ -28,22 +28,22 @@ void Joining::begin(std::vector<MemberAddress> contacts) {
 
 void Joining::end() {
   active_ = false;
-  if (contact_ != 0) peers_.drop_contact(contact_);
+  if (contact_ != 0) channel_.drop_contact(contact_);
   contact_ = 0;
   contacts_.clear();
 }
 
 void Joining::dial(const MemberAddress& address) {
-  if (contact_ != 0) peers_.drop_contact(contact_);
+  if (contact_ != 0) channel_.drop_contact(contact_);
   ready_ = false;
-  contact_ = peers_.dial_contact(address);
+  contact_ = channel_.dial_contact(address);
   next_us_ = now_us_ + kContactMax_us;
 }
 
 void Joining::turn(Time now) {
   now_us_ = now.monotonic_us;
   if (!active_ || now_us_ < next_us_ || contacts_.empty()) return;
-  if (ready_ && peers_.ask_to_join(contact_)) {
+  if (ready_ && channel_.ask_to_join(contact_)) {
     next_us_ = now_us_ + kAnswerMax_us;
     ready_ = false;  // no answer in time: the next address
     return;

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "server/replica/peers/peers.h"
+#include "server/replica/peers/membership_channel.h"
 
 namespace redraft::replica {
 
@@ -17,7 +17,7 @@ inline constexpr std::uint64_t kAnswerMax_us = 10'000'000;  // a change of membe
 // incarnation.
 class Joining {
  public:
-  Joining(Host& host, Peers& peers) : host_(host), peers_(peers) {}
+  Joining(Host& host, MembershipChannel& channel) : host_(host), channel_(channel) {}
 
   // May be called again. Without addresses it waits for an invitation (CLUSTER MEET on a member).
   void begin(std::vector<MemberAddress> contacts);
@@ -27,7 +27,7 @@ class Joining {
   [[nodiscard]] const std::string& news() const { return said_; }
   void turn(Time now);
 
-  // As Peers::Newcomers, of this node's contact.
+  // As MembershipChannel::Listener, of this node's contact.
   void ready(std::uint64_t contact);
   void lost(std::uint64_t contact, const std::string& reason);
   void invited(const std::string& address);
@@ -38,7 +38,7 @@ class Joining {
   void say(const std::string& what);
 
   Host& host_;
-  Peers& peers_;
+  MembershipChannel& channel_;
   bool active_ = false;
   std::deque<MemberAddress> contacts_;  // the front is dialled; each try that fails puts it at the back
   std::uint64_t contact_ = 0;           // 0: none

@@ -50,8 +50,13 @@ const char* verb(MemberChangeKind kind) {
 }  // namespace
 
 Membership::Membership(Host& host, const Settings& settings, Peers& peers, Node& node)
-    : host_(host), settings_(settings), peers_(peers), node_(node), joining_(host, peers) {
-  peers_.set_newcomers(*this);
+    : host_(host),
+      settings_(settings),
+      peers_(peers),
+      channel_(peers.membership_channel()),
+      node_(node),
+      joining_(host, channel_) {
+  channel_.set_listener(*this);
 }
 
 // ---- Clients
@@ -61,7 +66,7 @@ void Membership::meet(std::uint64_t session, const MemberAddress& address) {
   meet.session = session;
   meet.address = address;
   meet.until_us = now_.monotonic_us + kAnswerMax_us;
-  meet.contact = peers_.dial_contact(address);
+  meet.contact = channel_.dial_contact(address);
 }
 
 void Membership::change(std::uint64_t session, ChangeRequest request) {
@@ -105,7 +110,7 @@ void Membership::settle_clients(const raft::Raft& raft) {
     node_.answer_change(meet.session, known ? std::string()
                                             : fmt::format("ERR The node at {} did not join{}{}", to_text(meet.address),
                                                           meet.reason.empty() ? "" : ": ", meet.reason));
-    peers_.drop_contact(meet.contact);
+    channel_.drop_contact(meet.contact);
     return true;
   });
 }
@@ -125,7 +130,7 @@ void Membership::end_clients(raft::NodeId removed) {
     node_.answer_change(wanted.session, done ? std::string() : begun ? doubt : no_member);
   }
   for (const Meet& meet : std::exchange(meets_, {})) {
-    peers_.drop_contact(meet.contact);
+    channel_.drop_contact(meet.contact);
     node_.answer_change(meet.session, no_member);
   }
 }
@@ -138,7 +143,7 @@ void Membership::pass_on(const raft::Raft& raft) {
     if (leader == 0 || wanted.asked_node == leader) continue;
     // A second leader may find done what the first was asked: then its refusal says nothing.
     wanted.proposed = wanted.proposed || wanted.asked_node != 0;
-    if (peers_.ask_change(leader, wanted.request, wanted.change)) wanted.asked_node = leader;
+    if (channel_.ask_change(leader, wanted.request, wanted.change)) wanted.asked_node = leader;
   }
 }
 
@@ -146,7 +151,7 @@ void Membership::refuse(const Wanted& wanted, const std::string& error) {
   if (wanted.session != 0) {
     node_.answer_change(wanted.session, error);
   } else {
-    static_cast<void>(peers_.refuse_change(wanted.from, wanted.request, error));
+    static_cast<void>(channel_.refuse_change(wanted.from, wanted.request, error));
   }
 }
 
@@ -176,20 +181,20 @@ void Membership::contact_ready(std::uint64_t contact, const raft::Handshake& pee
   if (meet == meets_.end()) return;
   meet->incarnation = peer.incarnation;  // a member already, or the one to expect
   if (peer.node.value == 0) {
-    static_cast<void>(peers_.invite(contact));
+    static_cast<void>(channel_.invite(contact));
   } else if (peer.cluster_id.empty()) {
     meet->reason = "its initial-cluster directive makes it bootstrap a cluster of its own";
     meet->until_us = now_.monotonic_us;
   }
 }
 
-void Membership::contact_lost(std::uint64_t contact, const std::string& reason) {
+void Membership::contact_lost(std::uint64_t contact, const std::string& reason, bool rejected) {
   joining_.lost(contact, reason);
   const auto meet = std::ranges::find(meets_, contact, &Meet::contact);
   if (meet == meets_.end() || reason.empty()) return;
   meet->reason = reason;
   // Another cluster's node will not change its mind (pitfall D10); a process that is not there yet may come.
-  if (reason.starts_with("it ") && !reason.starts_with("it can")) meet->until_us = now_.monotonic_us;
+  if (rejected) meet->until_us = now_.monotonic_us;
 }
 
 void Membership::join_asked(LinkId link, const raft::Handshake& joiner) {
@@ -197,13 +202,13 @@ void Membership::join_asked(LinkId link, const raft::Handshake& joiner) {
   const std::optional<MemberAddress> address = parse_member_address(joiner.address);
   JoinAnswer no;
   if (joins_.size() >= kJoinsMax || node_.raft() == nullptr) {
-    peers_.answer_join(link, no);
+    channel_.answer_join(link, no);
     return;
   }
   if (!address || address->host.empty() || address->port == 0 || address->peer_port == 0) {
     no.kind = JoinAnswer::Kind::kRefused;
     no.text = fmt::format("its advertised address \"{}\" is not a valid host:port@peer-port", joiner.address);
-    peers_.answer_join(link, no);
+    channel_.answer_join(link, no);
     return;
   }
   Join& join = joins_.emplace_back();
@@ -256,7 +261,7 @@ void Membership::answer_joins(const raft::Raft& raft, const ClusterId& cluster) 
       answer.kind = JoinAnswer::Kind::kElsewhere;
       answer.text = leader->address;
     }
-    peers_.answer_join(join.link, answer);
+    channel_.answer_join(join.link, answer);
     return true;
   });
 }
@@ -362,7 +367,7 @@ bool Membership::add_joiner(const raft::Raft& raft) {
       why = *objection;
     }
     if (!why.empty()) {
-      peers_.answer_join(join->link, {JoinAnswer::Kind::kRefused, 0, {}, why});
+      channel_.answer_join(join->link, {JoinAnswer::Kind::kRefused, 0, {}, why});
       joins_.erase(join);
       return false;
     }

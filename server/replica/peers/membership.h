@@ -13,11 +13,11 @@
 
 namespace redraft::replica {
 
-// Nodes that come, go and change their role (docs/operate/membership.md). On a node without cluster: its way in
-// (Joining). On a member: clients' CLUSTER MEET, FORGET, PROMOTE and DEMOTE, which are answered when their effect is
-// committed; on the leader also whoever asks to join, the promotion of learners that have caught up, and members that
-// moved to another address. One change of the configuration at a time; what comes meanwhile waits its turn.
-class Membership final : public Peers::Newcomers {
+// Carries out membership changes (docs/operate/membership.md). A node without a cluster joins one through Joining. A
+// member handles CLUSTER MEET, FORGET, PROMOTE and DEMOTE, and replies when the change is committed. The leader also
+// adds joining nodes, promotes learners that have caught up, and records new addresses of members. Only one
+// configuration change is in progress at a time, and the others are queued.
+class Membership final : public MembershipChannel::Listener {
  public:
   // What the rest of the node does for it.
   class Node {
@@ -54,9 +54,9 @@ class Membership final : public Peers::Newcomers {
   };
   [[nodiscard]] std::optional<Progress> progress(std::uint64_t node) const;
 
-  // Peers::Newcomers
+  // MembershipChannel::Listener
   void contact_ready(std::uint64_t contact, const raft::Handshake& peer) override;
-  void contact_lost(std::uint64_t contact, const std::string& reason) override;
+  void contact_lost(std::uint64_t contact, const std::string& reason, bool rejected) override;
   void join_asked(LinkId link, const raft::Handshake& joiner) override;
   void join_answered(std::uint64_t contact, const JoinAnswer& answer) override;
   void invited(const std::string& address) override { joining_.invited(address); }
@@ -106,6 +106,7 @@ class Membership final : public Peers::Newcomers {
   Host& host_;
   const Settings& settings_;
   Peers& peers_;
+  MembershipChannel& channel_;
   Node& node_;
   Joining joining_;
   Time now_;

@@ -1,6 +1,6 @@
 #pragma once
 
-// Frames between nodes, as bytes: their kinds; numbers are little-endian. For peers.cc and admission.cc.
+// Frames between nodes, as bytes: their kinds; numbers are little-endian.
 #include <cstddef>
 
 namespace redraft::replica {
@@ -26,7 +26,7 @@ enum FrameKind : char {
   kChange = 15,        // change the members: u64 request, u8 kind, u8 force, u64 nodes
   kChangeAnswer = 16,  // refused: u64 request, text
   kAuditReport = 17,   // u64 index of the audit entry, the digest
-  kWay = 18,           // where the sender reaches another member: u64 node, u16 peer port, host; from feature level 2
+  kAddress = 18,       // where the sender reaches another member: u64 node, u16 peer port, host; from feature level 2
   kHaltReport = 20,    // group/halt_report.h; from feature level 3
 };
 

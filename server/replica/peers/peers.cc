@@ -6,10 +6,13 @@
 #include <openssl/hmac.h>
 
 #include <algorithm>
-#include <charconv>
+#include <array>
+#include <utility>
 
 #include "base/check.h"
 #include "base/little_endian.h"
+#include "base/planted.h"
+#include "raft/keepalive.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/peers/peer_frames.h"
 
@@ -19,29 +22,7 @@ namespace {
 // As long as a connection may have unacknowledged bytes (server/net/peer_network.cc).
 constexpr std::uint64_t kHandshakeMax_us = 2'000'000;
 
-std::optional<std::uint16_t> parse_port(std::string_view text) {
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (error != std::errc() || end != text.data() + text.size() || text.empty()) return std::nullopt;
-  return port;
-}
-
 }  // namespace
-
-std::optional<MemberAddress> parse_member_address(std::string_view text) {
-  const std::size_t at = text.rfind('@');
-  if (at == std::string_view::npos) return std::nullopt;
-  const std::size_t colon = text.substr(0, at).rfind(':');
-  if (colon == std::string_view::npos) return std::nullopt;
-  const std::optional<std::uint16_t> port = parse_port(text.substr(colon + 1, at - colon - 1));
-  const std::optional<std::uint16_t> peer_port = parse_port(text.substr(at + 1));
-  if (!port || !peer_port) return std::nullopt;
-  return MemberAddress{std::string(text.substr(0, colon)), *port, *peer_port};
-}
-
-std::string to_text(const MemberAddress& address) {
-  return address.host + ":" + std::to_string(address.port) + "@" + std::to_string(address.peer_port);
-}
 
 Peers::Peers(Host& host, const Settings& settings, Listener& listener)
     : host_(host), settings_(settings), listener_(listener) {}
@@ -52,40 +33,26 @@ bool Peers::has_cluster() const {
   return identity_.cluster_id != ClusterId{};
 }
 
-std::string Peers::cluster_hex() const {
-  return has_cluster() ? to_hex(identity_.cluster_id) : std::string();
-}
-
 void Peers::set_identity(const wal::Identity& identity) {
   const bool another = identity_.incarnation != 0 &&
                        (identity.cluster_id != identity_.cluster_id || identity.node_id != identity_.node_id);
   identity_ = identity;
   if (!another) return;
-  // Every handshake so far said something else: shake hands anew.
-  std::vector<LinkId> all;
-  for (const auto& [id, link] : links_) all.push_back(link.id);
-  for (const LinkId id : all) {
+  // Every handshake so far said something else: repeat them.
+  for (const LinkId id : table_.ids()) {
     host_.close_link(id);
     link_down(id, false);
   }
 }
 
 void Peers::set_configuration(const raft::Configuration& configuration, const raft::Configuration& committed) {
-  configuration_ = configuration;
-  committed_ = committed;
-  const std::size_t gone = std::erase_if(adopted_, [&](const auto& one) {
-    return one.first <= configuration.highest_id().value && !configuration.contains(raft::NodeId{one.first});
-  });
-  if (gone != 0) dial();
-  std::vector<LinkId> all;
-  for (const auto& [id, link] : links_) all.push_back(link.id);
-  for (const LinkId id : all) {
-    Link* link = find(id);
+  admission_.set_configuration(configuration, committed);
+  addresses_.drop_removed(configuration);
+  for (const LinkId id : table_.ids()) {
+    PeerLink* link = table_.find(id);
     if (link == nullptr || !link->proven || link->peer.node.value == 0) continue;
-    std::string reason;
-    const Refusal why = standing(link->peer, reason);
-    if (!reason.empty()) {
-      refuse(*link, why, reason);  // removed meanwhile: it is told (pitfall D4)
+    if (const auto rejection = admission_.check_membership(link->peer)) {
+      refuse(*link, rejection->code, rejection->reason);  // tells a node that it was removed (pitfall D4)
     } else {
       offer_cluster(*link);  // shook hands before the first configuration was there
     }
@@ -93,21 +60,20 @@ void Peers::set_configuration(const raft::Configuration& configuration, const ra
   update_keepalives();
 }
 
-Peers::Link* Peers::find(LinkId id) {
-  const auto found = links_.find(id.value);
-  return found == links_.end() ? nullptr : &found->second;
-}
-
-Peers::Link* Peers::sending_link(std::uint64_t node, Lane lane) {
-  const auto peer = peers_.find(node);
-  if (peer == peers_.end()) return nullptr;
-  const std::optional<LinkId>& id = lane == Lane::kControl ? peer->second.control : peer->second.bulk;
-  if (!id) return nullptr;
-  Link* link = find(*id);
-  return link != nullptr && link->ready ? link : nullptr;
-}
-
 // ---- Links and handshake
+
+// Repeats the handshake on the existing links.
+void Peers::announce() {
+  for (auto& [id, link] : table_.links) {
+    if (link.ready && link.dialled_node != 0 && link.lane == Lane::kControl) send_handshake(link, false);
+  }
+}
+
+void Peers::adopt_connected_peers() {
+  for (const auto& [id, link] : table_.links) {
+    if (link.dialled_node == 0) addresses_.adopt(link);
+  }
+}
 
 void Peers::link_up(LinkId id, std::uint64_t dialled_node, Lane lane, Time now) {
   // Still loading: this node does not know yet who it is. The peer dials again.
@@ -115,8 +81,8 @@ void Peers::link_up(LinkId id, std::uint64_t dialled_node, Lane lane, Time now) 
     host_.close_link(id);
     return;
   }
-  learn_own_host(id);
-  Link& link = links_[id.value];
+  own_address_.link_opened(id, admission_.configuration().find(raft::NodeId{identity_.node_id}));
+  PeerLink& link = table_.links[id.value];
   link = {};
   link.id = id;
   link.lane = lane;
@@ -130,27 +96,26 @@ void Peers::link_up(LinkId id, std::uint64_t dialled_node, Lane lane, Time now) 
 // Found by redraft-sim --first 402144: a power cut in mid-handshake left a link that nobody closed.
 void Peers::advance(Time now) {
   std::vector<LinkId> silent;
-  for (const auto& [id, link] : links_) {
+  for (const auto& [id, link] : table_.links) {
     if (!link.proven && now.monotonic_us >= link.since_us + kHandshakeMax_us) silent.push_back(link.id);
   }
   for (const LinkId id : silent) {
-    if (Link* link = find(id)) refuse(*link, "cannot be identified: no handshake within 2 seconds");
+    if (PeerLink* link = table_.find(id)) refuse(*link, "cannot be identified: no handshake within 2 seconds", true);
   }
-  look_elsewhere();
-  end_rests();
-  doubt_own_address(now);
-  tell_what_is_missing(now);
+  addresses_.tick();
+  if (own_address_.switch_if_unreachable(table_, now)) announce();
+  bootstrap_.warn_if_waiting(now);
 }
 
-void Peers::send_handshake(Link& link, bool with_proof) {
+void Peers::send_handshake(PeerLink& link, bool with_proof) {
   raft::Handshake own;
   own.features.highest = commands::kNewestLevel;
-  own.cluster_id = cluster_hex();
+  own.cluster_id = cluster_hex(identity_);
   own.node = raft::NodeId{identity_.node_id};
   own.expected_peer = raft::NodeId{link.dialled_node < kContactBase ? link.dialled_node : 0};
   own.incarnation = raft::Incarnation{identity_.incarnation};
   own.boot = identity_.boot;
-  own.address = to_text(own_address_);
+  own.address = to_text(own_address());
   own.hostname = settings_.values().announce_hostname;
   own.nonce = link.nonce;
   if (with_proof) own.proof = proof_of(link.peer_nonce, link.nonce, identity_.node_id);
@@ -176,7 +141,7 @@ std::string Peers::proof_of(const std::string& to_nonce, const std::string& from
 }
 
 void Peers::link_input(LinkId id, SharedBytes frame, Time now) {
-  Link* link = find(id);
+  PeerLink* link = table_.find(id);
   if (link == nullptr || frame.empty()) return;
   link->heard_us = now.monotonic_us;
   const std::string_view body = frame.view().substr(1);
@@ -190,11 +155,8 @@ void Peers::link_input(LinkId id, SharedBytes frame, Time now) {
     receive_proof(*link, body, now);
     return;
   }
-  if (!link->proven) {
-    refuse(*link, "sent a frame before authenticating");
-    return;
-  }
-  if (receive_newcomers(*link, kind, body)) return;
+  if (!link->proven) return refuse(*link, "sent a frame before authenticating");
+  if (channel_.receive(*link, kind, body)) return;
   if (kind == kCluster) {
     receive_cluster(*link, body);
     return;
@@ -202,7 +164,7 @@ void Peers::link_input(LinkId id, SharedBytes frame, Time now) {
   if (link->ready) receive_frame(*link, kind, frame);
 }
 
-void Peers::receive_frame(Link& link, char kind, const SharedBytes& frame) {
+void Peers::receive_frame(PeerLink& link, char kind, const SharedBytes& frame) {
   const std::string_view body = frame.view().substr(1);
   switch (kind) {
     case kMessage:
@@ -228,8 +190,8 @@ void Peers::receive_frame(Link& link, char kind, const SharedBytes& frame) {
     case kHaltReport:
       listener_.halt_reported(link.node, body);
       return;
-    case kWay:
-      receive_way(body);
+    case kAddress:
+      addresses_.receive_address(body);
       return;
     case kRelay:
       listener_.relay_frame(link.node, link.peer.boot, frame.slice(1, frame.size() - 1));
@@ -239,8 +201,8 @@ void Peers::receive_frame(Link& link, char kind, const SharedBytes& frame) {
   }
 }
 
-void Peers::receive_status(const Link& link, const PeerStatus& status) {
-  if (const auto peer = peers_.find(link.node); peer != peers_.end()) {
+void Peers::receive_status(const PeerLink& link, const PeerStatus& status) {
+  if (const auto peer = table_.peers.find(link.node); peer != table_.peers.end()) {
     peer->second.status = status;
     peer->second.status_us = link.heard_us;
     if (status.echo_us != 0) peer->second.round_trip_us = link.heard_us - std::min(status.echo_us, link.heard_us);
@@ -248,70 +210,45 @@ void Peers::receive_status(const Link& link, const PeerStatus& status) {
   listener_.peer_status(link.node, status);
 }
 
-void Peers::receive_hello(Link& link, std::string_view bytes) {
+void Peers::receive_hello(PeerLink& link, std::string_view bytes) {
   Result<raft::Handshake> peer = raft::decode_handshake(bytes);
-  if (!peer) {
-    refuse(link, "sent a malformed handshake");
-    return;
-  }
+  if (!peer) return refuse(link, "sent a malformed handshake");
   link.peer = std::move(*peer);
   link.peer_nonce = link.peer.nonce;
-  if (const std::string reason = objection(link.peer); !reason.empty()) {
+  if (const std::string reason = admission_.check_handshake(link.peer); !reason.empty()) {
     if (link.dialled_node == 0) send_handshake(link, false);  // who dialled can tell by it what is wrong
     refuse(link, reason);
     return;
   }
   const std::uint64_t wanted = link.dialled_node < kContactBase ? link.dialled_node : 0;
-  if (wanted != 0 && link.peer.node.value != 0 && link.peer.node.value != wanted) {
-    refuse(link, fmt::format("answers at the address of node {}", wanted));
-    return;
-  }
+  if (wanted != 0 && link.peer.node.value != 0 && link.peer.node.value != wanted)
+    return refuse(link, fmt::format("answers at the address of node {}", wanted));
   if (link.dialled_node == 0) send_handshake(link, false);
   send_handshake(link, true);
 }
 
-void Peers::receive_proof(Link& link, std::string_view bytes, Time now) {
+void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
   Result<raft::Handshake> peer = raft::decode_handshake(bytes);
   if (!peer || link.peer_nonce.empty() || peer->nonce != link.peer_nonce || peer->node != link.peer.node ||
-      peer->cluster_id != link.peer.cluster_id || peer->incarnation != link.peer.incarnation) {
-    refuse(link, "sent an authentication frame that does not match its handshake");
-    return;
-  }
+      peer->cluster_id != link.peer.cluster_id || peer->incarnation != link.peer.incarnation)
+    return refuse(link, "sent an authentication frame that does not match its handshake");
   const std::string expected = proof_of(link.nonce, link.peer_nonce, peer->node.value);
-  if (peer->proof.size() != expected.size() ||
-      CRYPTO_memcmp(peer->proof.data(), expected.data(), expected.size()) != 0) {
-    refuse(link, "has a different cluster-secret");
-    return;
-  }
-  if (const std::string reason = objection(*peer); !reason.empty()) {
-    refuse(link, reason);
-    return;
-  }
+  if (peer->proof.size() != expected.size() || CRYPTO_memcmp(peer->proof.data(), expected.data(), expected.size()) != 0)
+    return refuse(link, "has a different cluster-secret");
+  if (const std::string reason = admission_.check_handshake(*peer); !reason.empty()) return refuse(link, reason);
   link.proven = true;
-  std::string reason;
-  const Refusal why = standing(*peer, reason);
-  if (!reason.empty()) {
-    refuse(link, why, reason);
-    return;
-  }
-  if (reason = objection_to_copy(link); !reason.empty()) {
-    refuse(link, Refusal::kOther, reason);
-    return;
-  }
+  if (const auto rejection = admission_.check_membership(*peer))
+    return refuse(link, rejection->code, rejection->reason);
+  if (const std::string reason = admission_.check_duplicate(link); !reason.empty())
+    return refuse(link, Refusal::kOther, reason);
   become_ready(link, now);
 }
 
-void Peers::become_ready(Link& link, Time now) {
-  if (link.dialled_node >= kContactBase) {
-    const auto contact = contacts_.find(link.dialled_node);
-    if (contact == contacts_.end() || link.lane != Lane::kControl) return;
-    contact->second.link = link.id;
-    newcomers_->contact_ready(contact->first, link.peer);
-    return;
-  }
+void Peers::become_ready(PeerLink& link, Time now) {
+  if (link.dialled_node >= kContactBase) return channel_.contact_ready(link);
   link.node = link.peer.node.value;
   if (link.node == 0) return;  // wants to join; it says so by itself
-  Peer& peer = peers_[link.node];
+  Peer& peer = table_.peers[link.node];
   if (peer.incarnation != link.peer.incarnation) peer.boot = 0;
   peer.incarnation = link.peer.incarnation;
   peer.boot = std::max(peer.boot, link.peer.boot);
@@ -320,14 +257,14 @@ void Peers::become_ready(Link& link, Time now) {
   peer.address = link.peer.address;
   peer.hostname = link.peer.hostname;
   if (link.dialled_node == 0) peer.seen_at = host_.remote_host(link.id);
-  if (link.dialled_node != 0) trouble_.erase(link.node);
-  link.ready = has_cluster() && link.peer.cluster_id == cluster_hex();
+  if (link.dialled_node != 0) errors_.reached(link.node);
+  link.ready = has_cluster() && link.peer.cluster_id == cluster_hex(identity_);
   if (!has_cluster()) {
-    try_bootstrap();
+    if (const auto cluster = bootstrap_.try_create()) listener_.cluster_agreed(cluster->id, cluster->configuration);
     return;
   }
   if (link.dialled_node == 0) {
-    adopt(link);
+    addresses_.adopt(link);
     return;
   }
   if (!link.ready) {
@@ -339,28 +276,64 @@ void Peers::become_ready(Link& link, Time now) {
   if (link.lane == Lane::kControl) {
     peer.since_ms = now.wall_ms;
     peer.was_ready = true;
-    introduce(link.node);
+    addresses_.share_addresses(link.node);
     listener_.peer_ready(link.node);
   } else {
     listener_.relay_ready(link.node);
   }
 }
 
+void Peers::receive_cluster(PeerLink& link, std::string_view bytes) {
+  ClusterId cluster;
+  if (bytes.size() != cluster.size()) return refuse(link, "sent a malformed cluster id");
+  if (has_cluster()) return;
+  std::copy(bytes.begin(), bytes.end(), reinterpret_cast<char*>(cluster.data()));
+  listener_.cluster_agreed(cluster, {});
+}
+
+// Sends the cluster id to a member that has no cluster yet, once the initial configuration is durable on this node.
+void Peers::offer_cluster(PeerLink& link) {
+  if (link.node == 0 || link.dialled_node == 0 || !link.peer.cluster_id.empty()) return;
+  const bool unchecked = planted::is(planted::Bug::kIncarnationUnchecked);
+  if (!admission_.configuration().is_recorded(link.peer.node, link.peer.incarnation) && !unchecked) return;
+  const ClusterId& cluster = identity_.cluster_id;
+  table_.send(link.id, kCluster, {reinterpret_cast<const char*>(cluster.data()), cluster.size()});
+}
+
+void Peers::log_refusal(const PeerLink& link, const std::string& reason) {
+  errors_.refused(link, reason, identity_.node_id == 0, has_cluster());
+}
+
+void Peers::refuse(PeerLink& link, Refusal why, const std::string& reason) {
+  std::string body(1, static_cast<char>(why));
+  body += fmt::format("node {} {}", link.peer.node.value, reason);
+  table_.send(link.id, kRefusal, body);
+  refuse(link, reason);
+}
+
+void Peers::refuse(PeerLink& link, const std::string& reason, bool timed_out) {
+  log_refusal(link, reason);
+  const LinkId id = link.id;
+  const std::uint64_t dialled = link.dialled_node;
+  addresses_.dial_failed(dialled);
+  link.dialled_node = 0;  // told once, with the reason
+  host_.close_link(id);
+  link_down(id, false);
+  channel_.contact_closed(dialled, "it " + reason, !timed_out);
+}
+
 void Peers::link_down(LinkId id, bool garbled) {
-  const auto found = links_.find(id.value);
-  if (found == links_.end()) return;
-  const Link link = std::move(found->second);
+  const auto found = table_.links.find(id.value);
+  if (found == table_.links.end()) return;
+  const PeerLink link = std::move(found->second);
   if (garbled)
     log_refusal(link, "sent data that is not the peer protocol. Is a Redis client connecting to the peer port?");
-  links_.erase(found);
-  if (const auto contact = contacts_.find(link.dialled_node); contact != contacts_.end()) {
-    contact->second.link.reset();
-    newcomers_->contact_lost(contact->first, {});
-  }
-  if (!link.ready) missed_.insert(link.dialled_node);
-  if (link.refused) refused_by(link.dialled_node);
-  const auto peer = peers_.find(link.node);
-  if (link.node == 0 || peer == peers_.end()) return;
+  table_.links.erase(found);
+  channel_.contact_closed(link.dialled_node, {}, false);
+  if (!link.ready) addresses_.dial_failed(link.dialled_node);
+  if (link.refused) addresses_.refused_by(link.dialled_node);
+  const auto peer = table_.peers.find(link.node);
+  if (link.node == 0 || peer == table_.peers.end()) return;
   if (peer->second.bulk == link.id) peer->second.bulk.reset();
   if (peer->second.control == link.id) {
     peer->second.control.reset();
@@ -372,25 +345,22 @@ void Peers::dial_failed(std::uint64_t node, Lane lane, bool refused) {
   if (lane != Lane::kControl) return;
   std::string reason = host_.dial_trouble(node);
   if (reason.empty()) reason = refused ? "connection refused" : "the connection failed or timed out";
-  if (contacts_.contains(node)) {
-    newcomers_->contact_lost(node, reason);
-    return;
-  }
-  missed_.insert(node);
-  const auto peer = peers_.find(node);
-  if (!refused || peer == peers_.end() || !peer->second.was_ready) {
-    note_trouble(node, reason);
+  if (channel_.dial_failed(node, reason)) return;
+  addresses_.dial_failed(node);
+  const auto peer = table_.peers.find(node);
+  if (!refused || peer == table_.peers.end() || !peer->second.was_ready) {
+    errors_.unreachable(node, addresses_.dialled(node), reason);
     return;
   }
   peer->second.was_ready = false;
-  trouble_[node] = {.reason = reason, .told = {reason}};  // by the listener
+  errors_.already_logged(node, reason);  // by the listener
   listener_.peer_refused(node);
 }
 
 // ---- Frames
 
 bool Peers::send(const raft::Envelope& envelope) {
-  Link* link = sending_link(envelope.to.value, Lane::kControl);
+  PeerLink* link = table_.sending_link(envelope.to.value, Lane::kControl);
   return link != nullptr && host_.send(link->id, frame_of(envelope));
 }
 
@@ -405,29 +375,47 @@ Frame Peers::frame_of(const raft::Envelope& envelope) {
   return frame;
 }
 
-void Peers::receive_message(Link& link, const SharedBytes& frame) {
+void Peers::set_leader_status(const raft::LeaderStatus& status) {
+  leader_status_ = status;
+  update_keepalives();
+}
+
+// Supplies the host with the frames that it sends while the replica is busy (raft/keepalive.h).
+// Both lanes get the frame: a link that is in the middle of a large write cannot carry it.
+void Peers::update_keepalives() {
+  std::vector<Keepalive> keepalives;
+  for (const auto& [node, peer] : table_.peers) {
+    const raft::NodeId to{node};
+    std::optional<raft::Message> message = raft::keepalive(leader_status_, to);
+    if (!message || (to != leader_status_.leader && !admission_.configuration().contains(to))) continue;
+    const Frame frame = frame_of({.from = raft::NodeId{identity_.node_id},
+                                  .to = to,
+                                  .group = {},
+                                  .incarnation = raft::Incarnation{identity_.incarnation},
+                                  .message = std::move(*message)});
+    for (const Lane lane : {Lane::kControl, Lane::kBulk}) {
+      if (const PeerLink* link = table_.sending_link(node, lane)) keepalives.push_back({link->id, frame.header});
+    }
+  }
+  host_.set_keepalives(std::move(keepalives));
+}
+
+void Peers::receive_message(PeerLink& link, const SharedBytes& frame) {
   const std::string_view bytes = frame.view();
   const std::size_t size = bytes.size() < 5 ? 0 : load_little<std::uint32_t>(bytes.data() + 1);
-  if (bytes.size() < 5 || size > bytes.size() - 5) {
-    refuse(link, "sent a message with a truncated header");
-    return;
-  }
+  if (bytes.size() < 5 || size > bytes.size() - 5) return refuse(link, "sent a message with a truncated header");
   Result<raft::Envelope> envelope = raft::decode(bytes.substr(5, size), frame.slice(5 + size, bytes.size() - 5 - size));
-  if (!envelope) {
-    refuse(link, fmt::format("sent a message that cannot be decoded: {}", envelope.error().message));
-    return;
-  }
+  if (!envelope)
+    return refuse(link, fmt::format("sent a message that cannot be decoded: {}", envelope.error().message));
   // Nobody speaks for another node, group or incarnation (pitfall B13).
   if (envelope->from.value != link.node || envelope->incarnation != link.peer.incarnation ||
-      envelope->to.value != identity_.node_id) {
-    refuse(link, "sent a message whose sender or recipient does not match the handshake");
-    return;
-  }
+      envelope->to.value != identity_.node_id)
+    return refuse(link, "sent a message whose sender or recipient does not match the handshake");
   listener_.peer_message(std::move(*envelope));
 }
 
 bool Peers::send_bulk(std::uint64_t to, std::string header, SharedBytes bytes) {
-  Link* link = sending_link(to, Lane::kBulk);
+  PeerLink* link = table_.sending_link(to, Lane::kBulk);
   if (link == nullptr) return false;
   Frame frame;
   frame.header.push_back(kBulk);
@@ -437,7 +425,7 @@ bool Peers::send_bulk(std::uint64_t to, std::string header, SharedBytes bytes) {
 }
 
 bool Peers::send_relay(std::uint64_t to, const std::string& header, const SharedBytes& bytes) {
-  Link* link = sending_link(to, Lane::kBulk);
+  PeerLink* link = table_.sending_link(to, Lane::kBulk);
   if (link == nullptr) return false;
   Frame frame;
   frame.header.push_back(kRelay);
@@ -447,16 +435,16 @@ bool Peers::send_relay(std::uint64_t to, const std::string& header, const Shared
 }
 
 void Peers::send_status(const PeerStatus& status) {
-  for (const auto& [node, peer] : peers_) send_status_to(node, status);
+  for (const auto& [node, peer] : table_.peers) send_status_to(node, status);
 }
 
 bool Peers::send_status_to(std::uint64_t node, const PeerStatus& status) {
-  Link* link = sending_link(node, Lane::kControl);
+  PeerLink* link = table_.sending_link(node, Lane::kControl);
   if (link == nullptr) return false;
   Frame frame;
   frame.header.push_back(kStatus);
   PeerStatus told = status;
-  const Peer& peer = peers_.at(node);
+  const Peer& peer = table_.peers.at(node);
   if (peer.status.sent_us != 0) {
     told.echo_us = peer.status.sent_us + status.sent_us - std::min(peer.status_us, status.sent_us);
   }
@@ -465,39 +453,47 @@ bool Peers::send_status_to(std::uint64_t node, const PeerStatus& status) {
 }
 
 bool Peers::ask_transfer(std::uint64_t leader, std::uint64_t to_node) {
-  Link* link = sending_link(leader, Lane::kControl);
-  if (link == nullptr) return false;
-  Frame frame;
-  frame.header.push_back(kTransfer);
-  append_little<std::uint64_t>(frame.header, to_node);
-  return host_.send(link->id, std::move(frame));
+  std::string body;
+  append_little<std::uint64_t>(body, to_node);
+  return table_.send_to(leader, kTransfer, body);
 }
 
 bool Peers::forward(std::uint64_t leader, const std::string& command) {
-  Link* link = sending_link(leader, Lane::kControl);
-  if (link == nullptr) return false;
-  Frame frame;
-  frame.header.push_back(kForward);
-  frame.header += command;
-  return host_.send(link->id, std::move(frame));
+  return table_.send_to(leader, kForward, command);
 }
 
 bool Peers::report_audit(std::uint64_t leader, std::uint64_t index, std::string_view digest) {
   std::string body;
   append_little<std::uint64_t>(body, index);
   body += digest;
-  return send_small_to(leader, kAuditReport, body);
+  return table_.send_to(leader, kAuditReport, body);
 }
 
 void Peers::send_halt_report(std::uint64_t node, std::string_view report) {
-  const Link* link = sending_link(node, Lane::kControl);
+  const PeerLink* link = table_.sending_link(node, Lane::kControl);
   if (link != nullptr && link->peer.features.highest >= commands::kThirdLevel)
-    send_small(link->id, kHaltReport, report);
+    table_.send(link->id, kHaltReport, report);
+}
+
+std::optional<Peers::Announcement> Peers::announced(std::uint64_t node) const {
+  const auto peer = table_.peers.find(node);
+  if (peer == table_.peers.end() || peer->second.incarnation.value == 0) return std::nullopt;
+  return Announcement{peer->second.incarnation, peer->second.address, peer->second.hostname};
+}
+
+std::uint32_t Peers::features(std::uint32_t unheard) const {
+  std::uint32_t all = commands::kNewestLevel;
+  for (const raft::Member& member : admission_.configuration().members()) {
+    if (member.id.value == identity_.node_id) continue;
+    const auto peer = table_.peers.find(member.id.value);
+    all = std::min(all, peer == table_.peers.end() || peer->second.features == 0 ? unheard : peer->second.features);
+  }
+  return all;
 }
 
 Peers::View Peers::view(std::uint64_t node) const {
-  const auto peer = peers_.find(node);
-  if (peer == peers_.end()) return {};
+  const auto peer = table_.peers.find(node);
+  if (peer == table_.peers.end()) return {};
   View view{.status = peer->second.status, .round_trip_us = peer->second.round_trip_us};
   view.features = peer->second.features;
   view.status_us = peer->second.status_us;
@@ -513,13 +509,13 @@ std::uint16_t Peers::tls_port_of(std::uint64_t node) const {
   if (node == identity_.node_id) {
     return values.tls_port != 0 && values.announce_tls_port != 0 ? values.announce_tls_port : values.tls_port;
   }
-  const auto peer = peers_.find(node);
-  return peer == peers_.end() ? std::uint16_t{0} : static_cast<std::uint16_t>(peer->second.status.tls_port);
+  const auto peer = table_.peers.find(node);
+  return peer == table_.peers.end() ? std::uint16_t{0} : static_cast<std::uint16_t>(peer->second.status.tls_port);
 }
 
 std::size_t Peers::unsent_bulk(std::uint64_t node) const {
-  const auto peer = peers_.find(node);
-  return peer == peers_.end() || !peer->second.bulk ? 0 : host_.unsent_bytes(*peer->second.bulk);
+  const auto peer = table_.peers.find(node);
+  return peer == table_.peers.end() || !peer->second.bulk ? 0 : host_.unsent_bytes(*peer->second.bulk);
 }
 
 }  // namespace redraft::replica

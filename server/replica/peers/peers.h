@@ -1,11 +1,7 @@
 #pragma once
 
-#include <array>
 #include <cstdint>
-#include <functional>
-#include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -19,60 +15,23 @@
 #include "raft/wire.h"
 #include "server/replica/cluster_id.h"
 #include "server/replica/host.h"
+#include "server/replica/peers/address_book.h"
+#include "server/replica/peers/admission.h"
+#include "server/replica/peers/advertised_address.h"
+#include "server/replica/peers/bootstrap.h"
+#include "server/replica/peers/link_errors.h"
+#include "server/replica/peers/link_table.h"
+#include "server/replica/peers/member_address.h"
+#include "server/replica/peers/membership_channel.h"
 #include "server/replica/peers/peer_status.h"
 #include "server/replica/settings.h"
 #include "wal/data_directory.h"
 
 namespace redraft::replica {
 
-// "host:port@peer-port", Redis Cluster's notation; the host of an IPv6 address has colons of its own.
-struct MemberAddress {
-  std::string host;
-  std::uint16_t port = 0;
-  std::uint16_t peer_port = 0;
-  friend bool operator==(const MemberAddress&, const MemberAddress&) = default;
-};
-[[nodiscard]] std::optional<MemberAddress> parse_member_address(std::string_view text);
-[[nodiscard]] std::string to_text(const MemberAddress& address);
-
-// The first address of `bind` that others could use, or else the first; empty: this node is bound to every address.
-[[nodiscard]] std::string bound_host(const Values& values);
-
-// Why a proven peer's link is closed, told to it.
-enum class Refusal : std::uint8_t {
-  kOther = 0,
-  kRemoved = 1,   // it was a member, and the group has committed that it no longer is
-  kNoMember = 2,  // its directory is new or another one than the member's of that id: it can join as a new member
-};
-
-// What a member says to who wants to join.
-struct JoinAnswer {
-  enum class Kind : std::uint8_t {
-    kWelcome = 1,    // it is a member, committed: `node` and `cluster` are its own from now on
-    kElsewhere = 2,  // ask at `text`, where the leader is
-    kLater = 3,      // no leader at the moment, or another change is in progress: ask again
-    kRefused = 4,    // `text` says why
-  };
-  Kind kind = Kind::kLater;
-  std::uint64_t node = 0;
-  ClusterId cluster{};
-  std::string text;
-};
-
-// What is asked for by CLUSTER FORGET, PROMOTE and DEMOTE; several nodes are changed at once.
-struct ChangeRequest {
-  raft::MemberChangeKind kind = raft::MemberChangeKind::kRemove;
-  bool force = false;
-  std::vector<std::uint64_t> nodes;
-};
-
-// A node that is known by an address only is dialled as one of these instead of a node id.
-inline constexpr std::uint64_t kContactBase = std::uint64_t{1} << 63U;
-
-// The links to the other nodes: handshake with identity and proof of the cluster secret, then frames of four kinds:
-// Raft messages, snapshot chunks, status, published messages. Also how a cluster is formed: the first configuration
-// needs every initial member once (architecture, section 3, "Identity"). Frames of a peer that has not proven itself
-// are dropped with its link.
+// The links to the other nodes. Each link begins with a handshake that exchanges identities and proves knowledge of the
+// cluster secret. It then carries Raft messages, snapshot chunks, status frames and published messages. A peer that
+// sends any of these before it is authenticated is disconnected (architecture, section 3, "Identity").
 class Peers {
  public:
   // Who is told. Called from `link_*` only.
@@ -97,36 +56,18 @@ class Peers {
     virtual void relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame) = 0;
   };
 
-  // Who is told of nodes that come and go (membership.h). Called from `link_*` only; every peer named has proven that
-  // it knows the cluster secret.
-  class Newcomers {
-   public:
-    virtual ~Newcomers() = default;
-    virtual void contact_ready(std::uint64_t contact, const raft::Handshake& peer) = 0;
-    virtual void contact_lost(std::uint64_t contact, const std::string& reason) = 0;
-    virtual void join_asked(LinkId link, const raft::Handshake& joiner) = 0;
-    virtual void join_answered(std::uint64_t contact, const JoinAnswer& answer) = 0;
-    // To a node that waits for an invitation: ask at this address.
-    virtual void invited(const std::string& address) = 0;
-    virtual void refused(Refusal why, const std::string& sentence) = 0;
-    virtual void change_asked(std::uint64_t from, std::uint64_t request, ChangeRequest change) = 0;
-    virtual void change_refused(std::uint64_t request, const std::string& error) = 0;
-  };
-
   Peers(Host& host, const Settings& settings, Listener& listener);
   ~Peers();
-  // Before the first link.
-  void set_newcomers(Newcomers& newcomers) { newcomers_ = &newcomers; }
 
   // From the data directory, before any link comes up; again when the directory has joined a cluster.
   void set_identity(const wal::Identity& identity);
   // Where this node can be reached, for handshakes. `guessed`: nothing names the host, so a link's own end may.
-  void set_own_address(const MemberAddress& address, bool guessed);
-  [[nodiscard]] const MemberAddress& own_address() const { return own_address_; }
+  void set_own_address(const MemberAddress& address, bool guessed) { own_address_.configure(address, guessed); }
+  [[nodiscard]] const MemberAddress& own_address() const { return own_address_.get(); }
   // Tells all peers where this node is and how it is called: one of the two has changed.
   void announce();
   // Members to keep links to; called with each new configuration. For a directory without cluster, the initial members.
-  void set_members(std::span<const PeerAddress> members);
+  void set_members(std::span<const PeerAddress> members) { addresses_.set_members(members, identity_.node_id); }
   // Dials every peer that has connected to this node and that the members do not list at the address it announces.
   void adopt_connected_peers();
   // Once Raft runs: which incarnations are its members, so that fresh ones among them are told the cluster's id.
@@ -159,16 +100,7 @@ class Peers {
   // Sends nothing to a node whose release does not know the frame.
   void send_halt_report(std::uint64_t node, std::string_view report);
 
-  // ---- Newcomers (admission.cc)
-  // Keeps dialling until dropped; the number names it in Newcomers.
-  [[nodiscard]] std::uint64_t dial_contact(const MemberAddress& address);
-  void drop_contact(std::uint64_t contact);
-  // False when its link is gone.
-  bool ask_to_join(std::uint64_t contact);
-  bool invite(std::uint64_t contact);
-  bool answer_join(LinkId link, const JoinAnswer& answer);
-  bool ask_change(std::uint64_t leader, std::uint64_t request, const ChangeRequest& change);
-  bool refuse_change(std::uint64_t node, std::uint64_t request, const std::string& error);
+  [[nodiscard]] MembershipChannel& membership_channel() { return channel_; }
   // What a node's last handshake announced: its incarnation, address and hostname.
   struct Announcement {
     raft::Incarnation incarnation;
@@ -198,135 +130,44 @@ class Peers {
   [[nodiscard]] bool has_cluster() const;
   // The first configuration once more, if this node founded the cluster, none of the initial members has ever had an
   // entry.
-  [[nodiscard]] std::optional<raft::Configuration> lost_configuration() const;
+  [[nodiscard]] std::optional<raft::Configuration> lost_configuration() const {
+    return bootstrap_.lost_configuration();
+  }
   // Which members a new cluster waits for, and why; empty once it is formed, and where there is nothing to tell.
-  [[nodiscard]] std::string missing() const;
+  [[nodiscard]] std::string missing() const { return bootstrap_.missing(); }
 
  private:
-  struct Link {
-    LinkId id;
-    Lane lane = Lane::kControl;
-    std::uint64_t dialled_node = 0;  // 0: it dialled us
-    std::uint64_t node = 0;          // who it is, once proven
-    std::uint64_t since_us = 0;
-    std::uint64_t heard_us = 0;
-    bool ready = false;    // both sides are proven and of one cluster
-    bool proven = false;   // the peer knows the cluster secret
-    bool refused = false;  // the peer said why it closes the link, if it does
-    std::string nonce;
-    std::string peer_nonce;
-    raft::Handshake peer;
-  };
-  struct Contact {
-    MemberAddress address;
-    std::optional<LinkId> link;  // once it is proven
-  };
-  // A process that was refused since another one acts as that member.
-  struct Copy {
-    std::uint64_t refused_us = 0;  // first
-    bool proven = false;           // and the other one was heard since then
-  };
-  struct Peer {
-    std::optional<LinkId> control;  // the links this node dialled: it sends on these
-    std::optional<LinkId> bulk;
-    bool was_ready = false;  // reported by peer_ready and not yet by peer_lost
-    std::uint64_t since_ms = 0;
-    PeerStatus status;
-    std::uint64_t status_us = 0;  // when it came
-    std::uint64_t round_trip_us = 0;
-    raft::Incarnation incarnation;  // 0: never shaken hands
-    std::uint64_t boot = 0;         // highest seen of that incarnation
-    std::uint32_t features = 0;     // the highest level it knows
-    std::string cluster_id;
-    std::string address;
-    std::string hostname;
-    std::string seen_at;  // the host that it last dialled from
-    std::map<std::string, Copy> copies;
-  };
-  // Why a member is not reached, and what the log says of that already.
-  struct Trouble {
-    std::string reason;
-    std::vector<std::string> told;
-  };
-
   [[nodiscard]] Frame frame_of(const raft::Envelope& envelope);
   void update_keepalives();
-  void send_handshake(Link& link, bool with_proof);
-  void receive_frame(Link& link, char kind, const SharedBytes& frame);
-  void receive_hello(Link& link, std::string_view bytes);
-  void receive_proof(Link& link, std::string_view bytes, Time now);
-  void receive_cluster(Link& link, std::string_view bytes);
-  void receive_message(Link& link, const SharedBytes& frame);
-  void receive_status(const Link& link, const PeerStatus& status);
-  void become_ready(Link& link, Time now);
-  void try_bootstrap();
-  [[nodiscard]] std::vector<raft::Member> initial_members(const std::function<bool(const Peer&)>& fits) const;
-  void offer_cluster(Link& link);
-  void log_refusal(const Link& link, const std::string& reason);
-  void refuse(Link& link, const std::string& reason);
-  void refuse(Link& link, Refusal why, const std::string& reason);
-  [[nodiscard]] Link* twin_of(const Link& link);
-  [[nodiscard]] std::string objection_to_copy(const Link& link);
-  [[nodiscard]] Refusal standing(const raft::Handshake& peer, std::string& reason) const;
-  void note_trouble(std::uint64_t node, const std::string& reason);
-  void tell_what_is_missing(Time now);
-  void adopt(const Link& link);
-  void learn_own_host(LinkId link);
-  [[nodiscard]] bool own_address_is_settled() const;
-  void doubt_own_address(Time now);
-  [[nodiscard]] std::vector<PeerAddress> ways_to(std::uint64_t node) const;
-  void dial();
-  void look_elsewhere();
-  void introduce(std::uint64_t node);
-  void tell_way(std::uint64_t to, const PeerAddress& way);
-  void receive_way(std::string_view body);
-  void refused_by(std::uint64_t node);
-  void end_rests();
-  bool receive_newcomers(Link& link, char kind, std::string_view body);
-  void receive_join_answer(std::uint64_t contact, std::string_view body);
-  void receive_change(std::uint64_t from, std::string_view body);
-  bool send_small(LinkId link, char kind, std::string_view body);
-  bool send_small_to(std::uint64_t node, char kind, std::string_view body);
-  [[nodiscard]] std::string objection(const raft::Handshake& peer) const;
+  void send_handshake(PeerLink& link, bool with_proof);
+  void receive_frame(PeerLink& link, char kind, const SharedBytes& frame);
+  void receive_hello(PeerLink& link, std::string_view bytes);
+  void receive_proof(PeerLink& link, std::string_view bytes, Time now);
+  void receive_cluster(PeerLink& link, std::string_view bytes);
+  void receive_message(PeerLink& link, const SharedBytes& frame);
+  void receive_status(const PeerLink& link, const PeerStatus& status);
+  void become_ready(PeerLink& link, Time now);
+  void offer_cluster(PeerLink& link);
+  void log_refusal(const PeerLink& link, const std::string& reason);
+  // Closes the link. The second form also sends the reason to the peer, which must be authenticated.
+  void refuse(PeerLink& link, const std::string& reason, bool timed_out = false);
+  void refuse(PeerLink& link, Refusal why, const std::string& reason);
   [[nodiscard]] std::string proof_of(const std::string& to_nonce, const std::string& from_nonce,
                                      std::uint64_t node) const;
-  [[nodiscard]] Link* find(LinkId id);
-  [[nodiscard]] Link* sending_link(std::uint64_t node, Lane lane);
-  [[nodiscard]] std::string cluster_hex() const;
 
   Host& host_;
   const Settings& settings_;
   Listener& listener_;
   wal::Identity identity_;
-  Newcomers* newcomers_ = nullptr;
-  MemberAddress own_address_;   // what handshakes say
-  MemberAddress told_address_;  // what the settings say
-  bool own_host_guessed_ = false;
-  std::string link_host_;         // this machine's end of its newest link
-  std::uint64_t doubted_us_ = 0;  // when own_address_ last gave way
-  std::vector<PeerAddress> members_;
-  // Nodes of this cluster that dialled us and that no configuration here lists yet: an entry that we lack has added
-  // them, and our answers to them need a link of our own.
-  std::map<std::uint64_t, PeerAddress> adopted_;
-  std::map<std::uint64_t, PeerAddress> told_ways_;  // where others reach a member
-  std::map<std::uint64_t, PeerAddress> dialled_;    // the way to each member that is tried now
-  std::set<std::uint64_t> missed_;                  // who was not reached that way lately
-  std::map<std::uint64_t, Trouble> trouble_;
-  std::uint64_t told_missing_us_ = 0;
-  struct Refusals {
-    std::uint32_t count = 0;         // since a link to it lasted
-    std::uint32_t rest_seconds = 0;  // before it is dialled again
-  };
-  std::map<std::uint64_t, Refusals> refusals_;
-  std::map<std::uint64_t, Contact> contacts_;
-  std::uint64_t next_contact_ = kContactBase;
-  raft::Configuration configuration_;
-  raft::Configuration committed_;
+  LinkTable table_{host_};
+  AdvertisedAddress own_address_{host_, settings_};
+  AddressBook addresses_{host_, settings_, table_, own_address_};
+  Admission admission_{host_, identity_, table_};
+  LinkErrors errors_{host_};
+  Bootstrap bootstrap_{host_, settings_, identity_, table_, own_address_, addresses_, errors_};
+  MembershipChannel channel_{identity_, table_, own_address_, addresses_};
   raft::LeaderStatus leader_status_{raft::Role::kFollower, {}, {}};
-  std::set<std::string> told_;           // refusals already in the log
-  std::map<std::uint64_t, Link> links_;  // by LinkId
-  std::map<std::uint64_t, Peer> peers_;  // by node
-  raft::WireFrame frame_;                // reused by every send
+  raft::WireFrame frame_;  // reused by every send
 };
 
 }  // namespace redraft::replica

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "raft/configuration.h"
+#include "server/replica/cluster_id.h"
+#include "server/replica/host.h"
+#include "server/replica/peers/address_book.h"
+#include "server/replica/peers/advertised_address.h"
+#include "server/replica/peers/link_errors.h"
+#include "server/replica/peers/link_table.h"
+#include "wal/data_directory.h"
+
+namespace redraft::replica {
+
+// Builds the first Raft configuration from the handshakes of the members in initial-cluster, and reports what a new
+// cluster is waiting for.
+//
+// The member with the lowest id bootstraps the cluster, once it has completed a handshake with every initial member and
+// none of them has a cluster. A wiped node alone therefore cannot create a second cluster (storage-faults row 16,
+// pitfall D10).
+class Bootstrap {
+ public:
+  struct NewCluster {
+    ClusterId id;
+    raft::Configuration configuration;
+  };
+
+  Bootstrap(Host& host, const Settings& settings, const wal::Identity& identity, const LinkTable& table,
+            const AdvertisedAddress& own, const AddressBook& addresses, const LinkErrors& errors)
+      : host_(host),
+        settings_(settings),
+        identity_(identity),
+        table_(table),
+        own_(own),
+        addresses_(addresses),
+        errors_(errors) {}
+
+  // Returns a cluster with a new random id if this node can bootstrap one now.
+  [[nodiscard]] std::optional<NewCluster> try_create();
+  // Returns the first configuration again, if this node bootstrapped the cluster and no member has ever had an entry.
+  [[nodiscard]] std::optional<raft::Configuration> lost_configuration() const;
+  // Describes the members that the bootstrap waits for. The result is empty if it waits for none.
+  [[nodiscard]] std::string missing() const;
+  // Logs `missing` every five seconds.
+  void warn_if_waiting(Time now);
+
+ private:
+  [[nodiscard]] std::vector<raft::Member> initial_members(const std::function<bool(const Peer&)>& fits) const;
+
+  Host& host_;
+  const Settings& settings_;
+  const wal::Identity& identity_;
+  const LinkTable& table_;
+  const AdvertisedAddress& own_;
+  const AddressBook& addresses_;
+  const LinkErrors& errors_;
+  std::uint64_t warned_us_ = 0;
+};
+
+}  // namespace redraft::replica

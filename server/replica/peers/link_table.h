@@ -1,0 +1,85 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "raft/handshake.h"
+#include "server/replica/host.h"
+#include "server/replica/peers/peer_status.h"
+
+namespace redraft::replica {
+
+// A contact is a node of which only the address is known. It is dialled under a number from here on, not a node id.
+inline constexpr std::uint64_t kContactBase = std::uint64_t{1} << 63U;
+
+// The code with which an authenticated peer is told why its link is closed.
+enum class Refusal : std::uint8_t {
+  kOther = 0,
+  kRemoved = 1,   // its removal from the cluster is committed
+  kNoMember = 2,  // its data directory is not that of a member, so it may join as a new one
+};
+
+// One connection to another node.
+struct PeerLink {
+  LinkId id;
+  Lane lane = Lane::kControl;
+  std::uint64_t dialled_node = 0;  // 0 for an incoming connection
+  std::uint64_t node = 0;          // the peer's id, once it is authenticated
+  std::uint64_t since_us = 0;
+  std::uint64_t heard_us = 0;  // when the last frame arrived
+  bool ready = false;          // the peer is authenticated and belongs to this node's cluster
+  bool proven = false;         // the peer has proven that it knows the cluster secret
+  bool refused = false;        // the peer has sent a refusal
+  std::string nonce;
+  std::string peer_nonce;
+  raft::Handshake peer;
+};
+
+// What this process knows about another node from its handshakes and status frames.
+struct Peer {
+  std::optional<LinkId> control;  // a node sends only on the two links that it has dialled
+  std::optional<LinkId> bulk;
+  bool was_ready = false;  // reported by peer_ready, and not yet by peer_refused
+  std::uint64_t since_ms = 0;
+  PeerStatus status;
+  std::uint64_t status_us = 0;  // when `status` arrived
+  std::uint64_t round_trip_us = 0;
+  raft::Incarnation incarnation;  // 0 before the first handshake
+  std::uint64_t boot = 0;         // the highest boot number seen of that incarnation
+  std::uint32_t features = 0;     // the highest feature level that it supports
+  std::string cluster_id;
+  std::string address;
+  std::string hostname;
+  std::string seen_at;  // the host from which it last connected
+};
+
+// The open links and the known peers. Peers maintains both tables, and its parts look things up in them.
+class LinkTable {
+ public:
+  explicit LinkTable(Host& host) : host_(host) {}
+
+  // These return null if there is no such link or peer.
+  [[nodiscard]] PeerLink* find(LinkId id);
+  [[nodiscard]] const Peer* peer(std::uint64_t node) const;
+  // Returns the outgoing link to `node` if its handshake is complete.
+  [[nodiscard]] PeerLink* sending_link(std::uint64_t node, Lane lane);
+  [[nodiscard]] bool has_control_link(std::uint64_t node) const;
+  // Returns a copy of the links' ids, for loops that close links.
+  [[nodiscard]] std::vector<LinkId> ids() const;
+
+  // These queue a frame that has no separate payload, and return false if there is no link for it.
+  bool send(LinkId link, char kind, std::string_view body);
+  bool send_to(std::uint64_t node, char kind, std::string_view body);
+
+  std::map<std::uint64_t, PeerLink> links;  // by LinkId
+  std::map<std::uint64_t, Peer> peers;      // by node id
+
+ private:
+  Host& host_;
+};
+
+}  // namespace redraft::replica

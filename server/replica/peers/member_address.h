@@ -1,0 +1,29 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "server/replica/settings.h"
+
+namespace redraft::replica {
+
+// "host:port@peer-port", Redis Cluster's notation; the host of an IPv6 address has colons of its own.
+struct MemberAddress {
+  std::string host;
+  std::uint16_t port = 0;
+  std::uint16_t peer_port = 0;
+  friend bool operator==(const MemberAddress&, const MemberAddress&) = default;
+};
+[[nodiscard]] std::optional<MemberAddress> parse_member_address(std::string_view text);
+[[nodiscard]] std::string to_text(const MemberAddress& address);
+
+// Returns the first address of `bind` that is not a loopback address, or else the first one. The result is empty if the
+// node listens on all addresses.
+[[nodiscard]] std::string bound_host(const Values& values);
+[[nodiscard]] bool is_loopback_host(std::string_view host);
+// Returns true if `host` is a hostname and not an IP address.
+[[nodiscard]] bool is_hostname(std::string_view host);
+
+}  // namespace redraft::replica
