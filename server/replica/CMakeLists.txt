@@ -12,7 +12,7 @@ target_link_libraries(metrics PUBLIC settings commands basics)
 # The replicated state, and all code that changes it: a function of the entries.
 add_library(state
   state/config_plan.cc state/config_record.cc
-  state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/following.cc state/fragments.cc state/logged_command.cc
+  state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/fragments.cc state/logged_command.cc
   state/lookahead.cc state/skipped_commands.cc state/once.cc state/own_users.cc state/password_hash.cc state/state_machine.cc state/transactions.cc state/user_changes.cc)
 target_link_libraries(state PUBLIC settings commands store raft resp basics PRIVATE OpenSSL::Crypto fmt::fmt)
 
@@ -35,11 +35,11 @@ target_link_libraries(peers PUBLIC settings commands raft wal basics PRIVATE Ope
 # One Raft group: the log, the state, and what joins them.
 add_library(group
   group/applying.cc group/archive_link.cc
-  group/audit.cc group/comparing.cc group/changed_defaults.cc group/command_costs.cc
+  group/audit.cc group/changed_defaults.cc group/command_costs.cc group/consistency_check.cc
   group/eviction.cc group/reservations.cc
-  group/group.cc group/leading.cc group/logical_clock.cc group/memory_limit.cc group/pieces.cc group/pipeline.cc group/proposing.cc
+  group/group.cc group/logged_clock.cc group/logical_clock.cc group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc
   group/poison_recovery.cc group/skip_decisions.cc
-  group/read_rounds.cc group/replicated_log.cc group/snapshot_pace.cc group/snapshots.cc group/timekeeping.cc)
+  group/read_rounds.cc group/replicated_log.cc group/snapshot_pace.cc group/snapshots.cc)
 target_link_libraries(group PUBLIC state disk peers metrics PRIVATE fmt::fmt)
 
 add_subdirectory(subscribers)

@@ -1,10 +1,9 @@
-// The part of Storage that compacts the log: which segments must be kept, which should be, and which are deleted when
-// space is short.
+#include "server/replica/disk/log_retention.h"
 
-#include <algorithm>
+#include <span>
+#include <vector>
 
 #include "raft/stored.h"
-#include "server/replica/disk/storage.h"
 #include "snapshot/snapshot_directory.h"
 
 namespace redraft::replica {
@@ -16,13 +15,13 @@ constexpr std::uint64_t kSegmentsToCome = 2;  // the log must leave space for th
 
 // The log after the newest snapshot must be kept. The log after the previous one should be kept too, in case the newest
 // turns out to be corrupt (row 9).
-Status Storage::note_snapshot(raft::LogIndex index) {
+Status LogRetention::note_snapshot(FileSystem& files, const std::string& directory, raft::LogIndex index) {
   if (index <= snapshot_) return Done{};
-  Result<std::vector<snapshot::SnapshotFile>> files = snapshot::list_snapshots(files_, snapshot_directory_);
-  if (!files) return files.error();
+  Result<std::vector<snapshot::SnapshotFile>> snapshots = snapshot::list_snapshots(files, directory);
+  if (!snapshots) return snapshots.error();
   snapshot_ = index;
   older_snapshot_ = {};
-  for (const snapshot::SnapshotFile& file : *files) {
+  for (const snapshot::SnapshotFile& file : *snapshots) {
     if (file.index < index.value) older_snapshot_ = std::max(older_snapshot_, raft::LogIndex{file.index});
   }
   return Done{};
@@ -30,39 +29,38 @@ Status Storage::note_snapshot(raft::LogIndex index) {
 
 // Returns the first record worth keeping before the snapshot: for nodes that were down briefly, for nodes that are
 // catching up, and for the previous snapshot.
-wal::Sequence Storage::first_to_keep() const {
+wal::Sequence LogRetention::first_to_keep() const {
   const auto place = [this](raft::LogIndex index) { return places_.first_from(index).value_or(log_->next_sequence()); };
-  const wal::Sequence behind_snapshot = place(snapshot_ + 1);
+  const wal::Sequence after_snapshot = place(snapshot_ + 1);
   const raft::LogIndex tail{snapshot_.value - std::min(snapshot_.value, bounds_.tail_entries)};
-  wal::Sequence keep = std::max(place(tail + 1), log_->first_within(bounds_.tail_bytes, behind_snapshot));
+  wal::Sequence keep = std::max(place(tail + 1), log_->first_within(bounds_.tail_bytes, after_snapshot));
   if (needed_from_.value != 0 && needed_from_ <= tail) keep = std::min(keep, place(needed_from_));
   if (older_snapshot_.value != 0) keep = std::min(keep, place(older_snapshot_ + 1));
-  return std::min(keep, behind_snapshot);
+  return std::min(keep, after_snapshot);
 }
 
-Status Storage::shorten_log(bool room_is_wanted) {
-  const bool scarce = room_is_wanted || ballast_.spent();
-  const std::uint64_t usable = bounds_.bytes - std::min(bounds_.bytes, kSegmentsToCome * options_.segment_size);
-  Status done = scarce ? Status(Done{}) : give_up_before(first_to_keep(), 0);
+Status LogRetention::compact(bool free_space) {
+  const bool scarce = free_space || ballast_.spent();
+  const std::uint64_t usable = bounds_.bytes - std::min(bounds_.bytes, kSegmentsToCome * segment_size_);
+  Status done = scarce ? Status(Done{}) : delete_before(first_to_keep(), 0);
   const wal::Sequence needed = places_.first_from(snapshot_ + 1).value_or(log_->next_sequence());
-  if (done) done = give_up_before(needed, scarce ? 0 : usable);
+  if (done) done = delete_before(needed, scarce ? 0 : usable);
   const Status dropped = log_->drop_spares(scarce ? 0 : bounds_.bytes);
   return done ? dropped : done;
 }
 
 // Segments that are not archived yet are kept, until the log exceeds its bound by archive-backlog or the disk is full.
-wal::Sequence Storage::first_to_archive(bool room_is_wanted) const {
-  const ArchiveFeed* const archive = options_.archive;
+wal::Sequence LogRetention::first_to_archive(bool free_space) const {
   const bool waits =
-      archive != nullptr && !room_is_wanted && log_->size_in_use() <= bounds_.bytes + archive->backlog_max();
-  return waits ? log_->first_from(archive->first_needed()) : log_->next_sequence();
+      archive_ != nullptr && !free_space && log_->size_in_use() <= bounds_.bytes + archive_->backlog_max();
+  return waits ? log_->first_from(archive_->first_needed()) : log_->next_sequence();
 }
 
-void Storage::tell_archive() {
-  if (options_.archive != nullptr) options_.archive->durable(identity_, *log_);
+void LogRetention::notify_archive() {
+  if (archive_ != nullptr) archive_->durable(identity_, *log_);
 }
 
-Status Storage::give_up_before(wal::Sequence keep, std::uint64_t size_wanted) {
+Status LogRetention::delete_before(wal::Sequence keep, std::uint64_t size_wanted) {
   keep = std::min(keep, first_to_archive(ballast_.spent()));
   if (log_->size_in_use() <= size_wanted || !log_->can_release_before(keep)) return Done{};
   // The log also holds the term and vote. Write them again before the segment with their newest record is deleted.
@@ -76,18 +74,18 @@ Status Storage::give_up_before(wal::Sequence keep, std::uint64_t size_wanted) {
   }
   Status released = log_->release_before(keep, size_wanted);
   places_.forget_before(log_->first_sequence());
-  tell_archive();
+  notify_archive();
   return released;
 }
 
 // Between two snapshots, the growing log reclaims the space of segments that were kept only optionally.
-Status Storage::keep_within_bounds() {
+Status LogRetention::keep_within_bounds() {
   if (log_->newest_segment() == bounded_segment_) return Done{};
   bounded_segment_ = log_->newest_segment();
-  if (log_->size_in_use() + kSegmentsToCome * options_.segment_size <= bounds_.bytes) return Done{};
-  Status shortened = shorten_log(false);
-  if (!shortened && shortened.error().code == ErrorCode::kNoSpace) return Done{};
-  return shortened;
+  if (log_->size_in_use() + kSegmentsToCome * segment_size_ <= bounds_.bytes) return Done{};
+  Status compacted = compact(false);
+  if (!compacted && compacted.error().code == ErrorCode::kNoSpace) return Done{};
+  return compacted;
 }
 
 }  // namespace redraft::replica

@@ -42,7 +42,8 @@ Storage::Storage(FileSystem& files, wal::DataDirectory directory, Options option
     : files_(files),
       directory_(std::move(directory)),
       options_(options),
-      ballast_(files, directory_.path(), options.reserve_bytes) {}
+      ballast_(files, directory_.path(), options.reserve_bytes),
+      retention_(identity_, hard_state_, places_, ballast_, options.archive) {}
 
 Result<std::unique_ptr<Storage>> Storage::open(FileSystem& files, const std::string& directory,
                                                const Options& options) {
@@ -120,7 +121,7 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
       snapshot::remove_newer(files_, snapshot_directory_, restored.snapshot.index.value, restored.snapshot.term.value);
   if (cleaned) cleaned = snapshot::clean_directory(files_, snapshot_directory_);
   if (cleaned) cleaned = files_.sync_directory(snapshot_directory_);  // a name may be in the cache only
-  if (cleaned) cleaned = note_snapshot(restored.snapshot.index);
+  if (cleaned) cleaned = retention_.note_snapshot(files_, snapshot_directory_, restored.snapshot.index);
   if (!cleaned) return cleaned.error();
   restored.commit_index = contents->commit_index;
   for (raft::Entry& entry : contents->entries) restored.entries.push_back(std::move(entry));
@@ -129,7 +130,7 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   // Others may have lost what was committed here.
   if (mark_->repair() == Repair::kUnsynced) restored.commit_index = restored.snapshot.index;
   places_ = std::move(contents->places);
-  hard_state_record_ = contents->hard_state_record;
+  retention_.note_hard_state(contents->hard_state_record);
   restored.restart_log = !contents->leads_to_snapshot();
   restored.may_vote = mark_->repair() == Repair::kNone;
   recovered->repair = mark_->repair();
@@ -161,7 +162,7 @@ Result<LogContents> Storage::open_log(const raft::SnapshotMetadata& snapshot) {
   Result<std::string> directory = directory_.log_directory();
   if (!directory) return directory.error();
   LogContents contents(snapshot.index, snapshot.term);
-  options_.segment_size = std::min(options_.segment_size, bounds_.segment_size_max());
+  options_.segment_size = std::min(options_.segment_size, retention_.bounds().segment_size_max());
   Result<std::unique_ptr<wal::Log>> log =
       wal::Log::open(files_, *directory,
                      {.segment_size = options_.segment_size,
@@ -170,7 +171,8 @@ Result<LogContents> Storage::open_log(const raft::SnapshotMetadata& snapshot) {
                      [&contents](const wal::RecordView& record) { contents.add(record); });
   if (!log) return log.error();
   log_ = std::move(*log);
-  tell_archive();
+  retention_.attach(*log_, options_.segment_size);
+  retention_.notify_archive();
   contents.finish(log_->recovery());
   if (log_is_lost_) contents.lost_end(*directory + ": all segments of the Raft log are missing");
   if (Status read = read_extent(contents); !read) return read.error();
@@ -293,7 +295,7 @@ Status Storage::begin_repair(Recovered& recovered, const LogContents& contents, 
   const wal::Record record{kRepairRecord, header, {}, 0};
   if (Result<wal::Sequence> written = log_->append(std::span(&record, 1)); !written) return written.error();
   Status synced = log_->sync();
-  if (synced) tell_archive();
+  if (synced) retention_.notify_archive();
   return synced;
 }
 
@@ -350,8 +352,8 @@ Result<std::vector<DiskDone>> Storage::execute(std::vector<DiskRequest> requests
   Status written = write(all);
   if (!written && written.error().code == ErrorCode::kNoSpace) {
     const std::uint64_t before = log_->size_on_disk();
-    Status shortened = shorten_log(true);
-    if (!shortened && shortened.error().code != ErrorCode::kNoSpace) return shortened.error();
+    Status compacted = retention_.compact(true);
+    if (!compacted && compacted.error().code != ErrorCode::kNoSpace) return compacted.error();
     if (log_->size_on_disk() < before) written = write(all);
   }
   if (!written) {
@@ -359,7 +361,7 @@ Result<std::vector<DiskDone>> Storage::execute(std::vector<DiskRequest> requests
     return stall(std::move(all));
   }
   if (Status durable = make_durable(all); !durable) return durable.error();
-  if (Status kept = keep_within_bounds(); !kept) return kept.error();
+  if (Status kept = retention_.keep_within_bounds(); !kept) return kept.error();
   std::vector<DiskDone> done;
   for (const DiskRequest& request : all) {
     DiskDone& one = done.emplace_back(report());
@@ -381,7 +383,7 @@ Status Storage::make_durable(const std::vector<DiskRequest>& requests) {
     if (marked || marked.error().code != ErrorCode::kNoSpace) return marked;
   }
   if (Status synced = log_->sync(); !synced) return synced;
-  tell_archive();
+  retention_.notify_archive();
   if (Status noted = note_extent(); !noted) return noted;
   if (std::exchange(reported_early_, false)) return Done{};
   Status cleared = unsynced_->clear();
@@ -411,14 +413,14 @@ DiskDone Storage::report() {
 // What needs no room, so that a full disk does not hold it up: reading, and shortening the log.
 Status Storage::finish(const DiskRequest& request, DiskDone& done) {
   if (request.load) load(*request.load, done);
-  if (request.bounds) bounds_ = *request.bounds;
+  if (request.bounds) retention_.set_bounds(*request.bounds);
   for (const auto& index : {request.snapshot_taken, installed_by(request)}) {
     if (!index) continue;
-    if (Status noted = note_snapshot(*index); !noted) return noted;
+    if (Status noted = retention_.note_snapshot(files_, snapshot_directory_, *index); !noted) return noted;
   }
   if (request.release_below) {
-    needed_from_ = std::max(needed_from_, *request.release_below);
-    Status released = shorten_log(request.make_room);
+    retention_.note_needed_from(*request.release_below);
+    Status released = retention_.compact(request.make_room);
     // With the next snapshot it is tried again.
     if (!released && released.error().code != ErrorCode::kNoSpace) return released;
     done.released_below = request.release_below;
@@ -498,7 +500,7 @@ Status Storage::append(const std::vector<DiskRequest>& requests) {
     }
     if (request.raft.hard_state) {
       hard_state_ = *request.raft.hard_state;
-      hard_state_record_ = sequence;
+      retention_.note_hard_state(sequence);
       ++sequence.value;
     }
     for (const raft::Entry& entry : request.raft.entries) {

@@ -18,6 +18,7 @@
 #include "server/replica/disk/ballast.h"
 #include "server/replica/disk/log_bounds.h"
 #include "server/replica/disk/log_contents.h"
+#include "server/replica/disk/log_retention.h"
 #include "server/replica/disk/repair_mark.h"
 #include "server/replica/disk/unsynced_mark.h"
 #include "server/replica/state/fragments.h"
@@ -110,7 +111,7 @@ class Storage {
                                                              const Options& options);
   using Progress = std::function<void(std::uint64_t bytes_read, std::uint64_t bytes_total)>;
   // Before `recover`; later ones come with requests.
-  void set_bounds(const LogBounds& bounds) { bounds_ = bounds; }
+  void set_bounds(const LogBounds& bounds) { retention_.set_bounds(bounds); }
   // Loads snapshot and log. Once, before anything else.
   [[nodiscard]] Result<std::unique_ptr<Recovered>> recover(const Progress& progress);
 
@@ -157,13 +158,6 @@ class Storage {
   [[nodiscard]] Status write_vote(const raft::HardState& hard_state);
   void load(const raft::LogRead& read, DiskDone& done);
   [[nodiscard]] Status write(const std::vector<DiskRequest>& requests);
-  [[nodiscard]] Status note_snapshot(raft::LogIndex index);
-  [[nodiscard]] wal::Sequence first_to_keep() const;
-  [[nodiscard]] wal::Sequence first_to_archive(bool room_is_wanted) const;
-  void tell_archive();
-  [[nodiscard]] Status shorten_log(bool room_is_wanted);
-  [[nodiscard]] Status give_up_before(wal::Sequence keep, std::uint64_t size_wanted);
-  [[nodiscard]] Status keep_within_bounds();
   [[nodiscard]] DiskDone report();
 
   FileSystem& files_;
@@ -176,7 +170,6 @@ class Storage {
   raft::HardState hard_state_;
 
   EntryPlaces places_;
-  wal::Sequence hard_state_record_{0};  // the newest one: it must not be released before it is written again
   std::optional<RepairMark> mark_;
   bool log_is_lost_ = false;  // as `recover` found it: not a single file, and the node is not new
   std::optional<UnsyncedMark> unsynced_;
@@ -184,12 +177,8 @@ class Storage {
   std::optional<wal::TwoSlotFile>
       extent_;  // the log's newest segment at least: a file that is gone leaves no other trace
   std::uint64_t noted_segment_ = 0;
-  LogBounds bounds_;
-  raft::LogIndex snapshot_;            // of the newest durable one: what lies behind it has to stay
-  raft::LogIndex older_snapshot_;      // of the one before; 0: there is none
-  raft::LogIndex needed_from_;         // Raft's word
-  std::uint64_t bounded_segment_ = 0;  // the newest when the bounds were looked at
   Ballast ballast_;
+  LogRetention retention_;
   bool told_low_space_ = false;
   std::vector<DiskRequest> stalled_;
   std::vector<wal::Record> records_;

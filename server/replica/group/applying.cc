@@ -19,7 +19,7 @@ void Group::apply_committed() {
   if (applying_) return;  // re-entered from a yield inside apply: the outer call applies the new entries
   applying_ = true;
   const Slice slice(host_);
-  while (!condemned_ && (installing_ || may_apply())) {
+  while (!condemned() && (installing_ || may_apply())) {
     if (installing_) {
       swap_in_snapshot();
       continue;
@@ -84,7 +84,7 @@ void Group::apply(const raft::Entry& entry) {
   }
   if (own) {
     resolved_batch_ = mine.number;
-    if (eviction_.limits()) reservations_.applied(mine.number, state_.memory_budget().charged() - charged);
+    memory_.batch_applied(mine.number, state_.memory_budget().charged() - charged);
     clients_.batch_applied(mine);
     pipeline_.recycle(std::move(mine));
   }
@@ -96,17 +96,19 @@ void Group::apply(const raft::Entry& entry) {
 void Group::apply_commands(const raft::Entry& entry) {
   Result<Payload> payload = read_payload(entry.payload.view());
   ensure(payload.ok(), "a committed entry has a payload that this version can read");
-  note_clock(payload->header.clock_ms);
+  logged_clock_.note(payload->header.clock_ms);
   if (planted::is(planted::Bug::kLocalClock)) payload->header.clock_ms = now_.wall_ms;
   if (planted::is(planted::Bug::kLocalRandom)) payload->header.seed += self_.node;
   StateMachine::Effects& effects = state_.apply(entry, &*payload, poison_.skips_in(entry));
   for (StateMachine::Effects::Skipped& skipped : effects.skipped) poison_.skipped(std::move(skipped));
   statistics_.changes_since_save += effects.commands;
   statistics_.evicted_keys += effects.evicted_keys;
-  if (payload->header.node == self_.node) eviction_.applied(effects.evicted_bytes);
+  if (payload->header.node == self_.node) memory_.evictions_applied(effects.evicted_bytes);
   if (effects.new_settings) adopt_settings();
-  for (const StateMachine::Effects::Digest& digest : effects.digests) report_digest(digest);
-  for (const StateMachine::Effects::Verdict& verdict : effects.verdicts) follow_verdict(verdict);
+  for (const StateMachine::Effects::Digest& digest : effects.digests) {
+    check_.report_digest(digest, raft_leads(), now_);
+  }
+  for (const StateMachine::Effects::Verdict& verdict : effects.verdicts) check_.apply_verdict(verdict, now_);
   if (entry.type == raft::EntryType::kTermStart) begin_term(entry);
 }
 
@@ -142,8 +144,8 @@ void Group::swap_in_snapshot() {
                                     loaded->metadata.term);
   host_.submit(std::move(discard));
   snapshots_.swapped_in(loaded->metadata);
-  audit_.forget_digests();
-  note_clock(state_.store()->clock_ms());  // the snapshot's clock may be old
+  check_.audit().forget_digests();
+  logged_clock_.note(state_.store()->clock_ms());  // the snapshot's clock may be old
   log_.committed().drop_up_to(state_.applied());
   adopt_settings();
   clients_.state_replaced();
@@ -151,7 +153,7 @@ void Group::swap_in_snapshot() {
 }
 
 void Group::adopt_settings() {
-  adopt_memory_settings();
+  memory_.adopt_settings();
   clients_.settings_changed();
 }
 

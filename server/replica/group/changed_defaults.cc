@@ -3,12 +3,9 @@
 #include <array>
 
 #include "server/commands/feature_level.h"
-#include "server/replica/group/group.h"
 
 namespace redraft::replica {
 namespace {
-
-constexpr std::uint64_t kLookInterval_us = 1'000'000;
 
 struct ChangedDefault {
   std::uint8_t level;
@@ -32,14 +29,6 @@ std::vector<std::string> renewed_defaults(const store::Store& store, std::uint8_
     words.emplace_back(one.now);
   }
   return words;
-}
-
-void Group::renew_defaults() {
-  if (!leading() || state_.replaying() || log_.disk_full() || now_.monotonic_us < defaults_seen_us_ + kLookInterval_us)
-    return;
-  defaults_seen_us_ = now_.monotonic_us;
-  const std::vector<std::string> words = renewed_defaults(*state_.store(), feature_level());
-  if (!words.empty()) log(commands::CommandId::kSetSetting, words);
 }
 
 }  // namespace redraft::replica

@@ -3,14 +3,20 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
+#include "base/crc32c.h"
 #include "base/planted.h"
+#include "server/commands/feature_level.h"
+#include "server/replica/group/changed_defaults.h"
+#include "server/replica/state/own_users.h"
 
 namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kExpiryEntryInterval_us = 50'000;
+constexpr std::uint64_t kCheckInterval_us = 1'000'000;  // for the wall clock offset and for changed defaults
 constexpr std::size_t kExpireSlice = 200;
 constexpr std::size_t kFreeSlice = 2000;
 
@@ -39,9 +45,9 @@ void Group::restore(Recovered& recovered) {
   state_.start(std::move(recovered.store), std::move(recovered.fragments), snapshot.index, snapshot.term,
                snapshot.index + recovered.restored.entries.size());
   poison_.start(recovered.restored);
-  recall_clocks(recovered.restored.entries);
+  clock_.set_wall_offset(logged_clock_.recover(*state_.store(), recovered.restored.entries));
   snapshots_.start(snapshot.index, recovered.log_bytes);
-  audit_.start(now_.monotonic_us);
+  check_.audit().start(now_.monotonic_us);
   log_.restore(std::move(recovered.restored), recovered.repair == Repair::kUnsynced, now_);
 }
 
@@ -60,7 +66,7 @@ void Group::feed(raft::Input input) {
 
 void Group::act_upon(const raft::Output& said) {
   if (said.overruled) {
-    start_anew(
+    check_.mark_diverged(
         "This node has committed writes that the leader's log lacks, because a majority lost unsynced writes "
         "(appendfsync is not 'always')");
   }
@@ -155,7 +161,7 @@ void Group::disk_done(DiskDone done) {
     log_.report_repaired();
     feed(raft::VotingRestored{});
   }
-  if (done.condemned) condemned_durably_ = true;
+  if (done.condemned) check_.divergence_recorded();
   if (done.ticket.value == 0) return;
   log_.synced(done.ticket, now_);
   feed(raft::Persisted{done.ticket});
@@ -188,13 +194,179 @@ void Group::saved(const std::optional<Error>& error) {
   clients_.saved(error);
 }
 
+// ---- Leadership
+
+bool Group::follow() {
+  if (raft()->leader().value != 0) founding_ = false;  // the other leader will seed the settings and users
+  const bool led = std::exchange(serving_leader_, false);
+  if (led) stepped_down_us_ = now_.monotonic_us;
+  return led;
+}
+
+// The header of an entry that this leader proposes outside of a batch.
+PayloadHeader Group::own_header() {
+  PayloadHeader header;
+  header.feature_level = feature_level();
+  header.clock_ms = std::max(logged_clock_.newest_ms(), clock_.read_ms(now_));
+  header.seed = next_seed();
+  header.node = self_.node;
+  logged_clock_.note(header.clock_ms);
+  return header;
+}
+
+void Group::lead() {
+  memory_.reset_budget();
+  serving_leader_ = true;
+  clock_.lead(logged_clock_.newest_ms(), now_, voters());
+  SharedBytes payload = PayloadWriter().finish(own_header());
+  const std::uint32_t crc = crc32c(payload.view());
+  feed(raft::Propose{raft::EntryType::kTermStart, crc, std::move(payload)});
+  seeding_ = false;
+}
+
+// The settings that determine state start with the values in the bootstrapping node's configuration file. From then on
+// the log holds them (redis-semantics, "One configuration for what decides state").
+void Group::seed_if_founding() {
+  if (!founding_ || !leading()) return;
+  founding_ = false;
+  seeding_ = true;
+  std::map<std::string, std::string> all;
+  settings_.match("*", all);
+  std::vector<std::string_view> arguments{"0"};
+  for (const auto& [name, text] : all) {
+    if (settings_.scope(name) != Settings::Scope::kCluster) continue;
+    arguments.push_back(name);
+    arguments.push_back(text);
+  }
+  const std::string level = std::to_string(commands::kNewestLevel);
+  arguments.insert(arguments.end(), {kDefaultsLevel, level});
+  log({.id = commands::CommandId::kSetSetting}, arguments);
+  seed_users();
+}
+
+// Logs the bootstrapping node's users as the cluster's initial users. From then on the log holds them.
+void Group::seed_users() {
+  for (const std::vector<std::string>& change : own_user_changes(settings_.values())) {
+    std::vector<std::string_view> arguments{"0"};
+    arguments.insert(arguments.end(), change.begin(), change.end());
+    log({.id = commands::CommandId::kChangeUsers}, arguments);
+  }
+}
+
+void Group::begin_term(const raft::Entry& entry) {
+  memory_.term_began();
+  // If there are no users, the bootstrapping node stopped before it logged them, so this leader does it. The check is
+  // safe here because all earlier entries are applied before a term's first entry.
+  const bool own_term = entry.term == raft()->term();
+  if (own_term && leading() && !seeding_ && state_.store()->users().empty()) founding_ = true;
+  clients_.term_began();
+}
+
+bool Group::raft_leads() const {
+  return raft() != nullptr && raft()->role() == raft::Role::kLeader && !removed_;
+}
+
+bool Group::leading() const {
+  return holds_term() && !halted();
+}
+
+// A halted node sends clients to the leader only if the leader is past the command.
+bool Group::leader_serves() const {
+  return !halted() || poison_.has_passed(raft()->leader().value);
+}
+
+bool Group::leader_known() const {
+  return raft() != nullptr && raft()->leader().value != 0 && !raft_leads() && !removed_ && !condemned() &&
+         leader_serves();
+}
+
+std::size_t Group::voters() const {
+  if (raft() == nullptr) return 1;
+  return static_cast<std::size_t>(std::ranges::count_if(raft()->configuration().members(),
+                                                        [](const raft::Member& member) { return member.voter; }));
+}
+
+std::optional<MemberAddress> Group::leader_address() const {
+  if (raft() == nullptr || raft()->leader().value == 0 || !leader_serves()) return std::nullopt;
+  const raft::Member* leader = raft()->configuration().find(raft()->leader());
+  if (leader == nullptr) return std::nullopt;
+  return parse_member_address(leader->address);
+}
+
+// ---- Commands that the leader logs on its own
+
+void Group::audit() {
+  const bool able = leading() && log_.takes_writes() && raft()->configuration().members().size() > 1;
+  if (!able) {
+    check_.audit().stand_down();
+    return;
+  }
+  if (!may_close()) return;
+  if (const auto command = check_.next_command(now_)) log(command->id, command->words);
+}
+
+// Once a second, the leader checks the offset and logs a new one if needed. A node of the first release knows no offset
+// and would compute different expiry times, so none is proposed while such a node is a member.
+void Group::follow_wall_clocks() {
+  // During replay the store may have an older offset than the one that was recovered from the log.
+  if (!leading() || state_.replaying() || now_.monotonic_us < wall_clocks_asked_us_ + kCheckInterval_us) return;
+  wall_clocks_asked_us_ = now_.monotonic_us;
+  clock_.set_wall_offset(state_.store()->wall_offset_ms());
+  const std::optional<std::int64_t> offset_ms = clock_.better_wall_offset(now_, voters());
+  if (!offset_ms || log_.disk_full() || !may_close() || feature_level() < commands::kSecondLevel) return;
+  for (; !pipeline_.empty(); close_batch()) {
+    if (!raft_has_room()) return;
+  }
+  host_.log(LogLevel::kWarning,
+            fmt::format("The nodes' system clocks differ from the cluster's expiry clock by {} ms. Absolute times, as "
+                        "in EXPIREAT, are now adjusted by this offset. Check the time synchronization",
+                        *offset_ms));
+  log(commands::CommandId::kSetSetting, {"0", std::string(store::Store::kWallOffset), std::to_string(*offset_ms)});
+  close_batch();
+}
+
+void Group::renew_defaults() {
+  if (!leading() || state_.replaying() || log_.disk_full() || now_.monotonic_us < defaults_seen_us_ + kCheckInterval_us)
+    return;
+  defaults_seen_us_ = now_.monotonic_us;
+  const std::vector<std::string> words = renewed_defaults(*state_.store(), feature_level());
+  if (!words.empty()) log(commands::CommandId::kSetSetting, words);
+}
+
 // ---- The other members
+
+void Group::heard(std::uint64_t node, const PeerStatus& status) {
+  clock_.peer_wall(node, status.wall_ms, now_);
+  if (!holds_term()) clock_.heard(status.clock_ms, now_);
+}
+
+PeerStatus Group::status() {
+  const std::uint64_t clock_ms = holds_term() ? clock_.read_ms(now_) : clock_.known_ms(now_);
+  const local::Histogram& commits = timings_.latency().stage(local::LatencyMonitor::Stage::kCommit);
+  return {.wall_ms = now_.wall_ms,
+          .applied_index = state_.applied().value,
+          .clock_ms = clock_ms,
+          .unapplied_bytes = log_.committed().bytes(),
+          .sent_us = now_.monotonic_us,
+          .memory_bytes = process_.resident_bytes,
+          .disk_bytes = process_.disk_bytes,
+          .disk_free_bytes = process_.disk_free_bytes,
+          .commands = statistics_.commands.total,
+          .commits = commits.count(),
+          .commits_us = commits.sum(),
+          .tls_port = peers_.tls_port_of(self_.node),
+          .blank = raft()->may_vote() && raft()->last_index().value == 0 ? 1U : 0U};
+}
+
+void Group::audit_reported(std::uint64_t node, std::uint64_t index, std::string digest) {
+  if (raft_leads()) check_.audit().report(node, index, std::move(digest));
+}
 
 void Group::receive(raft::Envelope envelope) {
   // A new leader's clock continues from the newest clock in its log, so note the clocks of entries as they arrive.
   // Check them all, because the last one may be a configuration entry, which has no clock.
   if (const auto* append = std::get_if<raft::AppendEntries>(&envelope.message)) {
-    for (const raft::Entry& entry : append->entries) note_clock(entry);
+    for (const raft::Entry& entry : append->entries) logged_clock_.note(entry);
     poison_.received(*append);
   }
   // No follower may serve a read while this leader may yet decide to skip a command that the read would see.

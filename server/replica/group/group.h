@@ -11,14 +11,14 @@
 #include "raft/raft.h"
 #include "server/replica/disk/storage.h"
 #include "server/replica/group/archive_link.h"
-#include "server/replica/group/audit.h"
-#include "server/replica/group/eviction.h"
+#include "server/replica/group/consistency_check.h"
+#include "server/replica/group/logged_clock.h"
 #include "server/replica/group/logical_clock.h"
+#include "server/replica/group/memory_limiter.h"
 #include "server/replica/group/pipeline.h"
 #include "server/replica/group/poison_recovery.h"
 #include "server/replica/group/read_rounds.h"
 #include "server/replica/group/replicated_log.h"
-#include "server/replica/group/reservations.h"
 #include "server/replica/group/snapshots.h"
 #include "server/replica/host.h"
 #include "server/replica/metrics/timings.h"
@@ -75,7 +75,6 @@ class Group final : public Snapshots::Node {
   Group(const Settings& settings, Host& host, Peers& peers, GroupClients& clients, Statistics& statistics,
         Timings& timings, const Self& self, Time& now, std::uint64_t seed);
 
-  // group.cc
   // `restore` takes the state recovered from the data directory. `start` creates Raft, once the cluster is known.
   void restore(Recovered& recovered);
   void start(const wal::Identity& identity);
@@ -108,7 +107,8 @@ class Group final : public Snapshots::Node {
   // Returns true if everything that this node proposed has been applied.
   [[nodiscard]] bool settled() const;
 
-  // leading.cc
+  // Leadership
+
   // Changes of role and configuration that Raft has reported. The node's driver acts on them between two entries.
   struct News {
     bool role = false;
@@ -184,33 +184,33 @@ class Group final : public Snapshots::Node {
   // Makes the replicated settings in the state take effect on this node.
   void adopt_settings();
 
-  // memory_limit.cc
-  void adopt_memory_settings();
-  void make_room(std::uint64_t wanted = 0);
-  // Nothing is evicted during CLIENT PAUSE.
-  void pause_writes(bool paused) { writes_paused_ = paused; }
-  [[nodiscard]] const commands::MemoryLimit& memory_limit() const { return eviction_.limit(); }
-  [[nodiscard]] bool limits_memory() const { return eviction_.limits() && leading(); }
-  [[nodiscard]] bool lacks_memory() const;
-  // Whether a write fits beside those in flight. `unproposed`: the bytes of admitted writes that are in no batch yet.
-  [[nodiscard]] bool has_memory_for(const commands::MemoryDemand& demand, std::uint64_t unproposed) const;
-  // Evicts for a write of `bytes` that does not fit, and decides what happens to the write.
-  enum class Admission : std::uint8_t { kPropose, kWait, kRefuse };
-  [[nodiscard]] Admission admit(std::uint64_t bytes, std::uint64_t unproposed);
-  // Call it before an open-ended write is logged. `uncharged`: the bytes of ordinary writes in the same transaction.
-  void grant_memory(std::uint64_t uncharged);
-  void reserve_memory(std::uint64_t batch, const commands::MemoryDemand& demand) { reservations_.add(batch, demand); }
+  // maxmemory. MemoryLimiter describes these functions.
+  using Admission = MemoryLimiter::Admission;
+  void adopt_memory_settings() { memory_.adopt_settings(); }
+  void make_room(std::uint64_t wanted = 0) { memory_.make_room(wanted); }
+  void pause_writes(bool paused) { memory_.pause_writes(paused); }
+  [[nodiscard]] const commands::MemoryLimit& memory_limit() const { return memory_.limit(); }
+  [[nodiscard]] bool limits_memory() const { return memory_.has_limit() && leading(); }
+  [[nodiscard]] bool lacks_memory() const { return memory_.lacks_memory(); }
+  [[nodiscard]] bool has_memory_for(const commands::MemoryDemand& demand, std::uint64_t unproposed) const {
+    return memory_.has_memory_for(demand, unproposed);
+  }
+  [[nodiscard]] Admission admit(std::uint64_t bytes, std::uint64_t unproposed) {
+    return memory_.admit(bytes, unproposed);
+  }
+  void grant_memory(std::uint64_t uncharged) { memory_.grant(uncharged); }
+  void reserve_memory(std::uint64_t batch, const commands::MemoryDemand& demand) { memory_.reserve(batch, demand); }
 
-  // comparing.cc
+  // Runs the leader's side of the consistency check. Call it once per event loop iteration.
   void audit();
   void audit_reported(std::uint64_t node, std::uint64_t index, std::string digest);
-  [[nodiscard]] Audit& audits() { return audit_; }
+  [[nodiscard]] Audit& audits() { return check_.audit(); }
   // Returns true if this node's state has diverged from the majority's. It then applies nothing and serves no clients.
-  [[nodiscard]] bool condemned() const { return condemned_; }
+  [[nodiscard]] bool condemned() const { return check_.diverged(); }
   // Returns true once the divergence is also recorded on disk, so that the next start knows about it.
-  [[nodiscard]] bool condemned_durably() const { return condemned_durably_; }
+  [[nodiscard]] bool condemned_durably() const { return check_.diverged_durably(); }
 
-  // timekeeping.cc, changed_defaults.cc
+  // Notes the clocks in a peer's status.
   void heard(std::uint64_t node, const PeerStatus& status);
   void forget_clock(std::uint64_t node) { clock_.forget_peer(node); }
   void follow_wall_clocks();
@@ -243,13 +243,10 @@ class Group final : public Snapshots::Node {
 
   void seed_users();
   [[nodiscard]] PayloadHeader own_header();
-  [[nodiscard]] bool holds_term() const { return serving_leader_ && raft_leads() && !condemned_; }
+  [[nodiscard]] bool holds_term() const { return serving_leader_ && raft_leads() && !condemned(); }
   [[nodiscard]] bool leader_serves() const;
   void begin_term(const raft::Entry& entry);
   [[nodiscard]] std::size_t voters() const;
-
-  void forget_memory_plans();
-  [[nodiscard]] bool eviction_is_suspended() const { return writes_paused_ || !may_close(); }
 
   [[nodiscard]] bool walk_lags() const;
   [[nodiscard]] bool raft_has_room() const;
@@ -267,14 +264,6 @@ class Group final : public Snapshots::Node {
   bool take_own_batch(const raft::Entry& entry, Batch& mine);
   void swap_in_snapshot();
 
-  void report_digest(const StateMachine::Effects::Digest& found);
-  void follow_verdict(const StateMachine::Effects::Verdict& decided);
-  void start_anew(const std::string& why);
-
-  void recall_clocks(const std::vector<raft::Entry>& entries);
-  void note_clock(const raft::Entry& entry);
-  void note_clock(std::uint64_t clock_ms) { last_clock_ms_ = std::max(last_clock_ms_, clock_ms); }
-
   const Settings& settings_;
   Host& host_;
   Peers& peers_;
@@ -291,13 +280,11 @@ class Group final : public Snapshots::Node {
   Pipeline pipeline_;
   ReadRounds reads_;
   LogicalClock clock_;
+  LoggedClock logged_clock_;
   Snapshots snapshots_;
   ArchiveLink archive_link_{reads_, snapshots_};
-  Eviction eviction_;
-  Reservations reservations_;
-  std::optional<std::int64_t> granted_ceiling_;  // the last ceiling of the memory budget that this leader logged
-  bool writes_paused_ = false;
-  Audit audit_;
+  MemoryLimiter memory_{host_, settings_, state_, *this};
+  ConsistencyCheck check_{host_, settings_, peers_, state_, log_};
   PoisonRecovery poison_{host_, peers_, state_, log_};
   local::ProcessView process_;  // as of the last look_at_process
 
@@ -309,13 +296,10 @@ class Group final : public Snapshots::Node {
   bool founding_ = false;  // this node bootstraps the cluster and has not been the leader yet
   bool seeding_ = false;   // this leader has proposed the cluster's initial settings and users
   bool removed_ = false;   // this node was removed from its cluster
-  bool condemned_ = false;
-  bool condemned_durably_ = false;
 
   bool applying_ = false;
   bool installing_ = false;           // a received snapshot is to be swapped in between two entries
   std::uint64_t resolved_batch_ = 0;  // this node's batches up to this number are applied or lost
-  std::uint64_t last_clock_ms_ = 0;   // the newest clock in any entry that this node proposed, received or applied
   bool active_expire_ = true;
   bool expiry_is_quiet_ = true;
   bool more_is_due_ = false;  // more expired keys remain to be freed in the next event loop iteration

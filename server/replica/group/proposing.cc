@@ -80,7 +80,7 @@ void Group::close_batch() {
   now_.monotonic_us = std::max(now_.monotonic_us, host_.monotonic_us());
   PayloadHeader header;
   header.feature_level = feature_level();
-  header.clock_ms = leading() ? clock_.read_ms(now_) : last_clock_ms_;
+  header.clock_ms = leading() ? clock_.read_ms(now_) : logged_clock_.newest_ms();
   header.seed = next_seed();
   header.node = self_.node;
   Batch batch = pipeline_.close(header, now_.monotonic_us);
@@ -94,7 +94,7 @@ void Group::close_batch() {
   }
   ++statistics_.batches.total;
   statistics_.batched_commands.total += batch.writers.size();
-  note_clock(header.clock_ms);
+  logged_clock_.note(header.clock_ms);
   batch.index = log_.said().proposal->index;
   batch.term = log_.said().proposal->term;
   // In-flight batches at or after this index are from an earlier term and were truncated by another leader. Their
@@ -131,7 +131,7 @@ bool Group::begin_read_round(bool hold) {
 // leadership transfer that takes only a moment.
 bool Group::batches_are_refused() const {
   if (raft_leads() || pipeline_.empty()) return false;
-  const bool may_follow = raft() != nullptr && !removed_ && !condemned_;
+  const bool may_follow = raft() != nullptr && !removed_ && !condemned();
   const std::uint64_t wait_us = std::uint64_t{settings_.values().leaderless_wait_ms} * 1000;
   return !may_follow || leader_known() || now_.monotonic_us >= stepped_down_us_ + wait_us;
 }

@@ -7,12 +7,16 @@
 #include "base/check.h"
 #include "base/out_of_memory.h"
 #include "server/commands/evict.h"
+#include "server/commands/feature_level.h"
 #include "server/commands/memory_claims.h"
 #include "server/commands/migrate.h"
 #include "server/commands/populate.h"
+#include "server/commands/replicated.h"
+#include "server/commands/scripts.h"
 #include "server/commands/waiters.h"
 #include "server/replica/state/logged_command.h"
 #include "server/replica/state/lookahead.h"
+#include "server/replica/state/once.h"
 #include "server/replica/state/user_changes.h"
 #include "server/store/part.h"
 
@@ -404,6 +408,85 @@ void StateMachine::judge(const commands::Context& context, std::uint64_t from) {
 void StateMachine::adopt_dispute() {
   const std::optional<std::string> words = store_->setting(kDisputed);
   disputed_ = words ? decode_words(*words) : std::nullopt;
+}
+
+// ---- CLIENT ONCE: a command that has already run gets its stored reply and does not run again
+
+std::uint64_t StateMachine::wall_ms() const {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(store_->to_wall_ms(store_->clock_ms()), 0));
+}
+
+store::Answers::Policy StateMachine::id_policy() const {
+  return applied_level() >= commands::kThirdLevel ? store::Answers::Policy::kSeparateLimits
+                                                  : store::Answers::Policy::kOneLimit;
+}
+
+store::Answers::Use StateMachine::look_up_id(const store::Answers::Id& id, store::Answers::Answer& answer) const {
+  return store_->answers().look_up(id, wall_ms(), answer, id_policy());
+}
+
+void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran& ran) {
+  store::Answers& answers = store_->answers();
+  const std::optional<store::Answers::Id> id = store::Answers::read(command.once.id);
+  ensure(id.has_value(), "the leader validated the CLIENT ONCE id before logging the command");
+  ran.id = id;
+  store::Answers::Answer answer;
+  switch (look_up_id(*id, answer)) {
+    case store::Answers::Use::kAnswered:
+      ran.earlier_index = answer.index;
+      return repeat_reply(answer, reply);
+    case store::Answers::Use::kForgotten:
+      return reply.error(kIdTooOldError);
+    case store::Answers::Use::kTooNew:
+      return reply.error("ERR The time in the id is in the future: see TIME. The command has not run");
+    case store::Answers::Use::kNever:
+      break;
+  }
+  // The client has given up on the attempt that is still blocked, so this attempt takes its place.
+  if (const std::optional<store::WaiterId> waiter = answers.waiter_of(*id)) {
+    Random random(command.seed);
+    commands::Context context = this->context(reply, random);
+    commands::unblock_waiter(context, {waiter->node, waiter->connection, waiter->number},
+                             commands::UnblockReason::kError);
+  }
+  std::string text;
+  resp::Writer writer(text, command.once.resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
+  Applied alone = command;
+  alone.once = {};
+  execute(alone, writer, ran);
+  if (ran.waits) {
+    const Caller caller = command.caller();
+    return answers.wait({caller.node, caller.connection, caller.number}, {*id, command.once.resp3});
+  }
+  if (!ran.refused) answers.add(*id, applied_.value, command.once.resp3, text);
+  reply.raw(text);
+}
+
+// ---- REPLICAOF
+
+bool StateMachine::is_read_only(const commands::Command& command) const {
+  if (!store_->follows() || replicating_ || command.id == commands::CommandId::kClusterReplicated) return false;
+  return command.is(commands::kWrite) || commands::is_script_call(command);
+}
+
+// Starts or stops replicating from `source`. Replies with an error and returns false if that would discard the
+// cluster's own data.
+bool StateMachine::follow(commands::Context& context, std::string_view source) {
+  if (source.empty() && store_->follows()) {
+    store_->set_setting(store::Store::kSourcePosition, {});
+    store_->drop_staged();
+    commands::forget_left_out(*store_);
+  }
+  if (source.empty() || store_->follows()) return true;
+  if (store_->has_data() || !store_->scripts().libraries().empty()) {
+    context.reply.error(
+        "ERR This cluster has data or functions of its own, which another server's would replace. Empty it first: "
+        "FLUSHALL and FUNCTION FLUSH");
+    replies_.change_came(context, context.reply.out());
+    return false;
+  }
+  store_->flush_all();  // nodes differ in which expired keys they have freed, and from now on none expires
+  return true;
 }
 
 }  // namespace redraft::replica

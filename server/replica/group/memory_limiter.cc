@@ -1,15 +1,13 @@
+#include "server/replica/group/memory_limiter.h"
+
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include "server/replica/group/group.h"
 #include "server/replica/slice.h"
 
-// Enforces maxmemory on the leader, using the leader's own count of the data set's size. The leader evicts keys, delays
-// or refuses writes before proposing them, and grants the budget that open-ended writes are charged at apply
-// (redis-semantics, "Memory").
-
 namespace redraft::replica {
-
 namespace {
 
 constexpr std::size_t kFreeBeforeEvicting = 4096;  // elements per slice, which takes about a millisecond
@@ -25,15 +23,15 @@ std::uint64_t slack_of(const commands::MemoryLimit& limit) {
 
 }  // namespace
 
-void Group::adopt_memory_settings() {
+void MemoryLimiter::adopt_settings() {
   const Values& values = settings_.values();
   const std::uint64_t before = eviction_.limit().bytes;
   eviction_.adopt(*state_.store(), values.maxmemory_samples);
-  if (eviction_.limit().bytes != before) forget_memory_plans();
+  if (eviction_.limit().bytes != before) reset_budget();
   state_.store()->access_clock().set_frequency_rules(values.lfu_log_factor, values.lfu_decay_minutes);
 }
 
-void Group::forget_memory_plans() {
+void MemoryLimiter::reset_budget() {
   reservations_.reset(slack_of(eviction_.limit()) / 4);
   granted_ceiling_.reset();
 }
@@ -41,22 +39,22 @@ void Group::forget_memory_plans() {
 // Proposes evictions until the data and `wanted` more bytes will fit the limit. Deleted values that are not freed yet
 // are freed first, also on followers: under a stream of large overwrites, the usual one slice per event loop iteration
 // does not keep up.
-void Group::make_room(std::uint64_t wanted) {
+void MemoryLimiter::make_room(std::uint64_t wanted) {
   store::Store& store = *state_.store();
   if (!eviction_.limits()) return;
-  if (!applying_ && settled()) {  // batches that were lost are never reported as applied
+  if (!group_.applying() && group_.settled()) {  // batches that were lost are never reported as applied
     reservations_.release_all();
     if (eviction_.under_way()) eviction_.forget();
   }
   for (int slice = 0; slice < kFreeSlicesMax && store.garbage() > 0 && eviction_.over(store, wanted); ++slice) {
     store.free_some(kFreeBeforeEvicting);
   }
-  if (!eviction_.over(store, wanted) || log_.disk_full() || eviction_is_suspended() || store.garbage() > 0) return;
+  if (!eviction_.over(store, wanted) || group_.disk_full() || eviction_is_suspended() || store.garbage() > 0) return;
   const Slice slice(host_);
   do {
     const std::vector<std::string> words = eviction_.choose(store, state_.applied().value, wanted);
     if (words.empty()) return;
-    log(commands::CommandId::kEvict, words);
+    group_.log(commands::CommandId::kEvict, words);
   } while (!slice.over());
 }
 
@@ -64,19 +62,19 @@ void Group::make_room(std::uint64_t wanted) {
 // as a read, and its first write is refused if that write needs memory. A script that reaches another kind of write is
 // logged, and then only the memory budget bounds it. For scripts in a transaction, the transaction's entry carries a
 // flag that memory is full.
-bool Group::lacks_memory() const {
+bool MemoryLimiter::lacks_memory() const {
   const store::Store& store = *state_.store();
-  if (!eviction_.limits() || !leading() || store.garbage() != 0 || eviction_.under_way()) return false;
+  if (!eviction_.limits() || !group_.leading() || store.garbage() != 0 || eviction_.under_way()) return false;
   if (writes_paused_ || (eviction_.evicts() && eviction_is_suspended())) return false;
   return eviction_.over(store) || (store.used_memory() < kEmptyBytes && eviction_.limit().bytes < kEmptyBytes);
 }
 
-bool Group::has_memory_for(const commands::MemoryDemand& demand, std::uint64_t unproposed) const {
+bool MemoryLimiter::has_memory_for(const commands::MemoryDemand& demand, std::uint64_t unproposed) const {
   const std::uint64_t expected = reservations_.expected_bytes() + unproposed + reservations_.expected_bytes(demand);
   return state_.store()->used_memory() + expected <= eviction_.limit().bytes + slack_of(eviction_.limit());
 }
 
-Group::Admission Group::admit(std::uint64_t bytes, std::uint64_t unproposed) {
+MemoryLimiter::Admission MemoryLimiter::admit(std::uint64_t bytes, std::uint64_t unproposed) {
   const store::Store& store = *state_.store();
   const commands::MemoryLimit& limit = eviction_.limit();
   if (bytes > limit.with_margin()) return Admission::kRefuse;  // evicting everything would not help
@@ -90,8 +88,8 @@ Group::Admission Group::admit(std::uint64_t bytes, std::uint64_t unproposed) {
 
 // Memory that eviction can free counts as free, up to the limit: a full cache must be able to run SUNIONSTORE. A new
 // ceiling is logged only when it differs noticeably from the last one.
-void Group::grant_memory(std::uint64_t uncharged) {
-  if (!limits_memory() || feature_level() < commands::kThirdLevel) return;
+void MemoryLimiter::grant(std::uint64_t uncharged) {
+  if (!group_.limits_memory() || group_.feature_level() < commands::kThirdLevel) return;
   const store::Store& store = *state_.store();
   const commands::MemoryLimit& limit = eviction_.limit();
   const std::uint64_t kept = store.used_memory() - eviction_.evictable_bytes(store);
@@ -101,7 +99,12 @@ void Group::grant_memory(std::uint64_t uncharged) {
   const auto tolerance = static_cast<std::int64_t>(limit.margin() / 16);
   if (granted_ceiling_ && *granted_ceiling_ <= ceiling && *granted_ceiling_ >= ceiling - tolerance) return;
   granted_ceiling_ = ceiling - tolerance / 2;
-  log(commands::CommandId::kGrantMemory, {"grant", std::to_string(limit.bytes), std::to_string(*granted_ceiling_)});
+  group_.log(commands::CommandId::kGrantMemory,
+             {"grant", std::to_string(limit.bytes), std::to_string(*granted_ceiling_)});
+}
+
+bool MemoryLimiter::eviction_is_suspended() const {
+  return writes_paused_ || !group_.may_close();
 }
 
 }  // namespace redraft::replica

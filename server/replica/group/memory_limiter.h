@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "server/replica/group/eviction.h"
+#include "server/replica/group/reservations.h"
+#include "server/replica/host.h"
+#include "server/replica/settings.h"
+#include "server/replica/state/state_machine.h"
+
+namespace redraft::replica {
+
+class Group;
+
+// Enforces maxmemory on the leader, using the leader's own count of the data set's size. The leader evicts keys, delays
+// or refuses writes before proposing them, and grants the budget that open-ended writes are charged at apply
+// (redis-semantics, "Memory").
+class MemoryLimiter {
+ public:
+  enum class Admission : std::uint8_t { kPropose, kWait, kRefuse };
+
+  // Evictions and grants are logged through `group`, which owns this object.
+  MemoryLimiter(Host& host, const Settings& settings, StateMachine& state, Group& group)
+      : host_(host), settings_(settings), state_(state), group_(group) {}
+
+  void adopt_settings();
+  // Nothing is evicted during CLIENT PAUSE.
+  void pause_writes(bool paused) { writes_paused_ = paused; }
+  [[nodiscard]] const commands::MemoryLimit& limit() const { return eviction_.limit(); }
+  [[nodiscard]] bool has_limit() const { return eviction_.limits(); }
+
+  void make_room(std::uint64_t wanted);
+  [[nodiscard]] bool lacks_memory() const;
+  // Whether a write fits beside those in flight. `unproposed`: the bytes of admitted writes that are in no batch yet.
+  [[nodiscard]] bool has_memory_for(const commands::MemoryDemand& demand, std::uint64_t unproposed) const;
+  // Evicts for a write of `bytes` that does not fit, and decides what happens to the write.
+  [[nodiscard]] Admission admit(std::uint64_t bytes, std::uint64_t unproposed);
+  // Call it before an open-ended write is logged. `uncharged`: the bytes of ordinary writes in the same transaction.
+  void grant(std::uint64_t uncharged);
+  void reserve(std::uint64_t batch, const commands::MemoryDemand& demand) { reservations_.add(batch, demand); }
+
+  // One of this node's batches was applied, and `charged` bytes were charged to the memory budget for it.
+  void batch_applied(std::uint64_t batch, std::int64_t charged) {
+    if (has_limit()) reservations_.applied(batch, charged);
+  }
+  void evictions_applied(std::uint64_t bytes) { eviction_.applied(bytes); }
+  void term_began() { eviction_.forget(); }
+  // Forgets the reservations and the last grant, which are void under a new limit or a new leadership.
+  void reset_budget();
+
+ private:
+  [[nodiscard]] bool eviction_is_suspended() const;
+
+  Host& host_;
+  const Settings& settings_;
+  StateMachine& state_;
+  Group& group_;
+  Eviction eviction_;
+  Reservations reservations_;
+  std::optional<std::int64_t> granted_ceiling_;  // the last ceiling of the memory budget that this leader logged
+  bool writes_paused_ = false;
+};
+
+}  // namespace redraft::replica
