@@ -72,7 +72,6 @@ class Raft {
   [[nodiscard]] bool lease_holds(std::uint64_t now_us) const;
   [[nodiscard]] Ticket last_ticket() const { return last_ticket_; }
   [[nodiscard]] Ticket persisted_ticket() const { return persisted_ticket_; }
-  [[nodiscard]] std::size_t pending_reads() const { return waiting_reads_.size() + round_reads_.size(); }
   [[nodiscard]] std::uint64_t round() const { return round_; }
   // The first entry that waits for a Spread; 0: none does.
   [[nodiscard]] LogIndex held_back_from() const;
