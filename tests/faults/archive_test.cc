@@ -101,6 +101,16 @@ void replace(FaultFileSystem& files, const std::string& directory, const std::ma
   for (const auto& [path, content] : copy) files.set_content(path, content);
 }
 
+// Returns a copy of the data directory at entry 20. The node then continues to entry 60, and archives a snapshot.
+std::map<std::string, std::string> copy_directory_then_write_more(const FaultFileSystem& files, Node& node) {
+  node.write(1, 20, 1);
+  auto copy = files_in(files, "/d");
+  node.write(21, 60, 1);
+  node.take_snapshot();
+  node.step();
+  return copy;
+}
+
 // Writes what a release with archive format 1 would have archived of the node's log.
 void archive_in_format_1(FaultFileSystem& files, const Node& node) {
   const std::string folder = kArchive + "/" + node.offer().name;
@@ -313,11 +323,7 @@ TEST(Archive, ReportsTheGapOfANodeThatCatchesUpBySnapshot) {
 TEST(Archive, KeepsItsTimelineWhenACopyOfTheDirectoryCatchesUpWithTheSameEntries) {
   FaultFileSystem files;
   Node node(files);
-  node.write(1, 20, 1);
-  const auto copy = files_in(files, "/d");
-  node.write(21, 60, 1);
-  node.take_snapshot();
-  node.step();
+  const auto copy = copy_directory_then_write_more(files, node);
   replace(files, "/d", copy);
   node.restart();
   node.step_without_quorum();
@@ -328,16 +334,12 @@ TEST(Archive, KeepsItsTimelineWhenACopyOfTheDirectoryCatchesUpWithTheSameEntries
 }
 
 // The node writes other entries under the same indexes and term: fewer than before, as many, or more.
-TEST(Archive, BeginsANewTimelineWhenACopyOfTheDirectoryTakesAnotherCourse) {
+TEST(Archive, BeginsANewTimelineWhenACopyOfTheDirectoryDiverges) {
   for (const std::uint64_t last : {20, 30, 60, 90}) {
     SCOPED_TRACE(last);
     FaultFileSystem files;
     Node node(files);
-    node.write(1, 20, 1);
-    const auto copy = files_in(files, "/d");
-    node.write(21, 60, 1);
-    node.take_snapshot();
-    node.step();
+    const auto copy = copy_directory_then_write_more(files, node);
     const std::string old_folder = node.view().folder;
     const auto old_files = files_in(files, old_folder);
     replace(files, "/d", copy);
@@ -453,7 +455,7 @@ TEST(Archive, ReportsAVolumeThatHangs) {
   expect_healthy(files, node);
 }
 
-TEST(Archive, AnInterruptedRestoreIsNoNodesDirectory) {
+TEST(Archive, AnInterruptedRestoreCannotBeStarted) {
   FaultFileSystem archive;
   Node node(archive);
   live(node);
@@ -477,7 +479,7 @@ TEST(Archive, AnInterruptedRestoreIsNoNodesDirectory) {
 }
 
 // Storage-faults row 7 comes first: past the backlog, the log deletes segments that are not archived.
-TEST(Archive, HoldsTheLogUpToItsBound) {
+TEST(Archive, DelaysLogCompactionUpToTheBacklogLimit) {
   FaultFileSystem files;
   Node node(files, {.backlog = 80 << 10});
   node.write(1, 10, 1);

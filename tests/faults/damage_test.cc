@@ -416,8 +416,8 @@ TEST(Repairs, ACondemnedStateComesFromAPeer) {
   {
     Started node = start(*files, true, 2);
     DiskRequest condemn;
-    condemn.condemn_state = true;
-    EXPECT_TRUE(execute(*node.storage, std::move(condemn)).condemned);
+    condemn.mark_diverged = true;
+    EXPECT_TRUE(execute(*node.storage, std::move(condemn)).diverged);
   }
   files->crash(5);
   Started node = start(*files, true, 3);

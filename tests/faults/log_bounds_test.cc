@@ -74,7 +74,7 @@ class Writer {
 };
 
 // The bounds include the log kept for two snapshots, headers, preallocated segments and segments kept for reuse.
-TEST(LogBounds, HoldWhateverIsWritten) {
+TEST(LogBounds, HoldUnderContinuousWrites) {
   FaultFileSystem files;
   Writer writer(files);
   writer.write(1000);
@@ -83,7 +83,7 @@ TEST(LogBounds, HoldWhateverIsWritten) {
 }
 
 // Row 9: if the newest snapshot is corrupt, the previous snapshot and the log are enough to recover.
-TEST(LogBounds, LeaveRoomForTheOlderSnapshot) {
+TEST(LogBounds, KeepTheLogOfThePreviousSnapshot) {
   FaultFileSystem files;
   Writer writer(files);
   writer.write(600);
@@ -98,7 +98,7 @@ TEST(LogBounds, LeaveRoomForTheOlderSnapshot) {
   EXPECT_EQ(node.recovered->restored.entries.back().index.value, last);
 }
 
-TEST(LogBounds, AreChangedWhileTheNodeRuns) {
+TEST(LogBounds, CanBeChangedAtRunTime) {
   FaultFileSystem files;
   LogBounds wide = kBounds;
   wide.bytes = 1 << 20;
@@ -116,7 +116,7 @@ TEST(LogBounds, AreChangedWhileTheNodeRuns) {
 }
 
 // Row 7: all segments that are not needed are deleted, and the entries after the newest snapshot are kept.
-TEST(LogBounds, NothingThatCanBeSparedStaysOnAFullDisk) {
+TEST(LogBounds, AFullDiskDeletesAllOptionalSegments) {
   FaultFileSystem files;
   Writer writer(files);
   writer.write(600);
@@ -133,7 +133,7 @@ TEST(LogBounds, NothingThatCanBeSparedStaysOnAFullDisk) {
 }
 
 // If there is no space for a new segment but the log can be compacted, writes continue without an error.
-TEST(LogBounds, AFullDiskIsMadeRoomOn) {
+TEST(LogBounds, AFullDiskTriggersCompaction) {
   FaultFileSystem files;
   Writer writer(files);
   writer.write(300);

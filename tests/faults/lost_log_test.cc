@@ -27,7 +27,7 @@ void live(FaultFileSystem& files, bool has_peers) {
   append(*node.storage, 1, 3, 1);
 }
 
-TEST(LostLog, ANodeAloneRefusesAndChangesNothing) {
+TEST(LostLog, ASingleNodeRefusesToStartAndChangesNothing) {
   for (const std::string also : {"", "/d/vote", "/d/extent"}) {
     FaultFileSystem files;
     live(files, false);
@@ -49,7 +49,7 @@ TEST(LostLog, ANodeAloneRefusesAndChangesNothing) {
   }
 }
 
-TEST(LostLog, ANodeWithPeersIsRepairedWhereverItsStartStops) {
+TEST(LostLog, ANodeWithPeersIsRepairedAfterACrashAtAnyPointOfStartup) {
   for (std::uint64_t stop = 0; stop < 60; ++stop) {
     FaultFileSystem files;
     live(files, true);
@@ -67,7 +67,7 @@ TEST(LostLog, ANodeWithPeersIsRepairedWhereverItsStartStops) {
   }
 }
 
-TEST(LostLog, AFirstStartMayStopAnywhere) {
+TEST(LostLog, TheFirstStartSurvivesACrashAtAnyPoint) {
   for (std::uint64_t stop = 1; stop < 60; ++stop) {
     FaultFileSystem files;
     files.stop_at_change(stop);
@@ -79,7 +79,7 @@ TEST(LostLog, AFirstStartMayStopAnywhere) {
   }
 }
 
-TEST(LostLog, ADiskThatWasFullAtTheFirstStartHasLostNoLog) {
+TEST(LostLog, AFullDiskAtTheFirstStartIsNotTakenForALostLog) {
   for (const bool has_peers : {false, true}) {
     FaultFileSystem files;
     files.set_capacity(11000);  // enough for the identity file, but not for a segment

@@ -37,7 +37,7 @@ class EverySecond(unittest.TestCase):
             for number in range(count):
                 self.assertEqual(connection.ask("SET", f"{name}:{number}", "1"), b"OK")
 
-    def test_the_end_of_all_processes_takes_nothing(self):
+    def test_killing_all_processes_loses_nothing(self):
         with Cluster(options=self.OPTIONS) as cluster:
             for policy in ("everysec", "no", "always", "everysec"):
                 for node in cluster.nodes:

@@ -10,7 +10,7 @@ from load import Load
 
 
 class EarlierCopyOfAFollower(unittest.TestCase):
-    def test_it_is_fed_again_and_then_carries_the_writes(self):
+    def test_it_is_repaired_and_then_counts_toward_quorum(self):
         with Cluster() as cluster:
             leader, (victim, other) = cluster.wait_leader(), cluster.followers()
             victim.kill()

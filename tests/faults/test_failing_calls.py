@@ -127,7 +127,7 @@ class EveryCallFails(unittest.TestCase):
         for number in (3, 5, 9):
             self.assertIsNone(self.live(free_ports(1)[0], Failure("pwritev", "./wal/*.wal", number, "ENOSPC")))
 
-    def test_of_one_node(self):
+    def test_each_failing_call_on_a_single_node(self):
         life = Life(free_ports(1)[0])
         try:
             life.run()

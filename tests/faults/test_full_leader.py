@@ -22,7 +22,7 @@ class LeadersDiskIsFull(unittest.TestCase):
         self.addCleanup(subprocess.run, ["umount", "-l", directory])
         return directory
 
-    def test_a_follower_with_room_takes_the_writes(self):
+    def test_a_follower_with_free_space_becomes_leader(self):
         disks = [self.small_disk(size) for size in (48, 512, 512)]
         options = ["--log-segment-size", "4mb", "--disk-reserve", "2mb"]
         with Cluster(options=options, directories=[disk / "data" for disk in disks], short_timeout=True) as cluster:

@@ -25,7 +25,7 @@ std::uint64_t last_entry(const Started& node) {
   return node.recovered->restored.entries.empty() ? 0 : node.recovered->restored.entries.back().index.value;
 }
 
-TEST(Unsynced, TheEndOfAProcessTakesNothing) {
+TEST(Unsynced, AProcessCrashLosesNothing) {
   FaultFileSystem files;
   boot_machine(files, "a");
   {
@@ -40,7 +40,7 @@ TEST(Unsynced, TheEndOfAProcessTakesNothing) {
   EXPECT_EQ(last_entry(node), 9U);
 }
 
-TEST(Unsynced, TheEndOfAMachineIsRepairedByThePeers) {
+TEST(Unsynced, APowerLossIsRepairedByThePeers) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     FaultFileSystem files;
     boot_machine(files, "a");
@@ -67,7 +67,7 @@ TEST(Unsynced, TheEndOfAMachineIsRepairedByThePeers) {
   }
 }
 
-TEST(Unsynced, WhatWasSyncedIsNotInDoubt) {
+TEST(Unsynced, ASyncedLogNeedsNoRepair) {
   for (const bool orderly : {false, true}) {
     FaultFileSystem files;
     boot_machine(files, "a");
@@ -88,7 +88,7 @@ TEST(Unsynced, WhatWasSyncedIsNotInDoubt) {
   }
 }
 
-TEST(Unsynced, OneAloneGoesOnWithWhatItHas) {
+TEST(Unsynced, ASingleNodeContinuesWithTheEntriesItHas) {
   FaultFileSystem files;
   boot_machine(files, "a");
   {

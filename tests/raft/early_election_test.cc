@@ -58,7 +58,7 @@ Outage after_kill(std::uint64_t members, std::uint64_t seed) {
   return {10 * kElectionTimeout_ms, 0};
 }
 
-TEST(EarlyElection, WhoeverStandsDeposesNobodyWhoHasJustWon) {
+TEST(EarlyElection, ACandidateDoesNotDeposeANewlyElectedLeader) {
   constexpr std::uint64_t kRounds = 3000;
   for (const std::uint64_t members : {3, 5}) {
     std::vector<std::uint32_t> outages;

@@ -62,7 +62,7 @@ TEST(Keepalive, ALeaderKeepsItsQuorumButCommitsNothingAndServesNoRead) {
   EXPECT_FALSE(bench.raft->is_leader());
 }
 
-TEST(Keepalive, OneOfAnEarlierTermDelaysNoElection) {
+TEST(Keepalive, AKeepaliveOfAnEarlierTermDelaysNoElection) {
   Bench bench;
   bench.receive(3, append(2, 1, 1));
   bench.persist();

@@ -14,21 +14,21 @@ void set(const std::vector<std::string>& words, store::Store& store) {
   for (std::size_t i = 1; i + 1 < words.size(); i += 2) store.set_setting(words[i], words[i + 1]);
 }
 
-TEST(ChangedDefaults, AreTakenOverOnceWhenTheLevelRises) {
+TEST(ChangedDefaults, AreAdoptedOnceWhenTheFeatureLevelRises) {
   store::Store store(store::Options{.databases = 1});
   store.set_setting("script-steps-max", "4000000000");
-  EXPECT_EQ(renewed_defaults(store, commands::kFirstLevel), std::vector<std::string>{});
-  const std::vector<std::string> words = renewed_defaults(store, commands::kSecondLevel);
+  EXPECT_EQ(updated_defaults(store, commands::kFirstLevel), std::vector<std::string>{});
+  const std::vector<std::string> words = updated_defaults(store, commands::kSecondLevel);
   EXPECT_EQ(words, (std::vector<std::string>{"0", "defaults-level", "2", "script-steps-max", "300000000"}));
   set(words, store);
   store.set_setting("script-steps-max", "4000000000");
-  EXPECT_EQ(renewed_defaults(store, commands::kSecondLevel), std::vector<std::string>{}) << "what is set later stays";
+  EXPECT_EQ(updated_defaults(store, commands::kSecondLevel), std::vector<std::string>{}) << "what is set later stays";
 }
 
-TEST(ChangedDefaults, LeaveWhatSomebodyHasSet) {
+TEST(ChangedDefaults, DoNotOverrideAChangedSetting) {
   store::Store store(store::Options{.databases = 1});
   store.set_setting("script-steps-max", "1000000");
-  set(renewed_defaults(store, commands::kNewestLevel), store);
+  set(updated_defaults(store, commands::kNewestLevel), store);
   EXPECT_EQ(store.setting("script-steps-max"), "1000000");
 }
 

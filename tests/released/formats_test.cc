@@ -45,7 +45,7 @@ void write_missing(const Format& format) {
 
 class ReleasedFormat : public testing::TestWithParam<Format> {};
 
-TEST_P(ReleasedFormat, IsReadWhole) {
+TEST_P(ReleasedFormat, IsReadCompletely) {
   write_missing(GetParam());
   for (int level = commands::kFirstLevel; level <= commands::kNewestLevel; ++level) {
     const std::string path = path_of(GetParam(), level);

@@ -17,7 +17,7 @@ std::string hear_after_the_wait(LoneHost& host, Session& session) {
   return host.hear(session);
 }
 
-TEST(EarlyClients, AConnectionIsSetUpWhenTheUsersAreKnown) {
+TEST(EarlyClients, ConnectionSetupWaitsUntilTheUsersAreLoaded) {
   Settings settings;
   ASSERT_TRUE(settings.set("requirepass", "secret").ok());
   LoneHost host(std::move(settings), LoneHost::Start::kLater);
@@ -32,12 +32,12 @@ TEST(EarlyClients, AConnectionIsSetUpWhenTheUsersAreKnown) {
   EXPECT_EQ(host.hear(stranger), "-NOAUTH Authentication required.\r\n");
 }
 
-TEST(EarlyClients, WhatRedisRefusesWhileItLoadsDoesNotWait) {
+TEST(EarlyClients, OtherCommandsGetLoadingAtOnce) {
   LoneHost host({}, LoneHost::Start::kLater);
   EXPECT_EQ(host.ask(host.connect(), "PING\r\nGET k\r\nQUIT\r\n"), kLoading + kLoading + "+OK\r\n");
 }
 
-TEST(EarlyClients, AConnectionWaitsOnceAndInfoTellsNothingButThatTheNodeLoads) {
+TEST(EarlyClients, AConnectionWaitsOnceAndInfoShowsOnlyLoading) {
   LoneHost host({}, LoneHost::Start::kLater);
   Session& session = host.connect();
   const std::string info = "$26\r\n# Persistence\r\nloading:1\r\n\r\n";
@@ -48,7 +48,7 @@ TEST(EarlyClients, AConnectionWaitsOnceAndInfoTellsNothingButThatTheNodeLoads) {
   EXPECT_FALSE(session.closing);
 }
 
-TEST(EarlyClients, NobodyGoesOnInAnotherDatabaseThanTheyAskedFor) {
+TEST(EarlyClients, AFailedSelectClosesTheConnection) {
   LoneHost host({}, LoneHost::Start::kLater);
   Session& session = host.connect();
   EXPECT_EQ(host.ask(session, "SELECT 3\r\nINFO\r\n"), "");

@@ -164,7 +164,7 @@ TEST_F(MaxmemoryTest, EvictionKeepsUpWithAPipeline) {
   EXPECT_GT(used(), 200 * kKilobyte) << "no more is evicted than needed";
 }
 
-TEST_F(MaxmemoryTest, AFullCacheMakesRoomForLargeAndOpenEndedWrites) {
+TEST_F(MaxmemoryTest, AFullCacheEvictsForLargeAndOpenEndedWrites) {
   begin(3);
   limit_to(8 * kMegabyte, "allkeys-random");
   EXPECT_FALSE(has_oom(pipe(setranges(200, 200'000))));

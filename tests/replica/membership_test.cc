@@ -70,14 +70,14 @@ TEST(MemberRules, NoHealthyMajorityIsLeftBehind) {
   };
   for (const Case& one : cases) {
     SCOPED_TRACE(one.name);
-    const auto objection = objection_to(one.now, one.changes, one.health, false);
+    const auto objection = reason_to_refuse(one.now, one.changes, one.health, false);
     const std::string text = objection.value_or("");
     EXPECT_EQ(text.empty(), *one.objection == '\0') << text;
     EXPECT_NE(text.find(one.objection), std::string::npos) << text;
   }
   // Force overrides health, and nothing else.
-  EXPECT_FALSE(objection_to(voters(3), {change(kRemove, 2)}, without({3}), true));
-  EXPECT_TRUE(objection_to(voters(1), {change(kRemove, 1)}, without({}), true));
+  EXPECT_FALSE(reason_to_refuse(voters(3), {change(kRemove, 2)}, without({3}), true));
+  EXPECT_TRUE(reason_to_refuse(voters(1), {change(kRemove, 1)}, without({}), true));
 }
 
 // Thesis 4.2.1: a round that takes less than an election timeout; the first one always counts from its own begin.

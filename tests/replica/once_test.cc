@@ -26,14 +26,14 @@ class OnceTest : public ::testing::Test {
   Session& client_ = host_.connect();
 };
 
-TEST_F(OnceTest, ACommandThatIsSentAgainIsAnsweredAgain) {
+TEST_F(OnceTest, ARetryGetsTheStoredReply) {
   for (int i = 0; i < 2; ++i) EXPECT_EQ(ask({{"CLIENT", "ONCE", id(1)}, {"INCR", "x"}}), "+OK\r\n:1\r\n");
   EXPECT_EQ(ask({{"INCR", "x"}}), ":2\r\n") << "an id is for one command";
   EXPECT_EQ(ask({{"CLIENT", "ONCE", id(2)}, {"INCR", "x"}, {"CLIENT", "ONCE", id(1)}, {"INCR", "x"}, {"GET", "x"}}),
             "+OK\r\n:3\r\n+OK\r\n:1\r\n$1\r\n3\r\n");
 }
 
-TEST_F(OnceTest, ATransactionHasItBeforeOrInside) {
+TEST_F(OnceTest, TheIdMayComeBeforeOrInsideMulti) {
   for (int i = 0; i < 2; ++i) {
     EXPECT_EQ(ask({{"CLIENT", "ONCE", id(1)}, {"MULTI"}, {"INCR", "x"}, {"EXEC"}}),
               "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n");
@@ -48,7 +48,7 @@ TEST_F(OnceTest, ATransactionHasItBeforeOrInside) {
   }
 }
 
-TEST_F(OnceTest, ABlockingPopHasRunWhenItIsServed) {
+TEST_F(OnceTest, ABlockingPopCountsAsRunOnceItIsServed) {
   Session& second = host_.connect();
   Session& pusher = host_.connect();
   EXPECT_EQ(ask({{"CLIENT", "ONCE", id(1)}, {"BLPOP", "jobs", "0"}}), "+OK\r\n");
@@ -60,7 +60,7 @@ TEST_F(OnceTest, ABlockingPopHasRunWhenItIsServed) {
   EXPECT_EQ(ask({{"CLIENT", "ONCE", id(1)}, {"BLPOP", "jobs", "0"}}), "+OK\r\n" + job);
 }
 
-TEST_F(OnceTest, WhatHasAnIdThatIsNotTakenDoesNotRun) {
+TEST_F(OnceTest, ACommandWithARejectedIdDoesNotRun) {
   EXPECT_TRUE(ask({{"CLIENT", "ONCE", "7"}, {"INCR", "x"}})
                   .ends_with("-ERR The id before this command was not taken, so it has not run\r\n"));
   EXPECT_TRUE(ask({{"CLIENT", "ONCE", "7"}, {"MULTI"}, {"INCR", "x"}, {"EXEC"}}).find("-EXECABORT ") !=

@@ -62,7 +62,7 @@ TEST(ApplyRecord, DistrustsWhatAProcessWithoutTheRecordMayHaveApplied) {
   EXPECT_FALSE(record.may_have_completed({801, 0}, 5));
 }
 
-TEST(HaltReport, IsReadAsItWasWritten) {
+TEST(HaltReport, RoundTrips) {
   const replica::HaltReport report{3, {70, 2}, true, false, 6, {{{11, 1}, true}, {{12, 0}, false}}};
   EXPECT_EQ(replica::HaltReport::decode(report.encode())->encode(), report.encode());
   EXPECT_EQ(replica::HaltReport::decode(report.encode())->decisions.size(), 2U);

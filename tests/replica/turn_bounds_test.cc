@@ -6,13 +6,13 @@
 #include <string>
 
 #include "raft/raft.h"
-#include "server/replica/group/brake.h"
+#include "server/replica/group/apply_flow_control.h"
 #include "tests/replica/lone_host.h"
 
 namespace redraft::replica {
 namespace {
 
-TEST(TurnBounds, WhatIsCommittedIsAppliedInTurnsThatOthersShare) {
+TEST(TurnBounds, ApplyingABacklogDoesNotStarveOtherClients) {
   LoneHost host;
   host.settle();
   Session& writer = host.connect();
@@ -40,7 +40,7 @@ TEST(TurnBounds, WhatIsCommittedIsAppliedInTurnsThatOthersShare) {
   EXPECT_FALSE(host.wants_turn_at_once());
 }
 
-TEST(TurnBounds, ALongPipelineIsNotKeptWhole) {
+TEST(TurnBounds, ALongPipelineIsNotBufferedCompletely) {
   LoneHost host;
   host.settle();
   Session& writer = host.connect();
@@ -55,7 +55,7 @@ TEST(TurnBounds, ALongPipelineIsNotKeptWhole) {
   EXPECT_TRUE(host.hear(writer).ends_with(":50000\r\n"));
 }
 
-TEST(TurnBounds, ThePipelineOfANodesOwnCommandsTakesItsSlice) {
+TEST(TurnBounds, APipelineOfLocalCommandsYieldsAfterItsTimeSlice) {
   LoneHost host;
   host.settle();
   Session& slow = host.connect();
@@ -76,7 +76,7 @@ TEST(TurnBounds, ThePipelineOfANodesOwnCommandsTakesItsSlice) {
   EXPECT_EQ(host.hear(slow), replies);
 }
 
-TEST(TurnBounds, PeersAreServedBetweenANodesOwnSlowCommands) {
+TEST(TurnBounds, PeersAreServedBetweenSlowLocalCommands) {
   LoneHost host;
   host.settle();
   host.look_us = 100;
@@ -97,7 +97,7 @@ TEST(TurnBounds, PeersAreServedBetweenANodesOwnSlowCommands) {
 }
 
 // Each loop over these names yields to Raft once per 256 names.
-TEST(TurnBounds, PeersAreServedWithinARequestOfManyParts) {
+TEST(TurnBounds, PeersAreServedWithinARequestWithManyArguments) {
   constexpr std::size_t kParts = 25'600;
   LoneHost host;
   host.settle();
@@ -148,7 +148,7 @@ TEST(TurnBounds, PeersAreServedWithinARequestOfManyParts) {
 }
 
 // Touching new memory can take milliseconds per megabyte on a virtual machine whose host has to allocate it first.
-TEST(TurnBounds, PeersAreServedWhileLargeValuesMove) {
+TEST(TurnBounds, PeersAreServedWhileLargeValuesAreCopied) {
   LoneHost host;
   host.settle();
   Session& session = host.connect();
@@ -164,17 +164,17 @@ TEST(TurnBounds, PeersAreServedWhileLargeValuesMove) {
   EXPECT_GE(pumps("EVAL \"return #redis.call('get','big')\" 0\r\n"), one + 16) << "Lua gets a copy";
 }
 
-TEST(TurnBounds, PeersAreServedWhileACrowdIsTold) {
-  constexpr std::size_t kCrowd = 2560;
+TEST(TurnBounds, PeersAreServedWhileManyClientsAreNotified) {
+  constexpr std::size_t kClients = 2560;
   LoneHost host;
   host.settle();
-  std::vector<Session*> crowd;
+  std::vector<Session*> clients;
   host.begin_turn();
-  for (std::size_t i = 0; i < kCrowd; ++i) {
-    crowd.push_back(&host.connect());
-    host.say(*crowd.back(), i % 2 == 0 ? "HELLO 3\r\n" : "");
-    host.say(*crowd.back(), "CLIENT TRACKING ON BCAST PREFIX k\r\nSUBSCRIBE news __keyevent@0__:del\r\n");
-    host.drain(*crowd.back());
+  for (std::size_t i = 0; i < kClients; ++i) {
+    clients.push_back(&host.connect());
+    host.say(*clients.back(), i % 2 == 0 ? "HELLO 3\r\n" : "");
+    host.say(*clients.back(), "CLIENT TRACKING ON BCAST PREFIX k\r\nSUBSCRIBE news __keyevent@0__:del\r\n");
+    host.drain(*clients.back());
   }
   host.replica().end_turn();
   Session& session = host.connect();
@@ -184,14 +184,14 @@ TEST(TurnBounds, PeersAreServedWhileACrowdIsTold) {
     return host.pumps - before;
   };
   const std::string text(16 * 1024, 'm');
-  EXPECT_GE(pumps(request({"PUBLISH", "news", text})), kCrowd * text.size() >> 20) << "once for each megabyte";
+  EXPECT_GE(pumps(request({"PUBLISH", "news", text})), kClients * text.size() >> 20) << "once for each megabyte";
   const std::string message = request({"message", "news", text});
-  for (std::size_t i = 0; i < kCrowd; ++i)
-    ASSERT_EQ(host.hear(*crowd[i]), (i % 2 == 0 ? ">" : "*") + message.substr(1));
+  for (std::size_t i = 0; i < kClients; ++i)
+    ASSERT_EQ(host.hear(*clients[i]), (i % 2 == 0 ? ">" : "*") + message.substr(1));
 
-  EXPECT_GE(pumps("MSET k1 1 k2 2 k3 3 k4 4\r\n"), 4 * kCrowd / 256) << "invalidations";
+  EXPECT_GE(pumps("MSET k1 1 k2 2 k3 3 k4 4\r\n"), 4 * kClients / 256) << "invalidations";
   ASSERT_EQ(host.ask(session, "MSET a 1 b 2 c 3 d 4\r\nCONFIG SET notify-keyspace-events Eg\r\n"), "+OK\r\n+OK\r\n");
-  EXPECT_GE(pumps("DEL a b c d\r\n"), 4 * kCrowd / 256) << "keyspace events";
+  EXPECT_GE(pumps("DEL a b c d\r\n"), 4 * kClients / 256) << "keyspace events";
 }
 
 // This pattern makes the matcher start again at each byte of the name.
@@ -220,7 +220,7 @@ TEST(TurnBounds, PeersAreServedWhileAPatternIsMatched) {
   }
 }
 
-TEST(TurnBounds, ACrowdIsNotCountedForEachOfItsClients) {
+TEST(TurnBounds, InfoDoesNotRecountAllClientsForEachCall) {
   LoneHost host;
   host.settle();
   Session& asker = host.connect();
@@ -253,14 +253,14 @@ TEST(TurnBounds, ASlowFollowerSlowsItsLeader) {
   const auto match_of = [](const raft::Envelope& envelope) {
     return std::get<raft::AppendEntriesReply>(envelope.message).match_index.value;
   };
-  Brake brake;
-  EXPECT_EQ(match_of(brake.pass(reply(1, 10), raft::LogIndex{5}, false)), 10U);
-  EXPECT_EQ(match_of(brake.pass(reply(1, 20), raft::LogIndex{8}, true)), 10U) << "never less than before";
-  EXPECT_EQ(match_of(brake.pass(reply(1, 30), raft::LogIndex{15}, true)), 15U);
-  EXPECT_EQ(match_of(brake.release(raft::Term{1}).value()), 30U);
-  EXPECT_FALSE(brake.release(raft::Term{1}).has_value());
-  EXPECT_EQ(match_of(brake.pass(reply(1, 40), raft::LogIndex{15}, true)), 15U);
-  EXPECT_FALSE(brake.release(raft::Term{2}).has_value()) << "another leader asks for itself";
+  ApplyFlowControl flow_control;
+  EXPECT_EQ(match_of(flow_control.pass(reply(1, 10), raft::LogIndex{5}, false)), 10U);
+  EXPECT_EQ(match_of(flow_control.pass(reply(1, 20), raft::LogIndex{8}, true)), 10U) << "never less than before";
+  EXPECT_EQ(match_of(flow_control.pass(reply(1, 30), raft::LogIndex{15}, true)), 15U);
+  EXPECT_EQ(match_of(flow_control.release(raft::Term{1}).value()), 30U);
+  EXPECT_FALSE(flow_control.release(raft::Term{1}).has_value());
+  EXPECT_EQ(match_of(flow_control.pass(reply(1, 40), raft::LogIndex{15}, true)), 15U);
+  EXPECT_FALSE(flow_control.release(raft::Term{2}).has_value()) << "another leader asks for itself";
 }
 
 }  // namespace

@@ -16,10 +16,10 @@ replica::ArchiveFeed& ArchiveVolume::new_feed() {
   return *feed_;
 }
 
-void ArchiveVolume::start(FileSystem& node_files, const std::string& snapshots, replica::Archiver::Say say) {
+void ArchiveVolume::start(FileSystem& node_files, const std::string& snapshots, replica::Archiver::Warn warn) {
   const replica::Archiver::Options options{
       .snapshots = snapshots, .archive = kPath, .interval_us = interval_us_, .keep_ms = keep_ms_};
-  archiver_ = std::make_unique<replica::Archiver>(node_files, files_, *feed_, options, std::move(say));
+  archiver_ = std::make_unique<replica::Archiver>(node_files, files_, *feed_, options, std::move(warn));
 }
 
 void ArchiveVolume::step(std::uint64_t monotonic_us, std::uint64_t schedule_us) {

@@ -20,7 +20,7 @@ class ArchiveVolume {
 
   // A process calls these in this order.
   [[nodiscard]] replica::ArchiveFeed& new_feed();
-  void start(FileSystem& node_files, const std::string& snapshots, replica::Archiver::Say say);
+  void start(FileSystem& node_files, const std::string& snapshots, replica::Archiver::Warn warn);
   void step(std::uint64_t monotonic_us, std::uint64_t schedule_us);
   void end_process(std::uint64_t monotonic_us, bool power);
 

@@ -26,7 +26,7 @@ class DeadlineTest : public ReplicaTest {
   }
 };
 
-TEST_F(DeadlineTest, AStopOfAFollowerTakesNothingFromTheLifeOfAKey) {
+TEST_F(DeadlineTest, PausingAFollowerDoesNotShortenATtl) {
   begin(3);
   const std::uint64_t stopped = follower();
   for (int i = 0; i < 3; ++i) {  // several pauses must not add up either
@@ -43,7 +43,7 @@ TEST_F(DeadlineTest, AStopOfAFollowerTakesNothingFromTheLifeOfAKey) {
 }
 
 // The process is paused in the event loop iteration that reads the request, and answers it after resuming.
-TEST_F(DeadlineTest, AStopInMidTurnTakesNothingFromTheLifeOfAKey) {
+TEST_F(DeadlineTest, APauseInMidTurnDoesNotShortenATtl) {
   begin(1);
   Node& node = leader();
   Talker client(*world_, node.id());
@@ -58,7 +58,7 @@ TEST_F(DeadlineTest, AStopInMidTurnTakesNothingFromTheLifeOfAKey) {
 }
 
 // Tests the checker itself: it must catch a host that delivers frames before it updates the time.
-TEST(Deadlines, FramesBeforeTheTimeAreFound) {
+TEST(Deadlines, TheCheckerFindsFramesDeliveredBeforeTheTimeIsUpdated) {
   RunOptions options;
   options.first = 1;
   options.seeds = 40;

@@ -247,7 +247,8 @@ Plan draw_audits(std::uint64_t seed) {
   return plan;
 }
 
-// Who has seen a boot forgets it when it starts again itself, so nobody else does (docs/operate/membership.md).
+// Starts nodes on old copies of their directories. Peers detect such a copy by its lower boot number, which they keep
+// only in memory, so this plan restarts no other node (docs/operate/membership.md).
 Plan draw_copies(std::uint64_t seed) {
   Random random(seed * 0xaf251af3b0f025b5U + 17);
   Plan plan;

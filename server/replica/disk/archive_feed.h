@@ -66,8 +66,9 @@ class ArchiveFeed {
   // Shows that the archive thread is not stuck in a system call.
   void alive();
   void keep_from(std::uint64_t segment);
-  // Of `view`, the feed itself maintains lag_ms, behind_bytes and lost_segments. The log before `restorable` can be
-  // restored.
+  // Publishes the archive's status. The feed computes lag_ms, behind_bytes and lost_segments itself, and ignores them
+  // in
+  // `view`. `restorable` is the log position up to which the archive can be restored.
   void publish(local::ArchiveView view, wal::Position restorable, std::optional<SnapshotRequest> request);
 
  private:

@@ -75,12 +75,12 @@ class ArchiveRestorer {
   Result<RestoredMoment> run() {
     if (Status begun = begin_with_snapshot(); !begun) return begun.error();
     const auto take = [this](const raft::Entry& entry, bool certain) { return add(entry, certain); };
-    const Status read = reached_ ? Status(Done{}) : ConsecutiveReader(files_, contents_, moment_.index, take).run();
+    const Status read = reached_ ? Status(Done{}) : ConsecutiveReader(files_, contents_, point_.index, take).run();
     if (!added_) return added_.error();
-    const bool has_state = moment_.index.value != 0 && (!target_.time_ms || moment_.clock_ms != 0);
+    const bool has_state = point_.index.value != 0 && (!target_.time_ms || point_.clock_ms != 0);
     if (!has_state || !(reached_ || ends_at_target(read))) return explain_failure(read);
     if (Status added = add_later_decisions(); !added) return added.error();
-    return moment_;
+    return point_;
   }
 
  private:
@@ -96,30 +96,30 @@ class ArchiveRestorer {
       const Status added = reader ? cluster_.add(**reader) : Status(reader.error());
       if (!added && added.error().code != ErrorCode::kCorrupt) return added;
       if (!added) {
-        moment_.warnings.push_back(added.error().message);
+        point_.warnings.push_back(added.error().message);
         continue;
       }
-      moment_.index = snapshot_index_ = raft::LogIndex{file->index};
-      moment_.clock_ms = file->clock_ms;
-      reached_ = moment_.index == target_.index;
+      point_.index = snapshot_index_ = raft::LogIndex{file->index};
+      point_.clock_ms = file->clock_ms;
+      reached_ = point_.index == target_.index;
       break;
     }
     for (const ArchiveContents::Unreadable& file : contents_.unreadable) {
       if (file.index <= snapshot_index_.value || beyond(raft::LogIndex{file.index}, 0)) continue;
       if (file.error.code == ErrorCode::kUnsupported) return file.error;
-      moment_.warnings.push_back(file.error.message);
+      point_.warnings.push_back(file.error.message);
     }
     return Done{};
   }
 
   bool add(const raft::Entry& entry, bool certain) {
-    const std::uint64_t clock_ms = clock_of(entry, moment_.clock_ms);
+    const std::uint64_t clock_ms = clock_of(entry, point_.clock_ms);
     reached_ = beyond(entry.index, clock_ms);
     if (reached_) return false;
     added_ = cluster_.add(entry);
-    moment_.index = entry.index;
-    moment_.clock_ms = clock_ms;
-    moment_.certain = certain;
+    point_.index = entry.index;
+    point_.clock_ms = clock_ms;
+    point_.certain = certain;
     reached_ = entry.index == target_.index;
     return added_ && !reached_;
   }
@@ -127,14 +127,14 @@ class ArchiveRestorer {
   // The readable log has ended before any entry beyond the target.
   [[nodiscard]] bool ends_at_target(const Status& read) const {
     if (target_.index) return false;
-    if (target_.time_ms) return *target_.time_ms <= std::max(moment_.clock_ms, idle_until_ms());
-    if (!manifest_ || moment_.index.value < newest_index()) return false;
+    if (target_.time_ms) return *target_.time_ms <= std::max(point_.clock_ms, idle_until_ms());
+    if (!manifest_ || point_.index.value < newest_index()) return false;
     return !manifest_->legacy || (read && contents_.missing(*manifest_).empty());
   }
 
   [[nodiscard]] std::uint64_t idle_until_ms() const {
     if (!manifest_) return 0;
-    const auto idle = manifest_->idle_until_ms.find(moment_.index.value);
+    const auto idle = manifest_->idle_until_ms.find(point_.index.value);
     return idle == manifest_->idle_until_ms.end() ? 0 : idle->second;
   }
 
@@ -150,7 +150,7 @@ class ArchiveRestorer {
   }
 
   [[nodiscard]] Error explain_failure(const Status& read) const {
-    std::vector<std::string> damage = moment_.warnings;
+    std::vector<std::string> damage = point_.warnings;
     if (!read) damage.push_back(read.error().message);
     if (!reached_ && !manifest_) damage.push_back(manifest_.error().message);
     if (!reached_ && manifest_) {
@@ -161,9 +161,9 @@ class ArchiveRestorer {
     for (const std::string& line : damage) message += line + "\n";
     message +=
         fmt::format("{} cannot be restored to {}", contents_.folder, has_target ? "that point" : "its newest entry");
-    if (moment_.clock_ms != 0) {
-      message += fmt::format(": the log before it ends at index {}, {}", moment_.index.value,
-                             format_utc(std::max(moment_.clock_ms, idle_until_ms())));
+    if (point_.clock_ms != 0) {
+      message += fmt::format(": the log before it ends at index {}, {}", point_.index.value,
+                             format_utc(std::max(point_.clock_ms, idle_until_ms())));
     }
     if (!damage.empty() || !contents_.legacy.empty()) {
       message += "\n--check lists the ranges that can be restored";
@@ -179,19 +179,19 @@ class ArchiveRestorer {
   // The cluster may have decided after the target to skip a command that lies before it. Such decisions are appended to
   // the restored log. The search ends at damage, which is no reason to refuse an earlier moment.
   Status add_later_decisions() {
-    if (!reached_ || moment_.index == snapshot_index_) return Done{};
+    if (!reached_ || point_.index == snapshot_index_) return Done{};
     const raft::LogIndex horizon = search_horizon();
     std::vector<raft::Entry> found;
     const auto look = [&](const raft::Entry& entry, bool /*certain*/) {
       const std::optional<SkipDecision> decision = SkipDecision::in_entry(entry);
       const raft::LogIndex index{decision ? decision->place.index : 0};
-      if (index > snapshot_index_ && index <= moment_.index) found.push_back(entry);
+      if (index > snapshot_index_ && index <= point_.index) found.push_back(entry);
       return entry.index < horizon;
     };
-    static_cast<void>(ConsecutiveReader(files_, contents_, moment_.index, look).run());
+    static_cast<void>(ConsecutiveReader(files_, contents_, point_.index, look).run());
     for (raft::Entry& entry : found) {
       PayloadHeader header = read_payload(entry.payload.view())->header;
-      header.clock_ms = moment_.clock_ms;  // a later clock would expire keys
+      header.clock_ms = point_.clock_ms;  // a later clock would expire keys
       entry.index = cluster_.last_index() + 1;
       entry.payload = SkipDecision::in_entry(entry)->to_payload(header);
       entry.payload_crc = crc32c(entry.payload.view());
@@ -204,7 +204,7 @@ class ArchiveRestorer {
   // entry soon afterwards. So the search can end at the second snapshot after the target.
   [[nodiscard]] raft::LogIndex search_horizon() const {
     const auto& snapshots = contents_.snapshots;
-    const auto later = std::ranges::upper_bound(snapshots, moment_.index.value, {}, &ArchivedSnapshot::index);
+    const auto later = std::ranges::upper_bound(snapshots, point_.index.value, {}, &ArchivedSnapshot::index);
     return raft::LogIndex{snapshots.end() - later >= 2 ? later[1].index : ~std::uint64_t{0}};
   }
 
@@ -213,7 +213,7 @@ class ArchiveRestorer {
   const Result<ArchiveManifest>& manifest_;
   const RestoreTarget& target_;
   NewCluster& cluster_;
-  RestoredMoment moment_;
+  RestoredMoment point_;
   raft::LogIndex snapshot_index_;  // of the snapshot that the restore begins with
   Status added_ = Done{};          // the result of the last write to the new directory
   bool reached_ = false;           // the target entry was restored, or the next entry is beyond the target

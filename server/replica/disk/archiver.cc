@@ -20,12 +20,12 @@ constexpr std::uint64_t kRecordsPerProgress = 64;
 
 }  // namespace
 
-Archiver::Archiver(FileSystem& node_files, FileSystem& archive_files, ArchiveFeed& feed, Options options, Say say)
+Archiver::Archiver(FileSystem& node_files, FileSystem& archive_files, ArchiveFeed& feed, Options options, Warn warn)
     : node_files_(node_files),
       archive_files_(archive_files),
       feed_(feed),
       options_(std::move(options)),
-      say_(std::move(say)),
+      warn_(std::move(warn)),
       folder_(archive_files, options_.interval_us / 1000, [this] { return progress(); }) {
   view_.enabled = true;
   view_.interval_s = options_.interval_us / 1'000'000;
@@ -64,7 +64,7 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
   if (Status copied = copy_all(snapshots); !copied) return copied.error();
   if (session_->diverged) {
     folder_.discard_unfinished();
-    say_(
+    warn_(
         fmt::format("This node's Raft log does not continue the archive in {}, as happens when the data directory is "
                     "restored from a copy. That folder is kept, and archiving continues in a new timeline",
                     view_.folder));
@@ -118,7 +118,7 @@ Status Archiver::open_folder() {
   session_->opened_us = now_us_;
   session_->inherited_index = folder_.contents().last_index();
   if (!is_first) return Done{};
-  for (const std::string& line : folder_.missing_at_open()) say_("The archive has lost a file: " + line);
+  for (const std::string& line : folder_.missing_at_open()) warn_("The archive has lost a file: " + line);
   view_.lost_files += folder_.missing_at_open().size();
   return Done{};
 }
@@ -129,7 +129,7 @@ Status Archiver::notice_changes() {
   if (!changes) return changes.error();
   if (!changes->lost.empty()) {
     view_.lost_files += changes->lost.size();
-    say_(fmt::format(
+    warn_(fmt::format(
         "The archive in {} has lost {} files, such as {}. Archiving the data that this node still has again",
         view_.folder, changes->lost.size(), changes->lost.front()));
     report(Problem{.reason = "files have disappeared from " + view_.folder});
@@ -261,7 +261,7 @@ Status Archiver::copy_snapshot(const snapshot::SnapshotFile& file) {
   }
   folder_.discard_unfinished();
   next_recheck_us_ = now_us_ + kCorruptSnapshotRetry_us;
-  if (corrupt_.insert(file.path).second) say_(fmt::format("Cannot archive {}: {}", file.path, added.error().message));
+  if (corrupt_.insert(file.path).second) warn_(fmt::format("Cannot archive {}: {}", file.path, added.error().message));
   return Done{};
 }
 
@@ -308,13 +308,13 @@ Status Archiver::progress() {
 void Archiver::report(const std::optional<Problem>& problem) {
   if (problem && (view_.trouble.empty() || failed_ != problem->failed)) {
     failed_ = problem->failed;
-    say_(problem->failed
-             ? fmt::format("Archiving has failed, and the Raft log grows until it resumes: {}", problem->reason)
-             : fmt::format("The archive cannot restore the newest state: {}", problem->reason));
+    warn_(problem->failed
+              ? fmt::format("Archiving has failed, and the Raft log grows until it resumes: {}", problem->reason)
+              : fmt::format("The archive cannot restore the newest state: {}", problem->reason));
   }
   view_.ranges = session_ ? folder_.ranges() : std::vector<RestorableRange>();
   const bool healthy = !problem && !view_.ranges.empty();
-  if (healthy && !view_.trouble.empty()) say_("The archive can be restored again, " + describe(view_.ranges.back()));
+  if (healthy && !view_.trouble.empty()) warn_("The archive can be restored again, " + describe(view_.ranges.back()));
   view_.trouble = problem ? problem->reason : "";
   view_.starting = !problem && !healthy;
   view_.files = folder_.files_written();
@@ -327,14 +327,14 @@ void Archiver::report(const std::optional<Problem>& problem) {
 void Archiver::report_losses() {
   const std::uint64_t lost = feed_.view().lost_segments;
   if (std::exchange(reported_lost_segments_, lost) != lost) {
-    say_(fmt::format("The archive was too far behind: {} log segments were deleted before they were archived", lost));
+    warn_(fmt::format("The archive was too far behind: {} log segments were deleted before they were archived", lost));
   }
   if (view_.ranges.size() < 2) return;
   const RestorableRange& before = view_.ranges[view_.ranges.size() - 2];
   const RestorableRange& after = view_.ranges.back();
   if (std::exchange(reported_gap_, after.first_index) == after.first_index) return;
-  say_(fmt::format("The archive has a gap: no point between {} (index {}) and {} (index {}) can be restored from it",
-                   format_utc(before.last_ms), before.last_index, format_utc(after.first_ms), after.first_index));
+  warn_(fmt::format("The archive has a gap: no point between {} (index {}) and {} (index {}) can be restored from it",
+                    format_utc(before.last_ms), before.last_index, format_utc(after.first_ms), after.first_index));
 }
 
 }  // namespace redraft::replica

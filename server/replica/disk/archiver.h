@@ -28,9 +28,9 @@ class Archiver {
     std::uint64_t interval_us = 0;  // the longest time between two passes
     std::uint64_t keep_ms = 0;      // retention; 0 keeps everything
   };
-  using Say = std::function<void(const std::string&)>;
+  using Warn = std::function<void(const std::string&)>;
   // The references outlive this. `say` gets warnings for the server log.
-  Archiver(FileSystem& node_files, FileSystem& archive_files, ArchiveFeed& feed, Options options, Say say);
+  Archiver(FileSystem& node_files, FileSystem& archive_files, ArchiveFeed& feed, Options options, Warn warn);
 
   // Makes a pass if one is due. Call it a few times a second, with the clock that the main loop uses.
   void step(std::uint64_t now_us);
@@ -87,7 +87,7 @@ class Archiver {
   FileSystem& archive_files_;
   ArchiveFeed& feed_;
   const Options options_;
-  const Say say_;
+  const Warn warn_;
   std::atomic<bool> stopping_ = false;
 
   std::uint64_t now_us_ = 0;  // the start of this step

@@ -300,7 +300,7 @@ Result<std::string> found_anew(FileSystem& files, const std::string& path, const
   Result<wal::DataDirectory> data = wal::DataDirectory::open(files, path);
   if (!data) return data.error();
   wal::Identity identity = *data->identity();
-  name_anew(identity, random);
+  assign_new_identity(identity, random);
   raft::Member self;
   self.id = raft::NodeId{identity.node_id};
   self.incarnation = raft::Incarnation{identity.incarnation};

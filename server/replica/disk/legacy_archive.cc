@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "server/replica/disk/entry_sieve.h"
+#include "server/replica/disk/committed_entry_reader.h"
 #include "server/replica/disk/log_contents.h"
 
 namespace redraft::replica {
@@ -15,8 +15,8 @@ std::optional<raft::LogIndex> index_in(const wal::RecordView& record) {
 }
 
 // Returns false when the visitor has stopped.
-bool drain_sieve(EntrySieve& sieve, bool certain, const LegacyVisitor& visitor) {
-  while (const std::optional<raft::Entry> entry = certain ? sieve.next() : sieve.next_uncertain()) {
+bool drain_entries(CommittedEntryReader& committed, bool certain, const LegacyVisitor& visitor) {
+  while (const std::optional<raft::Entry> entry = certain ? committed.next() : committed.next_uncertain()) {
     if (!visitor(*entry, certain)) return false;
   }
   return true;
@@ -39,35 +39,35 @@ std::size_t first_piece_for(FileSystem& files, const std::vector<wal::Piece>& pi
 
 Status read_legacy_log(FileSystem& files, const std::vector<wal::Piece>& pieces, raft::LogIndex after,
                        const LegacyVisitor& visitor) {
-  EntrySieve sieve(after);
+  CommittedEntryReader committed(after);
   wal::PieceReader reader(files);
   bool wanted = true;
   for (std::size_t i = first_piece_for(files, pieces, after + 1); i < pieces.size(); ++i) {
     Status read = reader.read(pieces[i], [&](const wal::RecordView& record) {
-      sieve.add(record);
-      wanted = drain_sieve(sieve, true, visitor);
-      return wanted && sieve.trouble().empty();
+      committed.add(record);
+      wanted = drain_entries(committed, true, visitor);
+      return wanted && committed.error().empty();
     });
     if (!read || !wanted) return read;
-    if (!sieve.trouble().empty()) return Error{ErrorCode::kCorrupt, pieces[i].path + ": " + sieve.trouble()};
+    if (!committed.error().empty()) return Error{ErrorCode::kCorrupt, pieces[i].path + ": " + committed.error()};
   }
-  drain_sieve(sieve, false, visitor);
+  drain_entries(committed, false, visitor);
   return Done{};
 }
 
 std::vector<std::string> scan_legacy_log(FileSystem& files, const std::vector<wal::Piece>& pieces,
                                          const LegacyVisitor& visitor) {
   std::vector<std::string> damage;
-  EntrySieve sieve(raft::LogIndex{});
+  CommittedEntryReader committed(raft::LogIndex{});
   wal::PieceReader reader(files);
   bool wanted = true;
   const auto add = [&](const wal::RecordView& record) {
-    sieve.add(record);
-    if (const auto index = sieve.trouble().empty() ? std::nullopt : index_in(record)) {
-      sieve = EntrySieve(*index - 1);
-      sieve.add(record);
+    committed.add(record);
+    if (const auto index = committed.error().empty() ? std::nullopt : index_in(record)) {
+      committed = CommittedEntryReader(*index - 1);
+      committed.add(record);
     }
-    wanted = drain_sieve(sieve, true, visitor);
+    wanted = drain_entries(committed, true, visitor);
     return wanted;
   };
   for (auto piece = pieces.begin(); piece != pieces.end() && wanted; ++piece) {
@@ -77,10 +77,10 @@ std::vector<std::string> scan_legacy_log(FileSystem& files, const std::vector<wa
       if (read) break;
       if (damage.empty() || damage.back() != read.error().message) damage.push_back(read.error().message);
       reader.begin_anew();
-      while (sieve.next_uncertain()) continue;  // the lost records may have replaced these entries
+      while (committed.next_uncertain()) continue;  // the lost records may have replaced these entries
     }
   }
-  if (wanted) drain_sieve(sieve, false, visitor);
+  if (wanted) drain_entries(committed, false, visitor);
   return damage;
 }
 

@@ -40,7 +40,7 @@ wal::Sequence LogRetention::first_to_keep() const {
 }
 
 Status LogRetention::compact(bool free_space) {
-  const bool scarce = free_space || ballast_.spent();
+  const bool scarce = free_space || reserve_.spent();
   const std::uint64_t usable = bounds_.bytes - std::min(bounds_.bytes, kSegmentsToCome * segment_size_);
   Status done = scarce ? Status(Done{}) : delete_before(first_to_keep(), 0);
   const wal::Sequence needed = places_.first_from(snapshot_ + 1).value_or(log_->next_sequence());
@@ -61,7 +61,7 @@ void LogRetention::notify_archive() {
 }
 
 Status LogRetention::delete_before(wal::Sequence keep, std::uint64_t size_wanted) {
-  keep = std::min(keep, first_to_archive(ballast_.spent()));
+  keep = std::min(keep, first_to_archive(reserve_.spent()));
   if (log_->size_in_use() <= size_wanted || !log_->can_release_before(keep)) return Done{};
   // The log also holds the term and vote. Write them again before the segment with their newest record is deleted.
   if (hard_state_record_ < keep) {

@@ -8,7 +8,7 @@
 #include "base/result.h"
 #include "raft/types.h"
 #include "server/replica/disk/archive_feed.h"
-#include "server/replica/disk/ballast.h"
+#include "server/replica/disk/disk_reserve.h"
 #include "server/replica/disk/log_bounds.h"
 #include "server/replica/disk/log_contents.h"
 #include "wal/data_directory.h"
@@ -22,8 +22,8 @@ class LogRetention {
  public:
   // The references are to members of the Storage that owns this object. `archive` may be null.
   LogRetention(const wal::Identity& identity, const raft::HardState& hard_state, EntryPlaces& places,
-               const Ballast& ballast, ArchiveFeed* archive)
-      : identity_(identity), hard_state_(hard_state), places_(places), ballast_(ballast), archive_(archive) {}
+               const DiskReserve& reserve, ArchiveFeed* archive)
+      : identity_(identity), hard_state_(hard_state), places_(places), reserve_(reserve), archive_(archive) {}
 
   void set_bounds(const LogBounds& bounds) { bounds_ = bounds; }
   [[nodiscard]] const LogBounds& bounds() const { return bounds_; }
@@ -54,7 +54,7 @@ class LogRetention {
   const wal::Identity& identity_;
   const raft::HardState& hard_state_;
   EntryPlaces& places_;
-  const Ballast& ballast_;
+  const DiskReserve& reserve_;
   ArchiveFeed* const archive_;
   wal::Log* log_ = nullptr;
   std::uint64_t segment_size_ = 0;

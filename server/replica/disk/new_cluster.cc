@@ -23,7 +23,7 @@ constexpr std::uint64_t kSegmentSize = std::uint64_t{4} << 20;
 
 }  // namespace
 
-void name_anew(wal::Identity& identity, const NewNames& random) {
+void assign_new_identity(wal::Identity& identity, const NewNames& random) {
   std::copy_n(random.begin(), identity.cluster_id.size(), identity.cluster_id.begin());
   identity.cluster_id[0] |= 1;  // the all-zero id means "no cluster"
   std::memcpy(&identity.incarnation, random.data() + identity.cluster_id.size(), sizeof identity.incarnation);
@@ -33,7 +33,7 @@ NewCluster::NewCluster(FileSystem& files, wal::DataDirectory data, const NewName
     : files_(files), data_(std::move(data)) {
   identity_.node_id = node.value;
   identity_.boot = 1;  // creating the directory counts as a boot, so the first start expects data
-  name_anew(identity_, random);
+  assign_new_identity(identity_, random);
 }
 
 // This node alone. New members get ids that the old cluster had not used, since the restored log and the operator's

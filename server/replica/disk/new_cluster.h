@@ -19,7 +19,7 @@ namespace redraft::replica {
 
 // Random bytes for a new cluster id and a new incarnation.
 using NewNames = std::array<std::uint8_t, 28>;
-void name_anew(wal::Identity& identity, const NewNames& random);
+void assign_new_identity(wal::Identity& identity, const NewNames& random);
 
 // Builds the data directory of a new cluster's only node from a restored state. The log is created first and the
 // identity last, so a node refuses to start on an unfinished directory. The destructor removes the files unless

@@ -30,7 +30,7 @@ Error damaged(const std::string& what) {
 // Of requests that may wait for their sync: what only commands are in.
 bool holds_commands_only(const DiskRequest& request) {
   const bool else_asked = request.raft.hard_state || request.raft.restart_after || request.raft.forgot ||
-                          request.bootstrap || request.repaired || request.condemn_state;
+                          request.bootstrap || request.repaired || request.mark_diverged;
   return request.raft.wanted() && !else_asked && std::ranges::all_of(request.raft.entries, [](const auto& entry) {
            return entry.type == raft::EntryType::kCommand;
          });
@@ -42,8 +42,8 @@ Storage::Storage(FileSystem& files, wal::DataDirectory directory, Options option
     : files_(files),
       directory_(std::move(directory)),
       options_(options),
-      ballast_(files, directory_.path(), options.reserve_bytes),
-      retention_(identity_, hard_state_, places_, ballast_, options.archive) {}
+      reserve_(files, directory_.path(), options.reserve_bytes),
+      retention_(identity_, hard_state_, places_, reserve_, options.archive) {}
 
 Result<std::unique_ptr<Storage>> Storage::open(FileSystem& files, const std::string& directory,
                                                const Options& options) {
@@ -70,7 +70,7 @@ Result<std::unique_ptr<Storage>> Storage::open(FileSystem& files, const std::str
   }
   if (Result<std::uint64_t> boot = data.raise_boot(options.lease_us); !boot) return boot.error();
   storage->identity_ = *data.identity();
-  if (Status found = storage->ballast_.find(); !found) return found.error();
+  if (Status found = storage->reserve_.find(); !found) return found.error();
   Result<std::string> snapshots = data.snapshot_directory();
   if (!snapshots) return snapshots.error();
   storage->snapshot_directory_ = *snapshots;
@@ -86,8 +86,8 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   Result<UnsyncedMark> unsynced = UnsyncedMark::open(files_, directory_.group_path());
   if (!unsynced) return unsynced.error();
   unsynced_.emplace(std::move(*unsynced));
-  const bool condemned = mark_->repair() == Repair::kState;
-  if (condemned) {
+  const bool diverged = mark_->repair() == Repair::kState;
+  if (diverged) {
     if (Status forgotten = forget_state(); !forgotten) return forgotten.error();
     recovered->warnings.emplace_back(
         "This node's data had diverged from the majority's: discarding it and fetching a snapshot from a peer");
@@ -101,7 +101,7 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   Result<bool> vote_known = recover_vote(*contents, recovered->warnings);
   if (!vote_known) return vote_known.error();
   restored.hard_state = hard_state_;
-  if (condemned) {
+  if (diverged) {
     contents->entries.clear();
     contents->places.clear();
   }
@@ -110,7 +110,7 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   if (forgot)
     recovered->warnings.emplace_back(
         "The machine went down before the newest writes were synced: this node may have lost them");
-  if (condemned || contents->hole() || !*vote_known || forgot) {
+  if (diverged || contents->hole() || !*vote_known || forgot) {
     if (Status begun = begin_repair(*recovered, *contents, *vote_known); !begun) return begun.error();
   }
   if (unsynced_->lost()) {
@@ -126,7 +126,7 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   restored.commit_index = contents->commit_index;
   for (raft::Entry& entry : contents->entries) restored.entries.push_back(std::move(entry));
   recovered->user_changes = user_changes(restored.entries);
-  if (condemned) restored.commit_index = {};
+  if (diverged) restored.commit_index = {};
   // Others may have lost what was committed here.
   if (mark_->repair() == Repair::kUnsynced) restored.commit_index = restored.snapshot.index;
   places_ = std::move(contents->places);
@@ -338,7 +338,7 @@ Status Storage::write_metadata(const DiskRequest& request) {
   if (request.raft.forgot && mark_->repair() == Repair::kNone) {
     if (Status set = mark_->set(Repair::kEntries); !set) return set;
   }
-  if (request.condemn_state) {
+  if (request.mark_diverged) {
     if (Status set = mark_->set(Repair::kState); !set) return set;
   }
   // A vote is durable in its own file before the record that repeats it, see recover_vote.
@@ -368,7 +368,7 @@ Result<std::vector<DiskDone>> Storage::execute(std::vector<DiskRequest> requests
     one.ticket = request.raft.ticket;
     one.bootstrapped = request.bootstrap.has_value();
     one.repaired = request.repaired && mark_->repair() == Repair::kNone;
-    one.condemned = request.condemn_state;
+    one.diverged = request.mark_diverged;
     if (Status finished = finish(request, one); !finished) return finished.error();
   }
   return done;
@@ -405,7 +405,7 @@ Status Storage::write(const std::vector<DiskRequest>& requests) {
 
 DiskDone Storage::report() {
   DiskDone done;
-  done.low_space = told_low_space_ = ballast_.spent();
+  done.low_space = reported_low_space_ = reserve_.spent();
   done.log_bytes = log_->size_on_disk();
   return done;
 }
@@ -430,7 +430,7 @@ Status Storage::finish(const DiskRequest& request, DiskDone& done) {
 }
 
 std::vector<DiskDone> Storage::stall(std::vector<DiskRequest> requests) {
-  ballast_.give_up();
+  reserve_.give_up();
   std::vector<DiskDone> done;
   done.push_back(report());
   done.back().no_space = true;
@@ -444,14 +444,14 @@ std::vector<DiskDone> Storage::stall(std::vector<DiskRequest> requests) {
       request.snapshot_taken.reset();
       request.release_below.reset();
     }
-    const bool waits = request.raft.wanted() || request.bootstrap || request.repaired || request.condemn_state;
+    const bool waits = request.raft.wanted() || request.bootstrap || request.repaired || request.mark_diverged;
     if (waits) stalled_.push_back(std::move(request));
   }
   return done;
 }
 
 std::optional<DiskDone> Storage::space_news() {
-  if (ballast_.spent() == told_low_space_) return std::nullopt;
+  if (reserve_.spent() == reported_low_space_) return std::nullopt;
   DiskDone news = report();
   news.unasked = true;
   return news;
@@ -553,8 +553,8 @@ void Storage::load(const raft::LogRead& read, DiskDone& done) {
 }
 
 Result<bool> Storage::idle() {
-  if (!ballast_.restore()) return false;
-  if (ballast_.spent()) return true;  // what room there is a snapshot needs, to shorten the log
+  if (!reserve_.restore()) return false;
+  if (reserve_.spent()) return true;  // what room there is a snapshot needs, to shorten the log
   Result<bool> prepared = log_->prepare_next();
   if (!prepared) {
     if (prepared.error().code != ErrorCode::kNoSpace) return prepared.error();

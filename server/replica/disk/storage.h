@@ -15,7 +15,7 @@
 #include "raft/types.h"
 #include "server/replica/cluster_id.h"
 #include "server/replica/disk/archive_feed.h"
-#include "server/replica/disk/ballast.h"
+#include "server/replica/disk/disk_reserve.h"
 #include "server/replica/disk/log_bounds.h"
 #include "server/replica/disk/log_contents.h"
 #include "server/replica/disk/log_retention.h"
@@ -53,7 +53,7 @@ struct DiskRequest {
   // Everything that may have been lost is on disk again: this node may vouch for itself from now on.
   bool repaired = false;
   // The state differs from the majority's: at its next start this node takes all of it from a peer.
-  bool condemn_state = false;
+  bool mark_diverged = false;
 };
 
 struct DiskDone {
@@ -62,7 +62,7 @@ struct DiskDone {
   bool low_space = false;  // durable, but on the reserve: no new writes until there is room for it again
   bool unasked = false;    // answers no request: news of the disk's room alone
   bool repaired = false;
-  bool condemned = false;
+  bool diverged = false;
   std::optional<std::string> unreadable;  // `load` met damaged records; what and where
   bool bootstrapped = false;
   std::optional<raft::LogRead> load;
@@ -101,7 +101,7 @@ class Storage {
     std::uint64_t seed = 0;  // salts, incarnation and hash seed of a new directory
     std::uint32_t databases = 16;
     bool has_peers = false;           // by its settings; what the directory says counts as well
-    std::uint64_t reserve_bytes = 0;  // see Ballast; 0: none
+    std::uint64_t reserve_bytes = 0;  // see DiskReserve; 0: none
     ArchiveFeed* archive = nullptr;   // outlives this; null: the log goes to no archive
     std::uint64_t lease_us = 0;       // longest lease this boot promises; later ones wait for it before they vote
   };
@@ -126,7 +126,7 @@ class Storage {
   // Requests that found no space wait for the next `execute`.
   [[nodiscard]] bool stalled() const { return !stalled_.empty(); }
   // Writes found no space, and the reserve they went on with is not back yet: `idle` is to be called now and then.
-  [[nodiscard]] bool reserve_spent() const { return ballast_.spent(); }
+  [[nodiscard]] bool reserve_spent() const { return reserve_.spent(); }
   // Once after the reserve was spent or is whole again: for `Replica::disk_done`, though nothing was asked.
   [[nodiscard]] std::optional<DiskDone> space_news();
   // May be asked by any thread.
@@ -177,9 +177,9 @@ class Storage {
   std::optional<wal::TwoSlotFile>
       extent_;  // the log's newest segment at least: a file that is gone leaves no other trace
   std::uint64_t noted_segment_ = 0;
-  Ballast ballast_;
+  DiskReserve reserve_;
   LogRetention retention_;
-  bool told_low_space_ = false;
+  bool reported_low_space_ = false;
   std::vector<DiskRequest> stalled_;
   std::vector<wal::Record> records_;
   std::string headers_;

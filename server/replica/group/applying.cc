@@ -32,7 +32,7 @@ void Group::apply_committed() {
 }
 
 bool Group::may_apply() {
-  return !log_.committed().empty() && !walk_lags() && poison_.admits(log_.committed().front());
+  return !log_.committed().empty() && !snapshot_iteration_lags() && poison_.admits(log_.committed().front());
 }
 
 void Group::recover_from_poison() {
@@ -65,7 +65,7 @@ bool Group::may_fetch(raft::LogIndex index, raft::Term term) const {
 
 void Group::acknowledge() {
   if (raft() != nullptr && state_.applied() > raft()->applied_index()) feed(raft::Applied{state_.applied()});
-  log_.release_brake();
+  log_.release_held_ack();
 }
 
 void Group::apply(const raft::Entry& entry) {

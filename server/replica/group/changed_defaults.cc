@@ -19,7 +19,7 @@ constexpr auto kChangedDefaults = std::to_array<ChangedDefault>({
 
 }  // namespace
 
-std::vector<std::string> renewed_defaults(const store::Store& store, std::uint8_t level) {
+std::vector<std::string> updated_defaults(const store::Store& store, std::uint8_t level) {
   const std::uint64_t present = store.setting_number(kDefaultsLevel, commands::kFirstLevel);
   if (level <= present) return {};
   std::vector<std::string> words{"0", std::string(kDefaultsLevel), std::to_string(level)};

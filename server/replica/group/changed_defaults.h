@@ -17,6 +17,6 @@ inline constexpr std::string_view kDefaultsLevel = "defaults-level";
 
 // Returns the arguments of the kSetSetting entry to log when all members support `level`, or nothing if no entry is
 // needed.
-[[nodiscard]] std::vector<std::string> renewed_defaults(const store::Store& store, std::uint8_t level);
+[[nodiscard]] std::vector<std::string> updated_defaults(const store::Store& store, std::uint8_t level);
 
 }  // namespace redraft::replica

@@ -85,7 +85,7 @@ void ConsistencyCheck::mark_diverged(const std::string& why) {
                                             "discards its data and fetches a snapshot from a peer",
                                             why));
   DiskRequest request;
-  request.condemn_state = true;
+  request.mark_diverged = true;
   host_.submit(std::move(request));
 }
 

@@ -60,27 +60,27 @@ void Group::start(const wal::Identity& identity) {
 void Group::feed(raft::Input input) {
   ensure(!feeding_, "Raft steps are not nested");
   feeding_ = true;
-  act_upon(log_.step(std::move(input), now_));
+  handle_output(log_.step(std::move(input), now_));
   feeding_ = false;
 }
 
-void Group::act_upon(const raft::Output& said) {
-  if (said.overruled) {
+void Group::handle_output(const raft::Output& output) {
+  if (output.overruled) {
     check_.mark_diverged(
         "This node has committed writes that the leader's log lacks, because a majority lost unsynced writes "
         "(appendfsync is not 'always')");
   }
-  if (!said.committed.empty()) pipeline_.committed(raft()->commit_index(), now_.monotonic_us);
-  for (const raft::ReadState& read : said.reads) reads_.confirmed(read.id.value, read.index, read.by_lease);
-  if (said.leader_status || !said.lost_reads.empty()) news_.role = true;
+  if (!output.committed.empty()) pipeline_.committed(raft()->commit_index(), now_.monotonic_us);
+  for (const raft::ReadState& read : output.reads) reads_.confirmed(read.id.value, read.index, read.by_lease);
+  if (output.leader_status || !output.lost_reads.empty()) news_.role = true;
   // `follow` comes too late for this if Raft steps down at a yield point in the middle of an event loop iteration.
-  if (said.leader_status && serving_leader_) stepped_down_us_ = now_.monotonic_us;
-  if (said.leader_status && said.leader_status->leader.value != 0) ++statistics_.leader_changes;
-  if (said.leader_status) peers_.set_leader_status(*said.leader_status);
-  if (said.became_leader) news_.leads = true;
-  if (said.configuration_changed) news_.configuration = true;
-  snapshots_.raft_wants(said);
-  if (said.snapshot_installed) installing_ = true;
+  if (output.leader_status && serving_leader_) stepped_down_us_ = now_.monotonic_us;
+  if (output.leader_status && output.leader_status->leader.value != 0) ++statistics_.leader_changes;
+  if (output.leader_status) peers_.set_leader_status(*output.leader_status);
+  if (output.became_leader) news_.leads = true;
+  if (output.configuration_changed) news_.configuration = true;
+  snapshots_.raft_wants(output);
+  if (output.snapshot_installed) installing_ = true;
 }
 
 void Group::feed_later() {
@@ -145,7 +145,7 @@ raft::SnapshotMetadata Group::present_state() const {
 }
 
 void Group::disk_done(DiskDone done) {
-  if (log_.note_room(done, now_)) {
+  if (log_.note_disk_space(done, now_)) {
     if (log_.disk_full()) snapshots_.want_soon();
     if (raft() != nullptr) feed(raft::DiskRoom{log_.disk_full()});
   }
@@ -161,7 +161,7 @@ void Group::disk_done(DiskDone done) {
     log_.report_repaired();
     feed(raft::VotingRestored{});
   }
-  if (done.condemned) check_.divergence_recorded();
+  if (done.diverged) check_.divergence_recorded();
   if (done.ticket.value == 0) return;
   log_.synced(done.ticket, now_);
   feed(raft::Persisted{done.ticket});
@@ -197,7 +197,7 @@ void Group::saved(const std::optional<Error>& error) {
 // ---- Leadership
 
 bool Group::follow() {
-  if (raft()->leader().value != 0) founding_ = false;  // the other leader will seed the settings and users
+  if (raft()->leader().value != 0) bootstrapping_ = false;  // the other leader will seed the settings and users
   const bool led = std::exchange(serving_leader_, false);
   if (led) stepped_down_us_ = now_.monotonic_us;
   return led;
@@ -227,8 +227,8 @@ void Group::lead() {
 // The settings that determine state start with the values in the bootstrapping node's configuration file. From then on
 // the log holds them (redis-semantics, "One configuration for what decides state").
 void Group::seed_if_founding() {
-  if (!founding_ || !leading()) return;
-  founding_ = false;
+  if (!bootstrapping_ || !leading()) return;
+  bootstrapping_ = false;
   seeding_ = true;
   std::map<std::string, std::string> all;
   settings_.match("*", all);
@@ -258,7 +258,7 @@ void Group::begin_term(const raft::Entry& entry) {
   // If there are no users, the bootstrapping node stopped before it logged them, so this leader does it. The check is
   // safe here because all earlier entries are applied before a term's first entry.
   const bool own_term = entry.term == raft()->term();
-  if (own_term && leading() && !seeding_ && state_.store()->users().empty()) founding_ = true;
+  if (own_term && leading() && !seeding_ && state_.store()->users().empty()) bootstrapping_ = true;
   clients_.term_began();
 }
 
@@ -271,13 +271,13 @@ bool Group::leading() const {
 }
 
 // A halted node sends clients to the leader only if the leader is past the command.
-bool Group::leader_serves() const {
+bool Group::leader_can_serve() const {
   return !halted() || poison_.has_passed(raft()->leader().value);
 }
 
 bool Group::leader_known() const {
   return raft() != nullptr && raft()->leader().value != 0 && !raft_leads() && !removed_ && !condemned() &&
-         leader_serves();
+         leader_can_serve();
 }
 
 std::size_t Group::voters() const {
@@ -287,7 +287,7 @@ std::size_t Group::voters() const {
 }
 
 std::optional<MemberAddress> Group::leader_address() const {
-  if (raft() == nullptr || raft()->leader().value == 0 || !leader_serves()) return std::nullopt;
+  if (raft() == nullptr || raft()->leader().value == 0 || !leader_can_serve()) return std::nullopt;
   const raft::Member* leader = raft()->configuration().find(raft()->leader());
   if (leader == nullptr) return std::nullopt;
   return parse_member_address(leader->address);
@@ -309,8 +309,8 @@ void Group::audit() {
 // and would compute different expiry times, so none is proposed while such a node is a member.
 void Group::follow_wall_clocks() {
   // During replay the store may have an older offset than the one that was recovered from the log.
-  if (!leading() || state_.replaying() || now_.monotonic_us < wall_clocks_asked_us_ + kCheckInterval_us) return;
-  wall_clocks_asked_us_ = now_.monotonic_us;
+  if (!leading() || state_.replaying() || now_.monotonic_us < wall_clocks_checked_us_ + kCheckInterval_us) return;
+  wall_clocks_checked_us_ = now_.monotonic_us;
   clock_.set_wall_offset(state_.store()->wall_offset_ms());
   const std::optional<std::int64_t> offset_ms = clock_.better_wall_offset(now_, voters());
   if (!offset_ms || log_.disk_full() || !may_close() || feature_level() < commands::kSecondLevel) return;
@@ -326,10 +326,11 @@ void Group::follow_wall_clocks() {
 }
 
 void Group::renew_defaults() {
-  if (!leading() || state_.replaying() || log_.disk_full() || now_.monotonic_us < defaults_seen_us_ + kCheckInterval_us)
+  if (!leading() || state_.replaying() || log_.disk_full() ||
+      now_.monotonic_us < defaults_checked_us_ + kCheckInterval_us)
     return;
-  defaults_seen_us_ = now_.monotonic_us;
-  const std::vector<std::string> words = renewed_defaults(*state_.store(), feature_level());
+  defaults_checked_us_ = now_.monotonic_us;
+  const std::vector<std::string> words = updated_defaults(*state_.store(), feature_level());
   if (!words.empty()) log(commands::CommandId::kSetSetting, words);
 }
 

@@ -79,8 +79,8 @@ class Group final : public Snapshots::Node {
   void restore(Recovered& recovered);
   void start(const wal::Identity& identity);
   // Passes an input to Raft and acts on the output at once, except for work that must wait until the running command
-  // ends. It is not reentrant: inputs that arise meanwhile are queued with `tell_raft`, and `feed_later` passes them on
-  // in the same event loop iteration.
+  // ends. It is not reentrant: inputs that arise meanwhile are queued with `queue_raft_input`, and `feed_later` passes
+  // them on in the same event loop iteration.
   void feed(raft::Input input);
   void feed_later();
   void advance();
@@ -121,8 +121,8 @@ class Group final : public Snapshots::Node {
   // Called when this node becomes the leader. Proposes the first entry of its term.
   void lead();
   // Marks this node as the one that bootstraps the cluster. Its settings and users become the cluster's initial ones.
-  void found() { founding_ = true; }
-  [[nodiscard]] bool founding() const { return founding_; }
+  void found() { bootstrapping_ = true; }
+  [[nodiscard]] bool founding() const { return bootstrapping_; }
   void seed_if_founding();
   // This node has proposed the cluster's first settings and users, in the last term in which it led.
   [[nodiscard]] bool seeded() const { return seeding_; }
@@ -229,7 +229,7 @@ class Group final : public Snapshots::Node {
   [[nodiscard]] store::Store& live_store() override { return *state_.store(); }
   [[nodiscard]] const Fragments& live_fragments() const override { return state_.fragments(); }
   [[nodiscard]] raft::SnapshotMetadata present_state() const override;
-  void tell_raft(raft::Input input) override { later_.push_back(std::move(input)); }
+  void queue_raft_input(raft::Input input) override { later_.push_back(std::move(input)); }
   bool send_bulk(std::uint64_t to, std::string header, SharedBytes bytes) override {
     return peers_.send_bulk(to, std::move(header), std::move(bytes));
   }
@@ -237,18 +237,18 @@ class Group final : public Snapshots::Node {
   [[nodiscard]] bool may_fetch(raft::LogIndex index, raft::Term term) const override;
 
  private:
-  void act_upon(const raft::Output& said);
+  void handle_output(const raft::Output& output);
   void send(const raft::Envelope& envelope);
   void loaded(DiskDone done);
 
   void seed_users();
   [[nodiscard]] PayloadHeader own_header();
   [[nodiscard]] bool holds_term() const { return serving_leader_ && raft_leads() && !condemned(); }
-  [[nodiscard]] bool leader_serves() const;
+  [[nodiscard]] bool leader_can_serve() const;
   void begin_term(const raft::Entry& entry);
   [[nodiscard]] std::size_t voters() const;
 
-  [[nodiscard]] bool walk_lags() const;
+  [[nodiscard]] bool snapshot_iteration_lags() const;
   [[nodiscard]] bool raft_has_room() const;
   [[nodiscard]] bool batches_are_refused() const;
   void close_batches();
@@ -293,9 +293,9 @@ class Group final : public Snapshots::Node {
   News news_;
   bool serving_leader_ = false;  // this node is the leader as far as clients are concerned
   std::uint64_t stepped_down_us_ = 0;
-  bool founding_ = false;  // this node bootstraps the cluster and has not been the leader yet
-  bool seeding_ = false;   // this leader has proposed the cluster's initial settings and users
-  bool removed_ = false;   // this node was removed from its cluster
+  bool bootstrapping_ = false;  // this node bootstraps the cluster and has not been the leader yet
+  bool seeding_ = false;        // this leader has proposed the cluster's initial settings and users
+  bool removed_ = false;        // this node was removed from its cluster
 
   bool applying_ = false;
   bool installing_ = false;           // a received snapshot is to be swapped in between two entries
@@ -304,8 +304,8 @@ class Group final : public Snapshots::Node {
   bool expiry_is_quiet_ = true;
   bool more_is_due_ = false;  // more expired keys remain to be freed in the next event loop iteration
   std::uint64_t last_expiry_entry_us_ = 0;
-  std::uint64_t wall_clocks_asked_us_ = 0;
-  std::uint64_t defaults_seen_us_ = 0;
+  std::uint64_t wall_clocks_checked_us_ = 0;
+  std::uint64_t defaults_checked_us_ = 0;
 };
 
 }  // namespace redraft::replica

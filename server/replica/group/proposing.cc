@@ -13,7 +13,7 @@
 namespace redraft::replica {
 namespace {
 
-constexpr std::size_t kWalkedAheadMax = std::size_t{64} << 20;
+constexpr std::size_t kCopyOnWriteMax = std::size_t{64} << 20;
 
 }  // namespace
 
@@ -39,14 +39,14 @@ std::uint64_t Group::log(commands::CommandId id, const std::vector<std::string>&
 }
 
 // Returns true if a snapshot's disk is too slow and copy-on-write data has piled up. No changes are applied meanwhile.
-bool Group::walk_lags() const {
-  return state_.store() != nullptr && state_.store()->walked_ahead() > kWalkedAheadMax;
+bool Group::snapshot_iteration_lags() const {
+  return state_.store() != nullptr && state_.store()->walked_ahead() > kCopyOnWriteMax;
 }
 
 // The first write is admitted regardless of its size (pitfall B8). Uncommitted entries of earlier leaders count too, so
 // within this bound Raft never refuses a batch because of its own limit.
 bool Group::room_for(std::size_t size) const {
-  if (walk_lags()) return false;
+  if (snapshot_iteration_lags()) return false;
   const std::size_t raft_bytes = raft() == nullptr ? 0 : raft()->uncommitted_bytes();
   const std::size_t uncommitted = std::max(pipeline_.in_flight_bytes(), raft_bytes);
   if (uncommitted == 0 && !pipeline_.any_full()) return true;
@@ -161,7 +161,7 @@ void Group::doubt_old_batches() {
   // The same applies to a leader whose disk is full: it still serves reads, but cannot tell when its proposals will
   // commit.
   if (leading() && log_.takes_writes()) return;
-  const std::uint64_t since_us = leading() ? log_.refuses_since_us() : stepped_down_us_;
+  const std::uint64_t since_us = leading() ? log_.refusing_writes_since_us() : stepped_down_us_;
   if (now_.monotonic_us < since_us + kDoubtAfter_us) return;
   const Slice slice(host_);
   while (!pipeline_.in_flight().empty() && !slice.over()) {

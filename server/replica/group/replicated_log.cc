@@ -94,9 +94,9 @@ const raft::Output& ReplicatedLog::step(raft::Input input, Time now) {
 void ReplicatedLog::carry_out(Time now) {
   for (const raft::Envelope& envelope : output_.messages) send(envelope);
   if (!output_.promises.empty()) {
-    promises_.push_back({output_.promises_after, std::exchange(output_.promises, {})});
+    pending_acks_.push_back({output_.promises_after, std::exchange(output_.promises, {})});
   }
-  if (output_.disk.forgot || output_.forgetful_member) tell_forgotten();
+  if (output_.disk.forgot || output_.forgetful_member) log_lost_entries();
   if (output_.yields_for_disk) {
     host_.log(LogLevel::kWarning, disk_full() ? "Giving up leadership: this node's disk is full"
                                               : "Giving up leadership: a write to this node's disk has stalled");
@@ -107,10 +107,10 @@ void ReplicatedLog::carry_out(Time now) {
     request.repaired = true;
     host_.submit(std::move(request));
   }
-  send_durable_promises();
+  send_durable_acks();
   if (!output_.committed.empty()) progress_us_ = now.monotonic_us;
   for (raft::Entry& entry : output_.committed) committed_.add(std::move(entry));
-  if (output_.leader_status) tell_leader(*output_.leader_status);
+  if (output_.leader_status) log_leader_status(*output_.leader_status);
   submit_reads_and_releases();
 }
 
@@ -134,12 +134,12 @@ void ReplicatedLog::submit_reads_and_releases() {
   host_.submit(std::move(request));
 }
 
-void ReplicatedLog::tell_leader(const raft::LeaderStatus& status) {
+void ReplicatedLog::log_leader_status(const raft::LeaderStatus& status) {
   host_.log(LogLevel::kNotice, fmt::format("Term {}: {}", status.term.value, describe(status)));
   if (status.leader.value != 0) last_leader_ = status.leader;
 }
 
-void ReplicatedLog::tell_forgotten() const {
+void ReplicatedLog::log_lost_entries() const {
   if (output_.disk.forgot) {
     host_.log(
         LogLevel::kWarning,
@@ -158,18 +158,18 @@ void ReplicatedLog::send(const raft::Envelope& envelope) {
   const auto* reply = std::get_if<raft::AppendEntriesReply>(&envelope.message);
   if (reply == nullptr || reply->rejected) return send_(envelope);
   const bool slow = !awaits_decision_ && committed_.bytes() > settings_.values().client_memory_max;
-  send_(brake_.pass(envelope, raft_->commit_index(), slow));
+  send_(flow_control_.pass(envelope, raft_->commit_index(), slow));
 }
 
-void ReplicatedLog::release_brake() {
+void ReplicatedLog::release_held_ack() {
   if (raft_ == nullptr || (!awaits_decision_ && committed_.bytes() > settings_.values().client_memory_max / 2)) return;
-  if (const std::optional<raft::Envelope> reply = brake_.release(raft_->term())) send(*reply);
+  if (const std::optional<raft::Envelope> reply = flow_control_.release(raft_->term())) send(*reply);
 }
 
-void ReplicatedLog::send_durable_promises() {
-  while (!promises_.empty() && promises_.front().after <= durable_) {
-    for (const raft::Envelope& envelope : promises_.front().envelopes) send(envelope);
-    promises_.pop_front();
+void ReplicatedLog::send_durable_acks() {
+  while (!pending_acks_.empty() && pending_acks_.front().after <= durable_) {
+    for (const raft::Envelope& envelope : pending_acks_.front().envelopes) send(envelope);
+    pending_acks_.pop_front();
   }
 }
 
@@ -181,10 +181,10 @@ void ReplicatedLog::synced(raft::Ticket ticket, Time now) {
     timings_.stage(local::LatencyMonitor::Stage::kSync, now.monotonic_us - syncing_.front().since_us, now.wall_ms);
     syncing_.pop_front();
   }
-  send_durable_promises();
+  send_durable_acks();
 }
 
-bool ReplicatedLog::note_room(const DiskDone& done, Time now) {
+bool ReplicatedLog::note_disk_space(const DiskDone& done, Time now) {
   const bool full = done.no_space || done.low_space;
   if (full == disk_full_) return false;
   if (full) {

@@ -8,8 +8,8 @@
 
 #include "raft/raft.h"
 #include "server/replica/disk/storage.h"
+#include "server/replica/group/apply_flow_control.h"
 #include "server/replica/group/backlog.h"
-#include "server/replica/group/brake.h"
 #include "server/replica/host.h"
 #include "server/replica/metrics/timings.h"
 #include "server/replica/settings.h"
@@ -48,7 +48,7 @@ class ReplicatedLog {
   // Reports that everything up to `ticket` is durable. A `Persisted` step must follow.
   void synced(raft::Ticket ticket, Time now);
   // Returns true if the disk has just filled up or has just regained free space.
-  [[nodiscard]] bool note_room(const DiskDone& done, Time now);
+  [[nodiscard]] bool note_disk_space(const DiskDone& done, Time now);
   // Stops waiting for the repair of unsynced entries if no leader appears in time. When a majority of the machines went
   // down together, no node can restore what they had not synced.
   void give_up_unsynced(Time now);
@@ -65,7 +65,9 @@ class ReplicatedLog {
   // Returns true if a new proposal can be expected to commit soon.
   [[nodiscard]] bool takes_writes() const { return !disk_full_ && !stalled_; }
   // Returns the time since which `takes_writes` has been false.
-  [[nodiscard]] std::uint64_t refuses_since_us() const { return disk_full_ ? disk_full_since_us_ : progress_us_; }
+  [[nodiscard]] std::uint64_t refusing_writes_since_us() const {
+    return disk_full_ ? disk_full_since_us_ : progress_us_;
+  }
   // Checks whether this leader's proposals are being committed at all. Call it once per event loop iteration.
   void watch_progress(bool leads, Time now);
 
@@ -78,14 +80,14 @@ class ReplicatedLog {
   void plan_spread(Time now);
   [[nodiscard]] std::uint64_t next_step_us() const;
   // Sends the acknowledgement that flow control held back, if this follower has caught up.
-  void release_brake();
+  void release_held_ack();
   // While applying waits for a decision in the log, the follower acknowledges entries however large its backlog is.
   void set_awaits_decision(bool awaits) { awaits_decision_ = awaits; }
 
   [[nodiscard]] raft::NodeId last_leader() const { return last_leader_; }
 
  private:
-  struct Promises {
+  struct PendingAcks {
     raft::Ticket after;
     std::vector<raft::Envelope> envelopes;
   };
@@ -99,9 +101,9 @@ class ReplicatedLog {
   void carry_out(Time now);
   void submit_reads_and_releases();
   void send(const raft::Envelope& envelope);
-  void send_durable_promises();
-  void tell_leader(const raft::LeaderStatus& status);
-  void tell_forgotten() const;
+  void send_durable_acks();
+  void log_leader_status(const raft::LeaderStatus& status);
+  void log_lost_entries() const;
 
   Host& host_;
   const Settings& settings_;
@@ -109,12 +111,12 @@ class ReplicatedLog {
   const Send send_;
   std::unique_ptr<raft::Raft> raft_;
   raft::Restored restored_;
-  raft::Output output_;            // reused by every step
-  std::deque<Promises> promises_;  // messages that wait until their ticket is durable
+  raft::Output output_;                   // reused by every step
+  std::deque<PendingAcks> pending_acks_;  // messages that wait until their ticket is durable
   raft::Ticket durable_;
   std::deque<Syncing> syncing_;  // writes of entries that are not durable on this node yet
   Backlog committed_;
-  Brake brake_;
+  ApplyFlowControl flow_control_;
   bool awaits_decision_ = false;
   raft::NodeId last_leader_;
   bool unsynced_lost_ = false;  // unsynced entries may be lost, and the wait for their repair has not timed out

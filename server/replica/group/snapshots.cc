@@ -80,7 +80,7 @@ Status Snapshots::begin(Time now) {
 }
 
 // CONFIG SET may have changed them.
-void Snapshots::tell_bounds() {
+void Snapshots::submit_bounds() {
   const LogBounds bounds = log_bounds(settings_.values());
   if (bounds == bounds_) return;
   bounds_ = bounds;
@@ -92,7 +92,7 @@ void Snapshots::tell_bounds() {
 
 void Snapshots::turn(Time now, const Load& load) {
   now_ = now;
-  tell_bounds();
+  submit_bounds();
   if (due() && !taking_ && !receiving_ && now.monotonic_us >= retry_at_us_) {
     if (bytes_since_ >= bounds_.snapshot_interval()) advise_larger_log();
     Status begun = begin(now);
@@ -220,7 +220,7 @@ void Snapshots::note_durable(const raft::SnapshotMetadata& metadata) {
   request.snapshot_taken = index_;
   request.release_below = raft::LogIndex{};
   host_.submit(std::move(request));
-  node_.tell_raft(raft::SnapshotTaken{metadata, bounds_.tail_entries});
+  node_.queue_raft_input(raft::SnapshotTaken{metadata, bounds_.tail_entries});
 }
 
 // ---- Fetching from a member
@@ -314,7 +314,7 @@ void Snapshots::read(BulkDone done) {
     host_.log(LogLevel::kWarning, fmt::format("Cannot send the snapshot at index {} to node {}: {}", done.index,
                                               done.node, done.error->message));
     end_sending(done.node);
-    node_.tell_raft(raft::SnapshotFailed{raft::NodeId{done.node}});
+    node_.queue_raft_input(raft::SnapshotFailed{raft::NodeId{done.node}});
     return;
   }
   if (done.offset != sending.offset) return;
@@ -348,7 +348,7 @@ void Snapshots::frame(std::uint64_t from, const SharedBytes& frame) {
     found->second.heard_us = now_.monotonic_us;
     if (offset >= key.size) {
       end_sending(from);
-      node_.tell_raft(raft::SnapshotSent{raft::NodeId{from}});
+      node_.queue_raft_input(raft::SnapshotSent{raft::NodeId{from}});
     } else {
       send(from, found->second);
     }
@@ -407,14 +407,14 @@ void Snapshots::loaded(BulkDone done) {
     return;
   }
   offered_ = std::move(done.loaded);
-  node_.tell_raft(raft::SnapshotReceived{metadata});
+  node_.queue_raft_input(raft::SnapshotReceived{metadata});
 }
 
 void Snapshots::give_up_receiving() {
   const raft::LogIndex index = receiving_->metadata.index;
   receiving_.reset();
   host_.submit(BulkRequest{.kind = BulkRequest::Kind::kDiscard});
-  node_.tell_raft(raft::SnapshotReceiveFailed{index});
+  node_.queue_raft_input(raft::SnapshotReceiveFailed{index});
 }
 
 void Snapshots::bulk_done(BulkDone done) {

@@ -33,7 +33,7 @@ class Snapshots {
     [[nodiscard]] virtual const Fragments& live_fragments() const = 0;
     // Of the state as applied now.
     [[nodiscard]] virtual raft::SnapshotMetadata present_state() const = 0;
-    virtual void tell_raft(raft::Input input) = 0;
+    virtual void queue_raft_input(raft::Input input) = 0;
     virtual bool send_bulk(std::uint64_t to, std::string header, SharedBytes bytes) = 0;
     // SAVE: the clients that wait for it.
     virtual void snapshot_over(const std::optional<Error>& error) = 0;
@@ -115,7 +115,7 @@ class Snapshots {
     bool fetched = false;  // this node has asked for it, and Raft does not know of it
   };
 
-  void tell_bounds();
+  void submit_bounds();
   void make_room();
   void advise_larger_log();
   void walk(const Load& load);

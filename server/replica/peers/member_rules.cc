@@ -18,8 +18,8 @@ bool CatchUp::advance(raft::LogIndex match, raft::LogIndex end, std::uint64_t no
   return false;
 }
 
-std::optional<std::string> objection_to(const raft::Configuration& now, const std::vector<MemberChange>& changes,
-                                        const Health& health, bool force) {
+std::optional<std::string> reason_to_refuse(const raft::Configuration& now, const std::vector<MemberChange>& changes,
+                                            const Health& health, bool force) {
   const Result<raft::Configuration> to = raft::changed(now, changes);
   if (!to.ok()) return to.error().message;
   if (force) return std::nullopt;

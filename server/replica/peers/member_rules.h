@@ -32,8 +32,8 @@ struct Health {
   std::function<bool(raft::NodeId)> heard;
   std::function<bool(raft::NodeId)> caught_up;
 };
-[[nodiscard]] std::optional<std::string> objection_to(const raft::Configuration& now,
-                                                      const std::vector<raft::MemberChange>& changes,
-                                                      const Health& health, bool force);
+[[nodiscard]] std::optional<std::string> reason_to_refuse(const raft::Configuration& now,
+                                                          const std::vector<raft::MemberChange>& changes,
+                                                          const Health& health, bool force);
 
 }  // namespace redraft::replica

@@ -324,7 +324,7 @@ bool Membership::change_wanted(const raft::Raft& raft) {
   std::erase_if(wanted_, [&](const Wanted& wanted) {
     if (wanted.proposed) return false;
     const auto changes_wanted = changes_of(wanted.change);
-    const auto why = objection_to(raft.configuration(), changes_wanted, health(raft), wanted.change.force);
+    const auto why = reason_to_refuse(raft.configuration(), changes_wanted, health(raft), wanted.change.force);
     // A new leader has not heard of everybody who is well yet.
     const std::uint64_t timeout_us = std::uint64_t{settings_.values().election_timeout_ms} * 1000;
     const bool too_early = now_.monotonic_us < leads_since_us_ + timeout_us;
@@ -338,7 +338,7 @@ bool Membership::change_wanted(const raft::Raft& raft) {
     if (wanted.proposed) continue;
     std::vector<MemberChange> more = changes;
     for (MemberChange& change : changes_of(wanted.change)) more.push_back(std::move(change));
-    if (objection_to(raft.configuration(), more, health(raft), force || wanted.change.force)) continue;
+    if (reason_to_refuse(raft.configuration(), more, health(raft), force || wanted.change.force)) continue;
     force = force || wanted.change.force;
     changes = std::move(more);
     together.push_back(&wanted);
@@ -363,7 +363,7 @@ bool Membership::add_joiner(const raft::Raft& raft) {
     std::string why;
     if (there != members.end() && raft.hears(there->id))
       why = fmt::format("its address is in use by {}", named(*there));
-    if (const auto objection = objection_to(raft.configuration(), {add}, health(raft), false); objection) {
+    if (const auto objection = reason_to_refuse(raft.configuration(), {add}, health(raft), false); objection) {
       why = *objection;
     }
     if (!why.empty()) {
@@ -448,7 +448,7 @@ bool Membership::promote(const raft::Raft& raft) {
       const bool replaced = old.id != member.id && old.address == member.address && !raft.hears(old.id);
       if (replaced) more.push_back({MemberChangeKind::kRemove, old});
     }
-    if (const auto why = objection_to(now, more, health(raft), false); why) {
+    if (const auto why = reason_to_refuse(now, more, health(raft), false); why) {
       if (said_ != *why) host_.log(LogLevel::kWarning, fmt::format("Not promoting {} yet: {}", named(member), *why));
       said_ = *why;
       continue;

@@ -1,4 +1,4 @@
-#include "server/replica/disk/ballast.h"
+#include "server/replica/disk/disk_reserve.h"
 
 #include <algorithm>
 #include <array>
@@ -28,10 +28,10 @@ std::string incompressible(std::uint64_t seed, std::size_t size) {
 
 }  // namespace
 
-Ballast::Ballast(FileSystem& files, std::string directory, std::uint64_t size)
+DiskReserve::DiskReserve(FileSystem& files, std::string directory, std::uint64_t size)
     : files_(files), directory_(std::move(directory)), path_(directory_ + "/reserve"), size_(size) {}
 
-Status Ballast::find() {
+Status DiskReserve::find() {
   if (!files_.exists(path_)) return Done{};
   auto file = files_.open(path_, OpenMode::kRead);
   if (!file) return file.error();
@@ -46,21 +46,21 @@ Status Ballast::find() {
   return Done{};
 }
 
-void Ballast::remove() {
+void DiskReserve::remove() {
   file_.reset();
   filled_ = 0;
   // If this fails the room is not there; the next attempt to write says so.
   if (files_.exists(path_) && files_.remove(path_).ok()) static_cast<void>(files_.sync_directory(directory_));
 }
 
-void Ballast::give_up() {
+void DiskReserve::give_up() {
   if (size_ == 0) return;
   if (whole_ || file_ != nullptr) remove();
   spent_ = true;
   whole_ = false;
 }
 
-bool Ballast::restore() {
+bool DiskReserve::restore() {
   if (whole()) return true;
   if (file_ == nullptr) {
     const Result<std::uint64_t> free = files_.free_bytes(directory_);

@@ -13,7 +13,7 @@ namespace redraft::replica {
 namespace {
 
 // Together, the commands that time these clients out are larger than one entry.
-TEST(IntoLog, ManyBlockedClientsWhoseTimeEndsAtOnceAreAllAnswered) {
+TEST(Proposing, ManyBlockedClientsThatTimeOutAtOnceAreAllAnswered) {
   LoneHost host;
   host.settle();
   std::vector<Session*> clients;
@@ -33,7 +33,7 @@ TEST(IntoLog, ManyBlockedClientsWhoseTimeEndsAtOnceAreAllAnswered) {
 }
 
 // A cluster's first entries hold the users from the bootstrapping node's configuration file.
-TEST(IntoLog, AFoundersLongUserGoesInPieces) {
+TEST(Proposing, ALongInitialUserIsLoggedInFragments) {
   std::string line = "user reader on nopass +@all";
   const std::string prefix(600, 'p');
   for (int i = 0; i < 2000; ++i) line += " ~" + prefix + std::to_string(i) + ":*";
@@ -49,7 +49,7 @@ TEST(IntoLog, AFoundersLongUserGoesInPieces) {
 }
 
 // A connection's number in the log has 32 bits.
-TEST(IntoLog, APoppedElementReachesAClientBeyondTheFirstFourBillion) {
+TEST(Proposing, ABlockedClientWithAnIdAbove32BitsIsServed) {
   LoneHost host;
   host.settle();
   Session& old = host.connect();

@@ -1,4 +1,4 @@
-#include "server/replica/disk/entry_sieve.h"
+#include "server/replica/disk/committed_entry_reader.h"
 
 #include <fmt/core.h>
 
@@ -9,7 +9,7 @@
 
 namespace redraft::replica {
 
-void EntrySieve::add(const wal::RecordView& record) {
+void CommittedEntryReader::add(const wal::RecordView& record) {
   switch (record.kind) {
     case kEntryRecord:
       return add_entry(record);
@@ -25,19 +25,19 @@ void EntrySieve::add(const wal::RecordView& record) {
   }
 }
 
-void EntrySieve::add_entry(const wal::RecordView& record) {
+void CommittedEntryReader::add_entry(const wal::RecordView& record) {
   raft::LogIndex commit_index;
   std::optional<raft::Entry> entry = decode_entry(record, commit_index);
   if (!entry) {
-    trouble_ = fmt::format("log record {} has a format that this version cannot read", record.sequence.value);
+    error_ = fmt::format("log record {} has a format that this version cannot read", record.sequence.value);
     return;
   }
   commit_index_ = std::max(commit_index_, commit_index);
   drop_after(entry->index - 1);
-  if (entry->index <= taken_ || !trouble_.empty()) return;
+  if (entry->index <= taken_ || !error_.empty()) return;
   const raft::LogIndex last = waiting_.empty() ? taken_ : waiting_.back().index;
   if (entry->index > last + 1) {
-    trouble_ = fmt::format(
+    error_ = fmt::format(
         "entries {} to {} are missing: the node installed a snapshot instead of them, or deleted them before they were "
         "archived",
         last.value + 1, entry->index.value - 1);
@@ -46,16 +46,16 @@ void EntrySieve::add_entry(const wal::RecordView& record) {
   waiting_.push_back(std::move(*entry));
 }
 
-void EntrySieve::drop_after(raft::LogIndex index) {
+void CommittedEntryReader::drop_after(raft::LogIndex index) {
   while (!waiting_.empty() && waiting_.back().index > index) waiting_.pop_back();
 }
 
-std::optional<raft::Entry> EntrySieve::next() {
+std::optional<raft::Entry> CommittedEntryReader::next() {
   if (waiting_.empty() || waiting_.front().index > commit_index_) return std::nullopt;
   return next_uncertain();
 }
 
-std::optional<raft::Entry> EntrySieve::next_uncertain() {
+std::optional<raft::Entry> CommittedEntryReader::next_uncertain() {
   if (waiting_.empty()) return std::nullopt;
   raft::Entry entry = std::move(waiting_.front());
   waiting_.pop_front();

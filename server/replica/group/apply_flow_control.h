@@ -12,20 +12,20 @@ namespace redraft::replica {
 // Flow control that limits a leader to the speed at which its followers apply. A follower with too large a backlog
 // acknowledges nothing new beyond the commit index, which closes the leader's send window. Its newest acknowledgement
 // is held here until it has caught up.
-class Brake {
+class ApplyFlowControl {
  public:
   // Returns the AppendEntriesReply to send in place of `envelope`. While `slow` is true, its match index may be
   // lowered.
   [[nodiscard]] raft::Envelope pass(raft::Envelope envelope, raft::LogIndex commit_index, bool slow) {
     auto& reply = std::get<raft::AppendEntriesReply>(envelope.message);
-    if (reply.term != term_) told_ = raft::LogIndex{};
+    if (reply.term != term_) acknowledged_ = raft::LogIndex{};
     term_ = reply.term;
-    const raft::LogIndex allowed = std::max(told_, commit_index);
+    const raft::LogIndex allowed = std::max(acknowledged_, commit_index);
     if (slow && reply.match_index > allowed) {
       held_back_ = envelope;
       reply.match_index = allowed;
     }
-    told_ = std::max(told_, reply.match_index);
+    acknowledged_ = std::max(acknowledged_, reply.match_index);
     return envelope;
   }
   // Returns the acknowledgement that was held back, unless the term has changed since.
@@ -37,7 +37,7 @@ class Brake {
  private:
   std::optional<raft::Envelope> held_back_;
   raft::Term term_;
-  raft::LogIndex told_;  // the highest match index sent in term_
+  raft::LogIndex acknowledged_;  // the highest match index sent in term_
 };
 
 }  // namespace redraft::replica

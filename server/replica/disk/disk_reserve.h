@@ -9,13 +9,13 @@
 
 namespace redraft::replica {
 
-// A file that only takes up room, so that a full disk still has some: it is given up when a write finds no space, what
-// waits is then written, a snapshot is taken and the log shortened, and it is made again once there is room for it
-// and some more (storage-faults row 7). While it is spent the node takes no new writes. Not thread-safe.
-class Ballast {
+// The file that holds the disk space of the disk-reserve directive. It is deleted when a write finds the disk full, so
+// that pending writes, a snapshot and log compaction can finish, and is created again once there is enough free space
+// (storage-faults row 7). The node accepts no new writes in between. Not thread-safe.
+class DiskReserve {
  public:
   // `size` 0: none is wanted.
-  Ballast(FileSystem& files, std::string directory, std::uint64_t size);
+  DiskReserve(FileSystem& files, std::string directory, std::uint64_t size);
 
   // Whether a former process left it whole.
   [[nodiscard]] Status find();

@@ -19,9 +19,9 @@ std::string batch(const std::string& from, const std::string& to, const std::vec
 const std::string kQueued = "+OK\r\n+QUEUED\r\n+QUEUED\r\n";
 const std::string kElsewhere = kQueued + "*-1\r\n";
 
-class Following : public ::testing::Test {
+class ReplicaOf : public ::testing::Test {
  protected:
-  Following() {
+  ReplicaOf() {
     host_.settle();
     link_ = &host_.connect(true);
     client_ = &host_.connect();
@@ -32,7 +32,7 @@ class Following : public ::testing::Test {
   Session* client_ = nullptr;
 };
 
-TEST_F(Following, ABatchCountsOnceAndInItsPlace) {
+TEST_F(ReplicaOf, ABatchIsAppliedOnceAndOnlyAtItsOffset) {
   EXPECT_EQ(host_.ask(*link_, request({"CLUSTER", "REPLICATED"})), "$0\r\n\r\n");
   EXPECT_EQ(host_.ask(*link_, batch("", "a 1 0", {"INCR", "n"})), kQueued + "*2\r\n+OK\r\n:1\r\n");
   EXPECT_EQ(host_.ask(*link_, batch("", "a 1 0", {"INCR", "n"})), kElsewhere) << "sent again";
@@ -43,7 +43,7 @@ TEST_F(Following, ABatchCountsOnceAndInItsPlace) {
   EXPECT_EQ(host_.ask(*client_, request({"GET", "n"})), "$1\r\n2\r\n");
 }
 
-TEST_F(Following, ADumpIsSeenWholeOrNotAtAll) {
+TEST_F(ReplicaOf, AFullResyncIsAtomic) {
   int position = 0;
   const auto send = [&](const std::vector<std::string>& words) {
     const std::string from = position == 0 ? "" : std::to_string(position);
@@ -64,7 +64,7 @@ TEST_F(Following, ADumpIsSeenWholeOrNotAtAll) {
   EXPECT_EQ(keys(), request({"new"}));
 }
 
-TEST_F(Following, ClientsWriteAgainWhenItEnds) {
+TEST_F(ReplicaOf, ClientsCanWriteAgainAfterNoOne) {
   EXPECT_TRUE(host_.ask(*client_, request({"SET", "k", "v"})).starts_with("-READONLY "));
   EXPECT_TRUE(host_.ask(*client_, request({"CLUSTER", "REPLICATED"})).starts_with("-ERR unknown subcommand"));
   EXPECT_EQ(host_.ask(*client_, request({"REPLICAOF", "NO", "ONE"})), "+OK\r\n");
@@ -74,7 +74,7 @@ TEST_F(Following, ClientsWriteAgainWhenItEnds) {
 }
 
 // A write that was accepted while the cluster was empty may be logged after the entry that sets the source.
-TEST_F(Following, WritesThatWereOnTheirWayAreRefusedToo) {
+TEST_F(ReplicaOf, WritesInFlightAreRefusedToo) {
   EXPECT_EQ(host_.ask(*client_, request({"REPLICAOF", "NO", "ONE"})), "+OK\r\n");
   Session& other = host_.connect();
   host_.begin_turn();
