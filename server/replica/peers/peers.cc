@@ -1,7 +1,6 @@
 #include "server/replica/peers/peers.h"
 
 #include <fmt/core.h>
-
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 
@@ -221,8 +220,9 @@ void Peers::receive_hello(PeerLink& link, std::string_view bytes) {
     return;
   }
   const std::uint64_t wanted = link.dialled_node < kContactBase ? link.dialled_node : 0;
-  if (wanted != 0 && link.peer.node.value != 0 && link.peer.node.value != wanted)
+  if (wanted != 0 && link.peer.node.value != 0 && link.peer.node.value != wanted) {
     return refuse(link, fmt::format("answers at the address of node {}", wanted));
+  }
   if (link.dialled_node == 0) send_handshake(link, false);
   send_handshake(link, true);
 }
@@ -230,17 +230,22 @@ void Peers::receive_hello(PeerLink& link, std::string_view bytes) {
 void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
   Result<raft::Handshake> peer = raft::decode_handshake(bytes);
   if (!peer || link.peer_nonce.empty() || peer->nonce != link.peer_nonce || peer->node != link.peer.node ||
-      peer->cluster_id != link.peer.cluster_id || peer->incarnation != link.peer.incarnation)
+      peer->cluster_id != link.peer.cluster_id || peer->incarnation != link.peer.incarnation) {
     return refuse(link, "sent an authentication frame that does not match its handshake");
+  }
   const std::string expected = proof_of(link.nonce, link.peer_nonce, peer->node.value);
-  if (peer->proof.size() != expected.size() || CRYPTO_memcmp(peer->proof.data(), expected.data(), expected.size()) != 0)
+  if (peer->proof.size() != expected.size() ||
+      CRYPTO_memcmp(peer->proof.data(), expected.data(), expected.size()) != 0) {
     return refuse(link, "has a different cluster-secret");
+  }
   if (const std::string reason = admission_.check_handshake(*peer); !reason.empty()) return refuse(link, reason);
   link.proven = true;
-  if (const auto rejection = admission_.check_membership(*peer))
+  if (const auto rejection = admission_.check_membership(*peer)) {
     return refuse(link, rejection->code, rejection->reason);
-  if (const std::string reason = admission_.check_duplicate(link); !reason.empty())
+  }
+  if (const std::string reason = admission_.check_duplicate(link); !reason.empty()) {
     return refuse(link, Refusal::kOther, reason);
+  }
   become_ready(link, now);
 }
 
@@ -326,8 +331,9 @@ void Peers::link_down(LinkId id, bool garbled) {
   const auto found = table_.links.find(id.value);
   if (found == table_.links.end()) return;
   const PeerLink link = std::move(found->second);
-  if (garbled)
+  if (garbled) {
     log_refusal(link, "sent data that is not the peer protocol. Is a Redis client connecting to the peer port?");
+  }
   table_.links.erase(found);
   channel_.contact_closed(link.dialled_node, {}, false);
   if (!link.ready) addresses_.dial_failed(link.dialled_node);
@@ -405,12 +411,14 @@ void Peers::receive_message(PeerLink& link, const SharedBytes& frame) {
   const std::size_t size = bytes.size() < 5 ? 0 : load_little<std::uint32_t>(bytes.data() + 1);
   if (bytes.size() < 5 || size > bytes.size() - 5) return refuse(link, "sent a message with a truncated header");
   Result<raft::Envelope> envelope = raft::decode(bytes.substr(5, size), frame.slice(5 + size, bytes.size() - 5 - size));
-  if (!envelope)
+  if (!envelope) {
     return refuse(link, fmt::format("sent a message that cannot be decoded: {}", envelope.error().message));
+  }
   // Nobody speaks for another node, group or incarnation (pitfall B13).
   if (envelope->from.value != link.node || envelope->incarnation != link.peer.incarnation ||
-      envelope->to.value != identity_.node_id)
+      envelope->to.value != identity_.node_id) {
     return refuse(link, "sent a message whose sender or recipient does not match the handshake");
+  }
   listener_.peer_message(std::move(*envelope));
 }
 
@@ -471,8 +479,9 @@ bool Peers::report_audit(std::uint64_t leader, std::uint64_t index, std::string_
 
 void Peers::send_halt_report(std::uint64_t node, std::string_view report) {
   const PeerLink* link = table_.sending_link(node, Lane::kControl);
-  if (link != nullptr && link->peer.features.highest >= commands::kThirdLevel)
+  if (link != nullptr && link->peer.features.highest >= commands::kThirdLevel) {
     table_.send(link->id, kHaltReport, report);
+  }
 }
 
 std::optional<Peers::Announcement> Peers::announced(std::uint64_t node) const {
