@@ -2,6 +2,7 @@
 same node."""
 
 import contextlib
+import re
 import shutil
 import socket
 import threading
@@ -126,6 +127,18 @@ def forward(listening, port):
     threading.Thread(target=accept, daemon=True).start()
 
 
+def wait_for_an_address_fallback(cluster, node):
+    """Restarts `node` with a configured address that is unreachable, and waits until it advertises its listening
+    address instead. Any node that started earlier has then had the time to do the same."""
+    node.stop()
+    ports = f"{node.port}@{free_ports(1)[0]}"
+    at = node.command.index("--initial-cluster") + 1
+    node.command[at] = re.sub(rf"[\d.]+:{node.port}@\d+", f"127.0.0.9:{ports}", node.command[at])
+    node.start()
+    with cluster.nodes[0].connect() as connection:
+        wait_for(lambda: f" 127.0.0.1:{ports}" in connection.ask("CLUSTER", "NODES").decode(), "fallback address")
+
+
 class Translated(unittest.TestCase):
     def test_a_node_behind_a_translated_address_keeps_it(self):
         """The address at which the others reach the node is not one of its own, and only --initial-cluster names it."""
@@ -139,7 +152,7 @@ class Translated(unittest.TestCase):
             forward(outside, behind.port + 10000)
             with cluster:
                 for _ in range(2):
-                    time.sleep(4)  # twice the time after which the node would try another address
+                    wait_for_an_address_fallback(cluster, cluster.nodes[1])
                     with cluster.connect() as connection:
                         self.assertIn(f" {public} ", connection.ask("CLUSTER", "NODES").decode())
                     behind.stop()
