@@ -49,7 +49,7 @@ class Founding(unittest.TestCase):
         first.start(), second.start()
         self.addCleanup(lambda: [node.kill() for node in cluster.nodes])
         for node in first, second:
-            says(node, f"node 3 at 127.0.0.1:{last.port + 10000}: nobody listens there")
+            says(node, f"node 3 at 127.0.0.1:{last.port + 10000}: connection refused")
         with cluster:
             with cluster.connect() as connection:
                 connection.ask("SET", "k", "v")
@@ -85,7 +85,7 @@ class Founding(unittest.TestCase):
                 node.start()
             stack.callback(lambda: [node.kill() for node in cluster.nodes])
             for node in cluster.nodes[:2]:
-                says(node, f"node 3 at third:{last.port + 10000}", "its name leads nowhere")
+                says(node, f"node 3 at third:{last.port + 10000}", "cannot resolve its host name")
             names.say({"third": "127.0.0.1"})
             with cluster:
                 with cluster.connect() as connection:
