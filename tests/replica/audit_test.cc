@@ -241,7 +241,7 @@ TEST_F(AuditTest, NodesThatAgreeGoThroughAPassUndisturbed) {
   }
   EXPECT_EQ(leader().replica().raft()->term(), term);
   Talker& other = talk(follower());
-  EXPECT_EQ(other.ask({"CLUSTER", "AUDIT"}), "-ERR This node does not lead: send CLUSTER AUDIT to the leader\r\n");
+  EXPECT_EQ(other.ask({"CLUSTER", "AUDIT"}), "-ERR This node is not the leader: send CLUSTER AUDIT to the leader\r\n");
 }
 
 TEST_F(AuditTest, APassBeginsByItself) {

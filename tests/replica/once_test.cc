@@ -62,7 +62,7 @@ TEST_F(OnceTest, ABlockingPopCountsAsRunOnceItIsServed) {
 
 TEST_F(OnceTest, ACommandWithARejectedIdDoesNotRun) {
   EXPECT_TRUE(ask({{"CLIENT", "ONCE", "7"}, {"INCR", "x"}})
-                  .ends_with("-ERR The id before this command was not taken, so it has not run\r\n"));
+                  .ends_with("-ERR The command did not run because the preceding CLIENT ONCE failed\r\n"));
   EXPECT_TRUE(ask({{"CLIENT", "ONCE", "7"}, {"MULTI"}, {"INCR", "x"}, {"EXEC"}}).find("-EXECABORT ") !=
               std::string::npos);
   EXPECT_TRUE(ask({{"CLIENT", "ONCE", "1699999000000-late"}, {"INCR", "x"}}).starts_with("+OK\r\n-ONCELATE "));

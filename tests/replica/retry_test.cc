@@ -181,7 +181,7 @@ TEST_F(RetryTest, AFollowerDoesNotRedirectACommandWhoseIdItRejected) {
   begin(3);
   Talker client(*world_, follower());
   client.say({{"CLIENT", "ONCE", "malformed"}, {"INCR", "n"}});
-  EXPECT_TRUE(client.hear(2).ends_with("-ERR The id before this command was not taken, so it has not run\r\n"));
+  EXPECT_TRUE(client.hear(2).ends_with("-ERR The command did not run because the preceding CLIENT ONCE failed\r\n"));
 }
 
 }  // namespace
