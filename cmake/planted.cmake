@@ -6,8 +6,8 @@ if(REDRAFT_PLANTED)
   set(planted_wal log.cc recover.cc)
   set(planted_server/store walk.cc)
   set(planted_server/replica
-    clients/transactions.cc group/applying.cc group/comparing.cc group/group.cc group/poison_recovery.cc
-    peers/admission.cc peers/founding.cc state/transactions.cc)
+    clients/transactions.cc group/applying.cc group/consistency_check.cc group/group.cc group/poison_recovery.cc
+    peers/admission.cc peers/peers.cc state/transactions.cc)
   set(planted_tests/sim main.cc runner.cc)
   foreach(directory raft wal server/store server/replica tests/sim)
     list(TRANSFORM planted_${directory} PREPEND ${PROJECT_SOURCE_DIR}/${directory}/)

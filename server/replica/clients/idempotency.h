@@ -8,7 +8,7 @@
 namespace redraft::replica {
 
 // The checks for idempotent commands that are made outside the log. CLIENT ONCE gives an id to the next command, or to
-// the transaction that follows or contains it. A command that reaches the log is deduplicated at apply (state/once.cc).
+// the transaction that follows or contains it. A command that reaches the log is deduplicated at apply (StateMachine::execute_once).
 // A command that does not, because it is refused or turns out to only read, looks its id up here, after a read barrier.
 class Idempotency {
  public:

@@ -195,7 +195,7 @@ void ClusterMember::link_to_initial_members() {
 
 // Links to every member of the newest configuration and of the newest committed one, because a leaving member is needed
 // until its removal is committed. A node that restarted before it had a configuration on disk relies on its settings
-// and on members that dial it (Peers::adopt). Without links it could not answer the leader that sends it the first
+// and on members that dial it (AddressBook::adopt). Without links it could not answer the leader that sends it the first
 // entry.
 void ClusterMember::follow_configuration() {
   const raft::Configuration& configuration = group_.raft()->configuration();

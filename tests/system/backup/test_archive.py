@@ -151,7 +151,7 @@ class FailingArchive(unittest.TestCase):
                 info = archive_info(cluster.nodes[0])
                 self.assertEqual(info["archive_status"], "err")
                 self.assertEqual(info["archive_lost_segments"], "0")
-                self.assertIn("The archive takes nothing", cluster.nodes[0].log_tail(100))
+                self.assertIn("Archiving has failed", cluster.nodes[0].log_tail(100))
                 archive.unlink()
                 wait_for(lambda: archive_info(cluster.nodes[0])["archive_behind_bytes"] == "0", "all of it", 60)
                 digest = node.ask("DEBUG", "DIGEST")

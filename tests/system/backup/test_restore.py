@@ -79,7 +79,7 @@ class Growth(unittest.TestCase):
             self.assertEqual(tool("--backup", f"127.0.0.1:{third.port}", backup).returncode, 0)
             digest = lose_all_but(cluster, None)
             self.assertEqual(tool("--restore", backup, "--dir", third.directory).returncode, 0)
-            self.assertIn(b"repeat that with --node-id 3", tool(*third.command[1:]).stdout)
+            self.assertIn(b"repeat the restore with --node-id 3", tool(*third.command[1:]).stdout)
             shutil.rmtree(third.directory)
             self.assertEqual(tool("--restore", backup, "--dir", third.directory, "--node-id", 3).returncode, 0)
             self.assert_grows(cluster, third, digest)

@@ -272,7 +272,7 @@ class Recipes(unittest.TestCase):
 
     @runs("recovery.md", "/tmp/node-2", "--recover /var/lib/redraft --yes")
     @runs("membership.md", "$a join")
-    def test_majority_is_lost(self, compare, recover, join):
+    def test_quorum_is_lost(self, compare, recover, join):
         survivor = self.follower
         for machine in self.cluster.nodes:
             machine.kill()

@@ -20,7 +20,7 @@ class MovingMachines(unittest.TestCase):
         self.stack.enter_context(OwnNetwork())
         self.addCleanup(self.stack.close)
 
-    def test_one_after_the_other_gets_another_address(self):
+    def test_nodes_change_their_addresses_one_at_a_time(self):
         """The command lines stay the same, so in the end all of their addresses are wrong."""
         with Machines() as cluster:
             written = 0
@@ -58,7 +58,7 @@ class MovingMachines(unittest.TestCase):
                 self.assertEqual(connection.ask("GET", "k"), b"v")
             self.assertEqual(cluster.addresses()[1], f"machine1:{PORT}@{PEER_PORT}")
 
-    def test_two_that_moved_one_after_the_other_meet_by_the_third(self):
+    def test_two_moved_nodes_find_each_other_through_the_third(self):
         """The second node restarts without knowing that the first, which is now the leader, has moved."""
         with Machines() as cluster:
             first, second, _ = cluster.nodes
@@ -71,7 +71,7 @@ class MovingMachines(unittest.TestCase):
             cluster.move(second, "10.77.0.102")
             cluster.start()
 
-    def test_a_machine_that_lost_its_power_comes_back_elsewhere(self):
+    def test_a_node_returns_at_a_new_address_after_a_power_loss(self):
         """The other nodes still have connections from the old address, and must not mistake them for a duplicate
         process."""
         with Machines() as cluster:

@@ -254,7 +254,7 @@ ELSEWHERE = {
     "tests/system/http/test_http.py": "http-show-arguments",
     "tests/system/import/test_replicaof.py": "masterauth",
     "tests/system/membership/test_endpoints.py": "cluster-announce-ip",
-    "tests/system/membership/test_founding.py": "cluster-secret",
+    "tests/system/membership/test_bootstrap.py": "cluster-secret",
     "tests/system/membership/test_moving.py": "cluster-announce-port",
     "tests/system/packages/test_container.py": "protected-mode",
     "tests/system/proxy/test_redirect_mode.py": "redirect-mode",

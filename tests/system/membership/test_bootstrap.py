@@ -43,7 +43,7 @@ class Founding(unittest.TestCase):
             with cluster.connect() as connection:
                 connection.ask("SET", "k", "v")
 
-    def test_a_member_that_is_not_there(self):
+    def test_a_member_that_is_down(self):
         cluster = Cluster(3)
         first, second, last = cluster.nodes
         first.start(), second.start()
@@ -54,7 +54,7 @@ class Founding(unittest.TestCase):
             with cluster.connect() as connection:
                 connection.ask("SET", "k", "v")
 
-    def test_another_secret(self):
+    def test_a_different_cluster_secret(self):
         cluster = Cluster(3, ["--cluster-secret", "ours"])
         last = cluster.nodes[2]
         right = list(last.command)
@@ -71,7 +71,7 @@ class Founding(unittest.TestCase):
         self.waits(cluster, right, "node 3", "node 7 answers at that address")
 
     @unittest.skipUnless(permitted(), "needs root for a network of its own")
-    def test_a_name_that_nobody_knows(self):
+    def test_a_host_name_that_does_not_resolve(self):
         with contextlib.ExitStack() as stack:
             stack.enter_context(OwnNetwork())
             cluster = Cluster(3)
