@@ -11,7 +11,7 @@
 #include "server/commands/command.h"
 #include "server/commands/docs.h"
 
-// docs/reference/commands.md is made from the table: REDRAFT_REWRITE=1 writes it anew.
+// Generates docs/reference/commands.md from the command table. With REDRAFT_REWRITE=1 the test overwrites the page.
 
 namespace redraft::commands {
 namespace {
@@ -26,14 +26,12 @@ std::size_t next_number() {
   return static_cast<std::size_t>(std::ranges::max(all_commands(), {}, &Command::id).id) + 1;
 }
 
-// Of the groups that `has` knows.
-template <class Has>
-std::string page(Has has) {
+std::string page() {
   std::map<std::string, std::vector<const Command*>> groups;
   std::size_t count = 0;
   for (const Command& command : all_commands()) {
     const std::string_view group = docs_of(command).group;
-    if (command.is_container || !has(group)) continue;
+    if (command.is_container) continue;
     groups[std::string(group)].push_back(&command);
     ++count;
   }
@@ -43,13 +41,11 @@ std::string page(Has has) {
       "how it differs from Redis 7.2. A command without a listed difference behaves as in Redis. *Any node* means the\n"
       "node that the client is connected to, and *leader* means that the command needs the Raft log or a read "
       "barrier.\n\n"
-      "This page is made from the command table by a test (`REDRAFT_REWRITE=1 commands_test "
-      "--gtest_filter='*Page*'`).\n"
-      "There are " +
-      std::to_string(count) + " commands and subcommands. The next new one gets the number " +
+      "This page is [generated](../../CONTRIBUTING.md#regenerate-the-reference) from the command table. There are " +
+      std::to_string(count) + " commands\nand subcommands. The next free command id is " +
       std::to_string(next_number()) + ".\n";
   for (const auto& [group, commands] : groups) {
-    text += "\n## " + group + "\n\n| command | since | runs on | difference |\n|---|---|---|---|\n";
+    text += "\n## " + group + "\n\n| Command | Since | Runs on | Difference |\n|---|---|---|---|\n";
     for (const Command* command : commands) {
       const std::string_view where = command->where == Where::kLeader ? "leader" : "any node";
       const CommandDocs& docs = docs_of(*command);
@@ -67,18 +63,11 @@ std::string contents_of(const std::string& path) {
   return text.str();
 }
 
-// A group that the page does not have at all is one whose commands have just come; it joins when the page is made anew.
-TEST(CommandsPage, IsMadeFromTheTable) {
+TEST(CommandsPage, MatchesTheCommandTable) {
   const std::string path = REDRAFT_COMMANDS_PAGE;
-  if (std::getenv("REDRAFT_REWRITE") != nullptr) {
-    std::ofstream(path, std::ios::binary) << page([](std::string_view) { return true; });
-  }
-  const std::string found = contents_of(path);
-  const auto has = [&](std::string_view group) {
-    return found.find("\n## " + std::string(group) + "\n") != std::string::npos;
-  };
-  EXPECT_TRUE(found == page(has)) << "docs/reference/commands.md is not what the table says: run this test with "
-                                     "REDRAFT_REWRITE=1 and read the diff";
+  if (std::getenv("REDRAFT_REWRITE") != nullptr) std::ofstream(path, std::ios::binary) << page();
+  EXPECT_TRUE(contents_of(path) == page())
+      << "docs/reference/commands.md is out of date: run this test with REDRAFT_REWRITE=1 and review the diff";
 }
 
 }  // namespace

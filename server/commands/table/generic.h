@@ -82,7 +82,8 @@ inline constexpr Record kGenericCommands[] = {
      .complexity = "O(N), N: elements of the value",
      .tips = "nondeterministic_output",
      .arguments = "key:key@0",
-     .differs = "Payloads are of RDB version 10, which Redis 7.0 takes too; 11 only where that keeps more."},
+     .differs = "Payloads have RDB version 10, which Redis 7.0 also accepts. Version 11 is used only if version 10 "
+                "would lose information."},
     {.id = CommandId::kExists,
      .name = "exists",
      .arity = -2,
@@ -165,8 +166,8 @@ inline constexpr Record kGenericCommands[] = {
                 "3.0.6 Added the `KEYS` option.\n"
                 "4.0.7 Added the `AUTH` option.\n"
                 "6.0.0 Added the `AUTH2` option.",
-     .differs = "Others are served while the target works; what they write meanwhile is not deleted, and an error "
-                "names it. An error inside transactions and scripts."},
+     .differs = "Other clients are served during the transfer. A key that they change meanwhile is not deleted, and "
+                "an error reply names it. MIGRATE fails in transactions and scripts."},
     {.id = CommandId{305},
      .name = "move",
      .arity = 3,
@@ -209,7 +210,7 @@ inline constexpr Record kGenericCommands[] = {
      .complexity = "O(1)",
      .tips = "nondeterministic_output",
      .arguments = "key:key@0",
-     .differs = "Access clocks are the leader's own: after a failover they start anew."},
+     .differs = "Access statistics are kept per node, so they start over after a failover."},
     {.id = CommandId{312},
      .name = "object|help",
      .arity = 2,
@@ -231,7 +232,7 @@ inline constexpr Record kGenericCommands[] = {
      .complexity = "O(1)",
      .tips = "nondeterministic_output",
      .arguments = "key:key@0",
-     .differs = "Access clocks are the leader's own: after a failover they start anew."},
+     .differs = "Access statistics are kept per node, so they start over after a failover."},
     {.id = CommandId::kObjectRefcount,
      .name = "object|refcount",
      .arity = 3,
@@ -315,7 +316,7 @@ inline constexpr Record kGenericCommands[] = {
      .summary = "A key chosen at random.",
      .complexity = "O(1)",
      .tips = "request_policy:all_shards response_policy:special nondeterministic_output",
-     .differs = "Nil also when it finds only expired keys in bounded work."},
+     .differs = "Samples a limited number of keys, and returns nil if all of those have expired."},
     {.id = CommandId{342},
      .name = "rename",
      .arity = 3,
@@ -354,7 +355,7 @@ inline constexpr Record kGenericCommands[] = {
      .history = "3.0.0 Added the `REPLACE` modifier.\n"
                 "5.0.0 Added the `ABSTTL` modifier.\n"
                 "5.0.0 Added the `IDLETIME` and `FREQ` options.",
-     .differs = "A payload is checked in full before anything changes, whatever sanitize-dump-payload says."},
+     .differs = "Always validates the whole payload before changing anything, regardless of `sanitize-dump-payload`."},
     {.id = CommandId{356},
      .name = "scan",
      .arity = -2,
@@ -367,7 +368,8 @@ inline constexpr Record kGenericCommands[] = {
      .tips = "nondeterministic_output request_policy:special response_policy:special",
      .arguments = "cursor:integer pattern?:pattern=MATCH count?:integer=COUNT type?:string=TYPE>6.0.0",
      .history = "6.0.0 `TYPE`.",
-     .differs = "One call does bounded work whatever COUNT says; cursors stay below 2^53 and survive a failover."},
+     .differs = "One call does a bounded amount of work, regardless of COUNT. Cursors are below 2^53 and stay valid "
+                "after a failover."},
     {.id = CommandId{387},
      .name = "sort",
      .arity = -2,
@@ -455,8 +457,8 @@ inline constexpr Record kGenericCommands[] = {
      .complexity = "O(1)",
      .tips = "request_policy:all_shards response_policy:agg_min",
      .arguments = "numreplicas:integer timeout:integer",
-     .differs =
-         "Every acknowledged write is on a majority already; counts the nodes that have it on disk. Not from scripts."},
+     .differs = "Counts the replicas that have the connection's writes on disk. An acknowledged write is already on a "
+                "majority without it. Scripts cannot call it."},
     {.id = CommandId::kWaitaof,
      .name = "waitaof",
      .arity = 4,
@@ -468,7 +470,7 @@ inline constexpr Record kGenericCommands[] = {
      .complexity = "O(1)",
      .tips = "request_policy:all_shards response_policy:agg_min",
      .arguments = "numlocal:integer numreplicas:integer timeout:integer",
-     .differs = "As WAIT: the log is what Redis's append-only file is."},
+     .differs = "Works like WAIT. The Raft log takes the place of the append-only file."},
 };
 
 }  // namespace redraft::commands

@@ -171,7 +171,7 @@ inline constexpr Record kGeoCommands[] = {
                   "order?:oneof{asc:pure-token=ASC desc:pure-token=DESC} count?:block{count:integer=COUNT "
                   "any?:pure-token=ANY} storedist?:pure-token=STOREDIST",
      .history = "7.0.0 Uppercase units.",
-     .differs = "With STOREDIST the last digits of a distance may differ."},
+     .differs = "With STOREDIST, the last digits of a distance may differ from those of Redis."},
 };
 
 }  // namespace redraft::commands

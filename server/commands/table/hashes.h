@@ -290,7 +290,7 @@ inline constexpr Record kHashCommands[] = {
      .complexity = "O(N), N: fields returned",
      .tips = "nondeterministic_output",
      .arguments = "key:key@0 options?:block{count:integer withvalues?:pure-token=WITHVALUES}",
-     .differs = "A negative count whose reply would exceed proto-max-bulk-len is refused."},
+     .differs = "A negative count fails if the reply would exceed `proto-max-bulk-len`."},
     {.id = CommandId{255},
      .name = "hscan",
      .arity = -3,

@@ -33,7 +33,8 @@ inline constexpr Record kHyperLogLogCommands[] = {
      .summary = "About how many different elements HyperLogLogs have seen.",
      .complexity = "O(1) while the count of a single key is fresh, else O(N), N: keys",
      .arguments = "key*:key@0",
-     .differs = "With a stale count it is a write, which remembers it; otherwise a read."},
+     .differs = "Runs as a write if the cached cardinality is out of date, because it updates that cache. Otherwise "
+                "it is a read."},
     {.id = CommandId{321},
      .name = "pfdebug",
      .arity = 3,

@@ -30,8 +30,9 @@ void rpoplpush(Context& context);
 void rpush(Context& context);
 void rpushx(Context& context);
 
-inline constexpr std::string_view kWaitersAreReplicated =
-    "The waiting are replicated: after a failover clients are redirected and wait again on the new leader.";
+inline constexpr std::string_view kBlockingNote =
+    "Blocked clients are part of the replicated state. After a failover they are redirected, and must block again on "
+    "the new leader.";
 
 inline constexpr Record kListCommands[] = {
     {.id = CommandId{124},
@@ -46,7 +47,7 @@ inline constexpr Record kListCommands[] = {
      .complexity = "O(1)",
      .arguments = "source:key@0 destination:key@1 wherefrom:oneof{left:pure-token=LEFT right:pure-token=RIGHT} "
                   "whereto:oneof{left:pure-token=LEFT right:pure-token=RIGHT} timeout:double",
-     .differs = kWaitersAreReplicated},
+     .differs = kBlockingNote},
     {.id = CommandId{125},
      .name = "blmpop",
      .arity = -5,
@@ -60,7 +61,7 @@ inline constexpr Record kListCommands[] = {
      .complexity = "O(N+M), N: keys, M: elements returned",
      .arguments = "timeout:double numkeys:integer key*:key@0 where:oneof{left:pure-token=LEFT right:pure-token=RIGHT} "
                   "count?:integer=COUNT",
-     .differs = kWaitersAreReplicated},
+     .differs = kBlockingNote},
     {.id = CommandId{126},
      .name = "blpop",
      .arity = -3,
@@ -73,7 +74,7 @@ inline constexpr Record kListCommands[] = {
      .complexity = "O(N), N: keys",
      .arguments = "key*:key@0 timeout:double",
      .history = "6.0.0 The timeout may have a fraction.",
-     .differs = kWaitersAreReplicated},
+     .differs = kBlockingNote},
     {.id = CommandId{127},
      .name = "brpop",
      .arity = -3,

@@ -38,12 +38,13 @@ inline constexpr std::string_view kKeysOfScripts =
     "RW access update @2 #0:1:1 !what a script does with its keys is not known";
 inline constexpr std::string_view kKeysOfReadingScripts =
     "RO access @2 #0:1:1 !what a script reads of its keys is not known";
-inline constexpr std::string_view kEndsPastItsBudget =
-    "Ends with an error past its budgets, which are counted and not timed: the same on all nodes. SCRIPT KILL ends "
-    "what has not written; what has is ended by `script-steps-max`: after 1 to 3 seconds, 10 if it mostly makes "
-    "strings.";
-inline constexpr std::string_view kEndsAsEvalDoes =
-    "Ends as EVAL does. A library's variables begin anew with each call: a counter in one answers 1, 1, 1.";
+inline constexpr std::string_view kScriptLimitsNote =
+    "A script fails when it exceeds `script-steps-max` or `script-memory-max`. These limits do not depend on time, "
+    "so all nodes stop it at the same point. SCRIPT KILL stops only a script that has not written. The default step "
+    "limit stops any other after 1 to 3 seconds, or 10 seconds if it mostly creates strings.";
+inline constexpr std::string_view kFunctionLimitsNote =
+    "Has the same limits as EVAL. A library's variables are reset before each call, so a counter kept in one always "
+    "returns 1.";
 
 inline constexpr Record kScriptingCommands[] = {
     {.id = CommandId::kEval,
@@ -58,7 +59,7 @@ inline constexpr Record kScriptingCommands[] = {
      .summary = "Runs a Lua script.",
      .complexity = "That of the script",
      .arguments = "script:string numkeys:integer key?*:key@0 arg?*:string",
-     .differs = kEndsPastItsBudget},
+     .differs = kScriptLimitsNote},
     {.id = CommandId::kEvalRo,
      .name = "eval_ro",
      .arity = -3,
@@ -71,7 +72,7 @@ inline constexpr Record kScriptingCommands[] = {
      .summary = "Runs a Lua script that may not write.",
      .complexity = "That of the script",
      .arguments = "script:string numkeys:integer key*:key@0 arg*:string",
-     .differs = kEndsPastItsBudget},
+     .differs = kScriptLimitsNote},
     {.id = CommandId::kEvalsha,
      .name = "evalsha",
      .arity = -3,
@@ -84,7 +85,7 @@ inline constexpr Record kScriptingCommands[] = {
      .summary = "Runs a Lua script by its SHA-1 digest.",
      .complexity = "That of the script",
      .arguments = "sha1:string numkeys:integer key?*:key@0 arg?*:string",
-     .differs = kEndsPastItsBudget},
+     .differs = kScriptLimitsNote},
     {.id = CommandId::kEvalshaRo,
      .name = "evalsha_ro",
      .arity = -3,
@@ -97,7 +98,7 @@ inline constexpr Record kScriptingCommands[] = {
      .summary = "Runs a Lua script that may not write, by its SHA-1 digest.",
      .complexity = "That of the script",
      .arguments = "sha1:string numkeys:integer key*:key@0 arg*:string",
-     .differs = kEndsPastItsBudget},
+     .differs = kScriptLimitsNote},
     {.id = CommandId::kFcall,
      .name = "fcall",
      .arity = -3,
@@ -110,7 +111,7 @@ inline constexpr Record kScriptingCommands[] = {
      .summary = "Calls a function.",
      .complexity = "That of the function",
      .arguments = "function:string numkeys:integer key?*:key@0 arg?*:string",
-     .differs = kEndsAsEvalDoes},
+     .differs = kFunctionLimitsNote},
     {.id = CommandId::kFcallRo,
      .name = "fcall_ro",
      .arity = -3,
@@ -123,7 +124,7 @@ inline constexpr Record kScriptingCommands[] = {
      .summary = "Calls a function that may not write.",
      .complexity = "That of the function",
      .arguments = "function:string numkeys:integer key*:key@0 arg*:string",
-     .differs = kEndsAsEvalDoes},
+     .differs = kFunctionLimitsNote},
     {.id = CommandId{217},
      .name = "function",
      .arity = -2,
@@ -142,7 +143,7 @@ inline constexpr Record kScriptingCommands[] = {
      .complexity = "O(1)",
      .tips = "request_policy:all_shards response_policy:all_succeeded",
      .arguments = "library-name:string",
-     .differs = "Libraries are replicated and in the snapshot."},
+     .differs = "Function libraries are replicated and stored in snapshots."},
     {.id = CommandId{219},
      .name = "function|dump",
      .arity = 2,
@@ -152,7 +153,7 @@ inline constexpr Record kScriptingCommands[] = {
      .since = "7.0.0",
      .summary = "All libraries as one value, for FUNCTION RESTORE.",
      .complexity = "O(N), N: functions",
-     .differs = "Libraries are replicated and in the snapshot."},
+     .differs = "Function libraries are replicated and stored in snapshots."},
     {.id = CommandId{220},
      .name = "function|flush",
      .arity = -2,
@@ -164,7 +165,7 @@ inline constexpr Record kScriptingCommands[] = {
      .complexity = "O(N), N: functions",
      .tips = "request_policy:all_shards response_policy:all_succeeded",
      .arguments = "flush-type?:oneof{async:pure-token=ASYNC sync:pure-token=SYNC}",
-     .differs = "Libraries are replicated and in the snapshot."},
+     .differs = "Function libraries are replicated and stored in snapshots."},
     {.id = CommandId{221},
      .name = "function|help",
      .arity = 2,
@@ -174,7 +175,7 @@ inline constexpr Record kScriptingCommands[] = {
      .since = "7.0.0",
      .summary = "Explains the subcommands.",
      .complexity = "O(1)",
-     .differs = "Libraries are replicated and in the snapshot."},
+     .differs = "Function libraries are replicated and stored in snapshots."},
     {.id = CommandId{222},
      .name = "function|kill",
      .arity = 2,
@@ -185,7 +186,7 @@ inline constexpr Record kScriptingCommands[] = {
      .summary = "Ends the function that runs now.",
      .complexity = "O(1)",
      .tips = "request_policy:all_shards response_policy:one_succeeded",
-     .differs = "Libraries are replicated and in the snapshot."},
+     .differs = "Function libraries are replicated and stored in snapshots."},
     {.id = CommandId{223},
      .name = "function|list",
      .arity = -2,
@@ -197,7 +198,7 @@ inline constexpr Record kScriptingCommands[] = {
      .complexity = "O(N), N: functions",
      .tips = "nondeterministic_output_order",
      .arguments = "library-name-pattern?:string=LIBRARYNAME withcode?:pure-token=WITHCODE",
-     .differs = "Libraries are replicated and in the snapshot."},
+     .differs = "Function libraries are replicated and stored in snapshots."},
     {.id = CommandId::kFunctionLoad,
      .name = "function|load",
      .arity = -3,
@@ -209,7 +210,7 @@ inline constexpr Record kScriptingCommands[] = {
      .complexity = "O(1), besides compiling the code",
      .tips = "request_policy:all_shards response_policy:all_succeeded",
      .arguments = "replace?:pure-token=REPLACE function-code:string",
-     .differs = "Libraries are replicated and in the snapshot."},
+     .differs = "Function libraries are replicated and stored in snapshots."},
     {.id = CommandId::kFunctionRestore,
      .name = "function|restore",
      .arity = -3,
@@ -222,7 +223,7 @@ inline constexpr Record kScriptingCommands[] = {
      .tips = "request_policy:all_shards response_policy:all_succeeded",
      .arguments = "serialized-value:string "
                   "policy?:oneof{flush:pure-token=FLUSH append:pure-token=APPEND replace:pure-token=REPLACE}",
-     .differs = "Libraries are replicated and in the snapshot."},
+     .differs = "Function libraries are replicated and stored in snapshots."},
     {.id = CommandId{226},
      .name = "function|stats",
      .arity = 2,
@@ -233,7 +234,7 @@ inline constexpr Record kScriptingCommands[] = {
      .summary = "The function that runs now, and how many there are.",
      .complexity = "O(1)",
      .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
-     .differs = "Libraries are replicated and in the snapshot."},
+     .differs = "Function libraries are replicated and stored in snapshots."},
     {.id = CommandId{358},
      .name = "script",
      .arity = -2,
@@ -251,7 +252,7 @@ inline constexpr Record kScriptingCommands[] = {
      .summary = "Sets the debug mode of scripts, of which there is none here.",
      .complexity = "O(1)",
      .arguments = "mode:oneof{yes:pure-token=YES sync:pure-token=SYNC no:pure-token=NO}",
-     .differs = "Loaded scripts are replicated and in the snapshot."},
+     .differs = "Loaded scripts are replicated and stored in snapshots."},
     {.id = CommandId{360},
      .name = "script|exists",
      .arity = -3,
@@ -263,7 +264,7 @@ inline constexpr Record kScriptingCommands[] = {
      .complexity = "O(N), N: digests",
      .tips = "request_policy:all_shards response_policy:agg_logical_and",
      .arguments = "sha1*:string",
-     .differs = "Loaded scripts are replicated and in the snapshot."},
+     .differs = "Loaded scripts are replicated and stored in snapshots."},
     {.id = CommandId::kScriptFlush,
      .name = "script|flush",
      .arity = -2,
@@ -276,7 +277,7 @@ inline constexpr Record kScriptingCommands[] = {
      .tips = "request_policy:all_nodes response_policy:all_succeeded",
      .arguments = "flush-type?:oneof>6.2.0{async:pure-token=ASYNC sync:pure-token=SYNC}",
      .history = "6.2.0 Added the `ASYNC` and `SYNC` flushing mode modifiers.",
-     .differs = "Loaded scripts are replicated and in the snapshot."},
+     .differs = "Loaded scripts are replicated and stored in snapshots."},
     {.id = CommandId{362},
      .name = "script|help",
      .arity = 2,
@@ -286,7 +287,7 @@ inline constexpr Record kScriptingCommands[] = {
      .since = "5.0.0",
      .summary = "Explains the subcommands.",
      .complexity = "O(1)",
-     .differs = "Loaded scripts are replicated and in the snapshot."},
+     .differs = "Loaded scripts are replicated and stored in snapshots."},
     {.id = CommandId{363},
      .name = "script|kill",
      .arity = 2,
@@ -297,7 +298,7 @@ inline constexpr Record kScriptingCommands[] = {
      .summary = "Ends the script that runs now.",
      .complexity = "O(1)",
      .tips = "request_policy:all_shards response_policy:one_succeeded",
-     .differs = "Loaded scripts are replicated and in the snapshot."},
+     .differs = "Loaded scripts are replicated and stored in snapshots."},
     {.id = CommandId::kScriptLoad,
      .name = "script|load",
      .arity = 3,
@@ -309,7 +310,7 @@ inline constexpr Record kScriptingCommands[] = {
      .complexity = "O(N), N: bytes of the script",
      .tips = "request_policy:all_nodes response_policy:all_succeeded",
      .arguments = "script:string",
-     .differs = "Loaded scripts are replicated and in the snapshot."},
+     .differs = "Loaded scripts are replicated and stored in snapshots."},
 };
 
 }  // namespace redraft::commands

@@ -21,8 +21,8 @@ void sentinel_sentinels(LocalContext& context);
 
 namespace redraft::commands {
 
-inline constexpr std::string_view kAnyNodeAnswers =
-    "Answered by every node, for any master's name, from the cluster's own state.";
+inline constexpr std::string_view kSentinelNote =
+    "Every node answers it from the cluster's own state, and accepts any master name.";
 
 inline constexpr Record kSentinelCommands[] = {
     {.id = CommandId{470},
@@ -42,7 +42,7 @@ inline constexpr Record kSentinelCommands[] = {
      .summary = "Whether enough nodes are there to choose a leader.",
      .complexity = "O(1)",
      .arguments = "master-name:string",
-     .differs = kAnyNodeAnswers},
+     .differs = kSentinelNote},
     {.id = CommandId{472},
      .name = "sentinel|get-master-addr-by-name",
      .arity = 3,
@@ -52,7 +52,7 @@ inline constexpr Record kSentinelCommands[] = {
      .summary = "Host and port of the leader.",
      .complexity = "O(1)",
      .arguments = "master-name:string",
-     .differs = kAnyNodeAnswers},
+     .differs = kSentinelNote},
     {.id = CommandId{473},
      .name = "sentinel|help",
      .arity = 2,
@@ -61,7 +61,7 @@ inline constexpr Record kSentinelCommands[] = {
      .since = "6.2.0",
      .summary = "Lists the subcommands.",
      .complexity = "O(1)",
-     .differs = kAnyNodeAnswers},
+     .differs = kSentinelNote},
     {.id = CommandId{474},
      .name = "sentinel|master",
      .arity = 3,
@@ -71,7 +71,7 @@ inline constexpr Record kSentinelCommands[] = {
      .summary = "Describes the leader.",
      .complexity = "O(1)",
      .arguments = "master-name:string",
-     .differs = kAnyNodeAnswers},
+     .differs = kSentinelNote},
     {.id = CommandId{475},
      .name = "sentinel|masters",
      .arity = 2,
@@ -80,7 +80,7 @@ inline constexpr Record kSentinelCommands[] = {
      .since = "2.8.4",
      .summary = "Describes the leader, in a list.",
      .complexity = "O(1)",
-     .differs = kAnyNodeAnswers},
+     .differs = kSentinelNote},
     {.id = CommandId{476},
      .name = "sentinel|myid",
      .arity = 2,
@@ -89,7 +89,7 @@ inline constexpr Record kSentinelCommands[] = {
      .since = "6.2.0",
      .summary = "The id of this node.",
      .complexity = "O(1)",
-     .differs = kAnyNodeAnswers},
+     .differs = kSentinelNote},
     {.id = CommandId{477},
      .name = "sentinel|replicas",
      .arity = 3,
@@ -99,7 +99,7 @@ inline constexpr Record kSentinelCommands[] = {
      .summary = "Describes the followers.",
      .complexity = "O(N), N: nodes",
      .arguments = "master-name:string",
-     .differs = kAnyNodeAnswers},
+     .differs = kSentinelNote},
     {.id = CommandId{478},
      .name = "sentinel|sentinels",
      .arity = 3,
@@ -109,7 +109,7 @@ inline constexpr Record kSentinelCommands[] = {
      .summary = "Describes the other nodes that answer such questions.",
      .complexity = "O(N), N: nodes",
      .arguments = "master-name:string",
-     .differs = kAnyNodeAnswers},
+     .differs = kSentinelNote},
     {.id = CommandId{479},
      .name = "sentinel|slaves",
      .arity = 3,
@@ -120,7 +120,7 @@ inline constexpr Record kSentinelCommands[] = {
      .complexity = "O(N), N: nodes",
      .arguments = "master-name:string",
      .deprecated = "5.0.0 `SENTINEL REPLICAS`",
-     .differs = kAnyNodeAnswers},
+     .differs = kSentinelNote},
 };
 
 }  // namespace redraft::commands

@@ -48,7 +48,7 @@ inline constexpr Record kServerCommands[] = {
      .since = "1.0.0",
      .summary = "Starts a snapshot, behind which the log is cut.",
      .complexity = "O(1)",
-     .differs = "There is no append-only file to rewrite; starts a snapshot."},
+     .differs = "Starts a snapshot, because there is no append-only file to rewrite."},
     {.id = CommandId{118},
      .name = "bgsave",
      .arity = -1,
@@ -59,7 +59,7 @@ inline constexpr Record kServerCommands[] = {
      .complexity = "O(1)",
      .arguments = "schedule?:pure-token=SCHEDULE>3.2.2",
      .history = "3.2.2 `SCHEDULE`.",
-     .differs = "Writes a snapshot of this node in redraft's own format, without fork."},
+     .differs = "Writes a snapshot on this node in redraft's format, without forking."},
     {.id = CommandId{180},
      .name = "command",
      .arity = -1,
@@ -185,7 +185,7 @@ inline constexpr Record kServerCommands[] = {
      .summary = "Writes the present settings into the configuration file.",
      .complexity = "O(1)",
      .tips = "request_policy:all_nodes response_policy:all_succeeded",
-     .differs = "Updates the lines of cluster settings that the file has, but adds none."},
+     .differs = "Updates the file's existing lines for cluster settings, but adds none."},
     {.id = CommandId::kConfigSet,
      .name = "config|set",
      .arity = -4,
@@ -197,8 +197,8 @@ inline constexpr Record kServerCommands[] = {
      .tips = "request_policy:all_nodes response_policy:all_succeeded",
      .arguments = "data*:block{parameter:string value:string}",
      .history = "7.0.0 Several settings in one call.",
-     .differs = "Names that can change a command's result are set for the whole cluster, through the log. Inside MULTI "
-                "one command sets either such or others."},
+     .differs = "[Cluster settings](configuration.md#cluster-settings), which can change a command's result, are "
+                "replicated to all nodes. Inside MULTI, one CONFIG SET cannot mix cluster settings and node settings."},
     {.id = CommandId{195},
      .name = "dbsize",
      .arity = 1,
@@ -218,11 +218,11 @@ inline constexpr Record kServerCommands[] = {
      .summary = "Commands for tests and for finding faults.",
      .complexity = "Depends on the subcommand",
      .system = true,
-     .differs = "The subcommands that test suites use. Knobs of parts that do not exist here are accepted and do "
-                "nothing (CHANGE-REPL-ID, DICT-RESIZING, DROP-CLUSTER-PACKET-FILTER, LOG, PAUSE-CRON, "
-                "QUICKLIST-PACKED-THRESHOLD, REPLYBUFFER, SET-DISABLE-DENY-SCRIPTS, SET-SKIP-CHECKSUM-VALIDATION), as "
-                "is JMAP, which Redis does not know; what would reach into Redis's own memory or end it is refused. "
-                "POISON logs a [command that crashes the nodes](../operate/poison-commands.md)."},
+     .differs = "Supports the subcommands that test suites use. Those that tune parts which redraft lacks are "
+                "accepted and do nothing: CHANGE-REPL-ID, DICT-RESIZING, DROP-CLUSTER-PACKET-FILTER, LOG, PAUSE-CRON, "
+                "QUICKLIST-PACKED-THRESHOLD, REPLYBUFFER, SET-DISABLE-DENY-SCRIPTS and SET-SKIP-CHECKSUM-VALIDATION. "
+                "So is JMAP, which Redis lacks. Subcommands that access Redis's internal memory or end the process "
+                "return an error. POISON logs a [command that crashes the nodes](../operate/poison-commands.md)."},
     {.id = CommandId::kFailover,
      .name = "failover",
      .arity = -1,
@@ -233,7 +233,8 @@ inline constexpr Record kServerCommands[] = {
      .complexity = "O(1)",
      .arguments = "target?:block=TO{host:string port:integer force?:pure-token=FORCE} abort?:pure-token=ABORT "
                   "milliseconds?:integer=TIMEOUT",
-     .differs = "With `cluster-enabled no`; else CLUSTER FAILOVER. Never loses a write, so FORCE changes nothing."},
+     .differs = "Needs `cluster-enabled no`; otherwise use CLUSTER FAILOVER. It never loses a write, so FORCE has no "
+                "effect."},
     {.id = CommandId{215},
      .name = "flushall",
      .arity = -1,
@@ -246,7 +247,8 @@ inline constexpr Record kServerCommands[] = {
      .tips = "request_policy:all_shards response_policy:all_succeeded",
      .arguments = "flush-type?:oneof{async:pure-token=ASYNC>4.0.0 sync:pure-token=SYNC>6.2.0}",
      .history = "4.0.0 `ASYNC`.\n6.2.0 `SYNC`.",
-     .differs = "SYNC and ASYNC are the same: the data are detached at once and freed in slices."},
+     .differs = "SYNC and ASYNC are equivalent: the keys are removed at once, and their memory is freed "
+                "incrementally."},
     {.id = CommandId{216},
      .name = "flushdb",
      .arity = -1,
@@ -259,7 +261,8 @@ inline constexpr Record kServerCommands[] = {
      .tips = "request_policy:all_shards response_policy:all_succeeded",
      .arguments = "flush-type?:oneof{async:pure-token=ASYNC>4.0.0 sync:pure-token=SYNC>6.2.0}",
      .history = "4.0.0 `ASYNC`.\n6.2.0 `SYNC`.",
-     .differs = "SYNC and ASYNC are the same: the data are detached at once and freed in slices."},
+     .differs = "SYNC and ASYNC are equivalent: the keys are removed at once, and their memory is freed "
+                "incrementally."},
     {.id = CommandId{265},
      .name = "lastsave",
      .arity = 1,
@@ -270,7 +273,7 @@ inline constexpr Record kServerCommands[] = {
      .summary = "When the last snapshot was finished, in Unix seconds.",
      .complexity = "O(1)",
      .tips = "nondeterministic_output",
-     .differs = "Of this node's last snapshot. Not from scripts."},
+     .differs = "Returns the time of this node's last snapshot. Scripts cannot call it."},
     {.id = CommandId{298},
      .name = "module",
      .arity = -2,
@@ -286,7 +289,7 @@ inline constexpr Record kServerCommands[] = {
      .since = "5.0.0",
      .summary = "Lists the subcommands.",
      .complexity = "O(1)",
-     .differs = "There are no modules."},
+     .differs = "Modules are not supported."},
     {.id = CommandId{300},
      .name = "module|list",
      .arity = 2,
@@ -296,7 +299,7 @@ inline constexpr Record kServerCommands[] = {
      .summary = "Names the loaded modules; there are none.",
      .complexity = "O(N), N: modules",
      .tips = "nondeterministic_output_order",
-     .differs = "There are no modules."},
+     .differs = "Modules are not supported."},
     {.id = CommandId{301},
      .name = "module|load",
      .arity = -3,
@@ -306,7 +309,7 @@ inline constexpr Record kServerCommands[] = {
      .summary = "Loads a module.",
      .complexity = "O(1)",
      .arguments = "path:string arg?*:string",
-     .differs = "There are no modules."},
+     .differs = "Modules are not supported."},
     {.id = CommandId{302},
      .name = "module|loadex",
      .arity = -3,
@@ -316,7 +319,7 @@ inline constexpr Record kServerCommands[] = {
      .summary = "Loads a module with settings.",
      .complexity = "O(1)",
      .arguments = "path:string configs?*+:block=CONFIG{name:string value:string} args?*:string=ARGS",
-     .differs = "There are no modules."},
+     .differs = "Modules are not supported."},
     {.id = CommandId{303},
      .name = "module|unload",
      .arity = 3,
@@ -326,7 +329,7 @@ inline constexpr Record kServerCommands[] = {
      .summary = "Removes a module.",
      .complexity = "O(1)",
      .arguments = "name:string",
-     .differs = "There are no modules."},
+     .differs = "Modules are not supported."},
     {.id = CommandId{327},
      .name = "psync",
      .arity = -3,
@@ -335,7 +338,7 @@ inline constexpr Record kServerCommands[] = {
      .since = "2.8.0",
      .summary = "Part of Redis's own replication.",
      .arguments = "replicationid:string offset:integer",
-     .differs = "A Redis can follow any node; nodes follow each other by Raft."},
+     .differs = "A Redis server can replicate from any node. The nodes themselves replicate with Raft."},
     {.id = CommandId{344},
      .name = "replconf",
      .arity = -1,
@@ -355,7 +358,7 @@ inline constexpr Record kServerCommands[] = {
      .complexity = "O(1)",
      .arguments =
          "args:oneof{host-port:block{host:string port:integer} no-one:block{no:pure-token=NO one:pure-token=ONE}}",
-     .differs = "Of the whole cluster, which must be empty."},
+     .differs = "Makes the whole cluster a replica of a Redis server. The cluster must be empty."},
     {.id = CommandId{348},
      .name = "restore-asking",
      .arity = -4,
@@ -389,7 +392,7 @@ inline constexpr Record kServerCommands[] = {
      .since = "1.0.0",
      .summary = "Makes a snapshot and waits for it.",
      .complexity = "O(N), N: keys of all databases",
-     .differs = "Writes a snapshot of this node in redraft's own format; other clients go on."},
+     .differs = "Writes a snapshot on this node in redraft's format, without blocking other clients."},
     {.id = CommandId{373},
      .name = "shutdown",
      .arity = -1,
@@ -401,7 +404,7 @@ inline constexpr Record kServerCommands[] = {
      .arguments = "save-selector?:oneof{nosave:pure-token=NOSAVE save:pure-token=SAVE} now?:pure-token=NOW>7.0.0 "
                   "force?:pure-token=FORCE>7.0.0 abort?:pure-token=ABORT>7.0.0",
      .history = "7.0.0 `NOW`, `FORCE` and `ABORT`.",
-     .differs = "A leader hands over first. Nothing need be saved."},
+     .differs = "A leader transfers leadership first. No save is needed, because the writes are in the Raft log."},
     {.id = CommandId::kSlaveof,
      .name = "slaveof",
      .arity = 3,
@@ -413,7 +416,7 @@ inline constexpr Record kServerCommands[] = {
      .arguments =
          "args:oneof{host-port:block{host:string port:integer} no-one:block{no:pure-token=NO one:pure-token=ONE}}",
      .deprecated = "5.0.0 `REPLICAOF`",
-     .differs = "Of the whole cluster, which must be empty."},
+     .differs = "Makes the whole cluster a replica of a Redis server. The cluster must be empty."},
     {.id = CommandId{401},
      .name = "swapdb",
      .arity = 3,
@@ -440,7 +443,7 @@ inline constexpr Record kServerCommands[] = {
      .summary = "Unix seconds and microseconds.",
      .complexity = "O(1)",
      .tips = "nondeterministic_output",
-     .differs = "Of this node's clock; what commands see is the log's."},
+     .differs = "Returns this node's wall clock. Data commands use the logical clock in the Raft log instead."},
 };
 
 }  // namespace redraft::commands

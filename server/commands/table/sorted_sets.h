@@ -56,7 +56,8 @@ inline constexpr Record kSortedSetCommands[] = {
      .complexity = "O(K) + O(M log N), K: keys, M: members taken, N: members of the set",
      .arguments = "timeout:double numkeys:integer key*:key@0 where:oneof{min:pure-token=MIN max:pure-token=MAX} "
                   "count?:integer=COUNT",
-     .differs = "As the blocking pops of lists."},
+     .differs = "Behaves like BLPOP in a failover: blocked clients are redirected, and must block again on the new "
+                "leader."},
     {.id = CommandId{130},
      .name = "bzpopmax",
      .arity = -3,
@@ -69,7 +70,8 @@ inline constexpr Record kSortedSetCommands[] = {
      .complexity = "O(log N), N: members of the set",
      .arguments = "key*:key@0 timeout:double",
      .history = "6.0.0 The timeout may have a fraction.",
-     .differs = "As the blocking pops of lists."},
+     .differs = "Behaves like BLPOP in a failover: blocked clients are redirected, and must block again on the new "
+                "leader."},
     {.id = CommandId{131},
      .name = "bzpopmin",
      .arity = -3,
@@ -82,7 +84,8 @@ inline constexpr Record kSortedSetCommands[] = {
      .complexity = "O(log N), N: members of the set",
      .arguments = "key*:key@0 timeout:double",
      .history = "6.0.0 The timeout may have a fraction.",
-     .differs = "As the blocking pops of lists."},
+     .differs = "Behaves like BLPOP in a failover: blocked clients are redirected, and must block again on the new "
+                "leader."},
     {.id = CommandId{438},
      .name = "zadd",
      .arity = -4,
@@ -260,7 +263,7 @@ inline constexpr Record kSortedSetCommands[] = {
      .complexity = "O(M log N), M: members returned, N: members of the set",
      .tips = "nondeterministic_output",
      .arguments = "key:key@0 options?:block{count:integer withscores?:pure-token=WITHSCORES}",
-     .differs = "As HRANDFIELD."},
+     .differs = "A negative count fails if the reply would exceed `proto-max-bulk-len`."},
     {.id = CommandId{453},
      .name = "zrange",
      .arity = -4,

@@ -78,8 +78,8 @@ inline constexpr Record kStreamCommands[] = {
                 "7.0.0 Added support for the `<ms>-*` explicit ID form.\n"
                 "8.2.0 `KEEPREF`, `DELREF` and `ACKED`.\n"
                 "8.6.0 `IDMP` and `IDMPAUTO`.",
-     .differs = "`*` is an id of the log's clock. KEEPREF, DELREF and ACKED are those of Redis 8.2, IDMP and IDMPAUTO "
-                "those of 8.6 ([retries.md](../develop/retries.md#streams))."},
+     .differs = "`*` generates the id from the logical clock in the Raft log. Also supports KEEPREF, DELREF and ACKED "
+                "from Redis 8.2, and [IDMP and IDMPAUTO](../develop/retries.md#streams) from Redis 8.6."},
     {.id = CommandId{415},
      .name = "xautoclaim",
      .arity = -6,
@@ -313,7 +313,7 @@ inline constexpr Record kStreamCommands[] = {
      .summary = "The entries behind given ids of several streams; may wait for one.",
      .complexity = "O(N), N: entries returned",
      .arguments = "count?:integer=COUNT milliseconds?:integer=BLOCK streams:block=STREAMS{key*:key@0 id*:string}",
-     .differs = "With BLOCK it waits on its own node and takes no entry."},
+     .differs = "With BLOCK, the client waits on its own node, and nothing is written to the Raft log."},
     {.id = CommandId::kXreadgroup,
      .name = "xreadgroup",
      .arity = -7,
@@ -329,7 +329,8 @@ inline constexpr Record kStreamCommands[] = {
                   "milliseconds?:integer=BLOCK min-idle-time?:integer=CLAIM>8.4.0 noack?:pure-token=NOACK "
                   "streams:block=STREAMS{key*:key@0 id*:string}",
      .history = "8.4.0 `CLAIM`.",
-     .differs = "CLAIM is that of Redis 8.4; what becomes idle while it waits comes when its time is over."},
+     .differs = "Also supports CLAIM from Redis 8.4. Entries that reach the idle time while the client is blocked are "
+                "delivered when its timeout expires."},
     {.id = CommandId{435},
      .name = "xrevrange",
      .arity = -4,
@@ -373,7 +374,7 @@ inline constexpr Record kStreamCommands[] = {
                   "delref:pure-token=DELREF acked:pure-token=ACKED}",
      .history = "6.2.0 Added the `MINID` trimming strategy and the `LIMIT` option.\n"
                 "8.2.0 `KEEPREF`, `DELREF` and `ACKED`.",
-     .differs = "KEEPREF, DELREF and ACKED are those of Redis 8.2."},
+     .differs = "Also supports KEEPREF, DELREF and ACKED from Redis 8.2."},
 };
 
 }  // namespace redraft::commands

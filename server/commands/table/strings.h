@@ -91,7 +91,7 @@ inline constexpr Record kStringCommands[] = {
      .summary = "Deletes a key if it holds that string.",
      .complexity = "O(N), N: bytes compared",
      .arguments = "key:key@0 value:string",
-     .differs = "Of Valkey 9: Redis does not have it.",
+     .differs = "A command of Valkey 9 that Redis lacks.",
      .level = kSecondLevel},
     {.id = CommandId{521},
      .name = "digest",
@@ -303,7 +303,7 @@ inline constexpr Record kStringCommands[] = {
                   "unix-time-milliseconds:unix-time=PXAT>6.2.0 keepttl:pure-token=KEEPTTL>6.0.0}",
      .history = "2.6.12 `EX`, `PX`, `NX` and `XX`.\n6.0.0 `KEEPTTL`.\n6.2.0 `GET`, `EXAT` and `PXAT`.\n7.0.0 `NX` and "
                 "`GET` together.\n8.4.0 `IFEQ`, `IFNE`, `IFDEQ` and `IFDNE`.",
-     .differs = "IFEQ, IFNE, IFDEQ and IFDNE are those of Redis 8.4."},
+     .differs = "Also supports IFEQ, IFNE, IFDEQ and IFDNE from Redis 8.4."},
     {.id = CommandId{370},
      .name = "setex",
      .arity = 4,

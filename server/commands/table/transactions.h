@@ -25,7 +25,8 @@ inline constexpr Record kTransactionCommands[] = {
      .since = "1.2.0",
      .summary = "Runs the queued commands as one.",
      .complexity = "Depends on the queued commands",
-     .differs = "One entry of the log. Without a write it takes a read barrier and no entry."},
+     .differs = "A transaction is one Raft log entry. If it contains no write, it runs as a linearizable read without "
+                "an entry."},
     {.id = CommandId::kMulti,
      .name = "multi",
      .arity = 1,
