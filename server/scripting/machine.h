@@ -170,7 +170,6 @@ class Machine {
   std::string_view code_;
   bool code_is_kept_ = false;
   const Invocation* invocation_ = nullptr;
-  bool function_ = false;
 };
 
 // For the library functions that Lua calls.

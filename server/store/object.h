@@ -64,7 +64,7 @@ struct Shared {
 // each of its own changes copies the part first.
 class Object {
  public:
-  explicit Object(Shared& shared) : shared_(shared), walked_(shared.epoch) {}
+  explicit Object(Shared& shared) : shared_(shared) {}
   virtual ~Object() = default;
   Object(const Object&) = delete;
   Object& operator=(const Object&) = delete;
@@ -114,9 +114,6 @@ class Object {
     if (is_new) ++shared_.next_object_number;
     return place->second;
   }
-  // The epoch of the last walk that has it, whole or queued.
-  [[nodiscard]] bool needs_walk() const { return shared_.walking && walked_ < shared_.epoch; }
-  void set_walked() { walked_ = shared_.epoch; }
 
  protected:
   // True when a part of that epoch must be copied before it changes.
@@ -124,9 +121,6 @@ class Object {
 
   // In this order, so that a derived class's first bytes fill up a word.
   Shared& shared_;
-
- private:
-  Epoch walked_;
 
  public:
   // Parts of it may still have to be walked: set with `begin_walk`, ends with the last part.

@@ -142,7 +142,6 @@ class Stream final : public Object {
 
   // What is present only while the stream is walked in parts or restored.
   struct Walk {
-    bool nodes_done = false;
     StreamId next_node;
     std::string next_group;
     // Trimmed and destroyed with parts that the walk does not have yet: its own, until it is done.

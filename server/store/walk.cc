@@ -130,7 +130,6 @@ void Store::write_leaf(const Database& database, std::uint32_t slot, KeyTrie::Le
     }
     body.push_back(static_cast<char>(Key::Kind::kObject));
     body.push_back(static_cast<char>(object->type()));
-    object->set_walked();
     object->in_parts = !object->small();
     if (!object->in_parts) {
       std::string whole;

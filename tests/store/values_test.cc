@@ -41,7 +41,6 @@ class ValueWalk {
     ++shared.epoch;
     value.begin_walk(header_);
     value.in_parts = true;
-    value.set_walked();
   }
   bool slice(std::size_t bytes) { return value_.walk(shared_.walked, bytes); }
   void restore_to(Object& other) {
