@@ -40,15 +40,15 @@ class Reader {
 Outcome Reader::read_line(std::string_view& line) {
   const std::size_t end = bytes_.find('\n', position_);
   if (end == std::string_view::npos) return Outcome::kIncomplete;
-  if (end == position_ || bytes_[end - 1] != '\r') return refuse("a line without CR");
+  if (end == position_ || bytes_[end - 1] != '\r') return refuse("a RESP line ends with LF instead of CRLF");
   line = bytes_.substr(position_, end - 1 - position_);
-  if (line.find('\r') != std::string_view::npos) return refuse("a CR inside a line");
+  if (line.find('\r') != std::string_view::npos) return refuse("a RESP line contains a stray CR");
   position_ = end + 1;
   return Outcome::kReply;
 }
 
 Outcome Reader::read(Reply& reply, std::size_t depth) {
-  if (depth > limits_.depth_max) return refuse("nested too deep");
+  if (depth > limits_.depth_max) return refuse("the RESP reply is nested too deeply");
   while (true) {
     if (position_ == bytes_.size()) return Outcome::kIncomplete;
     const char type = bytes_[position_];
@@ -69,7 +69,7 @@ Outcome Reader::read(Reply& reply, std::size_t depth) {
       case '(':
         return read_scalar(reply, Reply::Type::kBigNumber, line);
       case '_':
-        return line.empty() ? read_scalar(reply, Reply::Type::kNull, line) : refuse("a null with content");
+        return line.empty() ? read_scalar(reply, Reply::Type::kNull, line) : refuse("a RESP null has content");
       case '$':
         return read_blob(reply, Reply::Type::kBulk, line);
       case '!':
@@ -91,7 +91,7 @@ Outcome Reader::read(Reply& reply, std::size_t depth) {
         }
         break;
       default:
-        return refuse("an unknown reply type");
+        return refuse("unknown RESP type");
     }
   }
 }
@@ -101,17 +101,17 @@ Outcome Reader::read_scalar(Reply& reply, Reply::Type type, std::string_view lin
   reply.text = std::string(line);
   if (type == Reply::Type::kInteger) {
     const auto integer = parse_int64(line);
-    if (!integer) return refuse("a bad integer");
+    if (!integer) return refuse("invalid RESP integer");
     reply.integer = *integer;
   } else if (type == Reply::Type::kBoolean) {
-    if (line != "t" && line != "f") return refuse("a bad boolean");
+    if (line != "t" && line != "f") return refuse("invalid RESP boolean");
     reply.integer = line == "t" ? 1 : 0;
   } else if (type == Reply::Type::kDouble) {
-    if (line != "nan" && !parse_double(line)) return refuse("a bad double");
+    if (line != "nan" && !parse_double(line)) return refuse("invalid RESP double");
   } else if (type == Reply::Type::kBigNumber) {
     const std::string_view digits = line.substr(line.starts_with('-') ? 1 : 0);
     const bool all_digits = std::all_of(digits.begin(), digits.end(), [](char c) { return c >= '0' && c <= '9'; });
-    if (digits.empty() || !all_digits) return refuse("a bad big number");
+    if (digits.empty() || !all_digits) return refuse("invalid RESP big number");
   }
   return Outcome::kReply;
 }
@@ -119,13 +119,15 @@ Outcome Reader::read_scalar(Reply& reply, Reply::Type type, std::string_view lin
 Outcome Reader::read_blob(Reply& reply, Reply::Type type, std::string_view line) {
   const auto size = parse_int64(line);
   if (size && *size == -1 && type == Reply::Type::kBulk) return read_scalar(reply, Reply::Type::kNull, {});
-  if (!size || *size < 0 || *size > limits_.bulk_max) return refuse("a bad length");
+  if (!size || *size < 0 || *size > limits_.bulk_max) return refuse("invalid RESP bulk length");
   const auto length = static_cast<std::size_t>(*size);
   const std::size_t available = bytes_.size() - position_;
   if (available < 2 || available - 2 < length) return Outcome::kIncomplete;
   const std::string_view text = bytes_.substr(position_, length);
-  if (bytes_.substr(position_ + length, 2) != "\r\n") return refuse("a bulk without CRLF behind it");
-  if (type == Reply::Type::kVerbatim && (text.size() < 4 || text[3] != ':')) return refuse("a bad verbatim string");
+  if (bytes_.substr(position_ + length, 2) != "\r\n") return refuse("a RESP bulk string does not end with CRLF");
+  if (type == Reply::Type::kVerbatim && (text.size() < 4 || text[3] != ':')) {
+    return refuse("invalid RESP verbatim string");
+  }
   position_ += length + 2;
   return read_scalar(reply, type, text);
 }
@@ -139,7 +141,7 @@ Outcome Reader::read_aggregate(Reply& reply, Reply::Type type, std::string_view 
 Outcome Reader::read_elements(std::vector<Reply>& elements, std::string_view line, std::int64_t factor,
                               std::size_t depth) {
   const auto count = parse_int64(line);
-  if (!count || *count < 0 || *count > limits_.elements_max / factor) return refuse("a bad element count");
+  if (!count || *count < 0 || *count > limits_.elements_max / factor) return refuse("invalid RESP element count");
   const std::int64_t total = *count * factor;
   // An element takes three bytes at least, so what is there bounds what may be reserved (pitfall F3).
   elements.reserve(std::min(static_cast<std::size_t>(total), (bytes_.size() - position_) / 3));

@@ -81,7 +81,7 @@ Called ScriptCalls::check(const Command& command, std::span<const std::string_vi
       return refuse("-OOM command not allowed when used memory > 'maxmemory'.");
     }
     if (!context_.applying && host_.killed())
-      return refuse("A script of this transaction was killed, and no other may write");
+      return refuse("An earlier script in this transaction was killed, so this script cannot write");
     if (!context_.applying) return {Called::Kind::kStop, {}};
     if (running != nullptr) running->wrote = true;
   }

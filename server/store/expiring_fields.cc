@@ -241,7 +241,7 @@ Status ExpiringFields::decode(std::string_view& from) {
   if (!take_number(from, count)) return malformed("hash");
   for (; count > 0; --count) {
     Scored* const field = take_field(from);
-    if (field == nullptr) return malformed("field with a deadline");
+    if (field == nullptr) return malformed("hash field with a TTL");
     insert(field);
   }
   return Done{};

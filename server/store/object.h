@@ -140,7 +140,7 @@ enum class Record : std::uint8_t {
 void put_part(std::string& to, std::uint64_t object, std::string_view body);
 
 [[nodiscard]] inline Error malformed(std::string_view what) {
-  return {ErrorCode::kCorrupt, "a snapshot has a malformed " + std::string(what)};
+  return {ErrorCode::kCorrupt, "the snapshot is corrupt: malformed " + std::string(what)};
 }
 
 }  // namespace redraft::store

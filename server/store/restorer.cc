@@ -37,7 +37,7 @@ Status Restorer::add(std::string_view piece) {
 }
 
 Status Restorer::record(Record record, std::string_view body) {
-  if (ended_ || (store_ == nullptr) != (record == Record::kStore)) return malformed("order of records");
+  if (ended_ || (store_ == nullptr) != (record == Record::kStore)) return malformed("sequence of records");
   switch (record) {
     case Record::kStore:
       return store_record(body);
@@ -47,7 +47,7 @@ Status Restorer::record(Record record, std::string_view body) {
       return object_record(body);
     case Record::kPart: {
       std::uint64_t id = 0;
-      if (!take_number(body, id)) return malformed("part");
+      if (!take_number(body, id)) return malformed("part of a value");
       const auto found = objects_.find(id);
       if (found == objects_.end()) return malformed("part of an unknown object");
       return found->second->restore_part(body);
@@ -81,7 +81,7 @@ Status Restorer::store_record(std::string_view body) {
     if (!name.starts_with(Answers::kPrefix)) {
       store_->settings_.emplace(name, value);
     } else if (!store_->answers_.restore_setting(name, value)) {
-      return malformed("answers");
+      return malformed("CLIENT ONCE table");
     }
   }
   store_->adopt_settings();
@@ -165,14 +165,14 @@ Status Restorer::leaf_record(std::string_view body) {
   if (!take_number(body, db) || !take_number(body, slot) || !take_number(body, depth) || !take_number(body, prefix) ||
       !take_number(body, count) || !may_have(db) || slot >= kSlotCount || depth > KeyTrie::kDepthMax || count == 0 ||
       count > body.size()) {
-    return malformed("leaf");
+    return malformed("keyspace leaf");
   }
   if (db >= store_->database_count()) static_cast<void>(store_->staged(0));
   Database& database = *store_->databases_[db];
   KeyTrie::Leaf* leaf = database.slot(static_cast<std::uint32_t>(slot))
                             .restore_leaf(prefix, static_cast<std::uint32_t>(depth), static_cast<std::uint32_t>(count),
                                           store_->shared_.epoch);
-  if (leaf == nullptr) return malformed("leaf: it overlaps another");
+  if (leaf == nullptr) return malformed("keyspace: two leaves overlap");
   leaf->count = 0;
   for (std::uint64_t i = 0; i < count; ++i) {
     Result<Key*> read = read_key(body);
@@ -186,11 +186,13 @@ Status Restorer::leaf_record(std::string_view body) {
     if (key->fields_expire()) expiring_.emplace_back(&database, key);
     store_->shared_.memory += static_cast<std::int64_t>(key->memory());
   }
-  return body.empty() ? Status(Done{}) : Status(malformed("leaf"));
+  return body.empty() ? Status(Done{}) : Status(malformed("keyspace leaf"));
 }
 
 Result<std::unique_ptr<Store>> Restorer::finish() {
-  if (store_ == nullptr || !ended_ || !pieces_.empty() || !unclaimed_.empty()) return malformed("end");
+  if (store_ == nullptr || !ended_ || !pieces_.empty() || !unclaimed_.empty()) {
+    return malformed("end: records are missing");
+  }
   for (const auto& [id, object] : objects_) {
     if (Status end = object->restore_end(); !end) return end.error();
   }

@@ -178,7 +178,7 @@ Status StreamNode::check() const {
   };
   std::uint64_t names = 0;
   std::string_view shared = std::string_view(bytes_).substr(0, names_end_);
-  if (!take_number(shared, names) || !take_all(shared, names)) return malformed("stream node: shared names");
+  if (!take_number(shared, names) || !take_all(shared, names)) return malformed("field names of a stream node");
   std::string_view rest = std::string_view(bytes_).substr(names_end_);
   std::uint64_t count = 0;
   StreamId previous = first_;
@@ -192,10 +192,10 @@ Status StreamNode::check() const {
       return malformed("stream entry");
     }
     const StreamId id{first_.ms + ms, ms == 0 ? first_.seq + seq : seq};
-    if (id < previous || (count > 0 && id == previous) || id > last_) return malformed("stream entry: its id");
+    if (id < previous || (count > 0 && id == previous) || id > last_) return malformed("stream entry id");
     previous = id;
   }
-  return count == count_ ? Status(Done{}) : Status(malformed("stream node: count of entries"));
+  return count == count_ ? Status(Done{}) : Status(malformed("entry count of a stream node"));
 }
 
 }  // namespace redraft::store

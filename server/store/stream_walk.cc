@@ -106,7 +106,7 @@ Status Stream::restore_part(std::string_view from) {
     StreamId first;
     if (!take_number(from, first.ms) || !take_number(from, first.seq)) return malformed("stream node");
     const auto [node, is_new] = nodes_.try_emplace(first, first);
-    if (!is_new) return malformed("stream node: it is there twice");
+    if (!is_new) return malformed("stream: duplicate node");
     node->second.epoch = shared_.epoch;
     if (Status decoded = node->second.decode(from); !decoded) return decoded;
     length_ += node->second.count();
@@ -137,7 +137,7 @@ Status Stream::restore_end() {
   for (auto at = nodes_.begin(); at != nodes_.end(); ++at) {
     const StreamId limit = std::next(at) == nodes_.end() ? last_id_ : std::min(last_id_, std::next(at)->first);
     if (at->second.last() < at->first || has_entry_above(at->second, limit)) {
-      return malformed("stream: order of its nodes");
+      return malformed("stream: nodes are out of order");
     }
   }
   std::uint64_t consumers = 0;
@@ -147,7 +147,7 @@ Status Stream::restore_end() {
     consumers += group->consumers().size();
     pending += group->pending().size();
     std::string name = group->name();
-    if (!groups_.emplace(std::move(name), std::move(group)).second) return malformed("consumer group: its name");
+    if (!groups_.emplace(std::move(name), std::move(group)).second) return malformed("stream: duplicate group name");
   }
   if (groups_.size() != restoring_->groups || consumers != restoring_->consumers || pending != restoring_->pending) {
     return malformed("stream: parts of its groups are missing");

@@ -83,19 +83,19 @@ struct TrieParts {
     std::uint64_t count = 0;
     if (!take_number(from, depth) || !take_number(from, prefix) || !take_number(from, count) ||
         depth > Trie::kDepthMax || count == 0 || count > from.size()) {
-      return malformed("leaf of a table");
+      return malformed("hash table leaf");
     }
     Leaf* leaf = trie.restore_leaf(prefix, static_cast<std::uint32_t>(depth), static_cast<std::uint32_t>(count), epoch);
-    if (leaf == nullptr) return malformed("table: leaves overlap");
+    if (leaf == nullptr) return malformed("hash table: two leaves overlap");
     leaf->count = 0;
     for (std::uint64_t i = 0; i < count; ++i) {
       const Item item = take(from);
-      if (item == nullptr) return malformed("item of a table");
+      if (item == nullptr) return malformed("hash table item");
       leaf->items()[leaf->count] = item;
       leaf->tags()[leaf->count] = Trie::tag(Traits::hash(seed, item));
       ++leaf->count;
     }
-    return from.empty() ? Status(Done{}) : Status(malformed("leaf of a table"));
+    return from.empty() ? Status(Done{}) : Status(malformed("hash table leaf"));
   }
 };
 

@@ -105,7 +105,7 @@ void Waiters::encode(std::string& to, bool with_users) const {
 
 Status Waiters::decode(std::string_view& from) {
   std::uint64_t count = 0;
-  if (!take_number(from, count)) return malformed("list of waiters");
+  if (!take_number(from, count)) return malformed("list of blocked clients");
   const auto take_all = [&](std::vector<std::string>& all) {
     std::uint64_t size = 0;
     if (!take_number(from, size)) return false;
@@ -125,7 +125,7 @@ Status Waiters::decode(std::string_view& from) {
         !take_number(from, waiter.id.number) || !take_number(from, db) || !take_number(from, command) ||
         !take_number(from, every) || !take_all(waiter.keys) || !take_all(waiter.arguments) ||
         by_id_.contains(waiter.id)) {
-      return malformed("waiter");
+      return malformed("blocked client");
     }
     waiter.db = static_cast<std::uint32_t>(db);
     if (db >> 32 != 0) waiter.user = static_cast<std::uint32_t>((db >> 32) - 1);

@@ -31,9 +31,9 @@ Status WalkedKeys::survey_leaf(std::string_view body) {
   std::uint64_t number = 0;
   std::uint64_t count = 0;
   for (int i = 0; i < 4; ++i) {
-    if (!take_number(body, number)) return malformed("leaf");
+    if (!take_number(body, number)) return malformed("keyspace leaf");
   }
-  if (!take_number(body, count)) return malformed("leaf");
+  if (!take_number(body, count)) return malformed("keyspace leaf");
   for (; count > 0; --count) {
     std::string_view bytes;
     if (!take_bytes(body, bytes) || !take_number(body, number) || body.size() < 2) return malformed("key");
@@ -65,7 +65,7 @@ Status WalkedKeys::record(Record kind, std::string_view body) {
     return Done{};
   }
   const auto left = parts_left_.find(id);
-  if (left == parts_left_.end()) return malformed("part that was not there before");
+  if (left == parts_left_.end()) return malformed("value: a part was absent in the first pass");
   return --left->second == 0 ? last_part(id) : Status(Done{});
 }
 
@@ -89,7 +89,7 @@ Status WalkedKeys::leaf(std::string_view body) {
   std::uint64_t skipped = 0;  // the leaf's position in the table, which is not needed here
   if (!take_number(body, db) || !take_number(body, skipped) || !take_number(body, skipped) ||
       !take_number(body, skipped) || !take_number(body, count) || !restorer_.may_have(db)) {
-    return malformed("leaf");
+    return malformed("keyspace leaf");
   }
   for (; count > 0; --count) {
     Result<Key*> key = restorer_.read_key(body);
@@ -102,7 +102,7 @@ Status WalkedKeys::leaf(std::string_view body) {
       unfinished_[number->second] = place;
     }
   }
-  return body.empty() ? Status(Done{}) : Status(malformed("leaf"));
+  return body.empty() ? Status(Done{}) : Status(malformed("keyspace leaf"));
 }
 
 void WalkedKeys::give(const Place& place) {
@@ -113,7 +113,7 @@ void WalkedKeys::give(const Place& place) {
 
 Status WalkedKeys::finish() const {
   const bool whole = restorer_.ended_ && pieces_.empty() && unfinished_.empty() && restorer_.unclaimed_.empty();
-  return whole ? Status(Done{}) : Status(malformed("end"));
+  return whole ? Status(Done{}) : Status(malformed("end: records are missing"));
 }
 
 }  // namespace redraft::store
