@@ -10,7 +10,7 @@ add_library(commands
   rdb/crc64.cc rdb/dump_file.cc rdb/listpack.cc rdb/load.cc rdb/load_stream.cc rdb/lzf.cc rdb/old_forms.cc rdb/reader.cc rdb/save.cc
   rdb/save_stream.cc rdb/skip.cc serialization.cc source_lex_range.cc
   # hashes, sorted sets, places
-  field_deadlines.cc field_exchange.cc geo.cc geo_search.cc geohash.cc hashes.cc scores.cc sorted_set_algebra.cc
+  field_expiry.cc field_get_set.cc geo.cc geo_search.cc geohash.cc hashes.cc scores.cc sorted_set_algebra.cc
   sorted_set_pops.cc sorted_set_ranges.cc sorted_set_results.cc sorted_sets.cc sphere.cc
   # streams
   streams.cc streams_deletion.cc streams_groups.cc streams_info.cc streams_kit.cc streams_pending.cc

@@ -12,31 +12,31 @@ namespace redraft::commands {
 namespace {
 
 enum class Form : std::uint8_t {
-  kValues,    // send the keys' new values
-  kSame,      // send unchanged: the command depends only on its key, or overwrites its destination entirely
-  kAlways,    // send unchanged even if no key changed (FUNCTION commands)
-  kDeadline,  // send the keys' new expiry times
-  kPopped,    // send the non-blocking pop, on the key that was chosen
+  kValues,  // send the keys' new values
+  kSame,    // send unchanged: the command depends only on its key, or overwrites its destination entirely
+  kAlways,  // send unchanged even if no key changed (FUNCTION commands)
+  kExpiry,  // send the keys' new expiry times
+  kPopped,  // send the non-blocking pop, on the key that was chosen
   kPoppedMany,
   kMoved,
-  kRandom,       // send SREM of the members in the reply
-  kFloat,        // send the sum as text, because a replica might round it differently
-  kFields,       // send the new values of the named fields
-  kLostFields,   // send HDEL of those named fields that no longer exist
-  kHyperLogLog,  // as kSame, if the replica will choose the same encoding
+  kRandom,         // send SREM of the members in the reply
+  kFloat,          // send the sum as text, because a replica might round it differently
+  kFields,         // send the new values of the named fields
+  kDeletedFields,  // send HDEL of those named fields that no longer exist
+  kHyperLogLog,    // as kSame, if the replica will choose the same encoding
   kEntry,
   kTrimmed,
   kRead,
   kClaimed,
-  kTold,  // send the commands that the handler passed to `tell`
+  kFromHandler,  // send the commands that the handler passed to `add_effect`
 };
 
-struct Line {
+struct CommandForm {
   std::string_view name;
   Form form;
 };
 
-constexpr auto kForms = std::to_array<Line>({
+constexpr auto kForms = std::to_array<CommandForm>({
     {"append", Form::kSame},
     {"bitfield", Form::kSame},
     {"blmove", Form::kMoved},
@@ -50,8 +50,8 @@ constexpr auto kForms = std::to_array<Line>({
     {"copy", Form::kSame},
     {"decr", Form::kSame},
     {"decrby", Form::kSame},
-    {"expire", Form::kDeadline},
-    {"expireat", Form::kDeadline},
+    {"expire", Form::kExpiry},
+    {"expireat", Form::kExpiry},
     {"flushall", Form::kSame},
     {"flushdb", Form::kSame},
     {"function|delete", Form::kAlways},
@@ -59,18 +59,18 @@ constexpr auto kForms = std::to_array<Line>({
     {"function|load", Form::kAlways},
     {"function|restore", Form::kAlways},
     {"geoadd", Form::kSame},
-    {"getex", Form::kDeadline},
+    {"getex", Form::kExpiry},
     {"hdel", Form::kSame},
-    {"hexpire", Form::kLostFields},
-    {"hexpireat", Form::kLostFields},
-    {"hgetdel", Form::kLostFields},
-    {"hgetex", Form::kLostFields},
+    {"hexpire", Form::kDeletedFields},
+    {"hexpireat", Form::kDeletedFields},
+    {"hgetdel", Form::kDeletedFields},
+    {"hgetex", Form::kDeletedFields},
     {"hincrby", Form::kFields},
     {"hincrbyfloat", Form::kFloat},
     {"hmset", Form::kSame},
-    {"hpersist", Form::kLostFields},
-    {"hpexpire", Form::kLostFields},
-    {"hpexpireat", Form::kLostFields},
+    {"hpersist", Form::kDeletedFields},
+    {"hpexpire", Form::kDeletedFields},
+    {"hpexpireat", Form::kDeletedFields},
     {"hset", Form::kSame},
     {"hsetex", Form::kFields},
     {"hsetnx", Form::kFields},
@@ -87,9 +87,9 @@ constexpr auto kForms = std::to_array<Line>({
     {"ltrim", Form::kSame},
     {"move", Form::kSame},
     {"mset", Form::kSame},
-    {"persist", Form::kDeadline},
-    {"pexpire", Form::kDeadline},
-    {"pexpireat", Form::kDeadline},
+    {"persist", Form::kExpiry},
+    {"pexpire", Form::kExpiry},
+    {"pexpireat", Form::kExpiry},
     {"pfadd", Form::kHyperLogLog},
     {"pfcount", Form::kHyperLogLog},
     {"pfdebug", Form::kAlways},
@@ -107,12 +107,12 @@ constexpr auto kForms = std::to_array<Line>({
     {"srem", Form::kSame},
     {"swapdb", Form::kSame},
     {"xack", Form::kAlways},
-    {"xackdel", Form::kTold},
+    {"xackdel", Form::kFromHandler},
     {"xadd", Form::kEntry},
     {"xautoclaim", Form::kClaimed},
     {"xclaim", Form::kClaimed},
     {"xdel", Form::kSame},
-    {"xdelex", Form::kTold},
+    {"xdelex", Form::kFromHandler},
     {"xgroup|create", Form::kAlways},
     {"xgroup|createconsumer", Form::kAlways},
     {"xgroup|delconsumer", Form::kAlways},
@@ -127,14 +127,14 @@ constexpr auto kForms = std::to_array<Line>({
     {"zpopmax", Form::kSame},
     {"zpopmin", Form::kSame},
     {"zrem", Form::kSame},
-    {"zremrangebylex", Form::kTold},
+    {"zremrangebylex", Form::kFromHandler},
     {"zremrangebyrank", Form::kSame},
     {"zremrangebyscore", Form::kSame},
 });
-static_assert(std::ranges::is_sorted(kForms, {}, &Line::name));
+static_assert(std::ranges::is_sorted(kForms, {}, &CommandForm::name));
 
 Form form_of(const Command& command) {
-  const auto* const found = std::ranges::lower_bound(kForms, command.name, {}, &Line::name);
+  const auto* const found = std::ranges::lower_bound(kForms, command.name, {}, &CommandForm::name);
   return found != kForms.end() && found->name == command.name ? found->form : Form::kValues;
 }
 
@@ -180,13 +180,13 @@ void Effects::ran(Context& context, std::size_t reply_begin) {
     for (const Key& key : touched_) put_value(key);
   }
   touched_.clear();
-  told_.clear();
+  handler_effects_.clear();
   flushed_ = false;
 }
 
-void Effects::put_told() {
-  for (const auto& [db, words] : told_) put(db, std::vector<std::string_view>(words.begin(), words.end()));
-  told_.clear();
+void Effects::put_handler_effects() {
+  for (const auto& [db, words] : handler_effects_) put(db, std::vector<std::string_view>(words.begin(), words.end()));
+  handler_effects_.clear();
 }
 
 bool Effects::put_command(Context& context, std::string_view reply) {
@@ -198,7 +198,7 @@ bool Effects::put_command(Context& context, std::string_view reply) {
     form = is_default ? Form::kSame : Form::kValues;
   }
   if (form == Form::kValues) return false;
-  if (form == Form::kTold) return put_told(), true;
+  if (form == Form::kFromHandler) return put_handler_effects(), true;
   const bool changed = flushed_ || !touched_.empty();
   if (form == Form::kAlways || (form == Form::kSame && changed)) {
     put_same(context, context.command->name, context.argument_count());
@@ -208,8 +208,8 @@ bool Effects::put_command(Context& context, std::string_view reply) {
   if (form == Form::kClaimed) return put_claimed(context, resp::read_reply(reply).reply), true;
   if (!changed) return true;
   switch (form) {
-    case Form::kDeadline:
-      for (const Key& key : touched_) put_deadline(key);
+    case Form::kExpiry:
+      for (const Key& key : touched_) put_expiry(key);
       return true;
     case Form::kMoved:
       put_same(context, context.command->name.substr(1), context.argument_count() - 1);
@@ -220,8 +220,8 @@ bool Effects::put_command(Context& context, std::string_view reply) {
     case Form::kFields:
       put_fields(context);
       return true;
-    case Form::kLostFields:
-      put_lost_fields(context);
+    case Form::kDeletedFields:
+      put_deleted_fields(context);
       return true;
     default:
       break;
@@ -275,7 +275,7 @@ void Effects::put_value(const Key& name) {
   put(db, {"RESTORE", key, deadline, payload, "REPLACE", "ABSTTL"});
 }
 
-void Effects::put_deadline(const Key& name) {
+void Effects::put_expiry(const Key& name) {
   const auto& [db, key] = name;
   const store::Key* const found = store_->find(db, key);
   if (found == nullptr) return put(db, {"DEL", key});

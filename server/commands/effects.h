@@ -39,8 +39,8 @@ class Effects final : public store::Observer {
 
   // Lets a handler record one part of its effect as a command that Redis 7 knows. It is meant for commands that Redis 7
   // does not know or may run differently.
-  void tell(std::uint32_t db, std::initializer_list<std::string_view> words) {
-    told_.emplace_back(db, Told(words.begin(), words.end()));
+  void add_effect(std::uint32_t db, std::initializer_list<std::string_view> words) {
+    handler_effects_.emplace_back(db, OwnedWords(words.begin(), words.end()));
   }
   // Called after the handler of `context.command` has run. Its reply starts at offset `reply_begin` of `context.reply`.
   void ran(Context& context, std::size_t reply_begin);
@@ -59,7 +59,7 @@ class Effects final : public store::Observer {
  private:
   using Words = std::span<const std::string_view>;
   using Key = std::pair<std::uint32_t, std::string>;
-  using Told = std::vector<std::string>;
+  using OwnedWords = std::vector<std::string>;
   struct Group {
     std::uint32_t db;
     std::string_view key;
@@ -69,9 +69,9 @@ class Effects final : public store::Observer {
   void put(std::uint32_t db, std::initializer_list<std::string_view> words) {
     put(db, Words(words.begin(), words.end()));
   }
-  void put_told();
+  void put_handler_effects();
   void put_value(const Key& key);
-  void put_deadline(const Key& key);
+  void put_expiry(const Key& key);
   // Translates the command according to its form. Returns false if the keys' new values must be sent instead.
   [[nodiscard]] bool put_command(Context& context, std::string_view reply);
   void put_same(const Context& context, std::string_view name, std::size_t count);
@@ -80,7 +80,7 @@ class Effects final : public store::Observer {
 
   // effects_fields.cc
   void put_fields(const Context& context);
-  void put_lost_fields(const Context& context);
+  void put_deleted_fields(const Context& context);
   void put_field(const Context& context, const store::Hash* hash, std::string_view field);
   [[nodiscard]] const store::Hash* hash_at(const Context& context) const;
 
@@ -94,7 +94,7 @@ class Effects final : public store::Observer {
   Send send_;
   store::Store* store_ = nullptr;
   std::set<Key> touched_;
-  std::vector<std::pair<std::uint32_t, Told>> told_;
+  std::vector<std::pair<std::uint32_t, OwnedWords>> handler_effects_;
   bool flushed_ = false;
   std::optional<std::uint32_t> db_;  // the database that the replica has selected
   std::string commands_;             // the output collected for the running command

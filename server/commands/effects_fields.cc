@@ -46,7 +46,7 @@ void Effects::put_fields(const Context& context) {
   for (std::size_t i = 0; i < pairs.size(); i += 2) put_field(context, hash, pairs[i]);
 }
 
-void Effects::put_lost_fields(const Context& context) {
+void Effects::put_deleted_fields(const Context& context) {
   const store::Hash* const hash = hash_at(context);
   std::vector<std::string_view> words{"HDEL", context.argument(1)};
   for (const std::string_view field : fields_of(context)) {

@@ -44,7 +44,7 @@ void Effects::put_entry(Context& context, const resp::Reply& reply) {
 
 // Entries deleted from the middle of the stream are sent first, one by one. The XTRIM then has nothing left to remove.
 void Effects::put_length(const Context& context) {
-  put_told();
+  put_handler_effects();
   const store::Stream* const stream = find_whole_stream(*store_, context.db, context.argument(1));
   if (stream != nullptr) put(context.db, {"XTRIM", context.argument(1), "MAXLEN", "=", std::to_string(stream->size())});
 }

@@ -6,7 +6,7 @@ namespace redraft::commands {
 namespace {
 
 // These commands inspect a key without updating its access clock (LOOKUP_NOTOUCH in redis/redis:src/db.c).
-constexpr bool only_looks(CommandId id) {
+constexpr bool is_no_touch(CommandId id) {
   switch (id) {
     case CommandId::kExists:
     case CommandId::kExpiretime:
@@ -39,7 +39,7 @@ void execute(Context& context) {
   store::AccessClock& clock = context.store.access_clock();
   const bool touching = clock.touching();
   // TOUCH updates the access clock even on a connection with CLIENT NO-TOUCH.
-  clock.set_touching((touching && !only_looks(context.command->id)) || context.command->id == CommandId::kTouch);
+  clock.set_touching((touching && !is_no_touch(context.command->id)) || context.command->id == CommandId::kTouch);
   run_alone(context);
   clock.set_touching(touching);
   if (context.applying && context.may_block) serve_waiters(context);

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "server/commands/arguments.h"
-#include "server/commands/deadline_conditions.h"
+#include "server/commands/expiry_conditions.h"
 #include "server/commands/keyspace.h"
 
 namespace redraft::commands {
@@ -15,8 +15,8 @@ namespace {
 enum class Unit : std::uint8_t { kSeconds, kMilliseconds };
 enum class Base : std::uint8_t { kNow, kEpoch };
 
-std::optional<DeadlineConditions> parse_conditions(Context& context) {
-  DeadlineConditions conditions;
+std::optional<ExpiryConditions> parse_conditions(Context& context) {
+  ExpiryConditions conditions;
   for (std::size_t i = 3; i < context.argument_count(); ++i) {
     if (option_is(context, i, "nx")) {
       conditions.only_without = true;
@@ -62,7 +62,7 @@ std::optional<std::int64_t> wanted_deadline(Context& context, Unit unit, Base ba
 
 void expire_at(Context& context, Unit unit, Base base) {
   const std::string_view key = context.argument(1);
-  const std::optional<DeadlineConditions> conditions = parse_conditions(context);
+  const std::optional<ExpiryConditions> conditions = parse_conditions(context);
   if (!conditions) return;
   const std::optional<std::int64_t> when = wanted_deadline(context, unit, base);
   if (!when) return;

@@ -241,8 +241,8 @@ void zremrangebylex(Context& context) {
     const std::optional<Ranks> ranks =
         needs_source_lex_range(context, set) ? source_lex_range(context, set, {*range}) : range->of(set);
     if (Effects* const effects = context.surroundings.effects(); effects != nullptr && ranks && ranks->count > 0) {
-      effects->tell(context.db, {"ZREMRANGEBYRANK", context.argument(1), std::to_string(ranks->first),
-                                 std::to_string(ranks->first + ranks->count - 1)});
+      effects->add_effect(context.db, {"ZREMRANGEBYRANK", context.argument(1), std::to_string(ranks->first),
+                                       std::to_string(ranks->first + ranks->count - 1)});
     }
     return ranks;
   });

@@ -106,7 +106,7 @@ void xadd(Context& context) {
   if (!find_stream_for_change(context, key, stream)) return;
   if (stream == nullptr && options->no_create) return context.reply.null();
   const bool once = !options->producer.empty();
-  if (once && stream != nullptr && answer_if_added(context, *stream, *options)) return;
+  if (once && stream != nullptr && reply_if_duplicate(context, *stream, *options)) return;
   const Stream::Fields fields = context.arguments.subspan(first_field);
   const std::optional<StreamId> id = checked_id(context, *options, stream, fields);
   if (!id) return;

@@ -52,14 +52,14 @@ class Deletion {
 
   bool erase(StreamId id) {
     if (!stream_.erase(id)) return false;
-    if (effects_ != nullptr) effects_->tell(context_.db, {"XDEL", key_, id_text(id)});
+    if (effects_ != nullptr) effects_->add_effect(context_.db, {"XDEL", key_, id_text(id)});
     ++deleted_;
     return true;
   }
 
   bool acknowledge(ConsumerGroup& group, StreamId id) {
     if (!group.acknowledge(id)) return false;
-    if (effects_ != nullptr) effects_->tell(context_.db, {"XACK", key_, group.name(), id_text(id)});
+    if (effects_ != nullptr) effects_->add_effect(context_.db, {"XACK", key_, group.name(), id_text(id)});
     return true;
   }
 

@@ -7,7 +7,7 @@
 namespace redraft::commands {
 namespace {
 
-constexpr std::uint64_t kProducersKnown_ms = 100'000;  // Redis's default for stream-idmp-duration
+constexpr std::uint64_t kProducerRetention_ms = 100'000;  // Redis's default for stream-idmp-duration
 
 std::uint64_t wall_clock_ms(const Context& context) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(context.store.to_wall_ms(context.clock_ms), 0));
@@ -27,7 +27,7 @@ std::uint64_t hash_of_message(const Context& context, const store::Stream& strea
 
 }  // namespace
 
-bool answer_if_added(Context& context, const store::Stream& stream, const EntryOptions& options) {
+bool reply_if_duplicate(Context& context, const store::Stream& stream, const EntryOptions& options) {
   // The source of REPLICAOF has already detected duplicates: it leaves the id as "*" in an XADD that added nothing.
   if (context.store.follows()) {
     if (!options.id_given) context.reply.null();
@@ -36,7 +36,7 @@ bool answer_if_added(Context& context, const store::Stream& stream, const EntryO
   const store::Answers& answers = context.store.answers();
   const std::uint64_t now_ms = wall_clock_ms(context);
   const auto id =
-      answers.find(hash_of_message(context, stream, options), now_ms - std::min(now_ms, kProducersKnown_ms));
+      answers.find(hash_of_message(context, stream, options), now_ms - std::min(now_ms, kProducerRetention_ms));
   store::Answers::Answer answer;
   if (!id || answers.look_up(*id, now_ms, answer) != store::Answers::Use::kAnswered) return false;
   answer.reply ? context.reply.bulk(*answer.reply) : context.reply.error(store::Answers::kReplyNotKept);

@@ -9,7 +9,7 @@ namespace redraft::commands {
 // in the table of CLIENT ONCE (store::Answers).
 
 // If the entry was added before, writes the reply to the duplicate and returns true.
-[[nodiscard]] bool answer_if_added(Context& context, const store::Stream& stream, const EntryOptions& options);
+[[nodiscard]] bool reply_if_duplicate(Context& context, const store::Stream& stream, const EntryOptions& options);
 void remember_added(Context& context, store::Stream& stream, const EntryOptions& options, store::StreamId id);
 
 }  // namespace redraft::commands

@@ -122,7 +122,7 @@ void ExpiringFields::add_bytes(std::int64_t bytes) {
 }
 
 std::size_t ExpiringFields::expired() const {
-  const DeadlineClock& clock = shared_.clock;
+  const ExpiryClock& clock = shared_.clock;
   if (order_.size() == 0 || deadline_of(*order_.at(0)) > clock.passed_until()) return 0;
   const std::size_t count = order_.count_until(clock.passed_until());
   // Check the last expired field for the side effect: it sets needs_entry if the applied clock has not passed it yet.

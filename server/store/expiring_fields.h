@@ -103,7 +103,7 @@ class ExpiringFields {
   // Returns the time under which the hash is listed in the store's expiry index. The store checks the hash at that
   // time, which is no later than the earliest expiry time.
   [[nodiscard]] std::uint64_t listed() const { return listed_ms_ == 0 ? listed_ms_ = earliest_ms() : listed_ms_; }
-  void list_anew() { listed_ms_ = earliest_ms(); }
+  void relist() { listed_ms_ = earliest_ms(); }
 
   std::uint64_t restored_size = 0;  // the number of fields expected once a restore from a snapshot is complete
 

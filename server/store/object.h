@@ -10,7 +10,7 @@
 
 #include "base/result.h"
 #include "server/store/breather.h"
-#include "server/store/deadline_clock.h"
+#include "server/store/expiry_clock.h"
 #include "server/store/part.h"
 #include "server/store/trie_approach.h"
 
@@ -27,7 +27,7 @@ struct Shared {
   // Bytes of keys and values, approximately.
   std::int64_t memory = 0;
   std::uint64_t hash_seed = 0;
-  DeadlineClock clock;
+  ExpiryClock clock;
 
   // The walk. While it is active, parts of an earlier epoch have not been walked: `before_change` first.
   bool walking = false;

@@ -22,7 +22,7 @@
 #include "server/store/key.h"
 #include "server/store/list.h"
 #include "server/store/long_string.h"
-#include "server/store/record_pieces.h"
+#include "server/store/record_splitter.h"
 #include "server/store/scripts.h"
 #include "server/store/set.h"
 #include "server/store/slot.h"
@@ -339,7 +339,7 @@ class Store {
   void discard_database(std::uint32_t db);
 
   Shared shared_;
-  DeadlineClock& clock_ = shared_.clock;
+  ExpiryClock& clock_ = shared_.clock;
   std::uint32_t database_count_;
   std::vector<std::unique_ptr<Database>> databases_;  // twice as many once something was staged
   std::int64_t wall_offset_ms_ = 0;
@@ -403,7 +403,7 @@ class Restorer {
   [[nodiscard]] Status object_record(std::string_view body);
   [[nodiscard]] Result<Key*> read_key(std::string_view& body);
 
-  RecordPieces pieces_;
+  RecordSplitter pieces_;
   std::unique_ptr<Store> store_;
   std::map<std::uint64_t, Object*> objects_;  // restored in parts, by the id they had; owned by their keys
   std::map<std::uint64_t, std::unique_ptr<Object>> unclaimed_;  // whose key has not come yet

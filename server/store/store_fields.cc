@@ -33,7 +33,7 @@ void Store::fields_expire(std::uint32_t db, std::string_view name) {
     if (fields.listed() <= fields.earliest_ms()) return;
     deadlines.erase(key);
   }
-  fields.list_anew();
+  fields.relist();
   KeyBlock::set_fields_expire(key, true);
   deadlines.insert(key);
 }
@@ -65,7 +65,7 @@ std::size_t Store::expire_fields(std::uint32_t db, std::size_t count) {
     } else if (hash.expiring().held() == 0) {
       hash.drop_expiring();
     } else {
-      hash.expiring().list_anew();
+      hash.expiring().relist();
       KeyBlock::set_fields_expire(key, true);
       deadlines.insert(key);
     }

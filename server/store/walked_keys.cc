@@ -79,7 +79,7 @@ Status WalkedKeys::last_part(std::uint64_t id) {
   restorer_.objects_.erase(id);
   numbers_.erase(place.key->object());
   unfinished_.erase(found);
-  give(place);
+  emit(place);
   return Done{};
 }
 
@@ -97,7 +97,7 @@ Status WalkedKeys::leaf(std::string_view body) {
     const Place place{static_cast<std::uint32_t>(db), *key};
     const auto number = numbers_.find((*key)->object());
     if (number == numbers_.end()) {
-      give(place);
+      emit(place);
     } else {
       unfinished_[number->second] = place;
     }
@@ -105,7 +105,7 @@ Status WalkedKeys::leaf(std::string_view body) {
   return body.empty() ? Status(Done{}) : Status(malformed("keyspace leaf"));
 }
 
-void WalkedKeys::give(const Place& place) {
+void WalkedKeys::emit(const Place& place) {
   const std::unique_ptr<Object> object(place.key->object());
   if (place.db < restorer_.store_->database_count()) visit_(place.db, *place.key);
   KeyBlock::free(place.key);

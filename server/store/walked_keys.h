@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/result.h"
-#include "server/store/record_pieces.h"
+#include "server/store/record_splitter.h"
 #include "server/store/store.h"
 
 namespace redraft::store {
@@ -44,13 +44,13 @@ class WalkedKeys {
   [[nodiscard]] Status record(Record kind, std::string_view body);
   [[nodiscard]] Status leaf(std::string_view body);
   [[nodiscard]] Status last_part(std::uint64_t id);
-  void give(const Place& place);
+  void emit(const Place& place);
 
   Visit visit_;
   Restorer restorer_;
-  RecordPieces surveyed_;
+  RecordSplitter surveyed_;
   bool fields_expire_ = false;
-  RecordPieces pieces_;
+  RecordSplitter pieces_;
   std::map<const Object*, std::uint64_t> numbers_;     // the id in the stream of each incomplete large value
   std::map<std::uint64_t, std::uint64_t> parts_left_;  // the number of parts still to come, by id
   std::map<std::uint64_t, Place> unfinished_;          // the keys of the incomplete values, by id

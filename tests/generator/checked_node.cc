@@ -90,7 +90,7 @@ void CheckedNode::apply(const raft::Entry& entry) {
   ensure(payload.ok(), "the generator writes valid entries");
   state_.apply(entry, &*payload);
   transcript_ += std::exchange(events_, {});
-  if (store().waiters().any_ready()) note("an entry serves all clients whose keys became ready", {});
+  if (store().waiters().any_ready()) record_violation("an entry serves all clients whose keys became ready", {});
 }
 
 void CheckedNode::read(const Read& read) {
@@ -115,7 +115,9 @@ void CheckedNode::read(const Read& read) {
   commands::execute(context);
   static_cast<void>(store().end_read());
   const bool answered = !state_.scripts().take_wants_log() && !context.blocked;
-  if (answered && on_reply_ && !is_one_reply(reply_)) note("a command writes exactly one reply", arguments_);
+  if (answered && on_reply_ && !is_one_reply(reply_)) {
+    record_violation("a command writes exactly one reply", arguments_);
+  }
   if (answered) record(context.command, reply_);
   transcript_ += std::exchange(events_, {});
   if (saw_node_local_reply_) transcript_.clear();
@@ -130,7 +132,7 @@ void CheckedNode::expire(std::size_t count) {
 }
 
 void CheckedNode::check_all() {
-  note(checker_.check_all(store()), {});
+  record_violation(checker_.check_all(store()), {});
 }
 
 resp::Writer& CheckedNode::open(const replica::Applied& command) {
@@ -143,7 +145,7 @@ void CheckedNode::close(const replica::Applied& command, const replica::Ran& ran
   if (effects_ != nullptr) effects_->settle();
   const bool expects_reply = !ran.waits && command.header.id != commands::CommandId::kNone;
   if (on_reply_ && !(expects_reply ? is_one_reply(reply_) : reply_.empty())) {
-    note("a command writes exactly one reply, or none if it blocks", command.arguments);
+    record_violation("a command writes exactly one reply, or none if it blocks", command.arguments);
   }
   // A transaction's replies were recorded one by one. A repeated idempotent command may return those of a transaction.
   const bool is_transaction = command.header.id == commands::CommandId::kTransaction;
@@ -182,7 +184,7 @@ void CheckedNode::notify(commands::Event, std::string_view name, std::string_vie
 }
 
 void CheckedNode::key_changed(std::uint32_t, std::string_view name) {
-  if (reading_) note("a read changes no key", arguments_);
+  if (reading_) record_violation("a read changes no key", arguments_);
   if (checks_ == Checks::kAfterEveryCommand) checker_.mark_changed(name);
 }
 
@@ -199,10 +201,10 @@ void CheckedNode::command_ran(const commands::Command* command, Arguments argume
     commands::find_key_positions(*command, arguments, key_positions_);
     for (const std::uint32_t position : key_positions_) checker_.mark_changed(arguments[position]);
   }
-  note(checker_.check(store()), arguments);
+  record_violation(checker_.check(store()), arguments);
 }
 
-void CheckedNode::note(std::string_view violation, Arguments arguments) {
+void CheckedNode::record_violation(std::string_view violation, Arguments arguments) {
   if (violation.empty() || !violation_.empty()) return;
   violation_ = "broken invariant: " + std::string(violation);
   if (!arguments.empty()) violation_ += ", after " + quote_words(arguments);

@@ -64,7 +64,7 @@ class CheckedNode final : replica::Replies, commands::ScriptHost::Watcher, store
  private:
   void command_ran(const commands::Command* command, Arguments arguments);
   void record(const commands::Command* command, std::string_view reply);
-  void note(std::string_view violation, Arguments arguments);
+  void record_violation(std::string_view violation, Arguments arguments);
 
   // replica::Replies
   resp::Writer& open(const replica::Applied& command) override;

@@ -54,14 +54,14 @@ std::uint32_t Workload::pick_database() {
   return which < 13 ? 0 : which < 15 ? 1 : 2;
 }
 
-void Workload::tell(const Words& words, bool internal) {
+void Workload::report(const Words& words, bool internal) {
   if (listener_) listener_(views_of(words), internal);
 }
 
 void Workload::announce(std::uint32_t db, const Words& words) {
   if (!listener_) return;
-  if (std::exchange(announced_db_, db) != db) tell({"select", std::to_string(db)});
-  tell(words);
+  if (std::exchange(announced_db_, db) != db) report({"select", std::to_string(db)});
+  report(words);
 }
 
 void Workload::log(CommandId id, std::uint32_t db, const Words& words, Idempotent idempotent) {
@@ -71,14 +71,14 @@ void Workload::log(CommandId id, std::uint32_t db, const Words& words, Idempoten
     if (last_idempotency_key_.empty() || !choices_.one_in(4)) {
       last_idempotency_key_ = std::to_string(clock_ms_) + "-" + std::to_string(requests_);
     }
-    tell({"the last command has the idempotency key", last_idempotency_key_}, true);
+    report({"the last command has the idempotency key", last_idempotency_key_}, true);
     replica::add_id({last_idempotency_key_, speaks_resp3(header.connection)}, header, arguments);
   }
   batch_.add(header, arguments);
 }
 
 void Workload::log_internal(CommandId id, std::uint32_t db, const Words& words) {
-  tell(words, true);
+  report(words, true);
   log(id, db, words, Idempotent::kNo);
 }
 
@@ -92,7 +92,7 @@ void Workload::add_command(const Request& request, std::uint32_t db) {
 void Workload::add_import_batch(const Request& request, std::uint32_t db) {
   std::string queued;
   const auto queue = [&](CommandId id, const Words& words) {
-    tell(words, true);
+    report(words, true);
     replica::append_command(queued, {.id = id}, views_of(words));
   };
   const std::string from = std::exchange(import_position_, std::to_string(requests_));
@@ -136,15 +136,15 @@ void Workload::add_transaction(const store::Store& store) {
         selects ? Request{commands::find_command(CommandId::kSelect), {"select", values_.make(ValueKind::kDatabase)}}
                 : generator_.next();
     if (selects) announced_db_ = kDatabases;
-    tell(request.words);
+    report(request.words);
     replica::append_command(words[2], {.id = request.command->id}, views_of(request.words));
   }
-  tell({"exec"});
+  report({"exec"});
   log(CommandId::kTransaction, db, words, Idempotent::kMaybe);
 }
 
 void Workload::add_setting(const std::string& name, const std::string& value) {
-  tell({"config", "set", name, value});
+  report({"config", "set", name, value});
   log(CommandId::kSetSetting, 0, {"1", name, value}, Idempotent::kNo);
 }
 
@@ -221,9 +221,9 @@ raft::Entry Workload::finish_entry() {
   entry.type = choices_.one_in(256) ? raft::EntryType::kTermStart : raft::EntryType::kCommand;
   if (listener_) {
     const bool starts_term = entry.type == raft::EntryType::kTermStart;
-    tell({"applying entry", std::to_string(index_), "time", std::to_string(clock_ms_), "level", std::to_string(level_),
-          starts_term ? "new-term" : "same-term"},
-         true);
+    report({"applying entry", std::to_string(index_), "time", std::to_string(clock_ms_), "level",
+            std::to_string(level_), starts_term ? "new-term" : "same-term"},
+           true);
   }
   entry.payload = batch_.finish({level_, clock_ms_, mix(index_ << 8 | choices_.below(256)), 1});
   if (level_ < commands::kNewestLevel && choices_.one_in(256)) generator_.set_level(++level_);

@@ -52,7 +52,7 @@ class Workload {
   enum class Idempotent : std::uint8_t { kNo, kMaybe };
   void log(commands::CommandId id, std::uint32_t db, const Words& words, Idempotent idempotent);
   void log_internal(commands::CommandId id, std::uint32_t db, const Words& words);
-  void tell(const Words& words, bool internal = false);
+  void report(const Words& words, bool internal = false);
   void add_setting(const std::string& name, const std::string& value);
   void add_import_batch(const Request& request, std::uint32_t db);
   void add_memory_grant();

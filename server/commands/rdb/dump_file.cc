@@ -11,8 +11,8 @@ namespace redraft::rdb {
 namespace {
 
 constexpr char kOpLibrary = '\xf5';
-constexpr char kOpNote = '\xfa';
-constexpr char kOpDeadline = '\xfc';
+constexpr char kOpAux = '\xfa';
+constexpr char kOpExpiry = '\xfc';
 constexpr char kOpDatabase = '\xfe';
 constexpr char kOpEnd = '\xff';
 
@@ -28,7 +28,7 @@ void DumpFile::keep_field_deadlines(bool for_valkey) {
 }
 
 void DumpFile::note(std::string_view name, std::string_view value) {
-  bytes_.push_back(kOpNote);
+  bytes_.push_back(kOpAux);
   put_string(bytes_, name);
   put_string(bytes_, value);
 }
@@ -45,7 +45,7 @@ void DumpFile::key(const store::Store& store, std::uint32_t db, const store::Key
     db_ = db;
   }
   if (key.has_deadline()) {
-    bytes_.push_back(kOpDeadline);
+    bytes_.push_back(kOpExpiry);
     append_little(bytes_, store.to_wall_ms(key.deadline_ms()));
   }
   // save_value writes the type byte and then the value, but in the file the key's name comes between the two.

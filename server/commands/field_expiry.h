@@ -21,7 +21,7 @@ struct TimeKind {
 
 // Parses argument `i` as an expiry time on the logical clock. If it is invalid, replies with an error and returns
 // nullopt.
-[[nodiscard]] std::optional<std::int64_t> field_deadline_argument(Context& context, std::size_t i, TimeKind kind);
+[[nodiscard]] std::optional<std::int64_t> field_expiry_argument(Context& context, std::size_t i, TimeKind kind);
 
 // fields_argument parses FIELDS at argument `i`, the field count, and the fields, which must end the command. Otherwise
 // it replies with an error and returns nullopt. `bad_number` is the error for a count that is not a positive integer.
@@ -31,14 +31,14 @@ inline constexpr std::string_view kBadFieldCount = "ERR Number of fields must be
 
 // Records how a command changed fields, for the keyspace notifications sent at its end.
 struct FieldChanges {
-  bool deadline_set = false;
-  bool deadline_cleared = false;
+  bool ttl_set = false;
+  bool ttl_removed = false;
   bool deleted = false;
-  [[nodiscard]] bool any() const { return deadline_set || deadline_cleared || deleted; }
+  [[nodiscard]] bool any() const { return ttl_set || ttl_removed || deleted; }
 };
 // Sets the expiry time of an existing field. A time in the past deletes the field.
-void give_deadline(Context& context, store::Hash& hash, std::string_view field, std::int64_t deadline_ms,
-                   FieldChanges& changes);
+void set_field_expiry(Context& context, store::Hash& hash, std::string_view field, std::int64_t deadline_ms,
+                      FieldChanges& changes);
 // Reports the changes to the store, to WATCH and to keyspace notifications. Deletes the hash if it has no fields left.
 void fields_changed(Context& context, std::string_view key, const store::Hash& hash, const FieldChanges& changes);
 

@@ -8,7 +8,7 @@
 namespace redraft::store {
 
 // Splits a snapshot's stream into records. The stream arrives in pieces that may end anywhere.
-class RecordPieces {
+class RecordSplitter {
  public:
   // Calls take(Record, body) for each record that `piece` completes, and stops at the first error.
   template <class Take>

@@ -6,7 +6,7 @@
 namespace redraft::commands {
 
 // The NX, XX, GT and LT options of the commands that set an expiry time (redis.io/commands/expire).
-struct DeadlineConditions {
+struct ExpiryConditions {
   bool only_without = false;
   bool only_with = false;
   bool only_later = false;

@@ -5,7 +5,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/containers.h"
-#include "server/commands/field_deadlines.h"
+#include "server/commands/field_expiry.h"
 #include "server/commands/table/hashes.h"
 #include "server/commands/transient_memory.h"
 
@@ -73,7 +73,7 @@ bool parse_option(Context& context, std::size_t& i, SetFieldsOptions& options) {
     options.keep_deadlines = !time;
     if (!time) return true;
     if (++i == context.argument_count()) return refuse("ERR missing expire time");
-    options.deadline_ms = field_deadline_argument(context, i, *time);
+    options.deadline_ms = field_expiry_argument(context, i, *time);
     return options.deadline_ms.has_value();
   }
   const bool absent = option_is(context, i, "fnx");
@@ -135,7 +135,7 @@ void hgetex(Context& context) {
   const bool persist = option_is(context, 2, "persist");
   std::optional<std::int64_t> deadline;
   if (time) {
-    deadline = field_deadline_argument(context, 3, *time);
+    deadline = field_expiry_argument(context, 3, *time);
     if (!deadline) return;
   }
   const auto fields = fields_argument(context, time ? 4 : persist ? 3 : 2);
@@ -149,10 +149,10 @@ void hgetex(Context& context) {
     const std::size_t begin = context.reply.out().size();
     const bool exists = answer_field(context, hash, field);
     breaths.step(context.reply.out().size() - begin);
-    if (exists && deadline) give_deadline(context, *hash, field, *deadline, changes);
+    if (exists && deadline) set_field_expiry(context, *hash, field, *deadline, changes);
     if (!exists || !persist || *hash->deadline_ms(field) == 0) continue;
     hash->set_deadline(field, 0);
-    changes.deadline_cleared = true;
+    changes.ttl_removed = true;
   }
   bound.replace_if_dropped();
   if (hash != nullptr) fields_changed(context, key, *hash, changes);
@@ -184,7 +184,7 @@ void hsetex(Context& context) {
   context.notify(Event::kHash, "hset", key);
   changed(context, key);
   context.reply.integer(1);
-  fields_changed(context, key, *hash, {.deadline_set = options->deadline_ms && !past, .deleted = past});
+  fields_changed(context, key, *hash, {.ttl_set = options->deadline_ms && !past, .deleted = past});
 }
 
 }  // namespace redraft::commands

@@ -1,18 +1,18 @@
-#include "server/commands/field_deadlines.h"
+#include "server/commands/field_expiry.h"
 
 #include <algorithm>
 #include <string>
 
 #include "server/commands/arguments.h"
 #include "server/commands/containers.h"
-#include "server/commands/deadline_conditions.h"
+#include "server/commands/expiry_conditions.h"
 #include "server/commands/table/hashes.h"
 
 // The commands that set, read and remove TTLs of hash fields (redis.io/commands/?group=hash).
 
 namespace redraft::commands {
 
-std::optional<std::int64_t> field_deadline_argument(Context& context, std::size_t i, TimeKind kind) {
+std::optional<std::int64_t> field_expiry_argument(Context& context, std::size_t i, TimeKind kind) {
   // Redis keeps two of 48 bits free, and Valkey does not. All 48 are accepted from a source, as they are in its dump.
   const std::int64_t latest = (std::int64_t{1} << (context.from_source ? 48 : 46)) - 1;
   const std::optional<std::int64_t> argument = integer_argument(context, i);
@@ -49,14 +49,14 @@ std::optional<std::span<const std::string_view>> fields_argument(Context& contex
   return std::nullopt;
 }
 
-void give_deadline(Context& context, store::Hash& hash, std::string_view field, std::int64_t deadline_ms,
-                   FieldChanges& changes) {
+void set_field_expiry(Context& context, store::Hash& hash, std::string_view field, std::int64_t deadline_ms,
+                      FieldChanges& changes) {
   if (is_past(context, deadline_ms)) {
     hash.remove(field);
     changes.deleted = true;
   } else {
     hash.set_deadline(field, static_cast<std::uint64_t>(std::max<std::int64_t>(deadline_ms, 1)));
-    changes.deadline_set = true;
+    changes.ttl_set = true;
   }
 }
 
@@ -67,17 +67,17 @@ void fields_changed(Context& context, std::string_view key, const store::Hash& h
   if (changes.deleted) {
     context.notify(Event::kHash, "hdel", key);
   } else {
-    context.notify(Event::kHash, changes.deadline_set ? "hexpire" : "hpersist", key);
+    context.notify(Event::kHash, changes.ttl_set ? "hexpire" : "hpersist", key);
   }
   remove_if_empty(context, key, hash);
 }
 
 namespace {
 
-enum Answer : std::int8_t { kNoField = -2, kNoDeadline = -1, kNotMet = 0, kDone = 1, kDeleted = 2 };
+enum Answer : std::int8_t { kNoField = -2, kNoTtl = -1, kNotMet = 0, kDone = 1, kDeleted = 2 };
 
 // Adds the argument at `i` to `conditions` if it is NX, XX, GT or LT.
-bool add_condition(const Context& context, std::size_t i, DeadlineConditions& conditions) {
+bool add_condition(const Context& context, std::size_t i, ExpiryConditions& conditions) {
   if (option_is(context, i, "nx")) return conditions.only_without = true;
   if (option_is(context, i, "xx")) return conditions.only_with = true;
   if (option_is(context, i, "gt")) return conditions.only_later = true;
@@ -87,8 +87,7 @@ bool add_condition(const Context& context, std::size_t i, DeadlineConditions& co
 
 // Reads the conditions and returns the fields. A client may give one condition, before FIELDS. Valkey also sends
 // several, and Redis 8 sends one after the fields.
-std::optional<std::span<const std::string_view>> conditions_and_fields(Context& context,
-                                                                       DeadlineConditions& conditions) {
+std::optional<std::span<const std::string_view>> conditions_and_fields(Context& context, ExpiryConditions& conditions) {
   constexpr std::string_view kBadNumber = "ERR Parameter `numFields` should be greater than 0";
   if (!context.from_source) return fields_argument(context, add_condition(context, 3, conditions) ? 4 : 3, kBadNumber);
   std::optional<std::span<const std::string_view>> fields;
@@ -106,14 +105,14 @@ std::optional<std::span<const std::string_view>> conditions_and_fields(Context& 
 }
 
 Answer expire_field(Context& context, store::Hash& hash, std::string_view field, std::int64_t when,
-                    const DeadlineConditions& conditions, FieldChanges& changes) {
+                    const ExpiryConditions& conditions, FieldChanges& changes) {
   const std::optional<std::uint64_t> present = hash.deadline_ms(field);
   if (!present) return kNoField;
   if (!conditions.allow(*present == 0 ? std::nullopt : present, when)) return kNotMet;
   FieldChanges this_one;
-  give_deadline(context, hash, field, when, this_one);
+  set_field_expiry(context, hash, field, when, this_one);
   changes.deleted |= this_one.deleted;
-  changes.deadline_set |= this_one.deadline_set;
+  changes.ttl_set |= this_one.ttl_set;
   return this_one.deleted ? kDeleted : kDone;
 }
 
@@ -121,9 +120,9 @@ void expire_fields(Context& context, TimeKind kind) {
   const std::string_view key = context.argument(1);
   store::Hash* hash = nullptr;
   if (!find_for_write(context, key, hash)) return;
-  const std::optional<std::int64_t> when = field_deadline_argument(context, 2, kind);
+  const std::optional<std::int64_t> when = field_expiry_argument(context, 2, kind);
   if (!when) return;
-  DeadlineConditions conditions;
+  ExpiryConditions conditions;
   const auto fields = conditions_and_fields(context, conditions);
   if (!fields) return;
   context.reply.array(fields->size());
@@ -137,7 +136,7 @@ void expire_fields(Context& context, TimeKind kind) {
 }
 
 // Replies with the TTL or expiry time of each field. Seconds are rounded up.
-void answer_field_deadlines(Context& context, TimeKind kind) {
+void reply_with_field_ttls(Context& context, TimeKind kind) {
   const store::Hash* hash = nullptr;
   if (!find_for_read(context, context.argument(1), hash)) return;
   const auto fields = fields_argument(context, 2);
@@ -148,7 +147,7 @@ void answer_field_deadlines(Context& context, TimeKind kind) {
     breaths.step();
     const std::optional<std::uint64_t> deadline = hash == nullptr ? std::nullopt : hash->deadline_ms(field);
     if (deadline.value_or(0) == 0) {
-      context.reply.integer(deadline ? kNoDeadline : kNoField);
+      context.reply.integer(deadline ? kNoTtl : kNoField);
       continue;
     }
     const std::int64_t milliseconds = kind.base == TimeBase::kNow
@@ -177,19 +176,19 @@ void hpexpireat(Context& context) {
 }
 
 void httl(Context& context) {
-  answer_field_deadlines(context, {TimeUnit::kSeconds, TimeBase::kNow});
+  reply_with_field_ttls(context, {TimeUnit::kSeconds, TimeBase::kNow});
 }
 
 void hpttl(Context& context) {
-  answer_field_deadlines(context, {TimeUnit::kMilliseconds, TimeBase::kNow});
+  reply_with_field_ttls(context, {TimeUnit::kMilliseconds, TimeBase::kNow});
 }
 
 void hexpiretime(Context& context) {
-  answer_field_deadlines(context, {TimeUnit::kSeconds, TimeBase::kEpoch});
+  reply_with_field_ttls(context, {TimeUnit::kSeconds, TimeBase::kEpoch});
 }
 
 void hpexpiretime(Context& context) {
-  answer_field_deadlines(context, {TimeUnit::kMilliseconds, TimeBase::kEpoch});
+  reply_with_field_ttls(context, {TimeUnit::kMilliseconds, TimeBase::kEpoch});
 }
 
 void hpersist(Context& context) {
@@ -205,11 +204,11 @@ void hpersist(Context& context) {
     breaths.step();
     const std::optional<std::uint64_t> deadline = hash == nullptr ? std::nullopt : hash->deadline_ms(field);
     if (deadline.value_or(0) == 0) {
-      context.reply.integer(deadline ? kNoDeadline : kNoField);
+      context.reply.integer(deadline ? kNoTtl : kNoField);
       continue;
     }
     hash->set_deadline(field, 0);
-    changes.deadline_cleared = true;
+    changes.ttl_removed = true;
     context.reply.integer(kDone);
   }
   if (hash != nullptr) fields_changed(context, key, *hash, changes);

@@ -7,7 +7,7 @@ namespace redraft::store {
 
 // The clock that decides what has expired. It is the time of the last applied entry and, during a read, the leader's
 // time.
-struct DeadlineClock {
+struct ExpiryClock {
   std::uint64_t applied_ms = 0;
   std::uint64_t read_ms = 0;  // the leader's time during a read; 0 if no read is running
   // True if the source of REPLICAOF decides what has expired (see Store::follows).
