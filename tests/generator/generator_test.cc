@@ -126,7 +126,7 @@ TEST_F(Invariants, NoticeAFieldTtlThatIsNotIndexed) {
   EXPECT_THAT(checker_.check(store_), HasSubstr("no later than its first field"));
 }
 
-TEST_F(Invariants, NoticeAnExpiryTimeThatChangedBehindTheIndex) {
+TEST_F(Invariants, NoticeAnExpiryTimeThatDiffersFromTheIndex) {
   store_.set_string(0, "key", "value", 5000);
   store::Key& key = *store_.find_for_change(0, "key");
   store::KeyBlock::set_deadline(key, 6000);

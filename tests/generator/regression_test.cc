@@ -78,7 +78,7 @@ TEST(FunctionRestore, KeepsAFunctionThatMovesBetweenLibraries) {
   EXPECT_EQ(one.run({"function", "load", library("c", "moved")}), "-ERR Function moved already exists\r\n");
 }
 
-TEST(FunctionRestore, OfTheSecondLevelLeavesARestorableSnapshot) {
+TEST(FunctionRestore, LeavesARestorableSnapshotAtFeatureLevelTwo) {
   OneNode one;
   one.level = commands::kSecondLevel;
   move_function(one);
@@ -175,7 +175,7 @@ TEST_F(LoggedScript, CannotReadAccessTimes) {
   }
 }
 
-TEST_F(LoggedScript, OfTheSecondLevelRunsAsBefore) {
+TEST_F(LoggedScript, RunsAsBeforeAtFeatureLevelTwo) {
   holding_.level = commands::kSecondLevel;
   EXPECT_EQ(holding_.run({"eval", "return redis.call('dbsize')", "0"}), ":123\r\n");
   EXPECT_TRUE(holding_.run({"eval", "return redis.call('memory', 'usage', 'partly')", "0"}).starts_with(':'));
@@ -199,14 +199,14 @@ class ReplicationStream : public testing::Test, protected OneNode {
   std::unique_ptr<RedisMirror> redis_;
 };
 
-TEST_F(ReplicationStream, HasAnExpiredFieldThatHdelMetFirst) {
+TEST_F(ReplicationStream, DeletesAnExpiredFieldThatHdelFinds) {
   run_lines({"hset h a 1 b 2", "hpexpire h 5 fields 1 a"});
   clock_ms += 10;
   EXPECT_EQ(run({"hdel", "h", "a"}), ":0\r\n");
   EXPECT_EQ(difference(), "");
 }
 
-TEST_F(ReplicationStream, HasWhatZremrangebylexRemovedAmongDifferentScores) {
+TEST_F(ReplicationStream, ReproducesZremrangebylexWithUnequalScores) {
   run_lines({"zadd z 0 c 1 a 2 d 3 b 4 e", "zremrangebylex z - [b", "zadd y 0 c 1 a 2 d 3 b", "zremrangebylex y [b +"});
   EXPECT_EQ(difference(), "");
 }

@@ -45,7 +45,7 @@ class SeedReport {
   void (*on_fault_)(int);
 };
 
-TEST(GeneratedScripts, CorruptNothingAndRepeatThemselves_G1) {
+TEST(GeneratedScripts, CorruptNoMemoryAndAreDeterministic_G1) {
   const std::uint64_t first = number_from_environment("REDRAFT_SEED", 1);
   const std::uint64_t count = number_from_environment("REDRAFT_SCRIPT_COUNT", 1000);
   const SeedReport report;

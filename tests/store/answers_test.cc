@@ -49,14 +49,14 @@ Answers restored(const Answers& from) {
   return to;
 }
 
-TEST(AnswersTest, AnIdIsATimeAndSomethingElse) {
+TEST(AnswersTest, ParsesAnIdAsTimestampAndSuffix) {
   EXPECT_EQ(Answers::read("1700000000000-a")->made_ms, kNow_ms);
   for (const char* const text : {"", "-", "17", "17-", "-a", "a-17", "17a-b", "12345678901234567-a", "+1-a"}) {
     EXPECT_FALSE(Answers::read(text)) << text;
   }
 }
 
-TEST(AnswersTest, WhatWasAnsweredIsKnownUntilItIsTooOld) {
+TEST(AnswersTest, KeepsAReplyUntilItsIdExpires) {
   Answers answers;
   const Answers::Id first = id(kNow_ms, 1);
   EXPECT_EQ(use_of(answers, first), Answers::Use::kNever);
@@ -71,7 +71,7 @@ TEST(AnswersTest, WhatWasAnsweredIsKnownUntilItIsTooOld) {
   EXPECT_EQ(use_of(restored(answers), first), Answers::Use::kForgotten);
 }
 
-TEST(AnswersTest, TooManyIdsDriveOutTheOldest) {
+TEST(AnswersTest, DropsTheOldestIdsAboveTheLimit) {
   Answers answers;
   for (std::uint64_t i = 0; i <= Answers::kIdsMax; ++i) answers.add(id(kNow_ms + i / 1000, i), i, false, ":1\r\n");
   Answers level_two = answers;
@@ -103,7 +103,7 @@ TEST(AnswersTest, AFastClockDoesNotAffectOtherClients) {
   EXPECT_GT(refused, 0u) << "future ids are bounded too";
 }
 
-TEST(AnswersTest, LargeRepliesMakeRoomAndTheirIdsStay) {
+TEST(AnswersTest, DropsLargeRepliesButKeepsTheirIds) {
   Answers answers;
   const std::string large(Answers::kReplyMax, 'x');
   answers.add(id(kNow_ms, 1), 1, false, large + "x");
@@ -119,7 +119,7 @@ TEST(AnswersTest, LargeRepliesMakeRoomAndTheirIdsStay) {
   EXPECT_LT(bytes.size(), Answers::kRepliesMax + large.size());
 }
 
-TEST(AnswersTest, WaitsAreKeptAndEnd) {
+TEST(AnswersTest, RestoresAndRemovesBlockedCommands) {
   Answers answers;
   const WaiterId waiter{1, 2, 3};
   answers.wait(waiter, {id(kNow_ms, 1), true});
@@ -130,7 +130,7 @@ TEST(AnswersTest, WaitsAreKeptAndEnd) {
   EXPECT_FALSE(copy.waiter_of(id(kNow_ms, 1)));
 }
 
-TEST(AnswersTest, MalformedOnesAreRefused) {
+TEST(AnswersTest, RejectsMalformedSettings) {
   Answers answers;
   answers.add(id(kNow_ms, 1), 7, false, ":1\r\n");
   std::string bytes;
@@ -147,7 +147,7 @@ TEST(AnswersTest, MalformedOnesAreRefused) {
 }
 
 // Nodes at feature level 1 treat the stored replies as settings.
-TEST(AnswersTest, AStoreCarriesThemInItsSnapshotAndDigest) {
+TEST(AnswersTest, IsPartOfTheSnapshotAndTheDigest) {
   Store store({});
   const auto written = [&store] {
     std::string bytes;

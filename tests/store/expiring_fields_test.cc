@@ -112,7 +112,7 @@ std::unique_ptr<Store> restored(Store& store) {
 }
 
 // One store frees expired fields, another never does, and the first is restored from its own snapshot now and then.
-TEST(ExpiringFields, WhatIsHeldOfExpiredOnesDoesNotShow) {
+TEST(ExpiringFields, ExpiredFieldsAreInvisibleBeforeTheyAreFreed) {
   for (std::uint64_t seed = 1; seed <= testing::seeds(12); ++seed) {
     const std::uint64_t range = seed % 3 == 0 ? 2000 : seed % 3 == 1 ? 12 : 150;
     Draw draw(seed);
@@ -148,7 +148,7 @@ TEST(ExpiringFields, WhatIsHeldOfExpiredOnesDoesNotShow) {
   }
 }
 
-TEST(ExpiringFields, AreFreedInSlicesAndToldOf) {
+TEST(ExpiringFields, ExpiredFieldsAreFreedIncrementallyAndReported) {
   Store store({.databases = 2, .hash_seed = 1});
   store.begin_entry(1, 1000);
   Hash& hash = store.create_hash(1, kKey);
@@ -156,23 +156,23 @@ TEST(ExpiringFields, AreFreedInSlicesAndToldOf) {
   hash.set_until("later", "value", 3000);
   store.fields_expire(1, kKey);
   EXPECT_EQ(store.next_deadline(), 2000u);
-  std::size_t told = 0;
+  std::size_t reported = 0;
   bool ended = false;
   store.on_fields_expired([&](std::uint32_t db, std::string_view name, std::span<const std::string> fields, bool last) {
     EXPECT_EQ(db, 1u);
     EXPECT_EQ(name, kKey);
-    told += fields.size();
+    reported += fields.size();
     ended = last;
   });
   EXPECT_EQ(store.expire_due(10), 0u);
   store.begin_entry(2, 2000);
   EXPECT_EQ(hash.size(), 1u);
   EXPECT_EQ(store.expire_due(10), 10u);
-  EXPECT_EQ(told, 80u);
+  EXPECT_EQ(reported, 80u);
   EXPECT_EQ(hash.held(), 921u);
   while (store.expire_due(100) > 0) {
   }
-  EXPECT_EQ(told, 1000u);
+  EXPECT_EQ(reported, 1000u);
   EXPECT_FALSE(ended);
   EXPECT_EQ(store.next_deadline(), 3000u);
 
@@ -193,7 +193,7 @@ TEST(ExpiringFields, AreFreedInSlicesAndToldOf) {
 
 // Checks the encoding in docs/internals/store-format.md. A hash without TTLs is encoded as in earlier releases, even if
 // it once had some.
-TEST(ExpiringFields, AreStoredInAFormOfTheirOwn) {
+TEST(ExpiringFields, HashesWithTtlsHaveTheirOwnSnapshotEncoding) {
   Shared shared;
   Hash hash(shared);
   std::string stored;
@@ -218,7 +218,7 @@ TEST(ExpiringFields, AreStoredInAFormOfTheirOwn) {
 }
 
 // Dropping a hash that has only expired fields must not stall the node.
-TEST(ExpiringFields, OfADroppedHashAreFreedInSlices) {
+TEST(ExpiringFields, AFullyExpiredHashIsFreedIncrementally) {
   Store store({.databases = 1, .hash_seed = 1});
   store.begin_entry(1, 1000);
   const std::uint64_t empty = store.used_memory();

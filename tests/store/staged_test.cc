@@ -9,7 +9,7 @@
 namespace redraft::store {
 namespace {
 
-TEST(Staged, ASnapshotHasBothSetsAsTheyWereWhenItBegan) {
+TEST(Staged, ASnapshotKeepsLiveAndStagedDataFromItsStart) {
   Store store({});
   store.set_setting(Store::kSource, "source 6379");
   store.set_string(3, "old", "v", 0);
