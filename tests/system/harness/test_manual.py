@@ -1,18 +1,18 @@
-"""The manual matches the code: links and cited paths resolve, and the reference pages are complete."""
+"""The manual matches the code: links and cited paths resolve, and the reference pages are up to date."""
 
 import functools
 import os
 import re
-import shutil
 import unittest
 from pathlib import Path
 
-from cluster import ROOT, Cluster
+from cluster import ROOT
+from harness import generate_reference
+from harness.generate_reference import REFERENCE
 
 SOURCE_FOLDERS = ("base", "cmake", "docs", "packaging", "raft", "redis-compat", "resp", "server", "snapshot", "tests",
                   "wal")
 TEXT_SUFFIXES = ("", ".cc", ".conf", ".h", ".html", ".in", ".md", ".py", ".txt", ".yml")
-REFERENCE = ROOT / "docs/reference"
 
 
 @functools.cache
@@ -67,6 +67,12 @@ def column(page, title):
     return {name for row in rows(page) for name in code_spans(row.get(title, ""))}
 
 
+def missing_from_sources(quotes):
+    """In the manual, "..." stands for the variable parts of a message."""
+    code = re.sub(r'"\s+"', "", sources("server/"))
+    return [quote for quote in quotes if any(part.strip() not in code for part in quote.split("..."))]
+
+
 class Links(unittest.TestCase):
     def setUp(self):
         self.pages = [path for path in texts() if path.suffix == ".md"]
@@ -95,32 +101,22 @@ class Links(unittest.TestCase):
 
 
 class Reference(unittest.TestCase):
-    def test_every_directive_is_listed_with_whether_config_set_changes_it(self):
-        page = REFERENCE / "configuration.md"
-        table = re.search(r"kDirectives = .*?^}\);", sources("server/replica/settings_table"), re.M | re.S)[0]
-        directives = set(re.findall(r'(?:\w\(|^ +\{)"([\w-]+)"', table, re.M))
-        documented = {name: row["CONFIG SET"] for row in rows(page) if "CONFIG SET" in row
-                      for name in code_spans(row["Directive"])}
-        without_effect = code_spans(texts()[page].split("## Directives without effect")[1])
-        self.assertEqual(documented.keys() - directives, set())
-        self.assertEqual(directives - documented.keys() - without_effect, set())
-        with Cluster(size=1, options=["--enable-protected-configs", "yes"]) as cluster, cluster.connect() as client:
-            for name, changeable in documented.items():
-                reply = client.call("CONFIG", "SET", *client.ask("CONFIG", "GET", name))
-                self.assertEqual(changeable, "no" if reply.is_error else "yes", f"{name}: {reply}")
+    def test_the_pages_match_the_generator(self):
+        self.maxDiff = None
+        for name, text in generate_reference.generate().items():
+            with self.subTest(name):
+                self.assertEqual(texts()[REFERENCE / name], text, "run tests/system/harness/generate_reference.py")
+                self.assertNotIn(generate_reference.PLACEHOLDER, text, "a new row needs its explanation")
 
-    def test_every_info_field_that_redis_lacks_is_listed(self):
-        page = REFERENCE / "info.md"
-        redis = Path(shutil.which("redis-server")).read_bytes()
-        fields = set(re.findall(r'\b(?:field|number)\(\s*"(\w+)",', sources("server/replica/local/info")))
-        with Cluster(size=1) as cluster, cluster.connect() as client:
-            for section in ("raft", "nodes", "stages", "tls"):
-                fields |= {re.sub(r"\d+$", "N", name) for name in client.info(section)}
-        missing = fields - code_spans(texts()[page])
-        self.assertEqual({name for name in missing if f"{name}:".encode() not in redis}, set())
-        self.assertEqual({name for name in column(page, "Field") if name.startswith("raft_")} - fields, set())
+    def test_the_generator_adds_updates_and_removes_rows_and_keeps_explanations(self):
+        head = "| Name | Default | Meaning |\n|---|---|---|\n"
+        page = head + "| `a`, `gone`, `b` | 0 | Kept. |\n| `removed` | 0 | Dropped. |\n| `c` | 0 | Last. |\n\nText.\n"
+        facts = {name: {"Default": str(number)} for number, name in enumerate(("a", "b", "new", "optional", "c"))}
+        self.assertEqual(generate_reference.update_tables(page, "Name", facts, optional=["optional"]),
+                         head + "| `a`, `b` | 0, 1 | Kept. |\n| `new` | 2 | TODO |\n| `c` | 4 | Last. |\n\nText.\n")
 
     def test_every_metric_is_listed(self):
+        """The generator sees only the metrics that its own cluster exports."""
         metrics = set(re.findall(r'"(redraft_\w+)",', sources("server/http/")))
         self.assertEqual(column(REFERENCE / "metrics.md", "Metric"), metrics)
 
@@ -129,14 +125,12 @@ class Reference(unittest.TestCase):
         self.assertIn("--backup", options)
         self.assertEqual(options - set(re.findall(r"--[a-z-]+", texts()[REFERENCE / "command-line.md"])), set())
 
-    def test_every_exit_status_is_listed(self):
-        statuses = set(re.findall(r"k\w+ = (\d+),", sources("server/net/exit_status")))
-        documented = {row["Status"] for row in rows(REFERENCE / "errors.md") if "Status" in row}
-        self.assertEqual(documented, statuses | {"134"})
+    def test_quoted_error_messages_are_in_the_sources(self):
+        messages = column(REFERENCE / "errors.md", "Message")
+        self.assertTrue(messages)
+        self.assertEqual(missing_from_sources(messages), [])
 
     def test_quoted_log_lines_are_in_the_sources(self):
-        """In the manual, "..." stands for the variable parts of a line."""
-        code = re.sub(r'"\s+"', "", sources("server/"))
         lines = column(ROOT / "docs/operate/troubleshooting.md", "Log line")
         self.assertTrue(lines)
-        self.assertEqual([line for line in lines if any(part.strip() not in code for part in line.split("..."))], [])
+        self.assertEqual(missing_from_sources(lines), [])
