@@ -19,7 +19,7 @@ class EarlierCopyOfAFollower(unittest.TestCase):
             victim.start()
             victim.wait_ready()
             with Load(cluster, 2) as load:
-                wait_for(lambda: said(victim, "leads"), "leader known again")
+                wait_for(lambda: said(victim, "is the leader"), "leader known again")
                 load.grow()
                 before = cluster.term_and_leader()
                 victim.kill()
