@@ -34,7 +34,7 @@ std::vector<std::string> arguments_of(const Directive& directive, std::string_vi
 
 }  // namespace
 
-Settings::Settings() : texts_(std::make_unique<Texts>()) {
+Settings::Settings() : texts_(std::make_unique<SettingTexts>()) {
   for (const Directive& directive : all_directives()) texts_->values.emplace_back(directive.text);
 }
 Settings::~Settings() = default;

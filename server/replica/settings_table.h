@@ -7,7 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "server/replica/settings.h"
+#include "base/result.h"
+#include "server/replica/settings_values.h"
 
 namespace redraft::replica {
 
@@ -69,7 +70,7 @@ struct Directive {
                                                  std::string_view before);
 
 // The current text of every directive, in the order of all_directives().
-struct Settings::Texts {
+struct SettingTexts {
   std::vector<std::string> values;
   std::set<const Directive*> given;
   [[nodiscard]] std::string& of(const Directive& directive) {
