@@ -21,7 +21,7 @@ set(standard <algorithm> <array> <charconv> <chrono> <cmath> <deque> <functional
 set(node ${standard} server/replica/group/group.h server/replica/local/actions.h server/replica/replica.h)
 
 precompiled(standard_headers HEADERS ${standard}
-  FOR basics commands conversation fault_file_system http http_answers log net_tls node_link proxy raft
+  FOR basics commands proxied_connection fault_file_system http http_answers log net_tls node_link proxy raft
       raft_cluster redis_link resp scripting settings snapshot store wal)
 precompiled(node_headers HEADERS ${node}
   FOR alter_snapshot clients disk group subscribers local metrics net net_transport peers redraft-server redraft-sim

@@ -41,7 +41,7 @@ enum Flag : std::uint32_t {
   kTouchesArbitraryKeys = 1u << 23,
 };
 
-// Where a command runs (redis-semantics, "Who answers what").
+// Where a command runs (redis-semantics, "Where commands run").
 enum class Where : std::uint8_t {
   kLocal,    // on the node the client is connected to; the replica's `local/` answers it
   kLeader,   // everything that touches data, keyless commands too

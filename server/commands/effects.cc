@@ -305,7 +305,7 @@ void Effects::put(std::uint32_t db, Words words) {
 }
 
 // An operation without a command handler, such as an eviction, leaves only touched keys. Send their values here.
-void Effects::settle() {
+void Effects::flush() {
   if (!watching()) return;
   for (const Key& key : touched_) put_value(key);
   touched_.clear();

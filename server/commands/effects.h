@@ -34,7 +34,7 @@ class Effects final : public store::Observer {
   void begin(store::Store& store);
   void end();
   // Forgets the store without accessing it, because it has been replaced or destroyed.
-  void lose_store() { store_ = nullptr; }
+  void forget_store() { store_ = nullptr; }
   [[nodiscard]] bool watching() const { return store_ != nullptr; }
 
   // Lets a handler record one part of its effect as a command that Redis 7 knows. It is meant for commands that Redis 7
@@ -49,7 +49,7 @@ class Effects final : public store::Observer {
   void fields_expired(std::uint32_t db, std::string_view key, std::span<const std::string> fields);
   // Sends the collected commands. Called when a logged command has finished, including the commands that it called and
   // the blocked clients that it served.
-  void settle();
+  void flush();
 
   // store::Observer
   void key_changed(std::uint32_t db, std::string_view name) override { touched_.emplace(db, name); }

@@ -24,7 +24,7 @@ enum FeatureLevel : std::uint8_t {
   // In a logged script, DBSIZE, KEYS, SCAN, RANDOMKEY and MEMORY USAGE are deterministic, and OBJECT IDLETIME and
   // OBJECT FREQ fail.
   // FUNCTION RESTORE keeps a function that moves between two libraries.
-  // CLIENT ONCE ids from a fast clock do not push out current ids (store::Answers::Policy).
+  // CLIENT ONCE ids from a fast clock do not push out current ids (store::IdempotencyTable::Policy).
   // Commands from the source of REPLICAOF are not judged like a client's (Context::from_source), and those that fail
   // are counted (replicated.h).
   // A cluster's first entry also lowers a node's number of databases to the cluster's.

@@ -9,7 +9,8 @@ namespace redraft::commands {
 
 namespace {
 
-// One call does bounded work whatever COUNT says (redis-semantics, "Long work"): the client comes back with the cursor.
+// One call does bounded work whatever COUNT says (redis-semantics, "Large keys and scans"): the client comes back with
+// the cursor.
 constexpr std::int64_t kCountMax = 10000;
 
 }  // namespace

@@ -33,20 +33,20 @@ bool reply_if_duplicate(Context& context, const store::Stream& stream, const Ent
     if (!options.id_given) context.reply.null();
     return !options.id_given;
   }
-  const store::Answers& answers = context.store.answers();
+  const store::IdempotencyTable& answers = context.store.idempotency_table();
   const std::uint64_t now_ms = wall_clock_ms(context);
   const auto id =
       answers.find(hash_of_message(context, stream, options), now_ms - std::min(now_ms, kProducerRetention_ms));
-  store::Answers::Answer answer;
-  if (!id || answers.look_up(*id, now_ms, answer) != store::Answers::Use::kAnswered) return false;
-  answer.reply ? context.reply.bulk(*answer.reply) : context.reply.error(store::Answers::kReplyNotKept);
+  store::IdempotencyTable::Answer answer;
+  if (!id || answers.look_up(*id, now_ms, answer) != store::IdempotencyTable::Use::kAnswered) return false;
+  answer.reply ? context.reply.bulk(*answer.reply) : context.reply.error(store::IdempotencyTable::kReplyNotKept);
   return true;
 }
 
 void remember_added(Context& context, store::Stream& stream, const EntryOptions& options, store::StreamId id) {
   if (stream.identity() == 0) stream.set_identity(context.random.next() | 1);
-  context.store.answers().add({wall_clock_ms(context), hash_of_message(context, stream, options)}, context.index, false,
-                              id_text(id));
+  context.store.idempotency_table().add({wall_clock_ms(context), hash_of_message(context, stream, options)},
+                                        context.index, false, id_text(id));
 }
 
 }  // namespace redraft::commands

@@ -6,7 +6,7 @@
 namespace redraft::commands {
 
 // XADD with IDMP or IDMPAUTO adds an entry only once, even if its producer sends it again. Added entries are recorded
-// in the table of CLIENT ONCE (store::Answers).
+// in the table of CLIENT ONCE (store::IdempotencyTable).
 
 // If the entry was added before, writes the reply to the duplicate and returns true.
 [[nodiscard]] bool reply_if_duplicate(Context& context, const store::Stream& stream, const EntryOptions& options);

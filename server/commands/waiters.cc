@@ -68,7 +68,7 @@ bool refuse(Context& context, const store::Waiter& waiter) {
   const std::string why = context.surroundings.refusal(*waiter.user, *command, arguments);
   if (why.empty()) return false;
   Receiver(context, origin_of(waiter)).writer().error(why);
-  static_cast<void>(context.store.answers().end_wait(waiter.id));
+  static_cast<void>(context.store.idempotency_table().end_wait(waiter.id));
   return true;
 }
 
@@ -92,13 +92,13 @@ void serve(Context& context, const store::Waiter& waiter, resp::Writer& reply) {
 void serve(Context& context, const store::Waiter& waiter) {
   Receiver receiver(context, origin_of(waiter));
   const bool may_have_id = context.level >= kSecondLevel;
-  const auto asked = may_have_id ? context.store.answers().end_wait(waiter.id) : std::nullopt;
+  const auto asked = may_have_id ? context.store.idempotency_table().end_wait(waiter.id) : std::nullopt;
   if (!asked) return serve(context, waiter, receiver.writer());
   // Every node keeps the same reply (CLIENT ONCE).
   std::string text;
   resp::Writer reply(text, asked->resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
   serve(context, waiter, reply);
-  context.store.answers().add(asked->id, context.index, asked->resp3, text);
+  context.store.idempotency_table().add(asked->id, context.index, asked->resp3, text);
   receiver.writer().raw(text);
 }
 
@@ -162,7 +162,7 @@ bool unblock_waiter(Context& context, const Origin& origin, UnblockReason reason
   const store::WaiterId id{origin.node, origin.connection, origin.number};
   if (reason == UnblockReason::kTimeout && serve_at_the_end(context, id)) return true;
   if (!context.store.waiters().remove(id)) return false;
-  if (context.level >= kSecondLevel) static_cast<void>(context.store.answers().end_wait(id));
+  if (context.level >= kSecondLevel) static_cast<void>(context.store.idempotency_table().end_wait(id));
   if (reason == UnblockReason::kClosed) return true;
   resp::Writer* const client = context.surroundings.waiting_client(origin);
   if (client == nullptr) return true;

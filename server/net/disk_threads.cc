@@ -87,7 +87,7 @@ LogWork::Again LogWork::run(std::vector<replica::DiskRequest>&& requests,
   if (now < upkeep_at_) return std::chrono::ceil<microseconds>(upkeep_at_ - now);
   const Result<bool> done = storage_.idle();
   die_unless_ok(done);
-  if (std::optional<replica::DiskDone> news = storage_.space_news()) {
+  if (std::optional<replica::DiskDone> news = storage_.space_change()) {
     std::vector<replica::DiskDone> told;
     told.push_back(std::move(*news));
     post(std::move(told));

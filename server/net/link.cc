@@ -71,7 +71,7 @@ Link::Link(replica::LinkId id, UniqueStream socket, const Scratch& scratch, cons
   socket_->handle.data = this;
   ensure(uv_read_start(&socket_->stream, &Link::allocate, &Link::read) == 0, "a connected socket can be read");
   // The owner flushes the first TLS record: a write can fail, and the owner does not know this link yet.
-  if (tls_ != nullptr) tls_->shake_hands();
+  if (tls_ != nullptr) tls_->handshake();
 }
 
 std::string Link::local_host() const {
@@ -127,14 +127,14 @@ void Link::decide() {
 // All of it becomes plain now: other links use the same space.
 void Link::received_sealed(std::size_t size) {
   tls_->feed({scratch_.sealed.data(), size});
-  tls_->shake_hands();
+  tls_->handshake();
   while (up_ && tls_->has_input()) {
     const std::size_t got = tls_->read(reader_.space(scratch_.plain));
     if (got == 0) break;
     received(got);
   }
   if (up_) flush_sealed();
-  if (tls_->state() == tls::Codec::State::kFailed) fail("TLS: " + tls_->trouble());
+  if (tls_->state() == tls::Codec::State::kFailed) fail("TLS: " + tls_->error());
   if (tls_->state() == tls::Codec::State::kEnded) fail("closed by the peer");
 }
 

@@ -15,7 +15,7 @@ struct PassedClient {
   std::unique_ptr<tls::Codec> tls;  // null on a plain connection
   std::string input;                // everything that the client has sent so far
   bool local = false;
-  bool hung_up = false;
+  bool half_closed = false;
 };
 
 }  // namespace redraft::net

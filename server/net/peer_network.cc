@@ -110,7 +110,7 @@ std::string PeerNetwork::answer(bool speaks_tls, std::unique_ptr<tls::Codec>& tl
   if (certificates() == nullptr) return "the peer uses TLS, but this node has no certificates";
   if (handshakes_left_ == 0) return "too many TLS handshakes at once; the peer will reconnect";
   --handshakes_left_;
-  tls = std::make_unique<tls::Codec>(certificates()->accept(tls::Port::kPeer, tls::Proof::kRequired));
+  tls = std::make_unique<tls::Codec>(certificates()->accept(tls::Port::kPeer, tls::ClientAuth::kRequired));
   return {};
 }
 

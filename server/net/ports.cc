@@ -40,7 +40,7 @@ Status Ports::open() {
 
 void Ports::share_settings() {
   shared_settings_.set({.tls = certificates_.shared(),
-                        .client_proof = tls::proof_of_clients(settings_),
+                        .client_auth = tls::client_auth_of(settings_),
                         .leaders_by_tls = tls::leaders_by_tls(settings_),
                         .maxclients = settings_.values().maxclients,
                         .tcp_keepalive_s = settings_.values().tcp_keepalive_s});

@@ -138,7 +138,7 @@ void ServerCalls::Call::use(UniqueStream socket) {
         if (self != nullptr && size != 0) self->received(size);
       });
   writing_ = true;
-  if (codec_ != nullptr) codec_->shake_hands();
+  if (codec_ != nullptr) codec_->handshake();
   if (!send()) end(broken());
 }
 
@@ -210,8 +210,8 @@ void ServerCalls::Call::received(ssize_t size) {
 
 bool ServerCalls::Call::decrypt(std::string_view bytes) {
   codec_->feed(bytes);
-  const bool begins = codec_->state() == tls::Codec::State::kShakingHands;
-  codec_->shake_hands();
+  const bool begins = codec_->state() == tls::Codec::State::kHandshaking;
+  codec_->handshake();
   if (!send_encrypted() || (begins && codec_->open() && !send_piece())) return false;
   std::array<char, kReadSize> plain{};
   while (codec_->has_input()) {

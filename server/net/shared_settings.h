@@ -12,7 +12,7 @@ namespace redraft::net {
 // The settings and certificates that other threads need for a new connection, and that can change at run time.
 struct ConnectionSettings {
   std::shared_ptr<const tls::Context> tls = {};  // null if the node has no certificates
-  tls::Proof client_proof = tls::Proof::kRequired;
+  tls::ClientAuth client_auth = tls::ClientAuth::kRequired;
   bool leaders_by_tls = false;  // the proxy connects to the leader's tls-port
   std::uint32_t maxclients = 0;
   std::uint32_t tcp_keepalive_s = 0;

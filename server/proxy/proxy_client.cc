@@ -31,16 +31,16 @@ ProxyClient::ProxyClient(net::UniqueStream socket, bool local, Upstream& upstrea
                          std::unique_ptr<net::tls::Codec> codec)
     : upstream_(upstream),
       pool_(pool),
-      conversation_(local, codec != nullptr),
+      proxied_(local, codec != nullptr),
       client_(std::move(socket), *this, upstream.scratch, std::move(codec)) {
   now_ms_ = began_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
   connect(upstream_.leader ? upstream_.leader->address : "");
   schedule();
 }
 
-void ProxyClient::begin_with(std::string_view input, bool hung_up) {
+void ProxyClient::begin_with(std::string_view input, bool half_closed) {
   on_data(client_, input);
-  if (hung_up) ended(client_);
+  if (half_closed) ended(client_);
 }
 
 // ---- Socket events
@@ -48,14 +48,14 @@ void ProxyClient::begin_with(std::string_view input, bool hung_up) {
 void ProxyClient::on_data(Stream& stream, std::string_view bytes) {
   schedule();
   if (done_) return;
-  conversation_.set_time(uv_now(upstream_.loop));
+  proxied_.set_time(uv_now(upstream_.loop));
   try {
-    &stream == &client_ ? conversation_.from_client(bytes) : conversation_.from_leader(bytes);
+    &stream == &client_ ? proxied_.from_client(bytes) : proxied_.from_leader(bytes);
   } catch (const std::exception& error) {
     return give_up(error.what());
   }
   if (&stream != &client_) trusted_ms_ = uv_now(upstream_.loop);
-  if (&stream == &client_ ? !takes_requests() : conversation_.unread()) stream.read(false);
+  if (&stream == &client_ ? !takes_requests() : proxied_.unread()) stream.read(false);
 }
 
 void ProxyClient::ended(Stream& stream) {
@@ -92,50 +92,50 @@ void ProxyClient::give_up(std::string_view why) {
 void ProxyClient::process() noexcept {
   scheduled_ = false;
   if (done_) return;
-  conversation_.set_time(uv_now(upstream_.loop));
+  proxied_.set_time(uv_now(upstream_.loop));
   try {
-    if (std::exchange(reads_returned_, false)) conversation_.send_requests();
-    if (client_ended_ && !conversation_.hung_up()) conversation_.hang_up();
+    if (std::exchange(reads_returned_, false)) proxied_.send_requests();
+    if (client_ended_ && !proxied_.half_closed()) proxied_.hang_up();
     follow_leader();
     exchange();
-    done_ = conversation_.over() && (client_gone_ || (conversation_.to_client().empty() && !client_.writing()));
+    done_ = proxied_.over() && (client_gone_ || (proxied_.to_client().empty() && !client_.writing()));
   } catch (const std::exception& error) {
     give_up(error.what());
   }
 }
 
 void ProxyClient::follow_leader() {
-  if (std::exchange(leader_gone_, false) && !conversation_.wants_another()) conversation_.closed();
-  if (conversation_.open()) redirects_ = 0;
-  if (conversation_.over()) leader_.reset();
-  if (!conversation_.wants_another() || leader_ == nullptr) return;
+  if (std::exchange(leader_gone_, false) && !proxied_.wants_another()) proxied_.closed();
+  if (proxied_.open()) redirects_ = 0;
+  if (proxied_.over()) leader_.reset();
+  if (!proxied_.wants_another() || leader_ == nullptr) return;
   leader_.reset();
   // A node that refused and names no leader is asked again a little later.
-  const bool knows_none = conversation_.leader().empty() && dial_.leader().empty();
-  if (!knows_none && ++redirects_ <= kRedirectsMax) connect(conversation_.leader());
+  const bool knows_none = proxied_.leader().empty() && dial_.leader().empty();
+  if (!knows_none && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
 }
 
 void ProxyClient::exchange() {
-  pool_.offer(conversation_, dial_.leader(), [this] { reads_returned(); });
-  if (leader_ != nullptr) leader_->write(conversation_.to_leader());
+  pool_.offer(proxied_, dial_.leader(), [this] { reads_returned(); });
+  if (leader_ != nullptr) leader_->write(proxied_.to_leader());
   exchange_with_client();
-  if (leader_ != nullptr && !leader_gone_) leader_->read(!conversation_.unread());
-  if (leader_ != nullptr && !leader_gone_ && conversation_.sent_all()) leader_->finish();
+  if (leader_ != nullptr && !leader_gone_) leader_->read(!proxied_.unread());
+  if (leader_ != nullptr && !leader_gone_ && proxied_.sent_all()) leader_->finish();
   ensure(upstream_.held >= held_, "the sum of held bytes includes this client's share");
-  upstream_.held += conversation_.held() - held_;
-  held_ = conversation_.held();
+  upstream_.held += proxied_.held() - held_;
+  held_ = proxied_.held();
 }
 
 // Complete requests from a client that has disconnected still run, as they do on the main port.
 void ProxyClient::exchange_with_client() {
-  if (client_gone_) return conversation_.to_client().clear();
-  client_.write(conversation_.to_client());
+  if (client_gone_) return proxied_.to_client().clear();
+  client_.write(proxied_.to_client());
   client_.read(takes_requests());
 }
 
 bool ProxyClient::takes_requests() const {
   const std::size_t unanswered_max = upstream_.held > kHeldMax ? kUnansweredMin : kUnansweredMax;
-  return !client_ended_ && !conversation_.over() && !conversation_.full(unanswered_max);
+  return !client_ended_ && !proxied_.over() && !proxied_.full(unanswered_max);
 }
 
 void ProxyClient::connect(const std::string& leader) {
@@ -147,8 +147,8 @@ void ProxyClient::connected(std::unique_ptr<Stream> stream) {
   ensure(leader_ == nullptr, "a client has one connection to a node at a time");
   leader_ = std::move(stream);
   trusted_ms_ = uv_now(upstream_.loop);
-  conversation_.set_time(trusted_ms_);
-  conversation_.connected();
+  proxied_.set_time(trusted_ms_);
+  proxied_.connected();
   schedule();
 }
 
@@ -156,34 +156,34 @@ void ProxyClient::advance(std::uint64_t now_ms) {
   const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
   schedule();
   if (client_.in_handshake() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
-  if (done_ || conversation_.over()) return;
-  conversation_.set_time(now_ms);
-  conversation_.use_own_connection();
+  if (done_ || proxied_.over()) return;
+  proxied_.set_time(now_ms);
+  proxied_.use_own_connection();
   // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
   if (leader_ != nullptr && upstream_.leader && upstream_.leader->is_at(dial_.leader())) leaderless_ms_ += elapsed_ms;
-  if (leader_ != nullptr && !conversation_.wants_another()) watch_leader();
+  if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
   const bool late = dial_.in_flight() && now_ms > attempt_ms_ + kAttemptMax_ms;
   if (leader_ == nullptr && (late || (!dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
     redirects_ = 0;
     connect("");
   }
-  if (conversation_.open()) leaderless_ms_ = now_ms;
-  if (now_ms > leaderless_ms_ + kLeaderlessMax_ms) conversation_.give_up("The cluster has no leader");
+  if (proxied_.open()) leaderless_ms_ = now_ms;
+  if (now_ms > leaderless_ms_ + kLeaderlessMax_ms) proxied_.give_up("The cluster has no leader");
 }
 
 // A leader that hangs keeps its connections open, so the proxy's own node has to tell when it has been replaced. That
 // node may lag, and so only a later term counts.
 void ProxyClient::watch_leader() {
   const std::optional<KnownLeader>& known = upstream_.leader;
-  const bool replaced = known && known->term > conversation_.term() && !known->is_at(dial_.leader());
+  const bool replaced = known && known->term > proxied_.term() && !known->is_at(dial_.leader());
   // A replication stream continues from a follower, and its reader has a timeout of its own.
-  if ((!replaced && !conversation_.settling()) || conversation_.streams() || conversation_.unread()) {
+  if ((!replaced && !proxied_.settling()) || proxied_.streams() || proxied_.unread()) {
     trusted_ms_ = now_ms_;
     return;
   }
-  const bool alive = conversation_.transferring() || conversation_.settling();
-  const std::uint64_t timeout_ms = alive ? kSilenceOfLive_ms : conversation_.can_move() ? 0 : kSilenceOfHung_ms;
-  if (now_ms_ > trusted_ms_ + timeout_ms) conversation_.lost();
+  const bool alive = proxied_.transferring() || proxied_.settling();
+  const std::uint64_t timeout_ms = alive ? kSilenceOfLive_ms : proxied_.can_move() ? 0 : kSilenceOfHung_ms;
+  if (now_ms_ > trusted_ms_ + timeout_ms) proxied_.lost();
 }
 
 }  // namespace redraft::proxy

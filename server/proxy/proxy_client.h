@@ -4,14 +4,14 @@
 #include <memory>
 #include <string>
 
-#include "server/proxy/conversation.h"
+#include "server/proxy/proxied_connection.h"
 #include "server/proxy/read_pool.h"
 #include "server/proxy/stream.h"
 #include "server/proxy/upstream.h"
 
 namespace redraft::proxy {
 
-// One client of the proxy port: its Conversation and the sockets for it.
+// One client of the proxy port: its ProxiedConnection and the sockets for it.
 class ProxyClient final : public Stream::Owner {
  public:
   ProxyClient(net::UniqueStream socket, bool local, Upstream& upstream, ReadPool& pool,
@@ -21,7 +21,7 @@ class ProxyClient final : public Stream::Owner {
   ProxyClient& operator=(const ProxyClient&) = delete;
 
   // Supplies the input that the client sent before it was passed to the proxy.
-  void begin_with(std::string_view input, bool hung_up);
+  void begin_with(std::string_view input, bool half_closed);
   // Handles timeouts and retries. Called ten times a second.
   void advance(std::uint64_t now_ms);
   // Acts on all events since the last call. Called once per event loop iteration, outside the sockets' callbacks.
@@ -48,7 +48,7 @@ class ProxyClient final : public Stream::Owner {
 
   Upstream& upstream_;
   ReadPool& pool_;
-  Conversation conversation_;
+  ProxiedConnection proxied_;
   Stream client_;
   std::unique_ptr<Stream> leader_;
   Dial dial_{upstream_, *this, [this](std::unique_ptr<Stream> stream) { connected(std::move(stream)); }};

@@ -156,7 +156,7 @@ void ProxyPort::Thread::accept(net::UniqueStream socket, bool by_tls) {
   net::tune_tcp(fd, settings.tcp_keepalive_s);
   std::unique_ptr<net::tls::Codec> codec;
   if (by_tls) {
-    net::tls::UniqueSsl ssl = settings.tls->accept(net::tls::Port::kProxy, settings.client_proof);
+    net::tls::UniqueSsl ssl = settings.tls->accept(net::tls::Port::kProxy, settings.client_auth);
     if (ssl == nullptr) return;
     codec = std::make_unique<net::tls::Codec>(std::move(ssl));
   }
@@ -178,7 +178,7 @@ void ProxyPort::Thread::accept_passed() {
     if (!client->fd.valid() || uv_tcp_open(&socket->tcp, client->fd.get()) != 0) continue;
     client->fd.release();  // libuv owns it now
     if (full(socket, client->tls != nullptr)) continue;
-    add(std::move(socket), client->local, std::move(client->tls)).begin_with(client->input, client->hung_up);
+    add(std::move(socket), client->local, std::move(client->tls)).begin_with(client->input, client->half_closed);
   }
 }
 

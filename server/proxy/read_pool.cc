@@ -18,7 +18,7 @@ constexpr std::uint64_t kSilenceMax_ms = 500;
 
 class ReadPool::Connection final : public Stream::Owner {
  public:
-  Connection(const Upstream& upstream, const Conversation& first, const std::string& leader)
+  Connection(const Upstream& upstream, const ProxiedConnection& first, const std::string& leader)
       : loop_(upstream.loop),
         login_(first.login_step().request),
         reads_(first),
@@ -26,8 +26,8 @@ class ReadPool::Connection final : public Stream::Owner {
     dial_.start(leader);
   }
 
-  [[nodiscard]] bool suits(const Conversation& conversation, const std::string& leader) const {
-    return dial_.leader() == leader && login_ == conversation.login_step().request;
+  [[nodiscard]] bool suits(const ProxiedConnection& proxied, const std::string& leader) const {
+    return dial_.leader() == leader && login_ == proxied.login_step().request;
   }
   [[nodiscard]] SharedReads& reads() { return reads_; }
   [[nodiscard]] bool silent() const { return uv_now(loop_) > last_input_ms_ + kSilenceMax_ms; }
@@ -64,15 +64,15 @@ ReadPool::ReadPool(const Upstream& upstream) : upstream_(upstream) {}
 
 ReadPool::~ReadPool() = default;
 
-void ReadPool::offer(Conversation& conversation, const std::string& leader, std::function<void()> done) {
+void ReadPool::offer(ProxiedConnection& proxied, const std::string& leader, std::function<void()> done) {
   const bool many_clients = upstream_.scheduled.size() >= kManyClients;
-  if ((!many_clients && connections_.empty()) || !conversation.may_share_reads()) return;
-  const auto found = std::ranges::find_if(connections_, [&](auto& one) { return one->suits(conversation, leader); });
+  if ((!many_clients && connections_.empty()) || !proxied.may_share_reads()) return;
+  const auto found = std::ranges::find_if(connections_, [&](auto& one) { return one->suits(proxied, leader); });
   if (found != connections_.end()) {
     SharedReads& reads = (*found)->reads();
-    if (reads.has_room() && (many_clients || reads.busy())) reads.add(conversation, std::move(done));
+    if (reads.has_room() && (many_clients || reads.busy())) reads.add(proxied, std::move(done));
   } else if (many_clients && connections_.size() < kConnectionsMax) {
-    connections_.push_back(std::make_unique<Connection>(upstream_, conversation, leader));
+    connections_.push_back(std::make_unique<Connection>(upstream_, proxied, leader));
   }
 }
 

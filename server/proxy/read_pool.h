@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "server/proxy/conversation.h"
+#include "server/proxy/proxied_connection.h"
 #include "server/proxy/upstream.h"
 
 namespace redraft::proxy {
@@ -17,9 +17,9 @@ class ReadPool {
   explicit ReadPool(const Upstream& upstream);
   ~ReadPool();
 
-  // Takes over the reads of a conversation with this leader, if multiplexing them is worthwhile. `done` is as in
+  // Takes over the reads of a proxied connection with this leader, if multiplexing them is worthwhile. `done` is as in
   // SharedReads::add.
-  void offer(Conversation& conversation, const std::string& leader, std::function<void()> done);
+  void offer(ProxiedConnection& proxied, const std::string& leader, std::function<void()> done);
   // Sends the collected reads. Call it at the end of each event loop iteration.
   void flush();
   // Closes the connections that have received nothing for a while, whether idle, stuck or failed. Call it ten times a

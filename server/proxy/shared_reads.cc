@@ -6,21 +6,21 @@
 
 namespace redraft::proxy {
 
-SharedReads::SharedReads(const Conversation& first)
+SharedReads::SharedReads(const ProxiedConnection& first)
     : logins_pending_(first.login_step().replies), to_leader_(first.login_step().request) {}
 
-void SharedReads::add(Conversation& conversation, std::function<void()> done) {
+void SharedReads::add(ProxiedConnection& proxied, std::function<void()> done) {
   ensure(has_room(), "a shared connection takes reads only after its login has succeeded");
-  to_leader_.reserve(to_leader_.size() + conversation.to_leader().size());
-  Batch& batch = batches_.emplace_back(Batch{&conversation, 0, std::move(done)});
+  to_leader_.reserve(to_leader_.size() + proxied.to_leader().size());
+  Batch& batch = batches_.emplace_back(Batch{&proxied, 0, std::move(done)});
   // Nothing can fail from here on, so the requests and the loans stay consistent.
-  to_leader_.append(conversation.to_leader());
-  batch.replies = conversation.share_reads(*this);
+  to_leader_.append(proxied.to_leader());
+  batch.replies = proxied.share_reads(*this);
 }
 
-void SharedReads::forget(const Conversation& conversation) {
+void SharedReads::forget(const ProxiedConnection& proxied) {
   for (Batch& batch : batches_) {
-    if (batch.conversation == &conversation) batch.conversation = nullptr;
+    if (batch.proxied == &proxied) batch.proxied = nullptr;
   }
 }
 
@@ -28,7 +28,7 @@ void SharedReads::from_leader(std::string_view bytes) {
   while (!bytes.empty() && !over_) {
     const std::string_view part = bytes.substr(0, scanner_.scan(bytes));
     bytes.remove_prefix(part.size());
-    if (partial_.size() + part.size() > Conversation::kShortReplyMax) return end();
+    if (partial_.size() + part.size() > ProxiedConnection::kShortReplyMax) return end();
     if (!scanner_.ended()) {
       partial_.append(part);
     } else if (partial_.empty()) {
@@ -48,17 +48,17 @@ void SharedReads::take(std::string_view reply) {
   }
   if (batches_.empty()) return end();
   Batch& batch = batches_.front();
-  if (batch.conversation != nullptr) batch.conversation->answer_shared_read(reply);
+  if (batch.proxied != nullptr) batch.proxied->answer_shared_read(reply);
   if (--batch.replies > 0) return;
-  if (batch.conversation != nullptr) batch.done();
+  if (batch.proxied != nullptr) batch.done();
   batches_.pop_front();
 }
 
 void SharedReads::end() {
   over_ = true;
   for (const Batch& batch : batches_) {
-    if (batch.conversation == nullptr) continue;
-    batch.conversation->unshare_reads();
+    if (batch.proxied == nullptr) continue;
+    batch.proxied->unshare_reads();
     batch.done();
   }
   batches_.clear();

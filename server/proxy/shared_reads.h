@@ -6,41 +6,42 @@
 #include <string>
 #include <string_view>
 
-#include "server/proxy/conversation.h"
+#include "server/proxy/proxied_connection.h"
 #include "server/proxy/reply_scanner.h"
 
 namespace redraft::proxy {
 
 // One connection to the leader that multiplexes the short reads of many clients, so that all reads of an event loop
 // iteration cost one write and one read system call (docs/internals/decisions/0018-proxy-connections.md). Like a
-// Conversation, it only consumes and produces bytes. It recovers from no error: it ends, and the reads use their
+// ProxiedConnection, it only consumes and produces bytes. It recovers from no error: it ends, and the reads use their
 // clients' own connections.
 class SharedReads {
  public:
-  // Serves the conversations that have the same `login_step` as `first`.
-  explicit SharedReads(const Conversation& first);
+  // Serves the proxied connections that have the same `login_step` as `first`.
+  explicit SharedReads(const ProxiedConnection& first);
   ~SharedReads() { end(); }
   SharedReads(const SharedReads&) = delete;
   SharedReads& operator=(const SharedReads&) = delete;
 
   // Returns true if the connection has logged in and does not have too many reads in flight.
   [[nodiscard]] bool has_room() const { return !over_ && logins_pending_ == 0 && batches_.size() < kBatchesMax; }
-  // Sends the reads of a conversation that `may_share_reads`. `done` is called when they are answered or given back.
-  void add(Conversation& conversation, std::function<void()> done);
-  // Discards the outstanding replies for this conversation.
-  void forget(const Conversation& conversation);
+  // Sends the reads of a proxied connection that `may_share_reads`. `done` is called when they are answered or given
+  // back.
+  void add(ProxiedConnection& proxied, std::function<void()> done);
+  // Discards the outstanding replies for this proxied connection.
+  void forget(const ProxiedConnection& proxied);
 
   void from_leader(std::string_view bytes);
   [[nodiscard]] std::string& to_leader() { return to_leader_; }
   [[nodiscard]] bool busy() const { return !batches_.empty(); }
 
-  // Ends the connection and returns the unanswered reads to their conversations.
+  // Ends the connection and returns the unanswered reads to their proxied connections.
   void end();
   [[nodiscard]] bool over() const { return over_; }
 
  private:
   struct Batch {
-    Conversation* conversation;  // nullptr after `forget`
+    ProxiedConnection* proxied;  // nullptr after `forget`
     std::size_t replies;         // replies still expected
     std::function<void()> done;
   };

@@ -16,7 +16,7 @@ Stream::Stream(net::UniqueStream socket, Owner& owner, std::span<char> scratch, 
     : socket_(std::move(socket)), owner_(owner), scratch_(scratch), codec_(std::move(codec)) {
   socket_->handle.data = this;
   // The connecting side starts the handshake. Its first message is sent with the next write.
-  if (codec_ != nullptr) codec_->shake_hands();
+  if (codec_ != nullptr) codec_->handshake();
 }
 
 // Send close_notify, because TLS clients treat an unannounced close as a truncation attack.
@@ -57,7 +57,7 @@ void Stream::decrypt(std::string_view bytes) {
   std::array<char, 16384> plain{};
   const bool was_in_handshake = in_handshake();
   codec_->feed(bytes);
-  codec_->shake_hands();
+  codec_->handshake();
   while (codec_->has_input()) {
     const std::size_t size = codec_->read(plain);
     if (size == 0) break;

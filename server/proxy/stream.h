@@ -38,10 +38,10 @@ class Stream {
   void write(std::string& bytes);
   [[nodiscard]] bool writing() const { return writing_; }
   [[nodiscard]] bool in_handshake() const {
-    return codec_ != nullptr && codec_->state() == net::tls::Codec::State::kShakingHands;
+    return codec_ != nullptr && codec_->state() == net::tls::Codec::State::kHandshaking;
   }
   // Why TLS has failed; empty if it has not.
-  [[nodiscard]] std::string tls_error() const { return codec_ != nullptr ? codec_->trouble() : std::string(); }
+  [[nodiscard]] std::string tls_error() const { return codec_ != nullptr ? codec_->error() : std::string(); }
   // Half-closes the socket after all pending writes. Reading continues.
   void finish();
 

@@ -105,13 +105,12 @@ Status BlockingClient::tls_handshake(const std::string& host) {
   ciphertext_.resize(kReadSize);
   codec_ = std::make_unique<net::tls::Codec>(tls_->connect(host));
   for (;;) {
-    codec_->shake_hands();
+    codec_->handshake();
     codec_->keep_input();
     if (Status sent = send_all(std::exchange(codec_->unsent(), {})); !sent) return sent;
     if (codec_->open()) return Done{};
     if (codec_->state() == net::tls::Codec::State::kFailed) {
-      const Error error{ErrorCode::kInvalid,
-                        fmt::format("TLS handshake with {} failed: {}", server_, codec_->trouble())};
+      const Error error{ErrorCode::kInvalid, fmt::format("TLS handshake with {} failed: {}", server_, codec_->error())};
       close();
       return error;
     }
@@ -124,7 +123,7 @@ Status BlockingClient::tls_handshake(const std::string& host) {
 
 Status BlockingClient::send(std::string_view bytes) {
   if (codec_ == nullptr) return send_all(bytes);
-  if (!codec_->write(bytes)) return fail(fmt::format("TLS connection to {} failed: {}", server_, codec_->trouble()));
+  if (!codec_->write(bytes)) return fail(fmt::format("TLS connection to {} failed: {}", server_, codec_->error()));
   return send_all(std::exchange(codec_->unsent(), {}));
 }
 
@@ -163,7 +162,7 @@ Result<std::size_t> BlockingClient::read_now(std::span<char> into) {
     if (const std::size_t got = codec_->read(into); got > 0) return got;
     if (codec_->state() == net::tls::Codec::State::kEnded)
       return fail(fmt::format("{} closed the connection", server_));
-    if (!codec_->open()) return fail(fmt::format("TLS connection to {} failed: {}", server_, codec_->trouble()));
+    if (!codec_->open()) return fail(fmt::format("TLS connection to {} failed: {}", server_, codec_->error()));
     Result<std::size_t> got = recv_now(ciphertext_);
     if (!got || *got == 0) return got;
     codec_->feed({ciphertext_.data(), *got});

@@ -326,7 +326,7 @@ void Replication::poll_source() {
 }
 
 void Replication::report() {
-  if (view_.read_offset != source_.received() || view_.syncing) view_.heard_monotonic_s = monotonic_s();
+  if (view_.read_offset != source_.received() || view_.syncing) view_.last_io_monotonic_s = monotonic_s();
   view_.read_offset = source_.received();
   report_(view_);
 }

@@ -99,7 +99,7 @@ void ReplicationThread::replicate(const Replication::Options& options) {
                                         options.source.address.host, options.source.address.port, reason);
   if (std::exchange(last_error_, error) != error) say::warning("{}", error);
   down.up = down.syncing = false;
-  down.trouble = reason;
+  down.error = reason;
   report(options, down);
   std::ignore = interrupted(kReconnectDelay_ms);
 }

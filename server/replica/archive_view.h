@@ -18,7 +18,7 @@ struct RestorableRange {
 struct ArchiveView {
   bool enabled = false;
   bool starting = true;  // the archive has not been compared with the log yet
-  std::string trouble;   // why the node's newest state cannot be archived or restored; empty if it can
+  std::string error;     // why the node's newest state cannot be archived or restored; empty if it can
   std::string folder;
   std::uint64_t timeline = 0;
   std::vector<RestorableRange> ranges;  // oldest first

@@ -72,7 +72,7 @@ class Replica {
   [[nodiscard]] Session& client_connected(ClientAddress address);
   [[nodiscard]] std::span<char> input_space(Session& session, std::size_t suggested);
   void client_input(Session& session, std::size_t size);
-  // A client that was held since it read too little (Hold::kUnread) has nearly everything now.
+  // A client that was held since it read too little (Hold::kSlowReader) has nearly everything now.
   void output_taken(Session& session);
   void client_closed(Session& session);  // the host forgets the session with this call
   // maxclients is reached but for the few admin connections: true if this one may stay as such.

@@ -36,7 +36,7 @@ struct Directive {
     kImmutable = 1,
     kMultiArgument = 2,
     kEffect = 4,      // some code here acts on it; the others are accepted and do nothing
-    kCluster = 8,     // what decides state: replicated (redis-semantics, "One configuration for what decides state")
+    kCluster = 8,     // what decides state: replicated (redis-semantics, "Cluster settings")
     kSensitive = 16,  // never shown in a log or in SLOWLOG
     kProtected = 32,  // CONFIG SET needs enable-protected-configs
     kHidden = 64,     // CONFIG GET shows it by its full name only

@@ -15,16 +15,16 @@ inline constexpr std::size_t kClusterDigitsInStreamId = 16;
 struct SourceView {
   std::string host;  // empty if the cluster has no source, or this node is not the leader
   std::uint16_t port = 0;
-  bool up = false;                      // the stream is being read
-  std::uint64_t read_offset = 0;        // end of the stream received so far
-  std::optional<std::uint64_t> offset;  // end of the committed stream; unset until a whole dump is committed
-  std::uint64_t heard_monotonic_s = 0;  // when the last bytes arrived
-  std::uint64_t down_monotonic_s = 0;   // when the link went down
-  bool syncing = false;                 // a dump is being received or loaded
-  std::uint64_t sync_bytes = 0;         // size of the dump; 0: not known yet
+  bool up = false;                        // the stream is being read
+  std::uint64_t read_offset = 0;          // end of the stream received so far
+  std::optional<std::uint64_t> offset;    // end of the committed stream; unset until a whole dump is committed
+  std::uint64_t last_io_monotonic_s = 0;  // when the last bytes arrived
+  std::uint64_t down_monotonic_s = 0;     // when the link went down
+  bool syncing = false;                   // a dump is being received or loaded
+  std::uint64_t sync_bytes = 0;           // size of the dump; 0: not known yet
   std::uint64_t sync_bytes_read = 0;
   std::uint64_t left_out = 0;  // keys and commands that did not arrive
-  std::string trouble;         // why the link is down
+  std::string error;           // why the link is down
 };
 
 }  // namespace redraft::replica::local

@@ -79,7 +79,7 @@ std::string Store::describe_rest(bool with_replies) const {
     put_bytes(rest, name);
     put_bytes(rest, value);
   }
-  answers_.append_settings(rest, with_replies);
+  idempotency_table_.append_settings(rest, with_replies);
   put_number(rest, next_user_);
   for (const auto& [name, user] : users_) {
     put_bytes(rest, name);

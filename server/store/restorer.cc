@@ -78,9 +78,9 @@ Status Restorer::store_record(std::string_view body) {
     std::string_view name;
     std::string_view value;
     if (!take_bytes(body, name) || !take_bytes(body, value)) return malformed("setting");
-    if (!name.starts_with(Answers::kPrefix)) {
+    if (!name.starts_with(IdempotencyTable::kPrefix)) {
       store_->settings_.emplace(name, value);
-    } else if (!store_->answers_.restore_setting(name, value)) {
+    } else if (!store_->idempotency_table_.restore_setting(name, value)) {
       return malformed("CLIENT ONCE table");
     }
   }

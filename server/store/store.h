@@ -14,11 +14,11 @@
 
 #include "base/result.h"
 #include "server/store/access_clock.h"
-#include "server/store/answers.h"
 #include "server/store/audit_range.h"
 #include "server/store/breather.h"
 #include "server/store/database.h"
 #include "server/store/hash.h"
+#include "server/store/idempotency_table.h"
 #include "server/store/key.h"
 #include "server/store/list.h"
 #include "server/store/long_string.h"
@@ -201,7 +201,7 @@ class Store {
   [[nodiscard]] const Waiters& waiters() const { return waiters_; }
   [[nodiscard]] Scripts& scripts() { return scripts_; }
   [[nodiscard]] const Scripts& scripts() const { return scripts_; }
-  [[nodiscard]] Answers& answers() { return answers_; }
+  [[nodiscard]] IdempotencyTable& idempotency_table() { return idempotency_table_; }
 
   // What clients say and hear of absolute times is wall time, every time in here is the logical clock's. They differ by
   // a replicated number, 0 unless wall clocks were wrong (docs/internals/decisions/0012-clock-lag.md): a setting like
@@ -351,7 +351,7 @@ class Store {
   WatchTable watch_table_;
   Waiters waiters_;
   Scripts scripts_;
-  Answers answers_;
+  IdempotencyTable idempotency_table_;
   std::function<void(std::uint32_t, std::string_view)> on_expired_;
   FieldsExpired on_fields_expired_;
   std::map<std::string, std::string, std::less<>> settings_;
@@ -392,7 +392,7 @@ class Restorer {
   [[nodiscard]] Result<std::unique_ptr<Store>> finish();
 
  private:
-  friend class WalkedKeys;
+  friend class SnapshotKeyReader;
   static constexpr auto kInlineKind = static_cast<std::uint8_t>(Key::Kind::kInline);
   static constexpr auto kObjectKind = static_cast<std::uint8_t>(Key::Kind::kObject);
   [[nodiscard]] Status record(Record record, std::string_view body);

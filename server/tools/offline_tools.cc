@@ -143,7 +143,7 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
       fmt::format("Kept {} with its entries up to index {}. Those after index {} may not have been acknowledged. ",
                   paths[0], reports[0].last_index.value, reports[0].commit_index.value);
   const DirectoryOwner owner(paths[0]);
-  const Result<std::string> cluster = replica::found_anew(files, paths[0], decision, random);
+  const Result<std::string> cluster = replica::force_new_cluster(files, paths[0], decision, random);
   const Status owned = owner.chown_new_files();
   if (!cluster || !owned) return refuse(cluster ? owned.error() : cluster.error());
   print(fmt::format("{0} is now the only node of the new cluster {1}. The recovery is recorded in {0}/recovery.txt",

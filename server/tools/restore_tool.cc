@@ -100,24 +100,24 @@ Status spool(FileSystem& files, const std::string& source, const std::string& pa
   return Done{};
 }
 
-Result<replica::RestoredMoment> restore_file(FileSystem& files, const std::string& path, replica::NewCluster& cluster) {
+Result<replica::RestoredPoint> restore_file(FileSystem& files, const std::string& path, replica::NewCluster& cluster) {
   auto snapshot = snapshot::SnapshotReader::open(files, path);
   if (!snapshot) return snapshot.error();
   if (Status added = cluster.add(**snapshot); !added) return added.error();
   const snapshot::Metadata& metadata = (*snapshot)->metadata();
-  return replica::RestoredMoment{.index = raft::LogIndex{metadata.index}, .clock_ms = metadata.clock_ms};
+  return replica::RestoredPoint{.index = raft::LogIndex{metadata.index}, .clock_ms = metadata.clock_ms};
 }
 
 // A backup is read from its footer first, so a stream is stored in the new directory for the time of the restore.
-Result<replica::RestoredMoment> restore_backup(FileSystem& files, const RestoreOptions& options,
-                                               replica::NewCluster& cluster) {
+Result<replica::RestoredPoint> restore_backup(FileSystem& files, const RestoreOptions& options,
+                                              replica::NewCluster& cluster) {
   std::error_code unknown;
   if (options.source != "-" && std::filesystem::is_regular_file(options.source, unknown)) {
     return restore_file(files, options.source, cluster);
   }
   const std::string path = options.directory + "/restore-input.tmp";
   const Status spooled = spool(files, options.source, path);
-  Result<replica::RestoredMoment> moment = spooled ? restore_file(files, path, cluster) : spooled.error();
+  Result<replica::RestoredPoint> moment = spooled ? restore_file(files, path, cluster) : spooled.error();
   const Status removed = files.remove(path);
   if (moment) return removed ? moment : removed.error();
   if (moment.error().code != ErrorCode::kCorrupt) return moment;
@@ -161,7 +161,7 @@ Result<std::string> restore(FileSystem& files, const RestoreOptions& options) {
   net::random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
   auto cluster = replica::NewCluster::begin(files, options.directory, random, options.node);
   if (!cluster) return cluster.error();
-  const Result<replica::RestoredMoment> moment =
+  const Result<replica::RestoredPoint> moment =
       archive ? replica::restore_archive(files, *archive, options.target, **cluster)
               : restore_backup(files, options, **cluster);
   if (!moment) return moment.error();

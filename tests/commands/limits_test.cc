@@ -57,7 +57,7 @@ TEST(Allocation, GetSetAndIncrNeedNone) {
   EXPECT_EQ(output, "+OK\r\n");
 }
 
-// proto-max-bulk-len is cluster state, so that every node refuses the same (redis-semantics, "One configuration").
+// proto-max-bulk-len is cluster state, so that every node refuses the same (redis-semantics, "Cluster settings").
 TEST(Limits, StringsGrowToTheClustersLimitAndNoFurther) {
   store::Store store({.databases = 16, .hash_seed = 1});
   store.set_setting("proto-max-bulk-len", "1048576");

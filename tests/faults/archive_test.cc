@@ -35,12 +35,12 @@ void live(Node& node) {
   node.step();
 }
 
-Result<RestoredMoment> restore_into(FileSystem& files, const RestoreTarget& target, FileSystem& disk) {
+Result<RestoredPoint> restore_into(FileSystem& files, const RestoreTarget& target, FileSystem& disk) {
   const Result<std::string> folder = find_archive(files, kArchive, target);
   if (!folder) return folder.error();
   auto cluster = NewCluster::begin(disk, "/r", {7});
   if (!cluster) return cluster.error();
-  Result<RestoredMoment> moment = restore_archive(files, *folder, target, **cluster);
+  Result<RestoredPoint> moment = restore_archive(files, *folder, target, **cluster);
   if (!moment) return moment;
   const Result<std::string> id = (*cluster)->finish();
   return id ? moment : id.error();
@@ -49,7 +49,7 @@ Result<RestoredMoment> restore_into(FileSystem& files, const RestoreTarget& targ
 // Returns the restored index. The directory must have the node's entries, or no identity after an error.
 Result<std::uint64_t> restore(FileSystem& files, const RestoreTarget& target, const Node& node) {
   FaultFileSystem disk;
-  const Result<RestoredMoment> moment = restore_into(files, target, disk);
+  const Result<RestoredPoint> moment = restore_into(files, target, disk);
   EXPECT_EQ(disk.exists("/r/identity"), moment.ok());
   if (!moment) return moment.error();
   const auto storage = Storage::open(disk, "/r", {.segment_size = 4096}).value();
@@ -77,7 +77,7 @@ std::string indexes_of(const std::vector<RestorableRange>& ranges) {
 
 // The status, --check and a restore agree that all is well. Returns the ranges, like "1-40 90-120".
 std::string expect_healthy(FileSystem& files, const Node& node) {
-  EXPECT_EQ(node.view().trouble, "");
+  EXPECT_EQ(node.view().error, "");
   EXPECT_FALSE(node.view().starting);
   EXPECT_EQ(node.view().behind_bytes, 0U);
   const ArchiveReport report = check(files);
@@ -281,7 +281,7 @@ TEST(Archive, ASnapshotClosesTheGapThatCorruptionLeavesInARunningNodesLog) {
     node.write(5, last, 1);
     files.flip_bit(piece.path, (piece.end - 100) * 8);
     node.step();
-    EXPECT_THAT(node.view().trouble, HasSubstr("until the next snapshot"));
+    EXPECT_THAT(node.view().error, HasSubstr("until the next snapshot"));
     EXPECT_GT(node.view().behind_bytes, 0U);
     node.archive();
     node.write(last + 1, 9, 1);
@@ -298,7 +298,7 @@ TEST(Archive, AsksForANewSnapshotWhenTheNodesOwnIsCorrupt) {
   files.flip_bit(path, files.content(path).size() * 4);
   node.step();
   EXPECT_THAT(node.said(), HasSubstr("Cannot archive " + path));
-  EXPECT_NE(node.view().trouble, "");
+  EXPECT_NE(node.view().error, "");
   node.archive();
   EXPECT_EQ(expect_healthy(files, node), "50-50");
 }
@@ -405,7 +405,7 @@ TEST(Archive, ContinuesAnArchiveOfFormat1AcrossUpgradeAndRollback) {
   node.restart();
   node.write(61, 70, 1);
   node.step();
-  EXPECT_EQ(node.view().trouble, "");
+  EXPECT_EQ(node.view().error, "");
   EXPECT_EQ(indexes_of(check(files).ranges), "1-70");
   for (const std::uint64_t index : {5, 59, 70}) EXPECT_EQ(restore(files, to_index(index), node).value(), index);
 
@@ -434,7 +434,7 @@ TEST(Archive, ContinuesAfterAnyFailedOperationOrPowerCut) {
     const bool power_cut = nth % 2 == 0;
     power_cut ? files.stop_at_change(nth / 2) : files.fail_change(nth / 2 + 1, testing::Fault::kIo);
     node.step();
-    EXPECT_NE(node.view().trouble, "");
+    EXPECT_NE(node.view().error, "");
     if (power_cut) {
       files.crash(nth);
       node.restart();
@@ -450,7 +450,7 @@ TEST(Archive, ReportsAVolumeThatHangs) {
   Node node(files);
   live(node);
   node.let_archiver_hang(20);
-  EXPECT_EQ(node.view().trouble, "a file operation has been blocked for 20 seconds");
+  EXPECT_EQ(node.view().error, "a file operation has been blocked for 20 seconds");
   node.step();
   expect_healthy(files, node);
 }
@@ -486,7 +486,7 @@ TEST(Archive, DelaysLogCompactionUpToTheBacklogLimit) {
   files.fail_always(testing::Operation::kCreate, testing::Fault::kIo, kArchive);
   node.step();
   EXPECT_THAT(node.said(), HasSubstr("Archiving has failed"));
-  EXPECT_NE(node.view().trouble, "");
+  EXPECT_NE(node.view().error, "");
   node.write(11, 100, 1);
   node.take_snapshot();
   EXPECT_EQ(node.view().lost_segments, 0U);

@@ -88,7 +88,7 @@ class ArchivingNode {
   void archive() {
     for (int i = 0; i < 5; ++i) {
       step();
-      if (request_ && request_->index <= last_.index && !view().trouble.empty()) take_snapshot();
+      if (request_ && request_->index <= last_.index && !view().error.empty()) take_snapshot();
     }
   }
   void let_archiver_hang(std::uint64_t seconds) {

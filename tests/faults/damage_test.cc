@@ -472,10 +472,10 @@ TEST(Reserve, LetsAFullDiskGoOn) {
   while (!*(*storage)->idle()) {
   }
   EXPECT_TRUE(files.exists("/d/reserve"));
-  const std::optional<DiskDone> news = (*storage)->space_news();
+  const std::optional<DiskDone> news = (*storage)->space_change();
   ASSERT_TRUE(news);
   EXPECT_FALSE(news->low_space);
-  EXPECT_FALSE((*storage)->space_news());
+  EXPECT_FALSE((*storage)->space_change());
 }
 
 // Rows 7 and F14: no room for the identity's new cluster id, or for shortening the log, ends nothing.
@@ -516,7 +516,7 @@ TEST(Offline, RecoverMakesAClusterOfOne) {
     if (with_hole) static_cast<void>(damaged_log(*files, 20));
     std::array<std::uint8_t, 28> random{};
     random.fill(0x35);
-    const Result<std::string> cluster = found_anew(*files, "/d", "because\n", random);
+    const Result<std::string> cluster = force_new_cluster(*files, "/d", "because\n", random);
     ASSERT_TRUE(cluster.ok()) << cluster.error().message;
     EXPECT_NE(files->content("/d/recovery.txt").find(*cluster), std::string::npos);
     const Result<DirectoryReport> report = report_directory(*files, "/d");

@@ -127,7 +127,7 @@ void CheckedNode::read(const Read& read) {
 
 void CheckedNode::expire(std::size_t count) {
   if (store().expire_due(count) == 0) return;
-  if (effects_ != nullptr) effects_->settle();
+  if (effects_ != nullptr) effects_->flush();
   command_ran(nullptr, {});
 }
 
@@ -142,7 +142,7 @@ resp::Writer& CheckedNode::open(const replica::Applied& command) {
 }
 
 void CheckedNode::close(const replica::Applied& command, const replica::Ran& ran) {
-  if (effects_ != nullptr) effects_->settle();
+  if (effects_ != nullptr) effects_->flush();
   const bool expects_reply = !ran.waits && command.header.id != commands::CommandId::kNone;
   if (on_reply_ && !(expects_reply ? is_one_reply(reply_) : reply_.empty())) {
     record_violation("a command writes exactly one reply, or none if it blocks", command.arguments);

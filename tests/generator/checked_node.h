@@ -75,7 +75,7 @@ class CheckedNode final : replica::Replies, commands::ScriptHost::Watcher, store
   void denied(const commands::Command&, Arguments, std::string_view) override {}
   void user_changed(std::string_view) override {}
   void users_replaced(const std::set<std::string>&) override {}
-  void change_came(const commands::Context&, std::string_view) override {}
+  void change_applied(const commands::Context&, std::string_view) override {}
   resp::Writer* waiting_client(const commands::Origin& origin) override;
   void notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db) override;
   commands::ScriptHost* script_host() override { return &state_.scripts(); }

@@ -231,7 +231,7 @@ TEST_P(ClientsTest, AHalfClosedClientThatMayWaitForEverIsGone) {
 TEST_P(ClientsTest, AClientThatIsGoneStaysUntilItsRequestsAreDone) {
   replica_.on_input = [&](replica::Session& session) {
     session.hold(replica::Hold::kOrder);
-    session.taken_all = false;
+    session.input_drained = false;
   };
   const int fd = connect_client();
   turns_until([&] { return clients_.count() == 1; });
@@ -241,15 +241,15 @@ TEST_P(ClientsTest, AClientThatIsGoneStaysUntilItsRequestsAreDone) {
   setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof(none));
   close(fd);
   replica::Session& session = *replica_.sessions[0];
-  turns_until([&] { return session.hung_up; });
+  turns_until([&] { return session.half_closed; });
   answer(session, "+OK\r\n");  // reaches nobody
   for (int turn = 0; turn < 3; ++turn) turns_until([done = false]() mutable { return std::exchange(done, true); });
   clients_.sweep(2'000'000);
   EXPECT_EQ(clients_.count(), 1U);
   EXPECT_TRUE(clients_.all_written());
   session.release(replica::Hold::kOrder);
-  session.taken_all = true;
-  EXPECT_TRUE(session.host_looks);
+  session.input_drained = true;
+  EXPECT_TRUE(session.notify_host_after_input);
   clients_.output_ready(session);
   turns_until([&] { return replica_.closed.size() == 1; });
 }
@@ -331,7 +331,7 @@ TEST_P(ClientsTest, AReadMayBeStoppedByTheTurnThatItBegins) {
 
 // Back-pressure: what waits behind a held request is bounded, and nothing of it is lost.
 TEST_P(ClientsTest, AHeldClientIsNotReadWithoutBound) {
-  replica_.on_input = [&](replica::Session& session) { session.hold(replica::Hold::kBackPressure); };
+  replica_.on_input = [&](replica::Session& session) { session.hold(replica::Hold::kBackpressure); };
   const int fd = connect_client();
   turns_until([&] { return clients_.count() == 1; });
   const std::string chunk(65536, 'x');
@@ -341,13 +341,13 @@ TEST_P(ClientsTest, AHeldClientIsNotReadWithoutBound) {
     const ssize_t size = send(fd, chunk.data(), chunk.size(), MSG_NOSIGNAL);
     if (size > 0) sent += static_cast<std::size_t>(size);
     refusals = size > 0 ? 0 : refusals + 1;
-    return refusals >= 100 && replica_.sessions[0]->host_looks;
+    return refusals >= 100 && replica_.sessions[0]->notify_host_after_input;
   });
   replica::Session& session = *replica_.sessions[0];
   EXPECT_LT(session.input.size(), std::size_t{3} << 20);
   EXPECT_LT(session.input.size(), sent);
   replica_.on_input = nullptr;
-  session.release(replica::Hold::kBackPressure);
+  session.release(replica::Hold::kBackpressure);
   clients_.output_ready(session);
   turns_until([&] { return session.input.size() == sent; });
   close(fd);

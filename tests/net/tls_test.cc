@@ -38,9 +38,9 @@ class TlsTest : public testing::Test {
 
 // Both ends of a connection. The output of one reaches the other in pieces of a size that the test chooses.
 struct Ends {
-  Ends(const Context& server_context, const Context& client_context, Proof proof = Proof::kRequired)
+  Ends(const Context& server_context, const Context& client_context, ClientAuth proof = ClientAuth::kRequired)
       : server(server_context.accept(Port::kClient, proof)), client(client_context.connect("localhost")) {
-    client.shake_hands();
+    client.handshake();
   }
 
   // Exchanges data until neither end has any to send. The plaintext is collected in `server_got` and `client_got`.
@@ -54,7 +54,7 @@ struct Ends {
     const std::string bytes = std::exchange(from.unsent(), {});
     for (std::size_t at = 0; at < bytes.size(); at += piece) {
       to.feed(std::string_view(bytes).substr(at, piece));
-      to.shake_hands();
+      to.handshake();
       while (to.has_input()) {
         std::array<char, 1000> plain{};
         const std::size_t size = to.read(plain);
@@ -75,7 +75,7 @@ TEST_F(TlsTest, TransfersDataSplitAtAnyByte) {
   for (const std::size_t piece : {1UL, 7UL, 4096UL, 1UL << 20}) {
     Ends ends(*context, *context);
     ends.talk(piece);
-    ASSERT_TRUE(ends.server.open() && ends.client.open()) << ends.server.trouble() << ends.client.trouble();
+    ASSERT_TRUE(ends.server.open() && ends.client.open()) << ends.server.error() << ends.client.error();
     std::string large(100'000, '\0');
     for (std::size_t i = 0; i < large.size(); ++i) large[i] = static_cast<char>(i * i >> 3);
     EXPECT_TRUE(ends.client.write("hello") && ends.client.write(large) && ends.server.write(large));
@@ -123,11 +123,11 @@ TEST_F(TlsTest, InputThatIsNotTlsFailsTheConnection) {
   const auto context = read(server());
   for (const std::string& bytes :
        {std::string("PING\r\nPING\r\n"), std::string(70'000, '\x16'), std::string(9, '\0')}) {
-    Codec codec(context->accept(Port::kClient, Proof::kNone));
+    Codec codec(context->accept(Port::kClient, ClientAuth::kNone));
     codec.feed(bytes);
-    codec.shake_hands();
+    codec.handshake();
     EXPECT_EQ(codec.state(), Codec::State::kFailed);
-    EXPECT_FALSE(codec.trouble().empty());
+    EXPECT_FALSE(codec.error().empty());
   }
   Ends ends(*context, *context);
   ends.talk();
@@ -149,15 +149,15 @@ TEST_F(TlsTest, ClientCertificatesAreVerifiedAsConfigured) {
   const auto old = read(authority_.options("old"));
   struct Case {
     const Context& client;
-    Proof proof;
+    ClientAuth proof;
     bool in;
   };
-  for (const Case& one : {Case{*ours, Proof::kRequired, true}, Case{*strange, Proof::kRequired, false},
-                          Case{*strange, Proof::kOptional, false}, Case{*strange, Proof::kNone, true},
-                          Case{*old, Proof::kRequired, false}, Case{*old, Proof::kNone, true}}) {
+  for (const Case& one : {Case{*ours, ClientAuth::kRequired, true}, Case{*strange, ClientAuth::kRequired, false},
+                          Case{*strange, ClientAuth::kOptional, false}, Case{*strange, ClientAuth::kNone, true},
+                          Case{*old, ClientAuth::kRequired, false}, Case{*old, ClientAuth::kNone, true}}) {
     Ends ends(*ours, one.client, one.proof);
     ends.talk();
-    EXPECT_EQ(ends.server.open(), one.in) << ends.server.trouble();
+    EXPECT_EQ(ends.server.open(), one.in) << ends.server.error();
   }
 }
 
@@ -167,7 +167,7 @@ TEST_F(TlsTest, ReadsUserNamesFromCertificateFields) {
   authority_.sign("alice", {.common_name = "alice", .uri = "spiffe://shop/cart"});
   authority_.sign("forged", {.common_name = std::string("alice\0.evil", 11)});
   const auto context = read(server());
-  const auto names = [&](const std::string& client, Codec::Field field, Proof proof = Proof::kRequired) {
+  const auto names = [&](const std::string& client, Codec::Field field, ClientAuth proof = ClientAuth::kRequired) {
     Ends ends(*context, *read(authority_.options(client)), proof);
     ends.talk();
     EXPECT_TRUE(ends.server.open());
@@ -175,7 +175,7 @@ TEST_F(TlsTest, ReadsUserNamesFromCertificateFields) {
   };
   EXPECT_EQ(names("alice", Codec::Field::kCommonName), Names{"alice"});
   EXPECT_EQ(names("alice", Codec::Field::kUri), Names{"spiffe://shop/cart"});
-  EXPECT_EQ(names("alice", Codec::Field::kUri, Proof::kNone), Names{});
+  EXPECT_EQ(names("alice", Codec::Field::kUri, ClientAuth::kNone), Names{});
   EXPECT_EQ(names("forged", Codec::Field::kCommonName), Names{});
 }
 

@@ -7,7 +7,7 @@ add_library(sim
   choreography.cc client.cc faults.cc history.cc members.cc mix.cc model.cc model_collections.cc network.cc node.cc
   node_disk.cc node_threads.cc observer.cc plan.cc planted_table.cc poisoner.cc present_copy.cc progress.cc proxy.cc reference.cc replay.cc rot.cc runner.cc schedule.cc trace.cc true_time.cc types.cc workload.cc
   workloads.cc world.cc archive_check.cc archive_volume.cc)
-target_link_libraries(sim PUBLIC replica conversation fault_file_system PRIVATE warnings)
+target_link_libraries(sim PUBLIC replica proxied_connection fault_file_system PRIVATE warnings)
 set_target_properties(sim PROPERTIES UNITY_BUILD_BATCH_SIZE 22)  # some have names in common
 
 add_executable(redraft-sim main.cc)

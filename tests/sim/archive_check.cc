@@ -35,7 +35,7 @@ class SilentApplier final : private replica::Replies {
   void denied(const commands::Command&, Words, std::string_view) override {}
   void user_changed(std::string_view) override {}
   void users_replaced(const std::set<std::string>&) override {}
-  void change_came(const commands::Context&, std::string_view) override {}
+  void change_applied(const commands::Context&, std::string_view) override {}
   resp::Writer* waiting_client(const commands::Origin&) override { return nullptr; }
   void notify(commands::Event, std::string_view, std::string_view, std::uint32_t) override {}
   commands::ScriptHost* script_host() override { return &state_.scripts(); }
@@ -103,7 +103,7 @@ class ArchiveCheck {
     testing::FaultFileSystem disk;
     {
       const auto cluster = replica::NewCluster::begin(disk, "/restored", {1});
-      Result<replica::RestoredMoment> moment = replica::restore_archive(files_, view_.folder, target, **cluster);
+      Result<replica::RestoredPoint> moment = replica::restore_archive(files_, view_.folder, target, **cluster);
       if (!moment) return "a restore fails: " + moment.error().message;
       moment_ = std::move(*moment);
       if (const auto finished = (*cluster)->finish(); !finished) return finished.error().message;
@@ -138,7 +138,7 @@ class ArchiveCheck {
   FileSystem& files_;
   const replica::local::ArchiveView view_;
   const std::vector<Observer::Committed>& committed_;
-  replica::RestoredMoment moment_;
+  replica::RestoredPoint moment_;
   std::unique_ptr<replica::Recovered> recovered_;
 };
 

@@ -450,7 +450,7 @@ void Node::client_sends(std::uint64_t number, std::string bytes) {
 void Node::client_closes(std::uint64_t number) {
   const auto found = connections_.find(number);
   if (found == connections_.end()) return;
-  found->second.hung_up = true;
+  found->second.half_closed = true;
   wake();
 }
 
@@ -463,7 +463,7 @@ void Node::serve_clients() {
   tell_log_names();
   std::vector<std::uint64_t> numbers;
   for (const auto& [number, connection] : connections_) {
-    const bool work = io_threads > 0 || connection.session == nullptr || connection.hung_up ||
+    const bool work = io_threads > 0 || connection.session == nullptr || connection.half_closed ||
                       (connection.reading && !connection.closing && !connection.arrived.empty());
     if (work) numbers.push_back(number);
   }
@@ -480,7 +480,7 @@ void Node::serve_clients() {
       tell_log_name(connection);
     }
     io_threads > 0 ? hear_thread(connection) : read_socket(connection);
-    if (connection.hung_up) drop(connection, false);
+    if (connection.half_closed) drop(connection, false);
   }
 }
 

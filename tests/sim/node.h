@@ -182,7 +182,7 @@ class Node final : public replica::Host, public Endpoint {
     std::string arrived;  // not yet read from the socket
     bool reading = true;
     bool closing = false;
-    bool hung_up = false;
+    bool half_closed = false;
     std::uint64_t last_arrival_us = 0;  // at the client
     // With io-threads.
     std::string mailed;  // read by its thread, not yet given to the replica

@@ -34,7 +34,7 @@ void Node::hear_thread(Connection& connection) {
   if (connection.written > 0) {
     session.output_at_host -= std::exchange(connection.written, 0);
     to_flush_.push_back(connection.number);
-    if (session.held(replica::Hold::kUnread) && session.unsent() <= replica::Session::kUnsentMin) {
+    if (session.held(replica::Hold::kSlowReader) && session.unsent() <= replica::Session::kUnsentMin) {
       replica_->output_taken(session);
     }
   }

@@ -18,7 +18,7 @@ Proxy::Proxy(ClientEnd& client, std::uint64_t client_id, std::uint64_t seed, Sch
 
 void Proxy::client_connects(std::uint64_t token) {
   client_token_ = token;
-  conversation_.emplace(true);
+  proxied_.emplace(true);
   target_ = random_.below(nodes_.size());
   connect_later();
   watch_later();
@@ -26,8 +26,8 @@ void Proxy::client_connects(std::uint64_t token) {
 
 void Proxy::client_sends(std::uint64_t token, std::string_view bytes) {
   if (token != client_token_) return;
-  conversation_->set_time(schedule_.now_us() / 1000);
-  conversation_->from_client(bytes);
+  proxied_->set_time(schedule_.now_us() / 1000);
+  proxied_->from_client(bytes);
   settle();
 }
 
@@ -45,8 +45,8 @@ void Proxy::connect_later() {
       return connect_later();
     }
     heard_ = true;
-    conversation_->set_time(schedule_.now_us() / 1000);
-    conversation_->connected();
+    proxied_->set_time(schedule_.now_us() / 1000);
+    proxied_->connected();
     settle();
   });
 }
@@ -66,8 +66,8 @@ void Proxy::watch_later() {
   schedule_.after(random_.skewed(5'000, 2'000'000), [this, token = client_token_] {
     if (token != client_token_) return;
     watch_later();
-    if (number_ != 0 && !std::exchange(heard_, false)) conversation_->lost();
-    if (random_.chance(1, 4)) conversation_->give_up("Nobody leads the cluster");
+    if (number_ != 0 && !std::exchange(heard_, false)) proxied_->lost();
+    if (random_.chance(1, 4)) proxied_->give_up("The cluster has no leader");
     settle();
   });
 }
@@ -76,28 +76,28 @@ void Proxy::on_bytes(std::uint64_t token, std::string_view bytes) {
   if (token != token_) return;
   heard_ = true;
   note_replies(bytes);
-  conversation_->set_time(schedule_.now_us() / 1000);
-  conversation_->from_leader(bytes);
+  proxied_->set_time(schedule_.now_us() / 1000);
+  proxied_->from_leader(bytes);
   settle();
 }
 
 void Proxy::on_closed(std::uint64_t token) {
   if (token != token_) return;
-  conversation_->closed();
+  proxied_->closed();
   settle();
 }
 
 void Proxy::settle() {
-  const bool over = conversation_->over();
-  schedule_.after(50, [this, over, token = client_token_, bytes = std::exchange(conversation_->to_client(), {})] {
+  const bool over = proxied_->over();
+  schedule_.after(50, [this, over, token = client_token_, bytes = std::exchange(proxied_->to_client(), {})] {
     if (!bytes.empty()) client_.on_bytes(token, bytes);
     if (over) client_.on_closed(token);
   });
   if (over) return client_closes();
   if (number_ == 0) return;
-  if (!conversation_->wants_another()) return send(std::exchange(conversation_->to_leader(), {}));
+  if (!proxied_->wants_another()) return send(std::exchange(proxied_->to_leader(), {}));
   disconnect();
-  target_ = node_at(conversation_->leader(), nodes_.size()).value_or(random_.below(nodes_.size()));
+  target_ = node_at(proxied_->leader(), nodes_.size()).value_or(random_.below(nodes_.size()));
   connect_later();
 }
 

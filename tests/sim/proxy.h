@@ -6,15 +6,15 @@
 #include <string_view>
 #include <vector>
 
-#include "server/proxy/conversation.h"
+#include "server/proxy/proxied_connection.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/node.h"
 
 namespace redraft::sim {
 
-// Simulates the proxy port for one client, with the production Conversation between that client and the nodes. It times
-// out at random, and sooner than the real proxy. The ledger records what it sends to the nodes; the workloads check the
-// replies that the client gets.
+// Simulates the proxy port for one client, with the production ProxiedConnection between that client and the nodes. It
+// times out at random, and sooner than the real proxy. The ledger records what it sends to the nodes; the workloads
+// check the replies that the client gets.
 class Proxy final : public ClientEnd {
  public:
   Proxy(ClientEnd& client, std::uint64_t client_id, std::uint64_t seed, Schedule& schedule, Ledger& ledger,
@@ -44,7 +44,7 @@ class Proxy final : public ClientEnd {
   std::vector<Node*> nodes_;  // index 0 is node 1
 
   std::uint64_t client_token_ = 0;  // 0 if the client is not connected
-  std::optional<proxy::Conversation> conversation_;
+  std::optional<proxy::ProxiedConnection> proxied_;
 
   // The connection to a node.
   std::size_t target_ = 0;

@@ -215,12 +215,12 @@ Verdict Replay::execute_once(Record& record, std::string_view text) {
   const std::string id(text);
   const std::uint64_t wall_ms = clock_ms_ + static_cast<std::uint64_t>(model_.wall_offset_ms);
   answers_.forget(wall_ms);
-  store::Answers::Answer answer;
-  switch (answers_.look_up(*store::Answers::read(id), wall_ms, answer)) {
-    case store::Answers::Use::kAnswered:
+  store::IdempotencyTable::Answer answer;
+  switch (answers_.look_up(*store::IdempotencyTable::read(id), wall_ms, answer)) {
+    case store::IdempotencyTable::Use::kAnswered:
       return settle(record, answered_.at(id));
-    case store::Answers::Use::kNever:
-      answers_.add(*store::Answers::read(id), index_, false, {});
+    case store::IdempotencyTable::Use::kNever:
+      answers_.add(*store::IdempotencyTable::read(id), index_, false, {});
       answered_[id] = model_.execute(record.operation.command, clock_ms_, nullptr);
       return settle(record, answered_.at(id));
     default:

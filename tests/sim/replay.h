@@ -13,7 +13,7 @@
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/once.h"
 #include "server/replica/state/skipped_commands.h"
-#include "server/store/answers.h"
+#include "server/store/idempotency_table.h"
 #include "tests/sim/history.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/model.h"
@@ -87,7 +87,7 @@ class Replay {
   std::size_t next_read_ = 0;
   std::deque<Waiter> waiters_;
   std::map<std::tuple<std::uint64_t, std::uint64_t, std::uint64_t>, std::uint64_t> fragments_;  // bytes that arrived
-  store::Answers answers_;                                                                      // of INCR with an id
+  store::IdempotencyTable answers_;                                                             // of INCR with an id
   std::map<std::string, resp::Reply> answered_;                                                 // by id
   std::map<replica::CommandPlace, bool> skips_;           // whether an operator has decided it
   std::map<replica::CommandPlace, std::string> skipped_;  // the queued commands of each skipped transaction

@@ -466,13 +466,13 @@ void World::check_archives() {
     Verdict broken = "it does not become healthy";
     for (int attempt = 0; attempt < kAttempts && !broken_; ++attempt, run_for(kSecond_us)) {
       const replica::local::ArchiveView view = node->archive()->view();
-      if (!view.trouble.empty() || view.ranges.empty() || view.ranges.back().last_index < applied.value) continue;
+      if (!view.error.empty() || view.ranges.empty() || view.ranges.back().last_index < applied.value) continue;
       broken = check_archive(*node, observer.entries(), poisoner_ == nullptr, random_);
       if (!broken || !node->archive_volume->has_flipped_bits()) break;
     }
     if (!broken) continue;
     break_off("the archive of node " + std::to_string(node->id()) + ": " + *broken + " " +
-              node->archive()->view().trouble);
+              node->archive()->view().error);
   }
 }
 

@@ -22,12 +22,12 @@ static_assert(kVersionWritten == 10 && kVersionOfDeadlines == 12 && kVersionOfVa
 
 DumpFile::DumpFile() : bytes_("REDIS0010") {}
 
-void DumpFile::keep_field_deadlines(bool for_valkey) {
+void DumpFile::keep_field_ttls(bool for_valkey) {
   bytes_ = for_valkey ? "VALKEY080" : "REDIS0012";
   version_ = for_valkey ? kVersionOfValkey : kVersionOfDeadlines;
 }
 
-void DumpFile::note(std::string_view name, std::string_view value) {
+void DumpFile::aux_field(std::string_view name, std::string_view value) {
   bytes_.push_back(kOpAux);
   put_string(bytes_, name);
   put_string(bytes_, value);

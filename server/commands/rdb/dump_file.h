@@ -18,10 +18,10 @@ class DumpFile {
   DumpFile();
   // Selects a format with TTLs on hash fields: version 12 of Redis 7.4, or the format of Valkey 9. Neither server reads
   // the other's format. Must be called before any other method.
-  void keep_field_deadlines(bool for_valkey);
+  void keep_field_ttls(bool for_valkey);
 
   // Writes an auxiliary field. Readers skip the fields that they do not know.
-  void note(std::string_view name, std::string_view value);
+  void aux_field(std::string_view name, std::string_view value);
   void library(std::string_view code);
   // Writes a key. `store` provides the clock for converting expiry times; it need not contain the key.
   void key(const store::Store& store, std::uint32_t db, const store::Key& key);

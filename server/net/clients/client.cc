@@ -179,22 +179,22 @@ void Client::take_sealed() {
 // The client will send no more, but may still read: `printf ... | nc` wants to see the replies. All that came whole is
 // run, whether or not anybody is left to read; only what may wait for ever is given up, as in Redis.
 void Client::hang_up() {
-  session_.hung_up = session_.host_looks = true;
+  session_.half_closed = session_.notify_host_after_input = true;
   read_or_stop();
   clients_.output_ready(*this);
 }
 
 void Client::lose_reader() {
-  session_.deaf = true;
+  session_.write_failed = true;
   clients_.output_ready(*this);
 }
 
 bool Client::finished() const {
-  if (closing_ && session_.deaf) return true;  // what is on its way would reach nobody
+  if (closing_ && session_.write_failed) return true;  // what is on its way would reach nobody
   if (!all_written()) return false;
   if (closing_) return true;
-  if (!session_.hung_up) return false;
-  return session_.waits() || (session_.taken_all && session_.pending.empty() && !session_.held());
+  if (!session_.half_closed) return false;
+  return session_.waits() || (session_.input_drained && session_.pending.empty() && !session_.held());
 }
 
 void Client::close_after_output() {
@@ -220,7 +220,7 @@ std::unique_ptr<PassedClient> Client::pass() {
   passed->tls = std::move(tls_);
   passed->input = session_.input.unparsed();
   passed->local = session_.address().loopback;
-  passed->hung_up = session_.hung_up;
+  passed->half_closed = session_.half_closed;
   return passed;
 }
 
@@ -234,14 +234,14 @@ void Client::flush() {
   if (on_io_thread()) return flush_to_io_thread();
   if (closed() || session_.output_at_host > 0) return;
   std::string& output = session_.output();
-  if (session_.deaf) return empty_output();
+  if (session_.write_failed) return empty_output();
   if (tls_ != nullptr) return flush_sealed();
   const std::size_t size = unsent_in_session();
   if (size == 0) return;
   const uv_buf_t buffer{.base = output.data() + session_.output_sent, .len = std::min(size, kWriteMax)};
   const int sent = uv_try_write(&socket_->stream, &buffer, 1);
   if (sent < 0 && sent != UV_EAGAIN) {
-    session_.deaf = true;
+    session_.write_failed = true;
     return flush();
   }
   if (sent > 0) wrote(static_cast<std::size_t>(sent));
@@ -258,7 +258,7 @@ void Client::flush_sealed() {
   const uv_buf_t buffer = uv_buf_init(sealed.data(), static_cast<unsigned>(sealed.size()));
   if (sent == 0) sent = uv_try_write(&socket_->stream, &buffer, 1);
   if (sent < 0 && sent != UV_EAGAIN) {
-    session_.deaf = true;
+    session_.write_failed = true;
     return flush();
   }
   if (sent < static_cast<int>(sealed.size())) {
@@ -318,7 +318,7 @@ void Client::write_more(std::unique_ptr<Write> write) {
   if (result == 0) result = uv_write(&write->request, &socket_->stream, &buffer, 1, &Client::written);
   if (result < 0) {
     session_.output_at_host = 0;
-    session_.deaf = true;
+    session_.write_failed = true;
     return;
   }
   static_cast<void>(write.release());
@@ -378,8 +378,8 @@ bool Client::over_limit(const replica::OutputLimit& limit, std::uint64_t now_us)
 void Client::switch_thread() {
   if (on_io_thread()) return clients_.threads().request(*io_socket_, io::IoRequest::Kind::kReturn);
   const bool speaks_tls = tls_ != nullptr && (tls_->has_input() || !tls_->unsent().empty());
-  if (closed() || closing_ || session_.hung_up || session_.deaf || !all_written() || speaks_tls) return;
-  if (session_.address().own_process || session_.may_pass) return;
+  if (closed() || closing_ || session_.half_closed || session_.write_failed || !all_written() || speaks_tls) return;
+  if (session_.address().own_process || session_.may_move_to_proxy) return;
   if (reading_) uv_read_stop(&socket_->stream);
   reading_ = false;
   io_socket_ = clients_.threads().adopt(*this, descriptor(), std::move(tls_));
@@ -395,13 +395,13 @@ void Client::return_to_main_loop() {
 }
 
 void Client::flush_to_io_thread() {
-  if (session_.deaf) return empty_output();
+  if (session_.write_failed) return empty_output();
   if (unsent_in_session() > 0 && !io_socket_->return_requested && session_.output_at_host <= kInFlightMax) {
     session_.output_at_host += unsent_in_session();
     clients_.threads().write(*io_socket_, session_.output());
     empty_output();
   }
-  if (closing_ || session_.hung_up) request_flush_notice();
+  if (closing_ || session_.half_closed) request_flush_notice();
 }
 
 void Client::request_flush_notice() {
@@ -449,7 +449,7 @@ void Client::take_input(std::string_view bytes) {
 void Client::take_written(std::size_t size) {
   session_.output_at_host -= size;
   wrote(size);
-  if (unsent_in_session() > 0 || closing_ || session_.hung_up || session_.held() || paused(Pause::kFull) ||
+  if (unsent_in_session() > 0 || closing_ || session_.half_closed || session_.held() || paused(Pause::kFull) ||
       counted_unsent > kInFlightMax) {
     clients_.output_ready(*this);
   } else {

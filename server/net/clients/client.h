@@ -110,7 +110,7 @@ class Client {
   void hang_up();
   void lose_reader();
   void read_or_stop();
-  [[nodiscard]] bool wants_input() const { return pauses_ == 0 && !closing_ && !session_.hung_up; }
+  [[nodiscard]] bool wants_input() const { return pauses_ == 0 && !closing_ && !session_.half_closed; }
   [[nodiscard]] std::size_t unsent_in_session() const { return session_.output().size() - session_.output_sent; }
   void wrote(std::size_t size);
   void keep_output();

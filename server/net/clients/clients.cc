@@ -106,7 +106,7 @@ Client* Clients::admit(UniqueStream socket, replica::ClientAddress address, std:
   if (!address.unix_socket) tune_tcp(address.fd, settings_.tcp_keepalive_s);
   replica::Session& session = sink_.client_connected(std::move(address));
   session.admin = admin;
-  session.may_pass = pass_ && !session.address().unix_socket;
+  session.may_move_to_proxy = pass_ && !session.address().unix_socket;
   // A session that is authenticated from the start needs no password: the one that counts is in the log, not in the
   // settings.
   if (settings_.protected_mode && !local && session.authenticated && session.user == "default") {
@@ -196,7 +196,7 @@ void Clients::check_input(Client& client) {
   count_input(client);
   if (settings_.maxmemory_clients != 0) eviction_.count(client);
   if (is_full(client)) {
-    client.session().host_looks = true;
+    client.session().notify_host_after_input = true;
     client.pause(Client::Pause::kFull);
   } else if (is_crowded(client)) {
     hold_back(client);
@@ -212,15 +212,15 @@ bool Clients::is_crowded(const Client& client) const {
 }
 
 bool Clients::is_full(const Client& client) const {
-  if (!client.session().held() && client.session().taken_all) return false;
+  if (!client.session().held() && client.session().input_drained) return false;
   // Who writes a long pipeline before it reads any reply must be able to write it all.
-  const bool unread = client.session().held(replica::Hold::kUnread);
+  const bool unread = client.session().held(replica::Hold::kSlowReader);
   return is_crowded(client) || client.unparsed_bytes() > (unread ? settings_.client_memory_max : kHeldInputMax);
 }
 
 void Clients::resume_full(Client& client) {
   if (!client.paused(Client::Pause::kFull) || is_full(client)) return;
-  client.session().host_looks = client.session().hung_up;
+  client.session().notify_host_after_input = client.session().half_closed;
   client.resume(Client::Pause::kFull);
 }
 
@@ -228,7 +228,7 @@ void Clients::resume_full(Client& client) {
 // for.
 bool Clients::is_stuck(Client& client) {
   const replica::Session& session = client.session();
-  const bool waits = client.paused(Client::Pause::kFull) && session.held(replica::Hold::kUnread);
+  const bool waits = client.paused(Client::Pause::kFull) && session.held(replica::Hold::kSlowReader);
   client.stuck_s = waits && session.bytes_out == client.stuck_at ? client.stuck_s + 1 : 0;
   client.stuck_at = session.bytes_out;
   if (client.stuck_s < kCrowdPatience_s) return false;
@@ -326,12 +326,12 @@ void Clients::count_unsent(Client& client) {
 
 void Clients::flush(Client& client) {
   client.flush();
-  if (client.session().held(replica::Hold::kPassing) && client.all_written()) {
+  if (client.session().held(replica::Hold::kMovingToProxy) && client.all_written()) {
     pass_(client.pass());
     return drop(client);
   }
   count_unsent(client);
-  const bool unread = client.session().held(replica::Hold::kUnread);
+  const bool unread = client.session().held(replica::Hold::kSlowReader);
   if (unread && client.counted_unsent <= replica::Session::kUnsentMin) relieved_.push_back(&client);
   resume_full(client);
 }

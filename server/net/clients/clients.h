@@ -136,7 +136,7 @@ class Clients {
   std::vector<Client*> to_flush_;
   std::size_t unparsed_bytes_ = 0;  // of all clients; what the replica consumed later is noticed later
   std::size_t unsent_bytes_ = 0;    // of all clients
-  std::vector<Client*> relieved_;   // were held for Hold::kUnread, and have little left to read
+  std::vector<Client*> relieved_;   // were held for Hold::kSlowReader, and have little left to read
   std::size_t kept_bytes_ = 0;      // of large output buffers, at most
   std::map<std::uint64_t, Client*>
       crowd_;  // in the order of their coming, for Client::Pause::kCrowd; the first is read

@@ -109,17 +109,17 @@ void TlsHandshakes::advance(Handshake& handshake) {
   if (handshake.codec == nullptr) {
     const tls::Context* context = certificates_.get();  // null if CONFIG SET has turned TLS off since the accept
     if (context == nullptr || has_disconnected(fd)) return drop(handshake);
-    tls::UniqueSsl ssl = context->accept(tls::Port::kClient, tls::proof_of_clients(settings_));
+    tls::UniqueSsl ssl = context->accept(tls::Port::kClient, tls::client_auth_of(settings_));
     if (ssl == nullptr) return drop(handshake);
     handshake.codec = std::make_unique<tls::Codec>(std::move(ssl));
   }
   tls::Codec& codec = *handshake.codec;
   handshake.idle_s = 0;
   codec.feed({input_.data(), static_cast<std::size_t>(size)});
-  codec.shake_hands();
+  codec.handshake();
   send_ciphertext(handshake.socket, codec);
-  if (codec.state() == tls::Codec::State::kShakingHands) return watch(handshake);
-  if (!codec.open()) return fail(handshake, codec.trouble());
+  if (codec.state() == tls::Codec::State::kHandshaking) return watch(handshake);
+  if (!codec.open()) return fail(handshake, codec.error());
   UniqueStream socket = std::move(handshake.socket);
   socket->handle.data = nullptr;
   std::unique_ptr<tls::Codec> open = std::move(handshake.codec);

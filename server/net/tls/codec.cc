@@ -118,8 +118,8 @@ void Codec::keep_input() {
   input_ = kept_;
 }
 
-void Codec::shake_hands() {
-  if (state_ != State::kShakingHands) return;
+void Codec::handshake() {
+  if (state_ != State::kHandshaking) return;
   clear_stale_errors();
   const int result = SSL_do_handshake(ssl_.get());
   if (result == 1) {
@@ -161,8 +161,8 @@ void Codec::handle_error(int result) {
       break;
   }
   const long verify_result = SSL_get_verify_result(ssl_.get());
-  trouble_ = last_error();
-  if (verify_result != X509_V_OK) trouble_ += std::string(" (") + X509_verify_cert_error_string(verify_result) + ")";
+  error_ = last_error();
+  if (verify_result != X509_V_OK) error_ += std::string(" (") + X509_verify_cert_error_string(verify_result) + ")";
   state_ = State::kFailed;
 }
 

@@ -16,10 +16,10 @@ namespace redraft::net::tls {
 class Codec {
  public:
   enum class State : std::uint8_t {
-    kShakingHands,
+    kHandshaking,
     kOpen,
     kEnded,   // the other end has announced that it will send no more
-    kFailed,  // `trouble` has the reason; `unsent` may hold an alert for the other end
+    kFailed,  // `error` has the reason; `unsent` may hold an alert for the other end
   };
 
   // `ssl` must not be null.
@@ -30,13 +30,13 @@ class Codec {
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool open() const { return state_ == State::kOpen || state_ == State::kEnded; }
-  [[nodiscard]] const std::string& trouble() const { return trouble_; }
+  [[nodiscard]] const std::string& error() const { return error_; }
 
   // Supplies ciphertext from the socket. The bytes must stay valid until they are consumed or `keep_input` is called.
   void feed(std::string_view bytes);
   void keep_input();
   // Advances the handshake as far as the input allows. The connecting end calls this first, to start the handshake.
-  void shake_hands();
+  void handshake();
   // Decrypts as many bytes as are available and fit into `into`. Requires `open`.
   [[nodiscard]] std::size_t read(std::span<char> into);
   // Returns true if `read` has more to process without further input from the socket.
@@ -66,11 +66,11 @@ class Codec {
   void handle_error(int result);
 
   UniqueSsl ssl_;
-  State state_ = State::kShakingHands;
+  State state_ = State::kHandshaking;
   std::string_view input_;
   std::string kept_;  // backs `input_` when that no longer points into the caller's buffer
   std::string unsent_;
-  std::string trouble_;
+  std::string error_;
 };
 
 }  // namespace redraft::net::tls

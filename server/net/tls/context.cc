@@ -248,14 +248,16 @@ Result<std::unique_ptr<const Context>> Context::read_for_client(const Options& o
   return std::unique_ptr<const Context>(std::move(context));
 }
 
-UniqueSsl Context::accept(Port port, Proof proof) const {
+UniqueSsl Context::accept(Port port, ClientAuth proof) const {
   UniqueSsl ssl(SSL_new(server_.get()));
   if (ssl == nullptr) return ssl;
   // OpenSSL does a full handshake with a client that offers a session of another id context.
   const std::array<unsigned char, 2> id_context{static_cast<unsigned char>(port), static_cast<unsigned char>(proof)};
   if (SSL_set_session_id_context(ssl.get(), id_context.data(), id_context.size()) != 1) return nullptr;
   constexpr int kRequired = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-  const int mode = proof == Proof::kNone ? SSL_VERIFY_NONE : proof == Proof::kOptional ? SSL_VERIFY_PEER : kRequired;
+  const int mode = proof == ClientAuth::kNone       ? SSL_VERIFY_NONE
+                   : proof == ClientAuth::kOptional ? SSL_VERIFY_PEER
+                                                    : kRequired;
   SSL_set_verify(ssl.get(), mode, nullptr);
   SSL_set_accept_state(ssl.get());
   return ssl;

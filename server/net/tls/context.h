@@ -21,7 +21,7 @@ struct FreeBy {
 using UniqueSsl = std::unique_ptr<SSL, FreeBy<SSL_free>>;
 
 // Whether the other end of an accepted connection must present a certificate from our CA (tls-auth-clients).
-enum class Proof : std::uint8_t { kNone, kOptional, kRequired };
+enum class ClientAuth : std::uint8_t { kNone, kOptional, kRequired };
 
 // The kind of port that accepted a connection.
 enum class Port : std::uint8_t { kClient, kProxy, kPeer };
@@ -71,7 +71,7 @@ class Context {
 
   // The server side of a new connection; null if memory runs out. A session can be resumed only at the kind of port and
   // under the `proof` that created it, because resumption skips the certificate check.
-  [[nodiscard]] UniqueSsl accept(Port port, Proof proof) const;
+  [[nodiscard]] UniqueSsl accept(Port port, ClientAuth proof) const;
   // The client side, which always verifies the server; null if memory runs out. A `host` that is not an IP address is
   // sent as SNI.
   [[nodiscard]] UniqueSsl connect(const std::string& host) const;

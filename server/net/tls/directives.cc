@@ -49,13 +49,13 @@ Options options_of(const replica::Settings& settings) {
           .session_caching = is_on(settings, "tls-session-caching"),
           .session_cache_size = number(settings, "tls-session-cache-size"),
           .session_cache_timeout_s = number(settings, "tls-session-cache-timeout"),
-          .needs_ca = proof_of_clients(settings) != Proof::kNone || peers_by_tls(settings) ||
+          .needs_ca = client_auth_of(settings) != ClientAuth::kNone || peers_by_tls(settings) ||
                       (has_proxy(settings) && leaders_by_tls(settings))};
 }
 
-Proof proof_of_clients(const replica::Settings& settings) {
+ClientAuth client_auth_of(const replica::Settings& settings) {
   const std::string& asked = text(settings, "tls-auth-clients");
-  return asked == "no" ? Proof::kNone : asked == "optional" ? Proof::kOptional : Proof::kRequired;
+  return asked == "no" ? ClientAuth::kNone : asked == "optional" ? ClientAuth::kOptional : ClientAuth::kRequired;
 }
 
 std::optional<Codec::Field> user_field(const replica::Settings& settings) {

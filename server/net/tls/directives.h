@@ -11,7 +11,7 @@ namespace redraft::net::tls {
 
 // Returns the current values of the tls-* directives.
 [[nodiscard]] Options options_of(const replica::Settings& settings);
-[[nodiscard]] Proof proof_of_clients(const replica::Settings& settings);
+[[nodiscard]] ClientAuth client_auth_of(const replica::Settings& settings);
 // Returns the field of a client's certificate that names its user, or nullopt if certificates do not identify users.
 [[nodiscard]] std::optional<Codec::Field> user_field(const replica::Settings& settings);
 // Returns tls-auto-reload-interval. 0 disables reloading.

@@ -92,7 +92,7 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
 }
 
 void AppliedReplies::close(const Applied& command, const Ran& ran) {
-  if (commands::Effects* const effects = redis_replicas_.effects()) effects->settle();
+  if (commands::Effects* const effects = redis_replicas_.effects()) effects->flush();
   if (ran.id) idempotency_.applied(*ran.id);
   if (serving_.session == nullptr) {
     blocked_.finish_served();

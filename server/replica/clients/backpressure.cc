@@ -16,7 +16,7 @@ Backpressure::Backpressure(const ClientServices& services)
     : settings_(services.settings), host_(services.host), group_(services.group), sessions_(services.sessions) {}
 
 void Backpressure::hold_for_log(Session& session) {
-  session.hold(Hold::kBackPressure);
+  session.hold(Hold::kBackpressure);
   host_.pause_reading(session);
   waiting_.push_back(session.id());
 }
@@ -38,7 +38,7 @@ bool Backpressure::hold_slow_reader(Session& session) {
   } else if (unsent <= kUnsentMax && host_.unsent_to_clients() <= values.client_memory_max) {
     return false;
   }
-  session.hold(Hold::kUnread);
+  session.hold(Hold::kSlowReader);
   return true;
 }
 

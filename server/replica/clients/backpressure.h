@@ -8,8 +8,8 @@
 
 namespace redraft::replica {
 
-// Stops parsing a client's requests while the log pipeline is full (Hold::kBackPressure), or while the client does not
-// read its replies (Hold::kUnread). See the architecture, "Backpressure".
+// Stops parsing a client's requests while the log pipeline is full (Hold::kBackpressure), or while the client does not
+// read its replies (Hold::kSlowReader). See the architecture, "Backpressure".
 class Backpressure {
  public:
   // A client's next request waits while it has more unsent reply bytes than this, regardless of the total over all
@@ -32,9 +32,9 @@ class Backpressure {
       waiting_.pop_front();
       if (session == nullptr) continue;
       host_.resume_reading(*session);
-      session->release(Hold::kBackPressure);
+      session->release(Hold::kBackpressure);
       process(*session);
-      if (session->held(Hold::kBackPressure) || slice.over()) return;
+      if (session->held(Hold::kBackpressure) || slice.over()) return;
     }
   }
 

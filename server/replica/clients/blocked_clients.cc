@@ -33,7 +33,7 @@ void BlockedClients::begin(Session& session, std::uint64_t timeout_ms) {
   proxied_.pop_blocked(session);
   waiting_.insert(session.id());
   if (session.blocking.until_us != 0) by_end_.emplace(session.blocking.until_us, session.id());
-  if (session.hung_up) host_.close_client(session);
+  if (session.half_closed) host_.close_client(session);
 }
 
 resp::Writer* BlockedClients::serve(const commands::Origin& origin) {

@@ -75,7 +75,7 @@ void ClientInput::process(Session& session) {
 }
 
 void ClientInput::parse_requests(Session& session) {
-  session.taken_all = false;
+  session.input_drained = false;
   const Slice slice(host_);
   std::size_t dispatched = 0;
   while (!session.held() && !session.closing) {
@@ -95,8 +95,8 @@ void ClientInput::parse_requests(Session& session) {
       break;
     }
     session.input.consume(consumed);
-    session.taken_all = outcome == resp::RequestParser::Outcome::kIncomplete;
-    if (session.taken_all) break;
+    session.input_drained = outcome == resp::RequestParser::Outcome::kIncomplete;
+    if (session.input_drained) break;
     dispatched += consumed;
     // Requests that were answered immediately ran in this loop and may have used any amount of time. While a script is
     // busy there is no next event loop iteration to defer to.
@@ -106,7 +106,7 @@ void ClientInput::parse_requests(Session& session) {
       break;
     }
   }
-  if (session.host_looks) host_.output_ready(session);
+  if (session.notify_host_after_input) host_.output_ready(session);
   if (session.input.empty() && session.input.capacity() > kInputKept) session.input.reset();
 }
 

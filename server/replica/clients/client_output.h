@@ -65,8 +65,8 @@ class ClientOutput {
   // Updates INFO's commandstats for a blocked command that ended with an error.
   void count_failed(const commands::Command& command);
   // Records a command that ran for a client of this node in commandstats, COMMANDLOG and LATENCY. Only the execution is
-  // timed (redis-semantics, "Node-local things"). `reply` shows whether the command failed, or was refused because of
-  // permissions revoked since it arrived. Returns the duration in nanoseconds.
+  // timed (redis-semantics, "Node-local behaviour"). `reply` shows whether the command failed, or was refused because
+  // of permissions revoked since it arrived. Returns the duration in nanoseconds.
   std::uint64_t executed(const Session& session, const commands::Command& command, Arguments arguments,
                          std::uint64_t begin_ns, std::string_view reply);
   // Like `executed`, for a blocked command that is now served. No execution time is charged to it.

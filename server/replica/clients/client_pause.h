@@ -9,7 +9,7 @@
 
 namespace redraft::replica {
 
-// CLIENT PAUSE. It holds clients of this node (Hold::kPaused), never peers (redis-semantics, "Node-local things").
+// CLIENT PAUSE. It holds clients of this node (Hold::kPaused), never peers (redis-semantics, "Node-local behaviour").
 class ClientPause {
  public:
   ClientPause(const ClientServices& services, ReadyQueue& ready);

@@ -38,7 +38,7 @@ Session& Clients::connected(ClientAddress address) {
 }
 
 void Clients::output_taken(Session& session) {
-  session.release(Hold::kUnread);
+  session.release(Hold::kSlowReader);
   reply_order_.drain(session);
   input_.process(session);
 }
@@ -242,7 +242,7 @@ void Clients::users_replaced(const std::set<std::string>& names) {
 }
 
 // The first argument is the node whose client requested the change. Only a forwarded change is answered here.
-void Clients::change_came(const commands::Context& context, std::string_view reply) {
+void Clients::change_applied(const commands::Context& context, std::string_view reply) {
   if (context.arguments[0] != std::to_string(self_.node)) return;
   config_sync_.applied(context.origin, reply);
   const Session* session =

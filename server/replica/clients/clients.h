@@ -163,7 +163,7 @@ class Clients final : public GroupClients {
   void denied(const commands::Command& command, Arguments arguments, std::string_view where) override;
   void user_changed(std::string_view name) override { users_.changed(name); }
   void users_replaced(const std::set<std::string>& names) override;
-  void change_came(const commands::Context& context, std::string_view reply) override;
+  void change_applied(const commands::Context& context, std::string_view reply) override;
   void poisoned(Arguments arguments) override;
 
   // commands::Surroundings

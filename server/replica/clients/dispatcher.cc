@@ -15,7 +15,7 @@ namespace redraft::replica {
 
 using commands::Command;
 using commands::CommandId;
-using store::Answers;
+using store::IdempotencyTable;
 
 namespace {
 
@@ -99,11 +99,11 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
   }
   if (command != nullptr && is_proxy_handshake(*command, arguments)) {
     session.proxy.active = true;
-    session.may_pass = false;
+    session.may_move_to_proxy = false;
   }
-  if (session.may_pass) {
-    session.hold(Hold::kPassing);
-    session.host_looks = true;
+  if (session.may_move_to_proxy) {
+    session.hold(Hold::kMovingToProxy);
+    session.notify_host_after_input = true;
     return false;
   }
   if (command != nullptr && session.proxy.active &&
@@ -218,7 +218,7 @@ bool Dispatcher::dispatch_while_loading(Session& session, const commands::Comman
 }
 
 bool Dispatcher::dispatch_client_once(Session& session, const Command& command, Arguments arguments) {
-  if (!Answers::read(arguments[2])) {
+  if (!IdempotencyTable::read(arguments[2])) {
     return refusals_.refuse(session, &command,
                             "ERR Invalid CLIENT ONCE id: expected <unix time in milliseconds>-<unique suffix>");
   }

@@ -9,7 +9,7 @@ namespace redraft::replica {
 
 using commands::Command;
 using commands::CommandId;
-using store::Answers;
+using store::IdempotencyTable;
 
 Idempotency::Idempotency(const ClientServices& services) : group_(services.group), state_(services.state) {}
 
@@ -31,33 +31,34 @@ std::string_view Idempotency::check(const Session& session, const Command& comma
 
 // A transaction that has run must reach its EXEC without an error, so this cannot wait for a barrier.
 bool Idempotency::has_run(const Session& session) const {
-  const std::optional<Answers::Id> id = Answers::read(session.idempotency_key.id());
-  Answers::Answer answer;
-  return id && session.authenticated && group_.leading() && state_.look_up_id(*id, answer) == Answers::Use::kAnswered;
+  const std::optional<IdempotencyTable::Id> id = IdempotencyTable::read(session.idempotency_key.id());
+  IdempotencyTable::Answer answer;
+  return id && session.authenticated && group_.leading() &&
+         state_.look_up_id(*id, answer) == IdempotencyTable::Use::kAnswered;
 }
 
 bool Idempotency::answer_as_retry(Session& session, const Pending& head, std::string_view id_text) {
-  const std::optional<Answers::Id> id = Answers::read(id_text);
+  const std::optional<IdempotencyTable::Id> id = IdempotencyTable::read(id_text);
   if (!id) return false;
-  Answers::Answer answer;
-  const Answers::Use use = state_.look_up_id(*id, answer);
-  if (use == Answers::Use::kAnswered) {
+  IdempotencyTable::Answer answer;
+  const IdempotencyTable::Use use = state_.look_up_id(*id, answer);
+  if (use == IdempotencyTable::Use::kAnswered) {
     repeat_reply(answer, session.writer());
     if (answer.index != 0) session.writes.last_index = answer.index;
     return true;
   }
-  if (use == Answers::Use::kForgotten && (head.refused || head.tries)) {
+  if (use == IdempotencyTable::Use::kForgotten && (head.refused || head.tries)) {
     session.writer().error(kIdTooOldError);
     return true;
   }
   const bool in_flight =
-      proposed_ids_.contains(group_.raft()->term().value, *id) || state_.store()->answers().waiter_of(*id);
+      proposed_ids_.contains(group_.raft()->term().value, *id) || state_.store()->idempotency_table().waiter_of(*id);
   if (in_flight) session.writer().error("INDOUBT outcome unknown: an earlier attempt with this id may still run");
   return in_flight;
 }
 
 void Idempotency::proposed(std::string_view id_text) {
-  if (const auto id = Answers::read(id_text)) proposed_ids_.add(group_.raft()->term().value, *id);
+  if (const auto id = IdempotencyTable::read(id_text)) proposed_ids_.add(group_.raft()->term().value, *id);
 }
 
 }  // namespace redraft::replica

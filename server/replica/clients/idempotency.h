@@ -8,8 +8,9 @@
 namespace redraft::replica {
 
 // The checks for idempotent commands that are made outside the log. CLIENT ONCE gives an id to the next command, or to
-// the transaction that follows or contains it. A command that reaches the log is deduplicated at apply (StateMachine::execute_once).
-// A command that does not, because it is refused or turns out to only read, looks its id up here, after a read barrier.
+// the transaction that follows or contains it. A command that reaches the log is deduplicated at apply
+// (StateMachine::execute_once). A command that does not, because it is refused or turns out to only read, looks its id
+// up here, after a read barrier.
 class Idempotency {
  public:
   // The error for a command whose CLIENT ONCE was refused.
@@ -28,7 +29,7 @@ class Idempotency {
 
   // These record that a command with this id is in flight, and that it no longer is.
   void proposed(std::string_view id_text);
-  void applied(const store::Answers::Id& id) { proposed_ids_.applied(id); }
+  void applied(const store::IdempotencyTable::Id& id) { proposed_ids_.applied(id); }
 
  private:
   Group& group_;

@@ -54,7 +54,7 @@ bool LocalCommands::dispatch(Session& session, const Command& command, Arguments
   // Count the command afterwards, so that INFO omits itself and RESETSTAT is the first of the new count.
   output_.count(session, command);
   if (!session.pending.empty() && !follows) session.hold(Hold::kOrder);
-  if (session.hung_up && session.waits()) closer_.close_now(session);
+  if (session.half_closed && session.waits()) closer_.close_now(session);
   return true;
 }
 

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <set>
 
-#include "server/store/answers.h"
+#include "server/store/idempotency_table.h"
 
 namespace redraft::replica {
 
@@ -11,19 +11,19 @@ namespace redraft::replica {
 // run, although the applied state does not know them. A read barrier covers the ids of earlier terms.
 class ProposedIds {
  public:
-  void add(std::uint64_t term, const store::Answers::Id& id) {
+  void add(std::uint64_t term, const store::IdempotencyTable::Id& id) {
     if (term != term_) ids_.clear();
     term_ = term;
     ids_.insert(id);
   }
-  void applied(const store::Answers::Id& id) { ids_.erase(id); }
-  [[nodiscard]] bool contains(std::uint64_t term, const store::Answers::Id& id) const {
+  void applied(const store::IdempotencyTable::Id& id) { ids_.erase(id); }
+  [[nodiscard]] bool contains(std::uint64_t term, const store::IdempotencyTable::Id& id) const {
     return term == term_ && ids_.contains(id);
   }
 
  private:
   std::uint64_t term_ = 0;
-  std::set<store::Answers::Id> ids_;
+  std::set<store::IdempotencyTable::Id> ids_;
 };
 
 }  // namespace redraft::replica

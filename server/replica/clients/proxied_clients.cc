@@ -232,7 +232,7 @@ void ProxiedClients::release() {
     Session* const session = sessions_.find(id);
     if (session == nullptr) continue;
     // As in Redis, a blocked client that has disconnected pops nothing.
-    rank != kUnranked && session->hung_up ? closer_.kill(*session) : ready_.resume(*session, Hold::kPaused);
+    rank != kUnranked && session->half_closed ? closer_.kill(*session) : ready_.resume(*session, Hold::kPaused);
   }
 }
 

@@ -48,7 +48,7 @@ bool ReadRunner::run(Session& session) {
   Pending& head = session.pending.front();
   // Skip pure reads for a client that can no longer be written to. WATCH and MIGRATE have side effects, so they still
   // run.
-  if (session.deaf && head.command->is(commands::kReadonly)) return true;
+  if (session.write_failed && head.command->is(commands::kReadonly)) return true;
   // A yield inside a long read never runs another read, but a read inside apply may. Reuse one vector per nesting
   // depth.
   if (read_depth_ == read_commands_.size()) read_commands_.emplace_back();
@@ -186,7 +186,7 @@ void ReadRunner::block(Session& session, Pending& head, commands::ReadWait wait)
   head.blocked = true;
   read_waits_.add(session.id(), head.db, std::move(wait.keys), session.blocking.until_us);
   state_.store()->observe_for_readers(&read_waits_);
-  if (session.hung_up) closer_.close_now(session);
+  if (session.half_closed) closer_.close_now(session);
 }
 
 std::size_t ReadRunner::prefetch(std::span<const SessionId> sessions) {

@@ -12,7 +12,7 @@
 namespace redraft::replica {
 
 // Decides whether this node serves a client, and otherwise replies with -MOVED, -READONLY, -MASTERDOWN or -CLUSTERDOWN
-// (redis-semantics, "Who answers what").
+// (redis-semantics, "Where commands run").
 class Redirects {
  public:
   using Arguments = std::span<const std::string_view>;

@@ -218,7 +218,7 @@ void RedisReplicas::end_dump(Replica& replica) {
 
 void RedisReplicas::turn() {
   if (replicas_.empty() && !effects_.watching()) return;
-  effects_.settle();
+  effects_.flush();
   if (!effects_.watching()) end_stream();
   for (auto& [id, replica] : replicas_) {
     if (replica.stage == Stage::kConfirming) confirm(replica);
@@ -300,7 +300,7 @@ void RedisReplicas::disconnect(const Replica& replica, std::string_view why) {
   if (replica.accepts_pieces) {
     replica.session->writer().error("ERR " + std::string(why));
   } else {
-    replica.session->deaf = true;  // discard its output, since it may never read it
+    replica.session->write_failed = true;  // discard its output, since it may never read it
   }
   output_.report(*replica.session);
   closer_.kill(*replica.session);
@@ -341,7 +341,7 @@ void RedisReplicas::state_replaced() {
       disconnect(replica, "a snapshot from the leader has replaced this node's data");
     }
   }
-  effects_.lose_store();
+  effects_.forget_store();
   backlog_ = {};
 }
 

@@ -11,7 +11,7 @@ namespace redraft::replica {
 
 using commands::Command;
 using commands::CommandId;
-using store::Answers;
+using store::IdempotencyTable;
 
 Refusals::Refusals(const ClientServices& services, WatchedKeys& watched_keys, Idempotency& idempotency)
     : host_(services.host),
@@ -61,7 +61,7 @@ void Refusals::answer_error(Session& session, const Command& command, std::strin
   const bool may_write = command.where == commands::Where::kLeader && !command.is(commands::kReadonly);
   const bool covered = command.id == CommandId::kExec || (may_write && !session.transaction.open);
   const bool may_be_retry =
-      covered && session.authenticated && group_.leading() && Answers::read(session.idempotency_key.id());
+      covered && session.authenticated && group_.leading() && IdempotencyTable::read(session.idempotency_key.id());
   if (!may_be_retry) return output_.answer(session, [error](resp::Writer& reply) { reply.error(error); });
   Pending pending{.kind = Pending::Kind::kRead,
                   .silent = session.silent,

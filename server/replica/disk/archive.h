@@ -21,7 +21,7 @@ struct RestoreTarget {
   std::optional<std::uint64_t> time_ms;  // by the log's clock
 };
 
-struct RestoredMoment {
+struct RestoredPoint {
   raft::LogIndex index;
   std::uint64_t clock_ms = 0;
   bool certain = true;                     // all restored entries are known to be committed
@@ -44,8 +44,8 @@ struct Timeline {
 // Fills a new cluster from the newest intact snapshot before the target and the log after it. kInvalid: the target is
 // outside the restorable ranges, which the message lists. kCorrupt names the file that is corrupt or missing. After an
 // error `cluster` must be discarded.
-[[nodiscard]] Result<RestoredMoment> restore_archive(FileSystem& files, const std::string& folder,
-                                                     const RestoreTarget& target, NewCluster& cluster);
+[[nodiscard]] Result<RestoredPoint> restore_archive(FileSystem& files, const std::string& folder,
+                                                    const RestoreTarget& target, NewCluster& cluster);
 
 // Visits every readable entry once, in order and across gaps. Returns one sentence for each corrupt log file.
 [[nodiscard]] std::vector<std::string> scan_archive(FileSystem& files, const ArchiveContents& contents,

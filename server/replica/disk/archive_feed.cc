@@ -70,7 +70,7 @@ local::ArchiveView ArchiveFeed::view() const {
   }
   if (!view.ranges.empty()) view.lag_ms = clock_ms_ - std::min(clock_ms_, view.ranges.back().last_ms);
   if (silence_us_ >= kArchiveStuck_us) {
-    view.trouble = fmt::format("a file operation has been blocked for {} seconds", silence_us_ / 1'000'000);
+    view.error = fmt::format("a file operation has been blocked for {} seconds", silence_us_ / 1'000'000);
   }
   return view;
 }

@@ -72,7 +72,7 @@ class ArchiveRestorer {
                   const RestoreTarget& target, NewCluster& cluster)
       : files_(files), contents_(contents), manifest_(manifest), target_(target), cluster_(cluster) {}
 
-  Result<RestoredMoment> run() {
+  Result<RestoredPoint> run() {
     if (Status begun = begin_with_snapshot(); !begun) return begun.error();
     const auto take = [this](const raft::Entry& entry, bool certain) { return add(entry, certain); };
     const Status read = reached_ ? Status(Done{}) : ConsecutiveReader(files_, contents_, point_.index, take).run();
@@ -213,7 +213,7 @@ class ArchiveRestorer {
   const Result<ArchiveManifest>& manifest_;
   const RestoreTarget& target_;
   NewCluster& cluster_;
-  RestoredMoment point_;
+  RestoredPoint point_;
   raft::LogIndex snapshot_index_;  // of the snapshot that the restore begins with
   Status added_ = Done{};          // the result of the last write to the new directory
   bool reached_ = false;           // the target entry was restored, or the next entry is beyond the target
@@ -221,8 +221,8 @@ class ArchiveRestorer {
 
 }  // namespace
 
-Result<RestoredMoment> restore_archive(FileSystem& files, const std::string& folder, const RestoreTarget& target,
-                                       NewCluster& cluster) {
+Result<RestoredPoint> restore_archive(FileSystem& files, const std::string& folder, const RestoreTarget& target,
+                                      NewCluster& cluster) {
   // The manifest is read first, because a running node updates it last.
   const Result<ArchiveManifest> manifest = ArchiveManifest::read(files, folder);
   const Result<ArchiveContents> contents = ArchiveContents::list(files, folder);

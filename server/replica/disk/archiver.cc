@@ -49,7 +49,7 @@ void Archiver::step(std::uint64_t now_us) {
 }
 
 bool Archiver::pass_is_due(const Snapshots& snapshots) const {
-  if (!session_ || view_.starting || !view_.trouble.empty()) return true;
+  if (!session_ || view_.starting || !view_.error.empty()) return true;
   if (now_us_ >= std::min(next_interval_us_, next_survey_us_)) return true;
   const bool segment_is_full =
       !offer_.pieces.empty() && session_->cursor.position.segment < offer_.pieces.back().segment;
@@ -89,7 +89,7 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
 // Checks that the folder has what this object believes, and that the files can be read.
 Status Archiver::survey() {
   const bool due = now_us_ >= next_survey_us_;
-  if (session_ && !due && view_.trouble.empty() && folder_.manifest_exists()) return Done{};
+  if (session_ && !due && view_.error.empty() && folder_.manifest_exists()) return Done{};
   if (Status opened = session_ ? notice_changes() : open_folder(); !opened) return opened;
   if (Status intact = folder_.scrub(due ? kScrubBytesPerSurvey : 0); !intact) return intact;
   const std::uint64_t pause_us = folder_.contents().logs.size() * kSurveyPausePerFile_us;
@@ -242,7 +242,7 @@ Status Archiver::copy_snapshots(const Snapshots& snapshots) {
 // A corrupt snapshot is skipped. If the archive cannot do without it, find_problem asks for a new one, which may have
 // the same name.
 Status Archiver::copy_snapshot(const snapshot::SnapshotFile& file) {
-  if (corrupt_.contains(file.path) && (view_.trouble.empty() || now_us_ < next_recheck_us_)) return Done{};
+  if (corrupt_.contains(file.path) && (view_.error.empty() || now_us_ < next_recheck_us_)) return Done{};
   const auto source = snapshot::SnapshotReader::open(node_files_, file.path);
   if (!source && source.error().code == ErrorCode::kNotFound) return Done{};  // a newer one has replaced it
   if (source) {
@@ -306,7 +306,7 @@ Status Archiver::progress() {
 }
 
 void Archiver::report(const std::optional<Problem>& problem) {
-  if (problem && (view_.trouble.empty() || failed_ != problem->failed)) {
+  if (problem && (view_.error.empty() || failed_ != problem->failed)) {
     failed_ = problem->failed;
     warn_(problem->failed
               ? fmt::format("Archiving has failed, and the Raft log grows until it resumes: {}", problem->reason)
@@ -314,8 +314,8 @@ void Archiver::report(const std::optional<Problem>& problem) {
   }
   view_.ranges = session_ ? folder_.ranges() : std::vector<RestorableRange>();
   const bool healthy = !problem && !view_.ranges.empty();
-  if (healthy && !view_.trouble.empty()) warn_("The archive can be restored again, " + describe(view_.ranges.back()));
-  view_.trouble = problem ? problem->reason : "";
+  if (healthy && !view_.error.empty()) warn_("The archive can be restored again, " + describe(view_.ranges.back()));
+  view_.error = problem ? problem->reason : "";
   view_.starting = !problem && !healthy;
   view_.files = folder_.files_written();
   std::optional<ArchiveFeed::SnapshotRequest> request;

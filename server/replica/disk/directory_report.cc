@@ -289,7 +289,7 @@ Status dump_directory(FileSystem& files, const std::string& path, const std::fun
   });
 }
 
-Result<std::string> found_anew(FileSystem& files, const std::string& path, const std::string& decision,
+Result<std::string> force_new_cluster(FileSystem& files, const std::string& path, const std::string& decision,
                                const NewNames& random) {
   Result<DirectoryReport> report = report_directory(files, path);
   if (!report) return report.error();

@@ -43,7 +43,7 @@ struct DirectoryReport {
 // For a cluster that has lost its majority for good: makes the node of `path` the only member of a cluster of its own,
 // with all entries that its log holds, committed or not. `decision` is kept in D/recovery.txt. May be repeated after
 // a crash. `random` names the new cluster and incarnation. Returns the new cluster's id in hex.
-[[nodiscard]] Result<std::string> found_anew(FileSystem& files, const std::string& path, const std::string& decision,
-                                             const NewNames& random);
+[[nodiscard]] Result<std::string> force_new_cluster(FileSystem& files, const std::string& path,
+                                                    const std::string& decision, const NewNames& random);
 
 }  // namespace redraft::replica

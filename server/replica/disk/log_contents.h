@@ -11,7 +11,7 @@
 
 namespace redraft::replica {
 
-// The kinds of log records, docs/internals/wal-format.md ("What redraft writes"). Never renumbered.
+// The kinds of log records, docs/internals/wal-format.md ("Record kinds"). Never renumbered.
 enum RecordKind : std::uint8_t {
   kEntryRecord = 1,      // raft::EntryHeader, and the entry's payload
   kHardStateRecord = 2,  // raft::HardState

@@ -38,9 +38,9 @@ SnapshotDump::SnapshotDump(std::unique_ptr<snapshot::SnapshotReader> reader, For
 void SnapshotDump::begin() {
   if (std::exchange(begun_, true)) return;
   const store::Store& store = *keys_.store();
-  file_.note("redis-ver", kRedisVersion);
-  file_.note("redis-bits", "64");
-  file_.note("ctime", std::to_string(store.to_wall_ms(store.clock_ms()) / 1000));
+  file_.aux_field("redis-ver", kRedisVersion);
+  file_.aux_field("redis-bits", "64");
+  file_.aux_field("ctime", std::to_string(store.to_wall_ms(store.clock_ms()) / 1000));
   for (const auto& [name, library] : store.scripts().libraries()) file_.library(library.code);
 }
 
@@ -71,7 +71,7 @@ Status SnapshotDump::survey(const snapshot::Chunk* chunk) {
   surveyed_ = true;
   reader_->rewind();
   const bool keeps_field_ttls = form_ == Form::kRdbAlone || form_ == Form::kValkey;
-  if (keeps_field_ttls && keys_.fields_expire()) file_.keep_field_deadlines(form_ == Form::kValkey);
+  if (keeps_field_ttls && keys_.fields_expire()) file_.keep_field_ttls(form_ == Form::kValkey);
   return Done{};
 }
 

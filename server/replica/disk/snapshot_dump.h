@@ -8,7 +8,7 @@
 #include "base/file_system.h"
 #include "base/result.h"
 #include "server/commands/rdb/dump_file.h"
-#include "server/store/walked_keys.h"
+#include "server/store/snapshot_key_reader.h"
 #include "snapshot/snapshot_reader.h"
 
 namespace redraft::replica {
@@ -44,7 +44,7 @@ class SnapshotDump {
   const Form form_;
   std::uint64_t offset_ = 0;  // the read position for Form::kOwn
   rdb::DumpFile file_;
-  store::WalkedKeys keys_;
+  store::SnapshotKeyReader keys_;
   bool surveyed_ = false;
   bool begun_ = false;
   bool ended_ = false;

@@ -324,7 +324,7 @@ Status Storage::write_metadata(const DiskRequest& request) {
   if (request.bootstrap) {
     wal::Identity identity = identity_;
     identity.cluster_id = *request.bootstrap;
-    identity.founded_alone = request.founds_alone;
+    identity.founded_alone = request.bootstraps_alone;
     if (request.assigned_node != 0) {
       identity.claimed_node = identity.node_id;
       identity.node_id = request.assigned_node;
@@ -450,10 +450,10 @@ std::vector<DiskDone> Storage::stall(std::vector<DiskRequest> requests) {
   return done;
 }
 
-std::optional<DiskDone> Storage::space_news() {
+std::optional<DiskDone> Storage::space_change() {
   if (reserve_.spent() == reported_low_space_) return std::nullopt;
   DiskDone news = report();
-  news.unasked = true;
+  news.unsolicited = true;
   return news;
 }
 

@@ -40,7 +40,7 @@ struct DiskRequest {
   // Forms the cluster: the identity becomes durable.
   std::optional<ClusterId> bootstrap;
   std::uint64_t assigned_node = 0;  // with it, if the cluster gave this directory its id
-  bool founds_alone = false;        // with it, if nobody else was asked
+  bool bootstraps_alone = false;        // with it, if nobody else was asked
   // Read entries anew for a follower that lags behind what is in memory.
   std::optional<raft::LogRead> load;
   // This node's own snapshot of that index is durable.
@@ -60,7 +60,7 @@ struct DiskDone {
   raft::Ticket ticket;
   bool no_space = false;   // nothing of it is durable; it is tried again by itself, and reported again when done
   bool low_space = false;  // durable, but on the reserve: no new writes until there is room for it again
-  bool unasked = false;    // answers no request: news of the disk's room alone
+  bool unsolicited = false;    // answers no request: news of the disk's room alone
   bool repaired = false;
   bool diverged = false;
   std::optional<std::string> unreadable;  // `load` met damaged records; what and where
@@ -128,7 +128,7 @@ class Storage {
   // Writes found no space, and the reserve they went on with is not back yet: `idle` is to be called now and then.
   [[nodiscard]] bool reserve_spent() const { return reserve_.spent(); }
   // Once after the reserve was spent or is whole again: for `Replica::disk_done`, though nothing was asked.
-  [[nodiscard]] std::optional<DiskDone> space_news();
+  [[nodiscard]] std::optional<DiskDone> space_change();
   // May be asked by any thread.
   [[nodiscard]] ArchiveFeed* archive() const { return options_.archive; }
   [[nodiscard]] FileSystem& files() { return files_; }

@@ -19,7 +19,7 @@ void Group::apply_committed() {
   if (applying_) return;  // re-entered from a yield inside apply: the outer call applies the new entries
   applying_ = true;
   const Slice slice(host_);
-  while (!condemned() && (installing_ || may_apply())) {
+  while (!diverged() && (installing_ || may_apply())) {
     if (installing_) {
       swap_in_snapshot();
       continue;
@@ -51,7 +51,7 @@ void Group::propose_skip(const SkipDecision& decision) {
   entry.type = raft::EntryType::kCommand;
   entry.payload = decision.to_payload(own_header());
   feed(raft::Propose{entry.type, crc32c(entry.payload.view()), entry.payload});
-  const raft::Proposal& proposal = log_.said().proposal.value();
+  const raft::Proposal& proposal = log_.output().proposal.value();
   if (proposal.status != raft::ProposalStatus::kAccepted) return;
   entry.index = proposal.index;
   entry.term = proposal.term;
@@ -78,7 +78,7 @@ void Group::apply(const raft::Entry& entry) {
   if (entry.type == raft::EntryType::kConfiguration) {
     state_.apply(entry, nullptr);
     // The change is committed. membership.cc now notifies removed members and replies to the client that requested it.
-    news_.configuration = true;
+    raft_changes_.configuration = true;
   } else {
     apply_commands(entry);
   }

@@ -72,13 +72,13 @@ void Group::handle_output(const raft::Output& output) {
   }
   if (!output.committed.empty()) pipeline_.committed(raft()->commit_index(), now_.monotonic_us);
   for (const raft::ReadState& read : output.reads) reads_.confirmed(read.id.value, read.index, read.by_lease);
-  if (output.leader_status || !output.lost_reads.empty()) news_.role = true;
+  if (output.leader_status || !output.lost_reads.empty()) raft_changes_.role = true;
   // `follow` comes too late for this if Raft steps down at a yield point in the middle of an event loop iteration.
   if (output.leader_status && serving_leader_) stepped_down_us_ = now_.monotonic_us;
   if (output.leader_status && output.leader_status->leader.value != 0) ++statistics_.leader_changes;
   if (output.leader_status) peers_.set_leader_status(*output.leader_status);
-  if (output.became_leader) news_.leads = true;
-  if (output.configuration_changed) news_.configuration = true;
+  if (output.became_leader) raft_changes_.leads = true;
+  if (output.configuration_changed) raft_changes_.configuration = true;
   snapshots_.raft_wants(output);
   if (output.snapshot_installed) installing_ = true;
 }
@@ -225,8 +225,8 @@ void Group::lead() {
 }
 
 // The settings that determine state start with the values in the bootstrapping node's configuration file. From then on
-// the log holds them (redis-semantics, "One configuration for what decides state").
-void Group::seed_if_founding() {
+// the log holds them (redis-semantics, "Cluster settings").
+void Group::seed_if_bootstrapping() {
   if (!bootstrapping_ || !leading()) return;
   bootstrapping_ = false;
   seeding_ = true;
@@ -276,7 +276,7 @@ bool Group::leader_can_serve() const {
 }
 
 bool Group::leader_known() const {
-  return raft() != nullptr && raft()->leader().value != 0 && !raft_leads() && !removed_ && !condemned() &&
+  return raft() != nullptr && raft()->leader().value != 0 && !raft_leads() && !removed_ && !diverged() &&
          leader_can_serve();
 }
 
@@ -325,7 +325,7 @@ void Group::follow_wall_clocks() {
   close_batch();
 }
 
-void Group::renew_defaults() {
+void Group::update_defaults() {
   if (!leading() || state_.replaying() || log_.disk_full() ||
       now_.monotonic_us < defaults_checked_us_ + kCheckInterval_us)
     return;
@@ -336,7 +336,7 @@ void Group::renew_defaults() {
 
 // ---- The other members
 
-void Group::heard(std::uint64_t node, const PeerStatus& status) {
+void Group::peer_status(std::uint64_t node, const PeerStatus& status) {
   clock_.peer_wall(node, status.wall_ms, now_);
   if (!holds_term()) clock_.heard(status.clock_ms, now_);
 }

@@ -96,9 +96,9 @@ class Group final : public Snapshots::Node {
   void serve_archive();
   // Returns the feature level for the next entry: the highest one that every member supports.
   [[nodiscard]] std::uint8_t feature_level() const;
-  // Returns the status that this node sends to its peers. Memory and disk usage are from the last `look_at_process`.
+  // Returns the status that this node sends to its peers. Memory and disk usage are from the last `sample_process`.
   [[nodiscard]] PeerStatus status();
-  void look_at_process() { process_ = host_.process(); }
+  void sample_process() { process_ = host_.process(); }
   // Serves peers and the disk for the given time, without applying any entries.
   void sleep(std::uint64_t microseconds);
   // These return the time at which the group next has work, and whether it has work now.
@@ -110,20 +110,20 @@ class Group final : public Snapshots::Node {
   // Leadership
 
   // Changes of role and configuration that Raft has reported. The node's driver acts on them between two entries.
-  struct News {
+  struct RaftChanges {
     bool role = false;
     bool leads = false;
     bool configuration = false;
   };
-  [[nodiscard]] News& news() { return news_; }
+  [[nodiscard]] RaftChanges& raft_changes() { return raft_changes_; }
   // Called when another node or no node is the leader. Returns true if this node was the leader until now.
   bool follow();
   // Called when this node becomes the leader. Proposes the first entry of its term.
   void lead();
   // Marks this node as the one that bootstraps the cluster. Its settings and users become the cluster's initial ones.
-  void found() { bootstrapping_ = true; }
-  [[nodiscard]] bool founding() const { return bootstrapping_; }
-  void seed_if_founding();
+  void mark_bootstrapping() { bootstrapping_ = true; }
+  [[nodiscard]] bool bootstrapping() const { return bootstrapping_; }
+  void seed_if_bootstrapping();
   // This node has proposed the cluster's first settings and users, in the last term in which it led.
   [[nodiscard]] bool seeded() const { return seeding_; }
   // Marks this node as removed from the cluster. From now on it only reports that fact.
@@ -157,7 +157,7 @@ class Group final : public Snapshots::Node {
   // Proposes the batches that are due, and asks Raft for the next ReadIndex round.
   void close_due_batches();
   void refuse_batches();
-  void doubt_old_batches();
+  void time_out_batches();
 
   // applying.cc
   void apply_committed();
@@ -206,15 +206,15 @@ class Group final : public Snapshots::Node {
   void audit_reported(std::uint64_t node, std::uint64_t index, std::string digest);
   [[nodiscard]] Audit& audits() { return check_.audit(); }
   // Returns true if this node's state has diverged from the majority's. It then applies nothing and serves no clients.
-  [[nodiscard]] bool condemned() const { return check_.diverged(); }
+  [[nodiscard]] bool diverged() const { return check_.diverged(); }
   // Returns true once the divergence is also recorded on disk, so that the next start knows about it.
-  [[nodiscard]] bool condemned_durably() const { return check_.diverged_durably(); }
+  [[nodiscard]] bool diverged_durably() const { return check_.diverged_durably(); }
 
   // Notes the clocks in a peer's status.
-  void heard(std::uint64_t node, const PeerStatus& status);
+  void peer_status(std::uint64_t node, const PeerStatus& status);
   void forget_clock(std::uint64_t node) { clock_.forget_peer(node); }
   void follow_wall_clocks();
-  void renew_defaults();
+  void update_defaults();
 
   [[nodiscard]] const raft::Raft* raft() const { return log_.raft(); }  // null until the cluster is bootstrapped
   [[nodiscard]] StateMachine& state() { return state_; }
@@ -243,7 +243,7 @@ class Group final : public Snapshots::Node {
 
   void seed_users();
   [[nodiscard]] PayloadHeader own_header();
-  [[nodiscard]] bool holds_term() const { return serving_leader_ && raft_leads() && !condemned(); }
+  [[nodiscard]] bool holds_term() const { return serving_leader_ && raft_leads() && !diverged(); }
   [[nodiscard]] bool leader_can_serve() const;
   void begin_term(const raft::Entry& entry);
   [[nodiscard]] std::size_t voters() const;
@@ -286,11 +286,11 @@ class Group final : public Snapshots::Node {
   MemoryLimiter memory_{host_, settings_, state_, *this};
   ConsistencyCheck check_{host_, settings_, peers_, state_, log_};
   PoisonRecovery poison_{host_, peers_, state_, log_};
-  local::ProcessView process_;  // as of the last look_at_process
+  local::ProcessView process_;  // as of the last sample_process
 
   bool feeding_ = false;
   std::vector<raft::Input> later_;  // inputs that arose while Raft's output was being handled
-  News news_;
+  RaftChanges raft_changes_;
   bool serving_leader_ = false;  // this node is the leader as far as clients are concerned
   std::uint64_t stepped_down_us_ = 0;
   bool bootstrapping_ = false;  // this node bootstraps the cluster and has not been the leader yet

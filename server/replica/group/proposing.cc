@@ -86,8 +86,8 @@ void Group::close_batch() {
   Batch batch = pipeline_.close(header, now_.monotonic_us);
   const std::uint32_t crc = crc32c(batch.payload.view());
   feed(raft::Propose{raft::EntryType::kCommand, crc, batch.payload});
-  ensure(log_.said().proposal.has_value(), "Raft accepts or refuses a proposal in the same step");
-  if (log_.said().proposal->status != raft::ProposalStatus::kAccepted) {
+  ensure(log_.output().proposal.has_value(), "Raft accepts or refuses a proposal in the same step");
+  if (log_.output().proposal->status != raft::ProposalStatus::kAccepted) {
     // The batch never entered any log, so it was definitely not executed.
     lose_batch(std::move(batch), Outcome::kNotExecuted);
     return;
@@ -95,8 +95,8 @@ void Group::close_batch() {
   ++statistics_.batches.total;
   statistics_.batched_commands.total += batch.writers.size();
   logged_clock_.note(header.clock_ms);
-  batch.index = log_.said().proposal->index;
-  batch.term = log_.said().proposal->term;
+  batch.index = log_.output().proposal->index;
+  batch.term = log_.output().proposal->term;
   // In-flight batches at or after this index are from an earlier term and were truncated by another leader. Their
   // outcome is unknown: this batch replaces them here, but another node may still have them and become the leader.
   while (!pipeline_.in_flight().empty() && pipeline_.in_flight().back().index >= batch.index) {
@@ -121,7 +121,7 @@ bool Group::begin_read_round(bool hold) {
   // iteration began (pitfall C4).
   const bool leases = raft()->config().lease_us != 0 && settings_.values().read_mode == ReadMode::kLease;
   feed(raft::ReadIndex{.id = raft::ReadId{round}, .hold = hold, .now_us = leases ? host_.monotonic_us() : 0});
-  if (!log_.said().reads.empty() && log_.said().reads.front().by_lease) return false;
+  if (!log_.output().reads.empty() && log_.output().reads.front().by_lease) return false;
   ++statistics_.read_rounds.total;
   return true;
 }
@@ -131,7 +131,7 @@ bool Group::begin_read_round(bool hold) {
 // leadership transfer that takes only a moment.
 bool Group::batches_are_refused() const {
   if (raft_leads() || pipeline_.empty()) return false;
-  const bool may_follow = raft() != nullptr && !removed_ && !condemned();
+  const bool may_follow = raft() != nullptr && !removed_ && !diverged();
   const std::uint64_t wait_us = std::uint64_t{settings_.values().leaderless_wait_ms} * 1000;
   return !may_follow || leader_known() || now_.monotonic_us >= stepped_down_us_ + wait_us;
 }
@@ -156,7 +156,7 @@ void Group::lose_batch(Batch batch, Outcome outcome) {
 
 // After a step-down, batches that are not resolved within kDoubtAfter_us are reported as in doubt and forgotten. If
 // such an entry commits after all, it is applied like an entry from another node.
-void Group::doubt_old_batches() {
+void Group::time_out_batches() {
   log_.watch_progress(leading(), now_);
   // The same applies to a leader whose disk is full: it still serves reads, but cannot tell when its proposals will
   // commit.

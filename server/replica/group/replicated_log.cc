@@ -198,7 +198,7 @@ bool ReplicatedLog::note_disk_space(const DiskDone& done, Time now) {
   return true;
 }
 
-void ReplicatedLog::give_up_unsynced(Time now) {
+void ReplicatedLog::abandon_unsynced_repair(Time now) {
   if (!unsynced_lost_ || last_leader_.value != 0) return;
   const std::uint64_t patience_us = kRepairTimeouts * settings_.values().election_timeout_ms * 1000;
   if (now.monotonic_us < restored_us_ + patience_us) return;

@@ -39,7 +39,7 @@ class ReplicatedLog {
 
   // Runs one Raft step, sends its messages and submits its disk requests. The result is valid until the next step.
   const raft::Output& step(raft::Input input, Time now);
-  [[nodiscard]] const raft::Output& said() const { return output_; }
+  [[nodiscard]] const raft::Output& output() const { return output_; }
   // The entries that are committed but not applied yet. The caller removes them as it applies them.
   [[nodiscard]] Backlog& committed() { return committed_; }
   [[nodiscard]] const Backlog& committed() const { return committed_; }
@@ -51,7 +51,7 @@ class ReplicatedLog {
   [[nodiscard]] bool note_disk_space(const DiskDone& done, Time now);
   // Stops waiting for the repair of unsynced entries if no leader appears in time. When a majority of the machines went
   // down together, no node can restore what they had not synced.
-  void give_up_unsynced(Time now);
+  void abandon_unsynced_repair(Time now);
   // Logs the end of a repair, with a warning if it ended because no leader appeared.
   void report_repaired() const;
 

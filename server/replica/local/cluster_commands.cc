@@ -13,7 +13,7 @@ namespace redraft::replica::local {
 namespace {
 
 // The Redis Cluster protocol shown on top of one Raft group: its leader is the master of all slots, the other members
-// are its replicas, the config epoch is the term (redis-semantics, "Who answers what").
+// are its replicas, the config epoch is the term (redis-semantics, "Where commands run").
 
 constexpr std::int64_t kPeerPortOffset = 10000;
 

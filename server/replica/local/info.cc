@@ -164,8 +164,8 @@ void Info::memory() {
 void Info::archive() {
   constexpr std::size_t kRangesShown = 16;
   const ArchiveView& archive = view_.archive;
-  field("archive_status", !archive.trouble.empty() ? "err" : archive.starting ? "starting" : "ok");
-  if (!archive.trouble.empty()) field("archive_trouble", plain_text(archive.trouble));
+  field("archive_status", !archive.error.empty() ? "err" : archive.starting ? "starting" : "ok");
+  if (!archive.error.empty()) field("archive_trouble", plain_text(archive.error));
   number("archive_behind_bytes", archive.behind_bytes);
   number("archive_files", archive.files);
   number("archive_lost_segments", archive.lost_segments);
@@ -309,7 +309,7 @@ void Info::source() {
   field("master_host", source.host);
   number("master_port", source.port);
   field("master_link_status", source.up ? "up" : "down");
-  field("master_last_io_seconds_ago", source.up ? std::to_string(since(source.heard_monotonic_s)) : "-1");
+  field("master_last_io_seconds_ago", source.up ? std::to_string(since(source.last_io_monotonic_s)) : "-1");
   number("master_sync_in_progress", source.syncing ? 1 : 0);
   number("slave_read_repl_offset", source.read_offset);
   field("slave_repl_offset", source.offset ? std::to_string(*source.offset) : "-1");
@@ -319,7 +319,7 @@ void Info::source() {
     number("master_sync_left_bytes", source.sync_bytes - std::min(source.sync_bytes_read, source.sync_bytes));
   }
   if (!source.up) number("master_link_down_since_seconds", since(source.down_monotonic_s));
-  if (!source.trouble.empty()) field("master_link_trouble", source.trouble);
+  if (!source.error.empty()) field("master_link_trouble", source.error);
   number("master_left_out", source.left_out);
   field("slave_read_only", "1");
 }

@@ -12,7 +12,7 @@ namespace redraft::replica::local {
 
 // One of the logs that COMMANDLOG shows (valkey.io/commands/commandlog-get); the first kind is SLOWLOG. The newest
 // entries come first. The log is node-local, and the caller measures only execution time (redis-semantics, "Node-local
-// things").
+// behaviour").
 class CommandLog {
  public:
   enum class Kind : std::uint8_t { kSlow, kLargeRequest, kLargeReply };

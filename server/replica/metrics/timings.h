@@ -25,7 +25,7 @@ struct Cost {
 [[nodiscard]] std::uint64_t size_of_request(std::span<const std::string_view> arguments);
 
 // Records command costs and latencies on this node for COMMANDLOG, HOTKEYS and LATENCY, using the configured
-// thresholds. For commands, only execution time is measured (redis-semantics, "Node-local things").
+// thresholds. For commands, only execution time is measured (redis-semantics, "Node-local behaviour").
 class Timings {
  public:
   explicit Timings(const Settings& settings) : settings_(settings) {}

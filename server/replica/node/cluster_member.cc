@@ -62,7 +62,7 @@ void ClusterMember::cluster_id_saved() {
   membership_.joined();
   begin_raft();
   if (!forming_.empty()) {
-    group_.found();
+    group_.mark_bootstrapping();
     group_.feed(raft::Bootstrap{std::exchange(forming_, {})});
   } else {
     clients_.users().join_cluster();
@@ -97,7 +97,7 @@ void ClusterMember::bootstrap_again_if_lost() {
   if (!configuration) return;
   host_.log(LogLevel::kWarning,
             "No member has the cluster's first log entry, and no data was written: bootstrapping the cluster again");
-  group_.found();
+  group_.mark_bootstrapping();
   group_.feed(raft::Bootstrap{std::move(*configuration)});
 }
 
@@ -138,7 +138,7 @@ void ClusterMember::cluster_agreed(const ClusterId& cluster, const raft::Configu
   forming_ = configuration;
   DiskRequest request;
   request.bootstrap = cluster;
-  request.founds_alone = configuration.members().size() == 1;
+  request.bootstraps_alone = configuration.members().size() == 1;
   host_.submit(std::move(request));
 }
 
@@ -180,7 +180,7 @@ void ClusterMember::announce() {
 std::string ClusterMember::no_leader_reason() const {
   if (group_.halted()) return "is down at this node: " + group_.poison().explain();
   if (const std::string missing = peers_.missing(); !missing.empty()) return "waits for " + missing;
-  const std::string why = membership_.trouble();
+  const std::string why = membership_.last_error();
   return why.empty() ? why : "is down: " + why;
 }
 
@@ -195,8 +195,8 @@ void ClusterMember::link_to_initial_members() {
 
 // Links to every member of the newest configuration and of the newest committed one, because a leaving member is needed
 // until its removal is committed. A node that restarted before it had a configuration on disk relies on its settings
-// and on members that dial it (AddressBook::adopt). Without links it could not answer the leader that sends it the first
-// entry.
+// and on members that dial it (AddressBook::adopt). Without links it could not answer the leader that sends it the
+// first entry.
 void ClusterMember::follow_configuration() {
   const raft::Configuration& configuration = group_.raft()->configuration();
   if (configuration.empty()) {
@@ -206,8 +206,9 @@ void ClusterMember::follow_configuration() {
   peers_.set_own_address(own_address(), own_host_is_guessed());
   group_.snapshots().follow(configuration, raft::NodeId{self_.node});
   // Peers are told the configuration once it is durable here. Until then this function is called again.
-  group_.news().configuration = group_.raft()->durable_index() < group_.raft()->configuration_index();
-  if (!group_.news().configuration) peers_.set_configuration(configuration, group_.raft()->committed_configuration());
+  group_.raft_changes().configuration = group_.raft()->durable_index() < group_.raft()->configuration_index();
+  if (!group_.raft_changes().configuration)
+    peers_.set_configuration(configuration, group_.raft()->committed_configuration());
   std::vector<PeerAddress> members;
   for (const raft::Configuration* one : {&configuration, &group_.raft()->committed_configuration()}) {
     for (const raft::Member& member : one->members()) {
@@ -226,8 +227,8 @@ void ClusterMember::follow_configuration() {
 
 raft::ProposalStatus ClusterMember::change_members(std::vector<raft::MemberChange> changes) {
   group_.feed(raft::ChangeMembers{std::move(changes)});
-  ensure(group_.replicated_log().said().proposal.has_value(), "a proposal is answered in its own step");
-  return group_.replicated_log().said().proposal->status;
+  ensure(group_.replicated_log().output().proposal.has_value(), "a proposal is answered in its own step");
+  return group_.replicated_log().output().proposal->status;
 }
 
 void ClusterMember::answer_change(std::uint64_t session_id, const std::string& error) {
@@ -249,7 +250,7 @@ void ClusterMember::assigned(const ClusterId& cluster, std::uint64_t node) {
 // emptied, or the member was removed. The node gives up the id (storage-faults row 16, pitfall D10) and joins under a
 // new one.
 void ClusterMember::must_join(const std::string& sentence) {
-  if (cluster_ != ClusterId{} || self_.node == 0 || group_.founding()) return;
+  if (cluster_ != ClusterId{} || self_.node == 0 || group_.bootstrapping()) return;
   host_.log(LogLevel::kWarning,
             fmt::format("A member rejected node id {}: {}. This node joins as a new member.", self_.node, sentence));
   std::vector<MemberAddress> contacts;
@@ -268,7 +269,7 @@ void ClusterMember::was_removed(const std::string& sentence) {
   if (group_.removed()) return;
   group_.leave();
   removal_due_ = true;
-  group_.news().role = true;
+  group_.raft_changes().role = true;
   host_.log(LogLevel::kWarning,
             fmt::format("This node was removed from its cluster: {}. It no longer serves requests. To add the machine "
                         "again, stop the node, empty its data directory and start it with --join.",

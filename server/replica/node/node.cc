@@ -55,10 +55,10 @@ void Node::advance(Time now) {
   last_status_us_ = now_.monotonic_us;
   const bool syncs_now = settings_.values().append_fsync == AppendFsync::kEverysec;
   if (group_.raft() != nullptr && syncs_now) host_.submit(DiskRequest{});
-  group_.replicated_log().give_up_unsynced(now_);
+  group_.replicated_log().abandon_unsynced_repair(now_);
   peers_.advance(now_);
   if (group_.raft() == nullptr) return;
-  group_.look_at_process();
+  group_.sample_process();
   member_.bootstrap_again_if_lost();
   peers_.send_status(group_.status());
 }
@@ -69,7 +69,7 @@ void Node::end_turn() {
     ask_to_wake();
     return;
   }
-  if (group_.condemned()) {
+  if (group_.diverged()) {
     shut_down_diverged();
     ask_to_wake();
     return;
@@ -83,13 +83,13 @@ void Node::end_turn() {
   skip_requests_.turn(now_);
   clients_.config_sync().turn();
   clients_.release_leader_wait();
-  group_.doubt_old_batches();
+  group_.time_out_batches();
   clients_.end_waits();
   group_.expire();
   clients_.proposer().propose_fragments();
   group_.audit();
   group_.follow_wall_clocks();
-  group_.renew_defaults();
+  group_.update_defaults();
   group_.serve_archive();
   group_.close_due_batches();
   settle_role();
@@ -108,26 +108,26 @@ void Node::end_turn() {
 
 void Node::apply_committed() {
   group_.apply_committed();
-  if (!group_.condemned()) clients_.run_reads();
+  if (!group_.diverged()) clients_.run_reads();
 }
 
 // Acts on the role changes that Raft has reported, between applies. The order matters: first cancel the lost reads,
 // then start this node's own term.
 void Node::settle_role() {
   if (group_.applying() || group_.raft() == nullptr) return;
-  Group::News& news = group_.news();
-  if (news.role || news.leads || news.configuration) actions_.publish_leader();
-  if (std::exchange(news.configuration, false)) member_.follow_configuration();
-  if (std::exchange(news.role, false) && !group_.raft_leads()) clients_.follow(group_.follow());
+  Group::RaftChanges& raft_changes = group_.raft_changes();
+  if (raft_changes.role || raft_changes.leads || raft_changes.configuration) actions_.publish_leader();
+  if (std::exchange(raft_changes.configuration, false)) member_.follow_configuration();
+  if (std::exchange(raft_changes.role, false) && !group_.raft_leads()) clients_.follow(group_.follow());
   if (member_.consume_removal()) {
     peers_.set_members({});
     clients_.leave();
   }
-  if (std::exchange(news.leads, false) && group_.raft_leads()) {
+  if (std::exchange(raft_changes.leads, false) && group_.raft_leads()) {
     clients_.lead();
     group_.lead();
   }
-  group_.seed_if_founding();
+  group_.seed_if_bootstrapping();
 }
 
 // Only the leader connects to the source of REPLICAOF.
@@ -155,7 +155,7 @@ void Node::sample_statistics() {
 void Node::ask_to_wake() {
   ++statistics_.turns.total;
   statistics_.turns_us.total += std::max(host_.monotonic_us(), now_.monotonic_us) - now_.monotonic_us;
-  const bool busy = !group_.condemned() && (group_.work_is_left() || clients_.work_is_left());
+  const bool busy = !group_.diverged() && (group_.work_is_left() || clients_.work_is_left());
   const std::uint64_t sample_us = now_.monotonic_us + kSampleInterval_us;
   host_.wake_at(busy ? now_.monotonic_us : std::min({sample_us, group_.next_step_us(), clients_.next_step_us()}));
 }
@@ -186,7 +186,7 @@ void Node::peer_refused(std::uint64_t node) {
 }
 
 void Node::peer_status(std::uint64_t node, const PeerStatus& status) {
-  group_.heard(node, status);
+  group_.peer_status(node, status);
   clients_.events().heard(node);
   if (!group_.applying()) actions_.publish_leader();  // the status has the peer's TLS port
 }
@@ -284,7 +284,7 @@ void Node::shut_down_diverged() {
   }
   group_.feed_later();
   const bool over = now_.monotonic_us >= stopping_since_us_ + kStopBound_us;
-  if (over || (group_.condemned_durably() && !group_.raft_leads())) stop_host(exit_status_);
+  if (over || (group_.diverged_durably() && !group_.raft_leads())) stop_host(exit_status_);
 }
 
 }  // namespace redraft::replica

@@ -131,15 +131,15 @@ void NodeViews::view_raft(local::NodeView& view) const {
       shown.missing = progress->missing;
     }
     const Peers::View link = shown.self ? Peers::View() : node_.peers().view(member.id.value);
-    const PeerStatus said = shown.self ? node_.group().status() : link.status;
-    shown.said_us = said.sent_us;
-    shown.applied_index = said.applied_index;
-    shown.memory_bytes = said.memory_bytes;
-    shown.disk_bytes = said.disk_bytes;
-    shown.disk_free_bytes = said.disk_free_bytes;
-    shown.commands = said.commands;
-    shown.commits = said.commits;
-    shown.commits_us = said.commits_us;
+    const PeerStatus output = shown.self ? node_.group().status() : link.status;
+    shown.said_us = output.sent_us;
+    shown.applied_index = output.applied_index;
+    shown.memory_bytes = output.memory_bytes;
+    shown.disk_bytes = output.disk_bytes;
+    shown.disk_free_bytes = output.disk_free_bytes;
+    shown.commands = output.commands;
+    shown.commits = output.commits;
+    shown.commits_us = output.commits_us;
     shown.round_trip_us = link.round_trip_us;
     if (shown.self) {
       shown.match_index = view.last_index;

@@ -241,7 +241,7 @@ void Membership::refused(Refusal why, const std::string& sentence) {
   if (why == Refusal::kNoMember && !peers_.has_cluster() && !joining_.active()) node_.must_join(sentence);
 }
 
-std::string Membership::trouble() const {
+std::string Membership::last_error() const {
   if (joining()) return joining_.news();
   const bool lately = !refusal_.empty() && now_.monotonic_us < refused_us_ + kRefusalCounts_us;
   return lately ? fmt::format("another member reports: {}", refusal_) : std::string();

@@ -41,7 +41,7 @@ class Membership final : public MembershipChannel::Listener {
   void joined() { joining_.end(); }
   [[nodiscard]] bool joining() const { return joining_.active(); }
   // Why this node is without a cluster, or without its members, as far as it was told lately; may be empty.
-  [[nodiscard]] std::string trouble() const;
+  [[nodiscard]] std::string last_error() const;
 
   void meet(std::uint64_t session, const MemberAddress& address);
   void change(std::uint64_t session, ChangeRequest request);

@@ -7,7 +7,7 @@
 
 #include "resp/writer.h"
 #include "server/replica/state/entry_payload.h"
-#include "server/store/answers.h"
+#include "server/store/idempotency_table.h"
 
 namespace redraft::replica {
 
@@ -39,6 +39,6 @@ inline constexpr std::string_view kIdTooOldError =
     "ONCELATE The id is too old: it is not known any more whether its command has run, and it does not run now";
 
 // Writes the reply of a command's first run, or -ONCEDONE if that reply is not kept or not valid in this RESP version.
-void repeat_reply(const store::Answers::Answer& answer, resp::Writer& reply);
+void repeat_reply(const store::IdempotencyTable::Answer& answer, resp::Writer& reply);
 
 }  // namespace redraft::replica

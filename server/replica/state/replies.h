@@ -12,7 +12,7 @@
 #include "server/commands/context.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/once.h"
-#include "server/store/answers.h"
+#include "server/store/idempotency_table.h"
 
 namespace redraft::replica {
 
@@ -43,7 +43,7 @@ struct Ran {
   std::optional<std::uint32_t> selected;  // after a transaction, the database that its connection has selected
   std::string whole;                      // the reassembled command, encoded, if this was its last fragment
   std::uint64_t earlier_index = 0;  // if not 0, the command already ran in that entry and only its reply was repeated
-  std::optional<store::Answers::Id> id;  // the command's CLIENT ONCE id
+  std::optional<store::IdempotencyTable::Id> id;  // the command's CLIENT ONCE id
 };
 
 // Receives the replies of applied commands and notifications of their effects. The state machine does not know which
@@ -70,7 +70,7 @@ class Replies : public commands::Surroundings {
   virtual void users_replaced(const std::set<std::string>& names) = 0;
   // A change of settings or users was applied. Context::arguments[0] is the node that forwarded it to the leader for
   // one of its clients.
-  virtual void change_came(const commands::Context& context, std::string_view reply) = 0;
+  virtual void change_applied(const commands::Context& context, std::string_view reply) = 0;
   // DEBUG POISON is being applied, with these arguments. Returns only if this node survives it.
   virtual void poisoned(std::span<const std::string_view> /*arguments*/) {}
 };

@@ -90,12 +90,12 @@ StateMachine::Effects& StateMachine::apply(const raft::Entry& entry, const Paylo
     store_->begin_entry(entry.index.value, payload->header.clock_ms);
     store_->seed_hashes(payload->header.seed);
     if (applied_level() >= commands::kSecondLevel) {
-      store_->answers().forget(wall_ms(), id_policy());
+      store_->idempotency_table().forget(wall_ms(), id_policy());
     }
     if (entry.type == raft::EntryType::kTermStart) {
       // Drop the blocked clients and incomplete fragments from earlier terms.
       store_->waiters().clear();
-      if (applied_level() >= commands::kSecondLevel) store_->answers().end_all_waits();
+      if (applied_level() >= commands::kSecondLevel) store_->idempotency_table().end_all_waits();
       fragments_.clear();
     }
     apply_commands(*payload, skips);
@@ -336,7 +336,7 @@ void StateMachine::change_settings(commands::Context& context) {
   skipped_.load(*store_);
   effects_.new_settings = true;
   context.reply.ok();
-  replies_.change_came(context, "+OK\r\n");
+  replies_.change_applied(context, "+OK\r\n");
 }
 
 // requirepass is the password of "default" (redis.io/docs/management/security/acl).
@@ -363,7 +363,7 @@ void StateMachine::change_users(commands::Context& context) {
     change[0] == "load" ? replies_.users_replaced(replaced) : replies_.user_changed(change[1]);
     context.reply.ok();
   }
-  replies_.change_came(context, context.reply.out());
+  replies_.change_applied(context, context.reply.out());
 }
 
 // ---- The audit (docs/internals/decisions/0009-audit.md)
@@ -416,30 +416,31 @@ std::uint64_t StateMachine::wall_ms() const {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(store_->to_wall_ms(store_->clock_ms()), 0));
 }
 
-store::Answers::Policy StateMachine::id_policy() const {
-  return applied_level() >= commands::kThirdLevel ? store::Answers::Policy::kSeparateLimits
-                                                  : store::Answers::Policy::kOneLimit;
+store::IdempotencyTable::Policy StateMachine::id_policy() const {
+  return applied_level() >= commands::kThirdLevel ? store::IdempotencyTable::Policy::kSeparateLimits
+                                                  : store::IdempotencyTable::Policy::kOneLimit;
 }
 
-store::Answers::Use StateMachine::look_up_id(const store::Answers::Id& id, store::Answers::Answer& answer) const {
-  return store_->answers().look_up(id, wall_ms(), answer, id_policy());
+store::IdempotencyTable::Use StateMachine::look_up_id(const store::IdempotencyTable::Id& id,
+                                                      store::IdempotencyTable::Answer& answer) const {
+  return store_->idempotency_table().look_up(id, wall_ms(), answer, id_policy());
 }
 
 void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran& ran) {
-  store::Answers& answers = store_->answers();
-  const std::optional<store::Answers::Id> id = store::Answers::read(command.once.id);
+  store::IdempotencyTable& answers = store_->idempotency_table();
+  const std::optional<store::IdempotencyTable::Id> id = store::IdempotencyTable::read(command.once.id);
   ensure(id.has_value(), "the leader validated the CLIENT ONCE id before logging the command");
   ran.id = id;
-  store::Answers::Answer answer;
+  store::IdempotencyTable::Answer answer;
   switch (look_up_id(*id, answer)) {
-    case store::Answers::Use::kAnswered:
+    case store::IdempotencyTable::Use::kAnswered:
       ran.earlier_index = answer.index;
       return repeat_reply(answer, reply);
-    case store::Answers::Use::kForgotten:
+    case store::IdempotencyTable::Use::kForgotten:
       return reply.error(kIdTooOldError);
-    case store::Answers::Use::kTooNew:
+    case store::IdempotencyTable::Use::kTooNew:
       return reply.error("ERR The time in the id is in the future: see TIME. The command has not run");
-    case store::Answers::Use::kNever:
+    case store::IdempotencyTable::Use::kNever:
       break;
   }
   // The client has given up on the attempt that is still blocked, so this attempt takes its place.
@@ -482,7 +483,7 @@ bool StateMachine::follow(commands::Context& context, std::string_view source) {
     context.reply.error(
         "ERR This cluster has data or functions of its own, which another server's would replace. Empty it first: "
         "FLUSHALL and FUNCTION FLUSH");
-    replies_.change_came(context, context.reply.out());
+    replies_.change_applied(context, context.reply.out());
     return false;
   }
   store_->flush_all();  // nodes differ in which expired keys they have freed, and from now on none expires

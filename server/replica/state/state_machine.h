@@ -86,7 +86,8 @@ class StateMachine {
   [[nodiscard]] bool watched_changed(std::string_view seen) const;
 
   // Looks up a CLIENT ONCE id in the applied state. `answer` is filled in if the id's command has run.
-  [[nodiscard]] store::Answers::Use look_up_id(const store::Answers::Id& id, store::Answers::Answer& answer) const;
+  [[nodiscard]] store::IdempotencyTable::Use look_up_id(const store::IdempotencyTable::Id& id,
+                                                        store::IdempotencyTable::Answer& answer) const;
 
   // Returns the complete error text if the user may not run the command, and otherwise an empty string.
   [[nodiscard]] std::string refusal(std::uint32_t user, const commands::Command& command, Arguments arguments) const;
@@ -127,7 +128,7 @@ class StateMachine {
   void serve_expired(const Payload& payload);
   void execute(const Applied& command, resp::Writer& reply, Ran& ran);
   [[nodiscard]] std::uint64_t wall_ms() const;
-  [[nodiscard]] store::Answers::Policy id_policy() const;
+  [[nodiscard]] store::IdempotencyTable::Policy id_policy() const;
   void execute_once(const Applied& command, resp::Writer& reply, Ran& ran);
   void execute_for_client(commands::Context& context, commands::CommandId id, Ran& ran);
   void run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);

@@ -1,4 +1,4 @@
-#include "server/store/answers.h"
+#include "server/store/idempotency_table.h"
 
 #include <xxhash.h>
 
@@ -41,7 +41,7 @@ bool take_waiter(std::string_view& from, WaiterId& waiter) {
 
 }  // namespace
 
-std::optional<Answers::Id> Answers::read(std::string_view text) {
+std::optional<IdempotencyTable::Id> IdempotencyTable::read(std::string_view text) {
   const std::size_t dash = text.find('-');
   if (dash == std::string_view::npos || dash + 1 == text.size()) return std::nullopt;
   const std::optional<std::uint64_t> made_ms = read_digits(text.substr(0, dash));
@@ -51,7 +51,8 @@ std::optional<Answers::Id> Answers::read(std::string_view text) {
 
 // A stored reply consists of the log index, then 0 if the reply is not kept or else its size combined with one bit for
 // the protocol version, then the reply's bytes.
-Answers::Use Answers::look_up(const Id& id, std::uint64_t now_ms, Answer& answer, Policy policy) const {
+IdempotencyTable::Use IdempotencyTable::look_up(const Id& id, std::uint64_t now_ms, Answer& answer,
+                                                Policy policy) const {
   if (const auto second = seconds_.find(id.made_ms / 1000); second != seconds_.end()) {
     const Second& made = second->second;
     if (const auto place = made.places.find(id.hash); place != made.places.end()) {
@@ -71,11 +72,11 @@ Answers::Use Answers::look_up(const Id& id, std::uint64_t now_ms, Answer& answer
   return limited && future_usage(now_ms).ids >= kIdsMax ? Use::kTooNew : Use::kNever;
 }
 
-std::uint64_t Answers::first_future_second(std::uint64_t now_ms) {
+std::uint64_t IdempotencyTable::first_future_second(std::uint64_t now_ms) {
   return (now_ms + kCurrent_ms) / 1000 + 1;
 }
 
-Answers::Usage Answers::future_usage(std::uint64_t now_ms) const {
+IdempotencyTable::Usage IdempotencyTable::future_usage(std::uint64_t now_ms) const {
   Usage usage;
   for (auto second = seconds_.lower_bound(first_future_second(now_ms)); second != seconds_.end(); ++second) {
     usage.ids += second->second.count();
@@ -85,14 +86,14 @@ Answers::Usage Answers::future_usage(std::uint64_t now_ms) const {
 }
 
 // The more ids arrive per second, the fewer seconds are kept, so this search costs at most kIdsMax lookups per second.
-std::optional<Answers::Id> Answers::find(std::uint64_t hash, std::uint64_t since_ms) const {
+std::optional<IdempotencyTable::Id> IdempotencyTable::find(std::uint64_t hash, std::uint64_t since_ms) const {
   for (auto second = seconds_.rbegin(); second != seconds_.rend() && second->first >= since_ms / 1000; ++second) {
     if (second->second.places.contains(hash)) return Id{second->first * 1000, hash};
   }
   return std::nullopt;
 }
 
-void Answers::add(const Id& id, std::uint64_t index, bool resp3, std::string_view reply) {
+void IdempotencyTable::add(const Id& id, std::uint64_t index, bool resp3, std::string_view reply) {
   Second& made = seconds_[id.made_ms / 1000];
   if (!made.places.emplace(id.hash, made.dropped + made.replies.size()).second) return;
   append_little(made.ids, id.hash);
@@ -109,7 +110,7 @@ void Answers::add(const Id& id, std::uint64_t index, bool resp3, std::string_vie
   if (reply_bytes_ > kRepliesMax) drop_replies(0);
 }
 
-void Answers::drop_replies(std::uint64_t first_second) {
+void IdempotencyTable::drop_replies(std::uint64_t first_second) {
   const auto oldest = std::find_if(seconds_.lower_bound(first_second), seconds_.end(),
                                    [](const auto& one) { return !one.second.replies.empty(); });
   if (oldest == seconds_.end()) return;
@@ -120,7 +121,7 @@ void Answers::drop_replies(std::uint64_t first_second) {
   made.replies = {};
 }
 
-void Answers::forget(std::uint64_t now_ms, Policy policy) {
+void IdempotencyTable::forget(std::uint64_t now_ms, Policy policy) {
   const bool separate = policy == Policy::kSeparateLimits;
   while (!seconds_.empty()) {
     const std::uint64_t end_ms = (seconds_.begin()->first + 1) * 1000;
@@ -135,7 +136,7 @@ void Answers::forget(std::uint64_t now_ms, Policy policy) {
   }
 }
 
-void Answers::forget_oldest() {
+void IdempotencyTable::forget_oldest() {
   const auto oldest = seconds_.begin();
   forgotten_ms_ = std::max(forgotten_ms_, (oldest->first + 1) * 1000);
   count_ -= oldest->second.count();
@@ -145,12 +146,12 @@ void Answers::forget_oldest() {
 
 // ---- Blocked commands
 
-void Answers::wait(const WaiterId& waiter, const Asked& asked) {
+void IdempotencyTable::wait(const WaiterId& waiter, const Asked& asked) {
   waiting_[waiter] = asked;
   waiters_[asked.id] = waiter;
 }
 
-std::optional<Answers::Asked> Answers::end_wait(const WaiterId& waiter) {
+std::optional<IdempotencyTable::Asked> IdempotencyTable::end_wait(const WaiterId& waiter) {
   const auto found = waiting_.find(waiter);
   if (found == waiting_.end()) return std::nullopt;
   const Asked asked = found->second;
@@ -159,23 +160,23 @@ std::optional<Answers::Asked> Answers::end_wait(const WaiterId& waiter) {
   return asked;
 }
 
-std::optional<WaiterId> Answers::waiter_of(const Id& id) const {
+std::optional<WaiterId> IdempotencyTable::waiter_of(const Id& id) const {
   const auto found = waiters_.find(id);
   return found == waiters_.end() ? std::nullopt : std::optional(found->second);
 }
 
-void Answers::end_all_waits() {
+void IdempotencyTable::end_all_waits() {
   waiting_.clear();
   waiters_.clear();
 }
 
 // ---- Serialization as settings: forgotten_ms_, one setting per second, and the blocked commands
 
-std::size_t Answers::setting_count() const {
+std::size_t IdempotencyTable::setting_count() const {
   return (forgotten_ms_ == 0 ? 0 : 1) + seconds_.size() + (waiting_.empty() ? 0 : 1);
 }
 
-void Answers::append_settings(std::string& to, bool with_replies) const {
+void IdempotencyTable::append_settings(std::string& to, bool with_replies) const {
   if (forgotten_ms_ != 0) {
     put_bytes(to, kPrefix);
     put_bytes(to, std::to_string(forgotten_ms_));
@@ -202,7 +203,7 @@ void Answers::append_settings(std::string& to, bool with_replies) const {
   put_bytes(to, waits);
 }
 
-bool Answers::restore_setting(std::string_view name, std::string_view value) {
+bool IdempotencyTable::restore_setting(std::string_view name, std::string_view value) {
   if (name == kWaits) return restore_waits(value);
   const std::optional<std::uint64_t> number = read_digits(name == kPrefix ? value : name.substr(kPrefix.size() + 1));
   if (!number) return false;
@@ -211,7 +212,7 @@ bool Answers::restore_setting(std::string_view name, std::string_view value) {
   return true;
 }
 
-bool Answers::restore_second(std::uint64_t second, std::string_view value) {
+bool IdempotencyTable::restore_second(std::uint64_t second, std::string_view value) {
   Second& made = seconds_[second];
   std::uint64_t without_reply = 0;
   std::string_view ids;
@@ -239,7 +240,7 @@ bool Answers::restore_second(std::uint64_t second, std::string_view value) {
   return value.empty() && made.places.size() == made.count();
 }
 
-bool Answers::restore_waits(std::string_view value) {
+bool IdempotencyTable::restore_waits(std::string_view value) {
   while (!value.empty()) {
     WaiterId waiter;
     Asked asked;

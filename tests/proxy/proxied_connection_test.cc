@@ -1,7 +1,7 @@
-// Tests a Conversation against fake nodes, of which one is the leader at a time. They keep counters, and implement
+// Tests a ProxiedConnection against fake nodes, of which one is the leader at a time. They keep counters, and implement
 // enough of Redis for a client to notice a command that is lost, duplicated or reordered.
 
-#include "server/proxy/conversation.h"
+#include "server/proxy/proxied_connection.h"
 
 #include <gtest/gtest.h>
 
@@ -98,15 +98,15 @@ class Node {
   bool refuses_ = false;  // a real node also keeps refusing a proxied client that it has refused once
 };
 
-class ConversationTest : public ::testing::Test {
+class ProxiedConnectionTest : public ::testing::Test {
  protected:
   void ask(std::vector<std::string_view> words) {
     asked_.emplace_back(words[0]);
-    conversation_.from_client(resp::encode_request(words));
+    proxied_.from_client(resp::encode_request(words));
   }
   void restart() {
-    std::destroy_at(&conversation_);
-    std::construct_at(&conversation_, true);
+    std::destroy_at(&proxied_);
+    std::construct_at(&proxied_, true);
     shared_.reset();
   }
   static std::string some_of(std::string& bytes, Random& random) {
@@ -116,26 +116,26 @@ class ConversationTest : public ::testing::Test {
   }
   // Sends reads over a shared connection whenever possible, and breaks that connection now and then.
   void share(Random& random) {
-    if (conversation_.may_share_reads() && (shared_ == nullptr || shared_->over())) {
-      shared_ = std::make_unique<SharedReads>(conversation_);
+    if (proxied_.may_share_reads() && (shared_ == nullptr || shared_->over())) {
+      shared_ = std::make_unique<SharedReads>(proxied_);
       shared_node_ = std::make_unique<Node>(data_, node_->name());
     }
     if (shared_ == nullptr) return;
-    if (conversation_.may_share_reads() && shared_->has_room()) shared_->add(conversation_, [this] { ++batches_; });
+    if (proxied_.may_share_reads() && shared_->has_room()) shared_->add(proxied_, [this] { ++batches_; });
     if (!shared_->to_leader().empty()) shared_node_->take(some_of(shared_->to_leader(), random));
     if (!shared_node_->replies.empty()) shared_->from_leader(some_of(shared_node_->replies, random));
     if (random.below(100) == 0) shared_->end();
-    conversation_.send_requests();
+    proxied_.send_requests();
   }
   // Transfers some bytes in one direction or the other.
   void step(Random& random) {
-    if (conversation_.wants_another() || node_ == nullptr) {
-      node_ = std::make_unique<Node>(data_, conversation_.leader().empty() ? "b:1" : conversation_.leader());
-      conversation_.connected();
-    } else if (!conversation_.to_leader().empty() && random.below(2) == 0) {
-      node_->take(some_of(conversation_.to_leader(), random));
+    if (proxied_.wants_another() || node_ == nullptr) {
+      node_ = std::make_unique<Node>(data_, proxied_.leader().empty() ? "b:1" : proxied_.leader());
+      proxied_.connected();
+    } else if (!proxied_.to_leader().empty() && random.below(2) == 0) {
+      node_->take(some_of(proxied_.to_leader(), random));
     } else if (!node_->replies.empty()) {
-      conversation_.from_leader(some_of(node_->replies, random));
+      proxied_.from_leader(some_of(node_->replies, random));
     }
   }
   void settle() {
@@ -145,11 +145,11 @@ class ConversationTest : public ::testing::Test {
   void kill_leader() {
     data_.leader = data_.leader == "a:1" ? "b:1" : "a:1";
     node_.reset();
-    conversation_.lost();
+    proxied_.lost();
   }
   std::vector<Reply> replies() {
     std::vector<Reply> all;
-    std::string_view left = conversation_.to_client();
+    std::string_view left = proxied_.to_client();
     for (auto read = resp::read_reply(left); read.outcome == resp::ReplyRead::Outcome::kReply;
          read = resp::read_reply(left)) {
       all.push_back(read.reply);
@@ -163,19 +163,19 @@ class ConversationTest : public ::testing::Test {
   int batches_ = 0;
   std::unique_ptr<Node> shared_node_;
   std::unique_ptr<SharedReads> shared_;
-  Conversation conversation_{true};
+  ProxiedConnection proxied_{true};
   std::unique_ptr<Node> node_;
   std::vector<std::string> asked_;
 };
 
-TEST_F(ConversationTest, FindsTheLeader) {
+TEST_F(ProxiedConnectionTest, FindsTheLeader) {
   ask({"INCR", "x"});
   settle();
-  EXPECT_EQ(conversation_.to_client(), ":1\r\n");
+  EXPECT_EQ(proxied_.to_client(), ":1\r\n");
   EXPECT_EQ(node_->name(), "a:1");
 }
 
-TEST_F(ConversationTest, AWriteThatMayHaveRunIsInDoubtAndAReadIsRepeated) {
+TEST_F(ProxiedConnectionTest, AWriteThatMayHaveRunIsInDoubtAndAReadIsRepeated) {
   settle();
   ask({"GET", "x"});
   kill_leader();
@@ -185,73 +185,73 @@ TEST_F(ConversationTest, AWriteThatMayHaveRunIsInDoubtAndAReadIsRepeated) {
   settle();
   ask({"GET", "x"});
   settle();
-  EXPECT_TRUE(conversation_.to_client().starts_with(":0\r\n-INDOUBT ")) << conversation_.to_client();
-  EXPECT_TRUE(conversation_.to_client().ends_with("\r\n:0\r\n"));
+  EXPECT_TRUE(proxied_.to_client().starts_with(":0\r\n-INDOUBT ")) << proxied_.to_client();
+  EXPECT_TRUE(proxied_.to_client().ends_with("\r\n:0\r\n"));
 }
 
-TEST_F(ConversationTest, AWriteThatItsClientGaveUpOnDoesNotRunLater) {
+TEST_F(ProxiedConnectionTest, AWriteThatItsClientGaveUpOnDoesNotRunLater) {
   for (const bool early : {true, false}) {
     restart();
-    conversation_.connected();  // the leader is paused
+    proxied_.connected();  // the leader is paused
     ask({"INCR", "x"});
-    if (early) conversation_.hang_up();
+    if (early) proxied_.hang_up();
     kill_leader();
-    if (!early) conversation_.hang_up();
-    EXPECT_TRUE(conversation_.over());
-    EXPECT_TRUE(conversation_.to_client().starts_with("-CLUSTERDOWN ")) << conversation_.to_client();
+    if (!early) proxied_.hang_up();
+    EXPECT_TRUE(proxied_.over());
+    EXPECT_TRUE(proxied_.to_client().starts_with("-CLUSTERDOWN ")) << proxied_.to_client();
   }
 }
 
-TEST_F(ConversationTest, AWriteWithAnIdIsSentAgainAndRunsOnce) {
+TEST_F(ProxiedConnectionTest, AWriteWithAnIdIsSentAgainAndRunsOnce) {
   ask({"CLIENT", "ONCE", "1-a"});
   ask({"INCR", "x"});
   settle();
   ask({"CLIENT", "ONCE", "1-b"});
   settle();
   ask({"INCR", "x"});
-  node_->take(std::exchange(conversation_.to_leader(), {}));  // it runs, and its reply is lost
+  node_->take(std::exchange(proxied_.to_leader(), {}));  // it runs, and its reply is lost
   kill_leader();
   settle();
   ask({"INCR", "x"});
   settle();
-  EXPECT_EQ(conversation_.to_client(), "+OK\r\n:1\r\n+OK\r\n:2\r\n:3\r\n");
+  EXPECT_EQ(proxied_.to_client(), "+OK\r\n:1\r\n+OK\r\n:2\r\n:3\r\n");
   kill_leader();
   settle();
   ask({"INCR", "x"});
   settle();
-  EXPECT_TRUE(conversation_.to_client().ends_with("\r\n:4\r\n")) << "no id is left";
+  EXPECT_TRUE(proxied_.to_client().ends_with("\r\n:4\r\n")) << "no id is left";
 }
 
-TEST_F(ConversationTest, AWriteWithAnIdThatFindsNoLeaderAgainIsInDoubt) {
+TEST_F(ProxiedConnectionTest, AWriteWithAnIdThatFindsNoLeaderAgainIsInDoubt) {
   settle();
   ask({"CLIENT", "ONCE", "1-a"});
   ask({"INCR", "x"});
   kill_leader();
-  conversation_.give_up("nobody");
-  EXPECT_TRUE(conversation_.to_client().starts_with("+OK\r\n-INDOUBT ")) << conversation_.to_client();
+  proxied_.give_up("nobody");
+  EXPECT_TRUE(proxied_.to_client().starts_with("+OK\r\n-INDOUBT ")) << proxied_.to_client();
 }
 
-TEST_F(ConversationTest, NothingRunsAfterAFailedSelect) {
+TEST_F(ProxiedConnectionTest, NothingRunsAfterAFailedSelect) {
   settle();
   ask({"SELECT", "3"});
   ask({"INCR", "x"});
   kill_leader();
   EXPECT_EQ(replies().size(), 2U);
-  EXPECT_TRUE(conversation_.over());
+  EXPECT_TRUE(proxied_.over());
 }
 
-TEST_F(ConversationTest, AMessageIsNotTheReplyToUnsubscribe) {
+TEST_F(ProxiedConnectionTest, AMessageIsNotTheReplyToUnsubscribe) {
   ask({"SUBSCRIBE", "news"});
   settle();
   ask({"UNSUBSCRIBE"});
   ask({"INCR", "x"});
-  conversation_.from_leader(resp::encode_request({"message", "news", "late"}) +
-                            resp::encode_request({"unsubscribe", "news", "0"}));
+  proxied_.from_leader(resp::encode_request({"message", "news", "late"}) +
+                       resp::encode_request({"unsubscribe", "news", "0"}));
   kill_leader();
   EXPECT_TRUE(replies().back().text.starts_with("INDOUBT "));
 }
 
-TEST_F(ConversationTest, AnOpenTransactionContinuesAtTheNextLeader) {
+TEST_F(ProxiedConnectionTest, AnOpenTransactionContinuesAtTheNextLeader) {
   ask({"MULTI"});
   ask({"INCR", "x"});
   settle();
@@ -259,114 +259,114 @@ TEST_F(ConversationTest, AnOpenTransactionContinuesAtTheNextLeader) {
   ask({"INCR", "x"});
   ask({"EXEC"});
   settle();
-  EXPECT_EQ(conversation_.to_client(), "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:2\r\n");
+  EXPECT_EQ(proxied_.to_client(), "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:2\r\n");
 }
 
-TEST_F(ConversationTest, KeysWatchedAtACrashedLeaderCountAsChanged) {
+TEST_F(ProxiedConnectionTest, KeysWatchedAtACrashedLeaderCountAsChanged) {
   ask({"WATCH", "x"});
   settle();
   kill_leader();
   for (const std::string_view word : {"MULTI", "EXEC", "MULTI", "EXEC"}) ask({word});
   settle();
-  EXPECT_EQ(conversation_.to_client(), "+OK\r\n+OK\r\n*-1\r\n+OK\r\n*0\r\n");
+  EXPECT_EQ(proxied_.to_client(), "+OK\r\n+OK\r\n*-1\r\n+OK\r\n*0\r\n");
 }
 
-TEST_F(ConversationTest, TheNextConnectionHasTheSameState) {
+TEST_F(ProxiedConnectionTest, TheNextConnectionHasTheSameState) {
   ask({"AUTH", "ada", "secret"});
   ask({"SELECT", "3"});
   ask({"CLIENT", "SETNAME", "worker"});
   settle();
   kill_leader();
-  conversation_.connected();
-  conversation_.to_leader().clear();
-  conversation_.from_leader(":1\r\n");
-  EXPECT_EQ(conversation_.to_leader(),
+  proxied_.connected();
+  proxied_.to_leader().clear();
+  proxied_.from_leader(":1\r\n");
+  EXPECT_EQ(proxied_.to_leader(),
             resp::encode_request(std::vector<std::string_view>{"AUTH", "ada", "secret"}) +
                 resp::encode_request(std::vector<std::string_view>{"CLIENT", "SETNAME", "worker"}) +
                 resp::encode_request(std::vector<std::string_view>{"SELECT", "3"}));
 }
 
-TEST_F(ConversationTest, ALeaderChangeFlushesTheClientCache) {
+TEST_F(ProxiedConnectionTest, ALeaderChangeFlushesTheClientCache) {
   ask({"HELLO", "3"});
   ask({"CLIENT", "TRACKING", "ON"});
   settle();
-  conversation_.to_client().clear();
+  proxied_.to_client().clear();
   kill_leader();
   settle();
-  EXPECT_EQ(conversation_.to_client(), ">2\r\n$10\r\ninvalidate\r\n_\r\n");
+  EXPECT_EQ(proxied_.to_client(), ">2\r\n$10\r\ninvalidate\r\n_\r\n");
 }
 
-TEST_F(ConversationTest, ALeaderOfAnEarlierReleaseGetsTheBasicHandshake) {
+TEST_F(ProxiedConnectionTest, ALeaderOfAnEarlierReleaseGetsTheBasicHandshake) {
   ask({"PING"});
-  conversation_.connected();
-  conversation_.to_leader().clear();
-  conversation_.from_leader("-ERR wrong number of arguments for 'client|proxied' command\r\n");
-  conversation_.from_leader(":7\r\n");
-  EXPECT_EQ(conversation_.to_leader(),
+  proxied_.connected();
+  proxied_.to_leader().clear();
+  proxied_.from_leader("-ERR wrong number of arguments for 'client|proxied' command\r\n");
+  proxied_.from_leader(":7\r\n");
+  EXPECT_EQ(proxied_.to_leader(),
             resp::encode_request({"CLIENT", "PROXIED", "LOCAL"}) + resp::encode_request({"PING"}));
-  EXPECT_EQ(conversation_.term(), 7U);
+  EXPECT_EQ(proxied_.term(), 7U);
 }
 
-TEST_F(ConversationTest, AClientIsClosedIfItsIdCannotBeKept) {
+TEST_F(ProxiedConnectionTest, AClientIsClosedIfItsIdCannotBeKept) {
   ask({"CLIENT", "ID"});
   settle();
   kill_leader();
   settle();
-  EXPECT_TRUE(conversation_.over());
+  EXPECT_TRUE(proxied_.over());
 }
 
-TEST_F(ConversationTest, TheLeaderAnswersUnderClientReplyOffHoweverTheRequestIsCut) {
+TEST_F(ProxiedConnectionTest, TheLeaderAnswersUnderClientReplyOffHoweverTheRequestIsCut) {
   settle();
-  for (const char byte : resp::encode_request({"CLIENT", "REPLY", "OFF"})) conversation_.from_client({&byte, 1});
-  EXPECT_EQ(conversation_.to_leader(), resp::encode_request({"CLIENT", "REPLY", "ON"}));
+  for (const char byte : resp::encode_request({"CLIENT", "REPLY", "OFF"})) proxied_.from_client({&byte, 1});
+  EXPECT_EQ(proxied_.to_leader(), resp::encode_request({"CLIENT", "REPLY", "ON"}));
   ask({"INCR", "x"});
   data_.leader = "b:1";
   settle();
   EXPECT_EQ(data_.counters["x"], 1);
-  EXPECT_EQ(conversation_.to_client(), "");
+  EXPECT_EQ(proxied_.to_client(), "");
 }
 
-TEST_F(ConversationTest, ALongReplyIsSuppressedToo) {
+TEST_F(ProxiedConnectionTest, ALongReplyIsSuppressedToo) {
   ask({"CLIENT", "REPLY", "SKIP"});
   settle();
   ask({"GET", "x"});
   ask({"PING"});
-  conversation_.from_leader("$200000\r\n" + std::string(100'000, 'x'));
-  conversation_.from_leader(std::string(100'000, 'x') + "\r\n+PONG\r\n");
-  EXPECT_EQ(conversation_.to_client(), "+PONG\r\n");
+  proxied_.from_leader("$200000\r\n" + std::string(100'000, 'x'));
+  proxied_.from_leader(std::string(100'000, 'x') + "\r\n+PONG\r\n");
+  EXPECT_EQ(proxied_.to_client(), "+PONG\r\n");
 }
 
-TEST_F(ConversationTest, AReplyWithoutEffectDoesNotKeepARefusedWriteFromTheNextLeader) {
+TEST_F(ProxiedConnectionTest, AReplyWithoutEffectDoesNotKeepARefusedWriteFromTheNextLeader) {
   settle();
   ask({"INCR", "x"});
   ask({"MULTI"});
-  conversation_.to_leader().clear();
+  proxied_.to_leader().clear();
   data_.leader = "b:1";
-  conversation_.from_leader("-MOVED 0 b:1\r\n+OK\r\n");
+  proxied_.from_leader("-MOVED 0 b:1\r\n+OK\r\n");
   settle();
-  EXPECT_EQ(conversation_.to_client(), ":1\r\n+OK\r\n");
+  EXPECT_EQ(proxied_.to_client(), ":1\r\n+OK\r\n");
 }
 
-TEST_F(ConversationTest, AClientThatUsedARenamedCommandIsClosed) {
+TEST_F(ProxiedConnectionTest, AClientThatUsedARenamedCommandIsClosed) {
   ask({"RENAMED-SELECT", "1"});
   settle();
   kill_leader();
   settle();
-  EXPECT_TRUE(conversation_.over());
+  EXPECT_TRUE(proxied_.over());
 }
 
-TEST_F(ConversationTest, ARedirectOfSyncIsNoPartOfTheStream) {
+TEST_F(ProxiedConnectionTest, ARedirectOfSyncIsNoPartOfTheStream) {
   settle();
   ask({"PSYNC", "?", "-1"});
-  conversation_.from_leader("-MOVED 0 b:1\r\n");
-  conversation_.connected();
-  conversation_.from_leader(":2\r\n");
-  conversation_.from_leader("\n+FULLRESYNC");
-  EXPECT_TRUE(conversation_.streams());
-  EXPECT_EQ(conversation_.to_client(), "\n+FULLRESYNC");
+  proxied_.from_leader("-MOVED 0 b:1\r\n");
+  proxied_.connected();
+  proxied_.from_leader(":2\r\n");
+  proxied_.from_leader("\n+FULLRESYNC");
+  EXPECT_TRUE(proxied_.streams());
+  EXPECT_EQ(proxied_.to_client(), "\n+FULLRESYNC");
 }
 
-TEST_F(ConversationTest, ReadsAreNotSharedWhereTheConnectionMatters) {
+TEST_F(ProxiedConnectionTest, ReadsAreNotSharedWhereTheConnectionMatters) {
   const auto shares_after = [&](const std::vector<std::string_view>& words) {
     restart();
     node_.reset();
@@ -374,7 +374,7 @@ TEST_F(ConversationTest, ReadsAreNotSharedWhereTheConnectionMatters) {
     ask({"GET", "x"});
     settle();
     ask({"GET", "x"});
-    return conversation_.may_share_reads();
+    return proxied_.may_share_reads();
   };
   EXPECT_TRUE(shares_after({"SELECT", "1"}));
   EXPECT_FALSE(shares_after({"RENAMED-SELECT", "1"}));
@@ -384,7 +384,7 @@ TEST_F(ConversationTest, ReadsAreNotSharedWhereTheConnectionMatters) {
 }
 
 // Leaders refuse requests, fail and come back at arbitrary moments.
-TEST_F(ConversationTest, NoCommandIsLostDuplicatedOrReordered) {
+TEST_F(ProxiedConnectionTest, NoCommandIsLostDuplicatedOrReordered) {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     SCOPED_TRACE(seed);
     Random random(seed);
@@ -416,7 +416,7 @@ TEST_F(ConversationTest, NoCommandIsLostDuplicatedOrReordered) {
       }
     }
     shared_.reset();
-    conversation_.send_requests();
+    proxied_.send_requests();
     for (int i = 0; i < 20000; ++i) step(random);
     const std::vector<Reply> all = replies();
     ASSERT_EQ(all.size(), asked_.size());

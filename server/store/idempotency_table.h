@@ -21,7 +21,7 @@ namespace redraft::store {
 //
 // Snapshots and digests represent the table as settings of the store, which nodes at feature level 1 preserve without
 // interpreting them. Entries at that level must not change the table.
-class Answers {
+class IdempotencyTable {
  public:
   struct Id {
     std::uint64_t made_ms = 0;

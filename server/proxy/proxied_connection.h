@@ -24,13 +24,13 @@ class SharedReads;
 // after the connection's state has been restored there. Requests that may have run are answered with INDOUBT. If the
 // client cannot be served as by one Redis, its connection is closed
 // (docs/internals/decisions/0018-proxy-connections.md).
-class Conversation {
+class ProxiedConnection {
  public:
   // `local`: the client is on this machine, for protected-mode.
-  explicit Conversation(bool local, bool by_tls = false) : handshake_(local, by_tls) {}
-  ~Conversation() { leave_shared_reads(); }
-  Conversation(const Conversation&) = delete;
-  Conversation& operator=(const Conversation&) = delete;
+  explicit ProxiedConnection(bool local, bool by_tls = false) : handshake_(local, by_tls) {}
+  ~ProxiedConnection() { leave_shared_reads(); }
+  ProxiedConnection(const ProxiedConnection&) = delete;
+  ProxiedConnection& operator=(const ProxiedConnection&) = delete;
 
   // Sets the monotonic time of the calls that follow.
   void set_time(std::uint64_t now_ms) { now_ms_ = now_ms; }
@@ -41,7 +41,7 @@ class Conversation {
   // given up on a write may have made a newer one elsewhere. The exception is a planned transfer, for a client that
   // closed right after sending and so has not given up on anything.
   void hang_up();
-  [[nodiscard]] bool hung_up() const { return hung_up_; }
+  [[nodiscard]] bool half_closed() const { return half_closed_; }
   // The client has hung up and the leader has all its requests, so the leader's connection can be half-closed too.
   [[nodiscard]] bool sent_all() const;
   [[nodiscard]] std::string& to_client() { return to_client_; }
@@ -156,7 +156,7 @@ class Conversation {
   void on_note(const Note& note);
   void settle(Request& request, std::string_view reply);
   void note_leader(std::string_view refusal);
-  [[nodiscard]] bool too_late() const { return hung_up_ && (gave_up_ || !planned_); }
+  [[nodiscard]] bool too_late() const { return half_closed_ && (gave_up_ || !planned_); }
   [[nodiscard]] bool ends_with_leader() const;
   void doubt_overtaken_writes();
   void leave_leader();
@@ -164,7 +164,7 @@ class Conversation {
 
   std::uint64_t now_ms_ = 0;
   std::uint64_t input_ms_ = 0;  // when the client last sent something
-  bool hung_up_ = false;
+  bool half_closed_ = false;
   bool gave_up_ = false;  // the client waited for a reply before it half-closed
   bool over_ = false;
   bool raw_ = false;      // the client's bytes are passed on unparsed: after a protocol error, and for a replica

@@ -1,4 +1,4 @@
-#include "server/proxy/conversation.h"
+#include "server/proxy/proxied_connection.h"
 
 #include <algorithm>
 #include <utility>
@@ -31,7 +31,7 @@ constexpr std::uint64_t kImmediateClose_ms = 20;
 
 // ---- The client's side
 
-void Conversation::from_client(std::string_view bytes) {
+void ProxiedConnection::from_client(std::string_view bytes) {
   if (to_client_.size() < kWholeMax) bytes_in_when_read_ = bytes_in_;
   bytes_in_ += bytes.size();
   input_ms_ = now_ms_;
@@ -43,22 +43,22 @@ void Conversation::from_client(std::string_view bytes) {
   send_requests();
 }
 
-bool Conversation::sent_all() const {
+bool ProxiedConnection::sent_all() const {
   const bool none_is_left = may_send() || (sent_is_stale_ && !settling() && parsed_ == requests_.size());
-  return hung_up_ && none_is_left && to_leader_.empty();
+  return half_closed_ && none_is_left && to_leader_.empty();
 }
 
-bool Conversation::full(std::size_t bytes_max) const {
+bool ProxiedConnection::full(std::size_t bytes_max) const {
   const bool much = requests_.size() - done_ > bytes_max;
   return to_leader_.size() > bytes_max || (much && (!may_send() || !queue_.empty()));
 }
 
-bool Conversation::unread() const {
+bool ProxiedConnection::unread() const {
   return to_client_.size() > std::max<std::uint64_t>(kUnreadMax, bytes_in_ - bytes_in_when_read_);
 }
 
 // No request of the client is sent before the leader has accepted its user and its database.
-bool Conversation::may_send() const {
+bool ProxiedConnection::may_send() const {
   if (!queue_.empty() && is_unsupported_id(queue_.back())) return false;
   return open_ && !over_ && steps_.empty() && !settling() && !sent_is_stale_ && !awaits_stream_ &&
          shared_reads_ == nullptr;
@@ -66,11 +66,11 @@ bool Conversation::may_send() const {
 
 // A leader of 76a1af7 rejects CLIENT ONCE and would run the next command without its id. So nothing more is sent, and
 // the connection is closed after the error.
-bool Conversation::is_unsupported_id(const Request& request) const {
+bool ProxiedConnection::is_unsupported_id(const Request& request) const {
   return handshake_.is_first_release() && request.command->id == CommandId::kClientOnce && !request.queued;
 }
 
-void Conversation::send_requests() {
+void ProxiedConnection::send_requests() {
   if (successor_ && queue_.empty() && scanner_.ended() && !over_) {
     leader_ = *successor_;
     return leave_leader();
@@ -99,7 +99,7 @@ void Conversation::send_requests() {
 
 // An incomplete request is passed on, so that the leader's limits on requests apply to it. Only a short one that may
 // have to be replaced is held back.
-void Conversation::send_unfinished() {
+void ProxiedConnection::send_unfinished() {
   const std::string_view begun = std::string_view(requests_).substr(parsed_);
   const bool may_be_exec = sent_.watch_broken() && begun.size() <= kWholeMax;
   if (!raw_ && (may_be_exec || may_need_substitute(begun, parser_.needed()))) return;
@@ -107,7 +107,7 @@ void Conversation::send_unfinished() {
   ahead_ = begun.size();
 }
 
-void Conversation::send(Arguments arguments, std::string_view raw) {
+void ProxiedConnection::send(Arguments arguments, std::string_view raw) {
   Request request = describe(arguments, raw.size());
   if (queue_.empty() && !oldest_.interrupted) oldest_.since_ms = now_ms_;
   std::string substitute;
@@ -128,7 +128,7 @@ void Conversation::send(Arguments arguments, std::string_view raw) {
 }
 
 // Classifies the next request, on the assumption that all earlier ones succeed.
-Conversation::Request Conversation::describe(Arguments arguments, std::size_t size) {
+ProxiedConnection::Request ProxiedConnection::describe(Arguments arguments, std::size_t size) {
   const commands::Command* command = commands::find_command(arguments);
   if (command == nullptr || !commands::arity_fits(*command, arguments.size())) command = &kUnknownCommand;
   Request request{.command = command, .size = size};
@@ -152,7 +152,7 @@ Conversation::Request Conversation::describe(Arguments arguments, std::size_t si
 
 // ---- The leader's side
 
-void Conversation::from_leader(std::string_view bytes) {
+void ProxiedConnection::from_leader(std::string_view bytes) {
   last_input_ms_ = now_ms_;
   while (!bytes.empty() && !wants_another_ && !over_) {
     if (streams_ || (scanner_.ended() && !begin_reply(bytes.front()))) {
@@ -184,7 +184,7 @@ void Conversation::from_leader(std::string_view bytes) {
 }
 
 // Prepares for a reply that begins with `type`. Returns false if a replication stream begins there instead.
-bool Conversation::begin_reply(char type) {
+bool ProxiedConnection::begin_reply(char type) {
   if (queue_.empty() || settled_ > 0 || shared_reads_ != nullptr || matcher_.incomplete()) return true;
   const commands::Command& command = *queue_.front().command;
   if (ReplyMatcher::splits(answered_, command)) scanner_.split_next_array();
@@ -201,7 +201,7 @@ bool Conversation::begin_reply(char type) {
 }
 
 // Passes a long reply on while it arrives, unless it is for the proxy or earlier replies are missing.
-void Conversation::begin_passing() {
+void ProxiedConnection::begin_passing() {
   if (is_note(partial_)) return;
   if (is_push(partial_)) {
     to_client_.append(partial_);
@@ -215,7 +215,7 @@ void Conversation::begin_passing() {
   passing_ = true;
 }
 
-void Conversation::take(std::string_view reply) {
+void ProxiedConnection::take(std::string_view reply) {
   if (reply.starts_with(kDismissed)) {
     over_ = true;
   } else if (is_note(reply)) {
@@ -234,7 +234,7 @@ void Conversation::take(std::string_view reply) {
 }
 
 // Whether the reply belongs to no request: a published message, an invalidation, or a line of MONITOR.
-bool Conversation::is_push(std::string_view reply) const {
+bool ProxiedConnection::is_push(std::string_view reply) const {
   if (handshake_.pending() || matcher_.incomplete()) return false;
   if ((steps_.empty() && settled_ == queue_.size()) || shared_reads_ != nullptr) return true;
   if (reply.front() == '+') return answered_.monitors() && reply.size() > 1 && reply[1] >= '0' && reply[1] <= '9';
@@ -244,14 +244,14 @@ bool Conversation::is_push(std::string_view reply) const {
 
 // Whether the request is for the next leader. That leader knows whether a command with an id has run. A script can
 // return any error, even after it has written, so its redirects are marked.
-bool Conversation::refuses(const Request& request, std::string_view reply) const {
+bool ProxiedConnection::refuses(const Request& request, std::string_view reply) const {
   if (reply.front() != '-') return reply.starts_with(kNodeSpeaks) && is_redirect(reply.substr(kNodeSpeaks.size()));
   if (!is_redirect(reply)) return request.has_id && reply.starts_with("-INDOUBT ");
   return handshake_.is_first_release() || !commands::is_script_call(*request.command);
 }
 
 // Takes the next part of the reply to the oldest request. Returns whether the client gets that part.
-bool Conversation::answer_front(std::string_view reply) {
+bool ProxiedConnection::answer_front(std::string_view reply) {
   ensure(!queue_.empty(), "a reply that is no push message has a request");
   const Request& request = queue_.front();
   if (request.discards && reply.front() != '-') {
@@ -284,7 +284,7 @@ bool Conversation::answer_front(std::string_view reply) {
   return verdict.shown;
 }
 
-void Conversation::drop_answered() {
+void ProxiedConnection::drop_answered() {
   if (done_ < requests_.size() - done_) return;  // so that each byte is moved a few times at most
   requests_.erase(0, done_);
   parsed_ -= done_;
@@ -292,7 +292,7 @@ void Conversation::drop_answered() {
   if (requests_.empty() && requests_.capacity() > kWholeMax) requests_.shrink_to_fit();
 }
 
-void Conversation::check_invariants() const {
+void ProxiedConnection::check_invariants() const {
   if (over_) return;
   ensure(done_ <= parsed_ && parsed_ + ahead_ <= requests_.size(), "a request is received, sent, then answered");
   ensure(queue_.empty() == (done_ == parsed_), "the queue has the requests that are sent and unanswered");
@@ -304,7 +304,7 @@ void Conversation::check_invariants() const {
 // ---- Reads over a shared connection. The client's own connection is idle meanwhile, so its requests stay in order.
 
 // A short reply on the client's own connection proves that the leader accepts this client and permits its reads.
-void Conversation::note_own_reply(const Request& request, std::string_view reply) {
+void ProxiedConnection::note_own_reply(const Request& request, std::string_view reply) {
   if (!request.quick_read) return;
   may_share_ = reply.front() != '-' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
   if (!may_share_ || !login_.request.empty()) return;
@@ -313,22 +313,22 @@ void Conversation::note_own_reply(const Request& request, std::string_view reply
   ++login_.replies;
 }
 
-bool Conversation::may_share_reads() const {
+bool ProxiedConnection::may_share_reads() const {
   if (!may_share_ || queue_.empty() || queue_.size() > kSharedReadsMax || !may_send()) return false;
-  if (raw_ || handshake_.is_first_release() || hung_up_ || ahead_ > 0 || passing_ || to_client_.size() > kWholeMax)
+  if (raw_ || handshake_.is_first_release() || half_closed_ || ahead_ > 0 || passing_ || to_client_.size() > kWholeMax)
     return false;
   const bool none_has_left = to_leader_.size() == parsed_ - done_;
   return none_has_left && to_leader_.size() <= kSharedBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
 }
 
-std::size_t Conversation::share_reads(SharedReads& shared_reads) {
+std::size_t ProxiedConnection::share_reads(SharedReads& shared_reads) {
   ensure(shared_reads_ == nullptr && !queue_.empty(), "reads are given to one shared connection at a time");
   shared_reads_ = &shared_reads;
   to_leader_.clear();
   return queue_.size();
 }
 
-void Conversation::answer_shared_read(std::string_view reply) {
+void ProxiedConnection::answer_shared_read(std::string_view reply) {
   ensure(shared_reads_ != nullptr && queue_.front().quick_read,
          "a shared connection answers only the reads it was given");
   to_client_.append(reply);
@@ -337,19 +337,19 @@ void Conversation::answer_shared_read(std::string_view reply) {
   if (queue_.empty()) shared_reads_ = nullptr;
 }
 
-void Conversation::unshare_reads() {
+void ProxiedConnection::unshare_reads() {
   shared_reads_ = nullptr;
   may_share_ = false;
   to_leader_.assign(requests_, done_, parsed_ - done_);
 }
 
-void Conversation::leave_shared_reads() {
+void ProxiedConnection::leave_shared_reads() {
   if (shared_reads_ != nullptr) std::exchange(shared_reads_, nullptr)->forget(*this);
 }
 
 // ---- Arriving at a leader
 
-void Conversation::connected() {
+void ProxiedConnection::connected() {
   ensure(!open_ && !handshake_.pending() && queue_.empty(),
          "a connection is made only when the previous one is settled");
   wants_another_ = false;
@@ -358,7 +358,7 @@ void Conversation::connected() {
   to_leader_ = handshake_.begin(wait);
 }
 
-void Conversation::on_handshake_reply(std::string_view reply) {
+void ProxiedConnection::on_handshake_reply(std::string_view reply) {
   switch (handshake_.on_reply(reply, answered_, oldest_.interrupted)) {
     case Handshake::Outcome::kAccepted:
       open_ = true;
@@ -378,7 +378,7 @@ void Conversation::on_handshake_reply(std::string_view reply) {
   }
 }
 
-void Conversation::rebuild() {
+void ProxiedConnection::rebuild() {
   ConnectionState::Move move{.keeps_watches = handshake_.sends_notes() && !lost_, .gap_ms = {}};
   if (handshake_.sends_notes() && gap_began_ms_) move.gap_ms = now_ms_ - *gap_began_ms_;
   for (Step& step : answered_.rebuild(move)) {
@@ -388,7 +388,7 @@ void Conversation::rebuild() {
   if (steps_.empty()) finish_rebuild();
 }
 
-void Conversation::on_step_reply(std::string_view reply) {
+void ProxiedConnection::on_step_reply(std::string_view reply) {
   if (is_redirect(reply) || reply.starts_with(kNodeSpeaks)) {
     note_leader(reply);
     return leave_leader();
@@ -401,7 +401,7 @@ void Conversation::on_step_reply(std::string_view reply) {
   if (steps_.empty() && !over_) finish_rebuild();
 }
 
-void Conversation::finish_rebuild() {
+void ProxiedConnection::finish_rebuild() {
   // No invalidation has reached the client since its previous connection ended.
   to_client_.append(answered_.cache_flush());
   gap_began_ms_.reset();
@@ -411,7 +411,7 @@ void Conversation::finish_rebuild() {
 }
 
 // Notes of unknown kinds are ignored, so that later releases can add some.
-void Conversation::on_note(const Note& note) {
+void ProxiedConnection::on_note(const Note& note) {
   const bool about_oldest = settled_ == 0 && !queue_.empty() && commands::may_block(*queue_.front().command);
   if (note.kind() == "transfer") {
     transferring_ = true;
@@ -430,14 +430,14 @@ void Conversation::on_note(const Note& note) {
 
 // ---- Leaving a leader
 
-void Conversation::hang_up() {
-  hung_up_ = true;
+void ProxiedConnection::hang_up() {
+  half_closed_ = true;
   gave_up_ = now_ms_ > input_ms_ + kImmediateClose_ms;
   if (searching_ && too_late()) give_up(kTooLate);
 }
 
 // Records the outcome of a request that was refused, or that came after a refused one.
-void Conversation::settle(Request& request, std::string_view reply) {
+void ProxiedConnection::settle(Request& request, std::string_view reply) {
   if (refuses(request, reply)) {
     note_leader(reply);
     request.in_doubt = reply.starts_with("-INDOUBT ");
@@ -452,29 +452,29 @@ void Conversation::settle(Request& request, std::string_view reply) {
   if (++settled_ == queue_.size() && !over_) leave_leader();
 }
 
-void Conversation::note_leader(std::string_view refusal) {
+void ProxiedConnection::note_leader(std::string_view refusal) {
   leader_ = address_in_redirect(refusal).value_or(successor_.value_or(""));
 }
 
 // Whether the client's connection has to be closed if the leader's is lost now.
-bool Conversation::ends_with_leader() const {
+bool ProxiedConnection::ends_with_leader() const {
   const auto shuts_down = [](const Request& request) { return request.command->name == "shutdown"; };
   const bool misjudged = sent_is_stale_ && !queue_.empty();  // a request that was taken for queued may have run
   const bool reply_is_cut = passing_ || matcher_.incomplete();
   return over_ || raw_ || reply_is_cut || sent_all() || misjudged || std::ranges::any_of(queue_, shuts_down);
 }
 
-bool Conversation::can_move() const {
+bool ProxiedConnection::can_move() const {
   return open_ && !ends_with_leader() && std::ranges::none_of(queue_, &Request::in_doubt);
 }
 
-void Conversation::closed() {
+void ProxiedConnection::closed() {
   if (open_) handshake_.closed_by_leader();
   last_input_ms_ = now_ms_;  // all that the node has written has arrived
   lost();
 }
 
-void Conversation::lost() {
+void ProxiedConnection::lost() {
   if (ends_with_leader()) {
     over_ = true;
     return;
@@ -493,7 +493,7 @@ void Conversation::lost() {
 
 // A read that is sent again would see what a later command with an id may have done already. So that command is
 // answered with INDOUBT and not sent again.
-void Conversation::doubt_overtaken_writes() {
+void ProxiedConnection::doubt_overtaken_writes() {
   bool repeats = false;
   for (Request& request : queue_) {
     if (request.outcome == Outcome::kMayHaveRun || request.discards) continue;
@@ -508,7 +508,7 @@ void Conversation::doubt_overtaken_writes() {
 
 // Leaves the node. The requests after the last one that may have changed data go to the next leader; the others are
 // answered now.
-void Conversation::leave_leader() {
+void ProxiedConnection::leave_leader() {
   ensure(settled_ == queue_.size(), "every request that the node was sent has an outcome");
   leave_shared_reads();
   doubt_overtaken_writes();
@@ -548,7 +548,7 @@ void Conversation::leave_leader() {
 }
 
 // Answers the oldest request, which no leader will get. If it has an id, it may have run at an earlier attempt.
-void Conversation::answer_unsent(std::string_view refusal) {
+void ProxiedConnection::answer_unsent(std::string_view refusal) {
   Request& request = queue_.front();
   const commands::Command& command = *request.command;
   request.outcome = Outcome::kRefused;
@@ -563,7 +563,7 @@ void Conversation::answer_unsent(std::string_view refusal) {
   if (reply.front() == '-' && (!shown || is_relied_on(command))) over_ = true;
 }
 
-void Conversation::give_up(std::string_view why) {
+void ProxiedConnection::give_up(std::string_view why) {
   if (open_) return;
   ensure(queue_.empty(), "no request is sent before a leader has accepted the handshake");
   const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
@@ -574,7 +574,7 @@ void Conversation::give_up(std::string_view why) {
   }
   parsed_ = done_;
   drop_answered();
-  over_ = over_ || hung_up_;
+  over_ = over_ || half_closed_;
 }
 
 }  // namespace redraft::proxy

@@ -1,17 +1,17 @@
-#include "server/store/walked_keys.h"
+#include "server/store/snapshot_key_reader.h"
 
 #include <memory>
 
 namespace redraft::store {
 
-WalkedKeys::~WalkedKeys() {
+SnapshotKeyReader::~SnapshotKeyReader() {
   for (const auto& [id, place] : unfinished_) {
     const std::unique_ptr<Object> object(place.key->object());
     KeyBlock::free(place.key);
   }
 }
 
-Status WalkedKeys::survey(std::string_view piece) {
+Status SnapshotKeyReader::survey(std::string_view piece) {
   return surveyed_.add(piece, [this](Record kind, std::string_view body) -> Status {
     if (kind == Record::kLeaf) return survey_leaf(body);
     if (kind != Record::kPart && kind != Record::kObject) return Done{};
@@ -27,7 +27,7 @@ Status WalkedKeys::survey(std::string_view piece) {
 }
 
 // Checks only the small hashes, which are encoded in the leaf itself, for fields with a TTL.
-Status WalkedKeys::survey_leaf(std::string_view body) {
+Status SnapshotKeyReader::survey_leaf(std::string_view body) {
   std::uint64_t number = 0;
   std::uint64_t count = 0;
   for (int i = 0; i < 4; ++i) {
@@ -49,11 +49,11 @@ Status WalkedKeys::survey_leaf(std::string_view body) {
   return Done{};
 }
 
-Status WalkedKeys::add(std::string_view piece) {
+Status SnapshotKeyReader::add(std::string_view piece) {
   return pieces_.add(piece, [this](Record kind, std::string_view body) { return record(kind, body); });
 }
 
-Status WalkedKeys::record(Record kind, std::string_view body) {
+Status SnapshotKeyReader::record(Record kind, std::string_view body) {
   const bool in_keys = restorer_.store_ != nullptr && !restorer_.ended_;
   if (in_keys && kind == Record::kLeaf) return leaf(body);
   if (Status read = restorer_.record(kind, body); !read) return read;
@@ -70,7 +70,7 @@ Status WalkedKeys::record(Record kind, std::string_view body) {
 }
 
 // Completes a large value. Its key is known by now, because the key comes before the last part in the stream.
-Status WalkedKeys::last_part(std::uint64_t id) {
+Status SnapshotKeyReader::last_part(std::uint64_t id) {
   const auto found = unfinished_.find(id);
   if (found == unfinished_.end()) return malformed("value: its key is missing");
   const Place place = found->second;
@@ -83,7 +83,7 @@ Status WalkedKeys::last_part(std::uint64_t id) {
   return Done{};
 }
 
-Status WalkedKeys::leaf(std::string_view body) {
+Status SnapshotKeyReader::leaf(std::string_view body) {
   std::uint64_t db = 0;
   std::uint64_t count = 0;
   std::uint64_t skipped = 0;  // the leaf's position in the table, which is not needed here
@@ -105,13 +105,13 @@ Status WalkedKeys::leaf(std::string_view body) {
   return body.empty() ? Status(Done{}) : Status(malformed("keyspace leaf"));
 }
 
-void WalkedKeys::emit(const Place& place) {
+void SnapshotKeyReader::emit(const Place& place) {
   const std::unique_ptr<Object> object(place.key->object());
   if (place.db < restorer_.store_->database_count()) visit_(place.db, *place.key);
   KeyBlock::free(place.key);
 }
 
-Status WalkedKeys::finish() const {
+Status SnapshotKeyReader::finish() const {
   const bool whole = restorer_.ended_ && pieces_.empty() && unfinished_.empty() && restorer_.unclaimed_.empty();
   return whole ? Status(Done{}) : Status(malformed("end: records are missing"));
 }

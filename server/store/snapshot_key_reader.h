@@ -16,13 +16,13 @@ namespace redraft::store {
 // holds the whole keyspace, only the value being read and those parts of other values that copy-on-write put into the
 // stream early. This needs two passes over the stream: `survey` counts the parts of large values, so that `add` can
 // recognize the last part of each.
-class WalkedKeys {
+class SnapshotKeyReader {
  public:
   using Visit = std::function<void(std::uint32_t db, const Key& key)>;
-  explicit WalkedKeys(Visit visit) : visit_(std::move(visit)) {}
-  ~WalkedKeys();
-  WalkedKeys(const WalkedKeys&) = delete;
-  WalkedKeys& operator=(const WalkedKeys&) = delete;
+  explicit SnapshotKeyReader(Visit visit) : visit_(std::move(visit)) {}
+  ~SnapshotKeyReader();
+  SnapshotKeyReader(const SnapshotKeyReader&) = delete;
+  SnapshotKeyReader& operator=(const SnapshotKeyReader&) = delete;
 
   [[nodiscard]] Status survey(std::string_view piece);
   // Returns whether any hash has fields with a TTL. Valid after the survey.
