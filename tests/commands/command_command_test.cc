@@ -59,7 +59,7 @@ TEST(CommandCommand, DocsOfACommand) {
   bulk "rpop"
   map 12
     bulk "summary"
-    bulk "Takes elements from the tail of a list."
+    bulk "Removes and returns elements from the tail of a list."
     bulk "since"
     bulk "1.0.0"
     bulk "group"
@@ -97,7 +97,7 @@ TEST(CommandCommand, DocsOfACommand) {
   bulk "substr"
   map 16
     bulk "summary"
-    bulk "A part of a string."
+    bulk "Returns the bytes of a string between two offsets, like GETRANGE."
     bulk "since"
     bulk "1.0.0"
     bulk "group"

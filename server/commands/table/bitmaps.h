@@ -23,7 +23,7 @@ inline constexpr Record kBitmapCommands[] = {
      .keys = "RO access @1 0:1:0",
      .handler = bitcount,
      .since = "2.6.0",
-     .summary = "How many bits of a string are set.",
+     .summary = "Returns how many bits are set in a string or in a range of it.",
      .complexity = "O(N), N: bytes looked at",
      .arguments = "key:key@0 range?:block{start:integer end:integer "
                   "unit?:oneof>7.0.0{byte:pure-token=BYTE bit:pure-token=BIT}}",
@@ -36,7 +36,7 @@ inline constexpr Record kBitmapCommands[] = {
      .keys = "RW access update variable_flags @1 0:1:0 !fields are both read and changed",
      .handler = bitfield,
      .since = "3.2.0",
-     .summary = "Reads, sets and increments integers of any width inside a string.",
+     .summary = "Reads, sets and increments integer fields at given bit offsets in a string.",
      .complexity = "O(1) for each operation",
      .arguments =
          "key:key@0 operation?*:oneof{get-block:block=GET{encoding:string offset:integer} "
@@ -51,7 +51,7 @@ inline constexpr Record kBitmapCommands[] = {
      .keys = "RO access @1 0:1:0",
      .handler = bitfield_ro,
      .since = "6.0.0",
-     .summary = "Reads integers of any width inside a string.",
+     .summary = "Reads integer fields at given bit offsets in a string.",
      .complexity = "O(1) for each operation",
      .arguments = "key:key@0 get-block?*+:block=GET{encoding:string offset:integer}"},
     {.id = CommandId{122},
@@ -62,7 +62,7 @@ inline constexpr Record kBitmapCommands[] = {
      .keys = "OW update @2 0:1:0; RO access @3 -1:1:0",
      .handler = bitop,
      .since = "2.6.0",
-     .summary = "Combines strings bit by bit and stores the result.",
+     .summary = "Combines strings with a bitwise operation and stores the result in a key.",
      .complexity = "O(N), N: bytes of the longest string",
      .arguments = "operation:oneof{and:pure-token=AND or:pure-token=OR xor:pure-token=XOR not:pure-token=NOT} "
                   "destkey:key@0 key*:key@1"},
@@ -74,7 +74,7 @@ inline constexpr Record kBitmapCommands[] = {
      .keys = "RO access @1 0:1:0",
      .handler = bitpos,
      .since = "2.8.7",
-     .summary = "The position of the first bit that is set, or clear.",
+     .summary = "Returns the position of the first 1 bit or the first 0 bit in a string.",
      .complexity = "O(N), N: bytes looked at",
      .arguments = "key:key@0 bit:integer range?:block{start:integer end-unit-block?:block{end:integer "
                   "unit?:oneof>7.0.0{byte:pure-token=BYTE bit:pure-token=BIT}}}",
@@ -87,7 +87,7 @@ inline constexpr Record kBitmapCommands[] = {
      .keys = "RO access @1 0:1:0",
      .handler = getbit,
      .since = "2.2.0",
-     .summary = "One bit of a string.",
+     .summary = "Returns the bit at an offset in a string.",
      .complexity = "O(1)",
      .arguments = "key:key@0 offset:integer"},
     {.id = CommandId{369},
@@ -98,7 +98,7 @@ inline constexpr Record kBitmapCommands[] = {
      .keys = "RW access update @1 0:1:0",
      .handler = setbit,
      .since = "2.2.0",
-     .summary = "Sets or clears one bit of a string, which grows as needed.",
+     .summary = "Sets the bit at an offset to 0 or 1, extending the string if needed.",
      .complexity = "O(1), but for the zeros in front of a bit behind the end",
      .arguments = "key:key@0 offset:integer value:integer"},
 };

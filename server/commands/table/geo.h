@@ -27,7 +27,7 @@ inline constexpr Record kGeoCommands[] = {
      .keys = "RW update @1 0:1:0",
      .handler = geoadd,
      .since = "3.2.0",
-     .summary = "Adds places by longitude and latitude to a sorted set.",
+     .summary = "Adds members with their longitude and latitude to a geospatial index.",
      .complexity = "O(log N) for each place, N: members of the set",
      .arguments = "key:key@0 condition?:oneof>6.2.0{nx:pure-token=NX xx:pure-token=XX} change?:pure-token=CH>6.2.0 "
                   "longitude_latitude_member*:block{longitude:double latitude:double member:string}",
@@ -40,7 +40,7 @@ inline constexpr Record kGeoCommands[] = {
      .keys = "RO access @1 0:1:0",
      .handler = geodist,
      .since = "3.2.0",
-     .summary = "The distance between two places.",
+     .summary = "Returns how far apart two members of a geospatial index are.",
      .complexity = "O(1)",
      .arguments = "key:key@0 member1:string member2:string unit?:oneof{m:pure-token=M km:pure-token=KM "
                   "ft:pure-token=FT mi:pure-token=MI}"},
@@ -52,7 +52,7 @@ inline constexpr Record kGeoCommands[] = {
      .keys = "RO access @1 0:1:0",
      .handler = geohash,
      .since = "3.2.0",
-     .summary = "Geohash texts of places.",
+     .summary = "Returns the geohash string of each given member of a geospatial index.",
      .complexity = "O(N), N: members asked for",
      .arguments = "key:key@0 member*:string"},
     {.id = CommandId{230},
@@ -63,7 +63,7 @@ inline constexpr Record kGeoCommands[] = {
      .keys = "RO access @1 0:1:0",
      .handler = geopos,
      .since = "3.2.0",
-     .summary = "Longitudes and latitudes of places.",
+     .summary = "Returns the coordinates of each given member of a geospatial index.",
      .complexity = "O(N), N: members asked for",
      .arguments = "key:key@0 member*:string"},
     {.id = CommandId{231},
@@ -75,7 +75,7 @@ inline constexpr Record kGeoCommands[] = {
      .find_keys = find_georadius_keys,
      .handler = georadius,
      .since = "3.2.0",
-     .summary = "The places within a distance of a position; may store them.",
+     .summary = "Returns or stores the members of a geospatial index within a radius of a point.",
      .complexity = "O(N + log M), N: places in the boxes around the circle, M: members of the set",
      .arguments = "key:key@0 longitude:double latitude:double radius:double unit:oneof{m:pure-token=M "
                   "km:pure-token=KM ft:pure-token=FT mi:pure-token=MI} withcoord?:pure-token=WITHCOORD "
@@ -93,7 +93,7 @@ inline constexpr Record kGeoCommands[] = {
      .keys = "RO access @1 0:1:0",
      .handler = georadius_ro,
      .since = "3.2.10",
-     .summary = "The places within a distance of a position.",
+     .summary = "Returns the members of a geospatial index within a radius of a point.",
      .complexity = "O(N + log M), N: places in the boxes around the circle, M: members of the set",
      .arguments = "key:key@0 longitude:double latitude:double radius:double unit:oneof{m:pure-token=M "
                   "km:pure-token=KM ft:pure-token=FT mi:pure-token=MI} withcoord?:pure-token=WITHCOORD "
@@ -110,7 +110,7 @@ inline constexpr Record kGeoCommands[] = {
      .find_keys = find_georadius_keys,
      .handler = georadiusbymember,
      .since = "3.2.0",
-     .summary = "The places within a distance of a member; may store them.",
+     .summary = "Returns or stores the members of a geospatial index within a radius of a given member.",
      .complexity = "O(N + log M), N: places in the boxes around the circle, M: members of the set",
      .arguments = "key:key@0 member:string radius:double unit:oneof{m:pure-token=M km:pure-token=KM ft:pure-token=FT "
                   "mi:pure-token=MI} withcoord?:pure-token=WITHCOORD withdist?:pure-token=WITHDIST "
@@ -127,7 +127,7 @@ inline constexpr Record kGeoCommands[] = {
      .keys = "RO access @1 0:1:0",
      .handler = georadiusbymember_ro,
      .since = "3.2.10",
-     .summary = "The places within a distance of a member.",
+     .summary = "Returns the members of a geospatial index within a radius of a given member.",
      .complexity = "O(N + log M), N: places in the boxes around the circle, M: members of the set",
      .arguments = "key:key@0 member:string radius:double unit:oneof{m:pure-token=M km:pure-token=KM ft:pure-token=FT "
                   "mi:pure-token=MI} withcoord?:pure-token=WITHCOORD withdist?:pure-token=WITHDIST "
@@ -142,7 +142,7 @@ inline constexpr Record kGeoCommands[] = {
      .keys = "RO access @1 0:1:0",
      .handler = geosearch,
      .since = "6.2.0",
-     .summary = "The places within a circle or a box.",
+     .summary = "Returns the members of a geospatial index that lie within a circle or a box.",
      .complexity = "O(N + log M), N: places in the boxes around the area, M: members of the set",
      .arguments = "key:key@0 from:oneof{member:string=FROMMEMBER "
                   "longitude_latitude:block=FROMLONLAT{longitude:double latitude:double}} "
@@ -161,7 +161,7 @@ inline constexpr Record kGeoCommands[] = {
      .keys = "OW update @1 0:1:0; RO access @2 0:1:0",
      .handler = geosearchstore,
      .since = "6.2.0",
-     .summary = "Stores the places within a circle or a box.",
+     .summary = "Stores the members of a geospatial index that lie within a circle or a box.",
      .complexity = "O(N + log M), N: places in the boxes around the area, M: members of the set",
      .arguments = "destination:key@0 source:key@1 from:oneof{member:string=FROMMEMBER "
                   "longitude_latitude:block=FROMLONLAT{longitude:double latitude:double}} "
