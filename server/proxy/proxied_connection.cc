@@ -7,7 +7,6 @@
 #include "server/commands/scripts.h"
 #include "server/proxy/node_protocol.h"
 #include "server/proxy/request_kinds.h"
-#include "server/proxy/shared_reads.h"
 
 namespace redraft::proxy {
 namespace {
@@ -321,7 +320,7 @@ bool ProxiedConnection::may_share_reads() const {
   return none_has_left && to_leader_.size() <= kSharedBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
 }
 
-std::size_t ProxiedConnection::share_reads(SharedReads& shared_reads) {
+std::size_t ProxiedConnection::share_reads(ReadCarrier& shared_reads) {
   ensure(shared_reads_ == nullptr && !queue_.empty(), "reads are given to one shared connection at a time");
   shared_reads_ = &shared_reads;
   to_leader_.clear();

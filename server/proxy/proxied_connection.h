@@ -17,7 +17,15 @@
 namespace redraft::proxy {
 
 class Note;
-class SharedReads;
+class ProxiedConnection;
+
+// A connection to the leader that carries the reads of several clients. SharedReads implements it.
+class ReadCarrier {
+ public:
+  virtual ~ReadCarrier() = default;
+  // Discards the outstanding replies for this client.
+  virtual void forget(const ProxiedConnection& proxied) = 0;
+};
 
 // One proxied connection: a client and its connection to the leader, as bytes in and bytes out, without sockets or a
 // clock of its own. The leader may change at any time. Requests that it certainly did not run go to the next leader,
@@ -91,7 +99,7 @@ class ProxiedConnection {
   [[nodiscard]] const ConnectionState::Step& login_step() const { return login_; }
   // Hands the reads to `shared_reads` and returns their number. Call `answer_shared_read` for each, or `unshare_reads`
   // for the rest, and then `send_requests`.
-  [[nodiscard]] std::size_t share_reads(SharedReads& shared_reads);
+  [[nodiscard]] std::size_t share_reads(ReadCarrier& shared_reads);
   void answer_shared_read(std::string_view reply);
   void unshare_reads();
   // Moves the client's requests to `to_leader`, if they can be sent now.
@@ -199,7 +207,7 @@ class ProxiedConnection {
   bool sent_is_stale_ = false;  // a request has failed, so nothing is sent until all are answered
   bool awaits_stream_ = false;  // the newest request is SYNC or PSYNC
 
-  SharedReads* shared_reads_ = nullptr;  // the shared connection that currently has all requests of queue_
+  ReadCarrier* shared_reads_ = nullptr;  // the shared connection that currently has all requests of queue_
   bool may_share_ = false;               // see note_own_reply
   Step login_;
 

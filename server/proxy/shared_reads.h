@@ -15,11 +15,11 @@ namespace redraft::proxy {
 // iteration cost one write and one read system call (docs/internals/decisions/0018-proxy-connections.md). Like a
 // ProxiedConnection, it only consumes and produces bytes. It recovers from no error: it ends, and the reads use their
 // clients' own connections.
-class SharedReads {
+class SharedReads final : public ReadCarrier {
  public:
   // Serves the proxied connections that have the same `login_step` as `first`.
   explicit SharedReads(const ProxiedConnection& first);
-  ~SharedReads() { end(); }
+  ~SharedReads() override { end(); }
   SharedReads(const SharedReads&) = delete;
   SharedReads& operator=(const SharedReads&) = delete;
 
@@ -28,8 +28,7 @@ class SharedReads {
   // Sends the reads of a proxied connection that `may_share_reads`. `done` is called when they are answered or given
   // back.
   void add(ProxiedConnection& proxied, std::function<void()> done);
-  // Discards the outstanding replies for this proxied connection.
-  void forget(const ProxiedConnection& proxied);
+  void forget(const ProxiedConnection& proxied) override;
 
   void from_leader(std::string_view bytes);
   [[nodiscard]] std::string& to_leader() { return to_leader_; }

@@ -1,8 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
-#include <string>
 
 #include "base/result.h"
 #include "server/redis_link/rdb_file.h"
@@ -22,9 +20,5 @@ class Items {
   [[nodiscard]] virtual std::uint64_t databases() const = 0;
   [[nodiscard]] virtual std::uint64_t bytes() const = 0;
 };
-
-// Opens an RDB file, an append-only file with or without an RDB preamble, or a directory of such files with a manifest.
-// The whole input is checked first. Errors are sentences for the operator.
-[[nodiscard]] Result<std::unique_ptr<Items>> open_items(const std::string& path);
 
 }  // namespace redraft::redis_link

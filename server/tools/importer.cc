@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "resp/number.h"
 #include "server/redis_link/info_field.h"
+#include "server/redis_link/open_items.h"
 #include "server/redis_link/restore_command.h"
 
 namespace redraft::tools {

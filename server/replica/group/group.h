@@ -64,7 +64,7 @@ class GroupClients : public Replies {
 // One Raft group on this node: the Raft log, the state machine, and the mechanisms between them, which are group
 // commit, ReadIndex rounds, the expiry clock, snapshots, the audit and eviction. It sees its clients only through
 // GroupClients.
-class Group final : public Snapshots::Node {
+class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
  public:
   using Arguments = std::span<const std::string_view>;
   using Outcome = GroupClients::Outcome;
@@ -95,7 +95,7 @@ class Group final : public Snapshots::Node {
   void take_snapshots(bool hurry);
   void serve_archive();
   // Returns the feature level for the next entry: the highest one that every member supports.
-  [[nodiscard]] std::uint8_t feature_level() const;
+  [[nodiscard]] std::uint8_t feature_level() const override;
   // Returns the status that this node sends to its peers. Memory and disk usage are from the last `sample_process`.
   [[nodiscard]] PeerStatus status();
   void sample_process() { process_ = host_.process(); }
@@ -105,7 +105,7 @@ class Group final : public Snapshots::Node {
   [[nodiscard]] std::uint64_t next_step_us() const;
   [[nodiscard]] bool work_is_left();
   // Returns true if everything that this node proposed has been applied.
-  [[nodiscard]] bool settled() const;
+  [[nodiscard]] bool settled() const override;
 
   // Leadership
 
@@ -131,7 +131,7 @@ class Group final : public Snapshots::Node {
   [[nodiscard]] bool removed() const { return removed_; }
   [[nodiscard]] bool raft_leads() const;
   // Returns true if commands may be proposed: this node is the Raft leader and has proposed its term's first entry.
-  [[nodiscard]] bool leading() const;
+  [[nodiscard]] bool leading() const override;
   // Returns true if another node is known to be the leader.
   [[nodiscard]] bool leader_known() const;
   [[nodiscard]] std::optional<MemberAddress> leader_address() const;
@@ -142,7 +142,7 @@ class Group final : public Snapshots::Node {
   // command that is too large for one entry is split into fragments. A command with a `writer` must fit into one entry,
   // and that client gets the reply.
   std::uint64_t log(const CommandHeader& header, Arguments arguments, SessionId writer = kNoSession);
-  std::uint64_t log(commands::CommandId id, const std::vector<std::string>& words);
+  std::uint64_t log(commands::CommandId id, const std::vector<std::string>& words) override;
   // Records how long a command took to apply, which determines how many commands of its kind fit into an entry.
   void command_took(commands::CommandId id, std::uint64_t ns) { pipeline_.applied(id, ns); }
   [[nodiscard]] std::uint64_t open_batch() const { return pipeline_.open_number(); }
@@ -151,9 +151,9 @@ class Group final : public Snapshots::Node {
   // This node's batches up to the returned number are applied or lost.
   [[nodiscard]] std::uint64_t resolved_batch() const { return resolved_batch_; }
   [[nodiscard]] bool room_for(std::size_t size) const;
-  [[nodiscard]] bool may_close() const;
+  [[nodiscard]] bool may_close() const override;
   [[nodiscard]] bool takes_writes() const { return log_.takes_writes(); }
-  [[nodiscard]] bool disk_full() const { return log_.disk_full(); }
+  [[nodiscard]] bool disk_full() const override { return log_.disk_full(); }
   // Proposes the batches that are due, and asks Raft for the next ReadIndex round.
   void close_due_batches();
   void refuse_batches();
@@ -164,7 +164,7 @@ class Group final : public Snapshots::Node {
   // Reports the applied index to Raft. If this follower has caught up, also sends the acknowledgement that flow control
   // held back.
   void acknowledge();
-  [[nodiscard]] bool applying() const { return applying_; }
+  [[nodiscard]] bool applying() const override { return applying_; }
   // Gets this node past a command that crashes it. Call it once per event loop iteration.
   void recover_from_poison();
   [[nodiscard]] PoisonRecovery& poison() { return poison_; }

@@ -4,7 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "server/replica/group/group.h"
 #include "server/replica/slice.h"
 
 namespace redraft::replica {
@@ -89,7 +88,7 @@ MemoryLimiter::Admission MemoryLimiter::admit(std::uint64_t bytes, std::uint64_t
 // Memory that eviction can free counts as free, up to the limit: a full cache must be able to run SUNIONSTORE. A new
 // ceiling is logged only when it differs noticeably from the last one.
 void MemoryLimiter::grant(std::uint64_t uncharged) {
-  if (!group_.limits_memory() || group_.feature_level() < commands::kThirdLevel) return;
+  if (!has_limit() || !group_.leading() || group_.feature_level() < commands::kThirdLevel) return;
   const store::Store& store = *state_.store();
   const commands::MemoryLimit& limit = eviction_.limit();
   const std::uint64_t kept = store.used_memory() - eviction_.evictable_bytes(store);

@@ -2,6 +2,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "server/replica/group/eviction.h"
 #include "server/replica/group/reservations.h"
@@ -11,8 +13,6 @@
 
 namespace redraft::replica {
 
-class Group;
-
 // Enforces maxmemory on the leader, using the leader's own count of the data set's size. The leader evicts keys, delays
 // or refuses writes before proposing them, and grants the budget that open-ended writes are charged at apply
 // (redis-semantics, "Memory").
@@ -20,8 +20,21 @@ class MemoryLimiter {
  public:
   enum class Admission : std::uint8_t { kPropose, kWait, kRefuse };
 
-  // Evictions and grants are logged through `group`, which owns this object.
-  MemoryLimiter(Host& host, const Settings& settings, StateMachine& state, Group& group)
+  // The limiter's view of the Group that owns it. The functions are those of Group.
+  class Owner {
+   public:
+    virtual ~Owner() = default;
+    [[nodiscard]] virtual bool applying() const = 0;
+    [[nodiscard]] virtual bool settled() const = 0;
+    [[nodiscard]] virtual bool leading() const = 0;
+    [[nodiscard]] virtual bool may_close() const = 0;
+    [[nodiscard]] virtual bool disk_full() const = 0;
+    [[nodiscard]] virtual std::uint8_t feature_level() const = 0;
+    virtual std::uint64_t log(commands::CommandId id, const std::vector<std::string>& words) = 0;
+  };
+
+  // Evictions and grants are logged through `group`.
+  MemoryLimiter(Host& host, const Settings& settings, StateMachine& state, Owner& group)
       : host_(host), settings_(settings), state_(state), group_(group) {}
 
   void adopt_settings();
@@ -55,7 +68,7 @@ class MemoryLimiter {
   Host& host_;
   const Settings& settings_;
   StateMachine& state_;
-  Group& group_;
+  Owner& group_;
   Eviction eviction_;
   Reservations reservations_;
   std::optional<std::int64_t> granted_ceiling_;  // the last ceiling of the memory budget that this leader logged

@@ -1,4 +1,4 @@
-#include "server/redis_link/items.h"
+#include "server/redis_link/open_items.h"
 
 #include <fmt/core.h>
 #include <filesystem>
