@@ -84,7 +84,7 @@ void warn_not_loaded(const std::string& path) {
       path);
 }
 
-// The data directory may contain files from Redis. The node neither loads nor updates them.
+// Warns about Redis RDB and AOF files in the data directory, because the node neither loads nor updates them.
 void tell_of_foreign_data(redraft::FileSystem& files, const redraft::replica::Settings& settings, bool is_new) {
   const std::string& directory = settings.values().dir;
   const std::string dump = directory + "/" + *settings.find("dbfilename");
@@ -105,7 +105,7 @@ void tell_of_foreign_data(redraft::FileSystem& files, const redraft::replica::Se
   }
 }
 
-// The log file may lie in the data directory, which may be new.
+// Starts the server log. Creates the data directory first, because the log file may be inside it.
 Status begin_log(redraft::FileSystem& files, const redraft::replica::Settings& settings) {
   const redraft::replica::Values& values = settings.values();
   const Status made = files.make_directories(values.dir);
@@ -117,7 +117,7 @@ Status begin_log(redraft::FileSystem& files, const redraft::replica::Settings& s
   return redraft::replica::explain_write_access(log.error(), values.log_file.substr(0, values.log_file.rfind('/')));
 }
 
-// Nothing without an http-port.
+// Opens the HTTP port. Returns a null pointer if http-port is 0.
 Result<std::unique_ptr<redraft::http::HttpPort>> open_http_port(const redraft::replica::Settings& settings,
                                                                 redraft::net::Server& server) {
   const auto port = static_cast<std::uint16_t>(std::stoul(*settings.find("http-port")));
@@ -134,7 +134,8 @@ Result<std::unique_ptr<redraft::http::HttpPort>> open_http_port(const redraft::r
   return redraft::http::HttpPort::open(addresses, *node, *settings.find("http-show-arguments") == "yes");
 }
 
-// Nothing without a port or a socket for it, or `redirect-mode proxy`.
+// Opens the proxy port. Returns a null pointer unless proxy-port, tls-proxy-port, proxy-unixsocket or `redirect-mode
+// proxy` is configured.
 Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft::replica::Settings& settings,
                                                                    redraft::net::Server& server) {
   const auto port = [&](std::string_view name) { return static_cast<std::uint16_t>(std::stoul(*settings.find(name))); };
@@ -166,7 +167,7 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
   return opened;
 }
 
-// Nothing without an archive-dir.
+// Creates the feed for the archive thread. Returns nullptr if archive-dir is not set.
 std::unique_ptr<redraft::replica::ArchiveFeed> archive_feed(const redraft::replica::Settings& settings) {
   if (settings.find("archive-dir")->empty()) return nullptr;
   return std::make_unique<redraft::net::SharedArchiveFeed>(std::stoull(*settings.find("archive-backlog")));
@@ -180,7 +181,7 @@ redraft::replica::Archiver::Options archiver_options(const redraft::replica::Set
           .keep_ms = std::stoull(*settings.find("archive-days")) * 86'400'000};
 }
 
-// Everything between a valid configuration and the end of the process.
+// Starts the node with a valid configuration, runs it until it shuts down, and returns the exit status.
 int serve(redraft::replica::Settings& settings, const std::vector<std::string>& warnings) {
   redraft::net::ignore_signals();
   const std::unique_ptr<redraft::FileSystem> files = redraft::posix_file_system();
@@ -259,7 +260,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   proxy_port->reset();
   say::warning("redraft is now ready to exit, bye bye...");
   if (server->loading()) {
-    // Nothing has been promised yet, and the loading thread may need minutes.
+    // Exit without waiting for the loading thread, which may need minutes. No write has been acknowledged yet.
     pid_file.reset();
     _exit(status);
   }
@@ -297,7 +298,7 @@ int main(int argc, char** argv) {
   const int status = serve(*settings, warnings);
   const bool can_start_again = std::ranges::find(arguments, "-") == arguments.end();
   if (status == static_cast<int>(ExitStatus::kRebuild) && can_start_again) {
-    // Whoever watches this process sees it go on; everything in it begins anew.
+    // Restart with exec, which discards all in-memory state but keeps the pid, so a supervisor sees no exit.
     execv("/proc/self/exe", argv);
     std::perror("redraft-server cannot restart itself to rebuild its data");
   }

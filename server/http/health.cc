@@ -70,8 +70,8 @@ bool all_passed(const std::vector<Check>& checks) {
   return std::ranges::all_of(checks, [](const Check& check) { return check.error.empty(); });
 }
 
-// READONLY lets a follower serve the read. It is sent each time, because a node that is loading or busy refuses it.
-// DBSIZE touches no key, so it changes no statistics.
+// READONLY lets a follower serve the readiness read. READONLY is sent with every read, because a node that is loading
+// or busy refuses it. DBSIZE touches no key, so the read changes no statistics.
 std::vector<Words> readiness_read() {
   return {{"READONLY"}, {"DBSIZE"}};
 }

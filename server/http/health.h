@@ -13,17 +13,19 @@ namespace redraft::http {
 
 struct Check {
   std::string name;
-  std::string error = {};     // empty if the check has passed
-  bool always_listed = true;  // otherwise `?verbose` lists it only with an error or a warning
-  std::string warning = {};   // a configured limit that is in effect; it does not fail the check
+  std::string error = {};  // empty if the check has passed
+  // If false, `?verbose` lists the check only when it has an error or a warning.
+  bool always_listed = true;
+  std::string warning = {};  // a configured limit that is in effect; it does not fail the check
 };
 
-// Whether the process should be restarted: only if its event loop has stalled for a minute. A restart does not restore
-// a lost quorum, and a node that is loading or running a long command would have to start over.
+// Returns the checks of /livez, which say whether the process should be restarted. They fail only if the event loop has
+// stalled for a minute. A restart does not restore a lost quorum, and a node that is loading or running a long command
+// would have to start over.
 [[nodiscard]] std::vector<Check> liveness(std::chrono::milliseconds time_since_reply);
 
-// Whether clients should be sent to this node. /readyz, the metrics and the page all use this one list. `read_error` is
-// the result of a linearizable read, which a follower can serve too.
+// Returns the checks that say whether clients should be sent to this node. /readyz, the metrics and the status page all
+// use this one list. `read_error` is the result of a linearizable read, which a follower can serve too.
 [[nodiscard]] std::vector<Check> readiness(const Info& info, std::string read_error);
 [[nodiscard]] bool all_passed(const std::vector<Check>& checks);
 // Returns the commands for the readiness read. The last one is the read itself.

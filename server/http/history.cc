@@ -6,7 +6,8 @@
 namespace redraft::http {
 namespace {
 
-constexpr std::size_t kSettledAfter = 3;  // points
+// The number of history points after which every node should have applied a committed entry.
+constexpr std::size_t kSettledAfter = 3;
 // Tolerance for a reply that comes slightly before a full step has passed.
 constexpr std::chrono::milliseconds kStepTolerance{500};
 
@@ -38,7 +39,8 @@ void History::add(std::vector<Reply> replies, Clock::time_point now) {
   add_point();
 }
 
-// Each node reports its counters at its own times, so its rates use its own timestamps.
+// Adds a point to the history. Each node reports its counters at different times, so a node's rates are computed from
+// that node's own timestamps.
 void History::add_point() {
   Point point;
   double commits = 0;

@@ -53,7 +53,7 @@ class History {
   void add_point();
 
   Info info_;
-  Info counted_;  // the INFO at the time of the newest point
+  Info counted_;  // the INFO reply from which the newest point was computed
   std::string last_error_;
   std::optional<std::string> read_error_;
   Reply slow_log_;

@@ -102,7 +102,7 @@ class HttpPort::Thread {
   Clock::time_point now_ = Clock::now();
   Clock::time_point next_sample_;
   bool sampling_ = false;
-  bool reading_ = false;  // the read of a sample is in flight
+  bool reading_ = false;  // the readiness read that `sample` sent is still in flight
   HttpServer server_;
   std::thread thread_;
 };
@@ -113,7 +113,7 @@ void HttpPort::Thread::run() {
     std::vector<pollfd> polled{{stop_.get(), POLLIN, 0}, {server_.poll_fd(), POLLIN, 0}};
     for (const NodeLink* link : {&status_link_, &read_link_}) polled.push_back({link->fd(), link->events(), 0});
     for (const UniqueFd& listener : listeners_) polled.push_back({listener.get(), POLLIN, 0});
-    // The links check their timeouts whenever they are served, so an occasional wake-up is enough.
+    // The links to the node check their timeouts in each call of `serve`, so an occasional wake-up is enough.
     const milliseconds timeout =
         std::min(server_.poll_timeout(),
                  read_link_.waits() || !history_.knows_leader() ? milliseconds(100) : milliseconds(1000));
@@ -185,7 +185,7 @@ void HttpPort::Thread::answer_metrics(std::uint64_t number) {
   });
 }
 
-// Uses the last sample of INFO only if the node gives no fresh one.
+// Answers /readyz from a fresh INFO reply, or from the last sampled one if the node does not provide a fresh one.
 void HttpPort::Thread::answer_readiness(const Request& request) {
   std::vector<Words> commands = readiness_read();
   commands.insert(commands.begin(), Words{"INFO", "DEFAULT", "TLS"});

@@ -49,7 +49,7 @@ class HttpServer {
   struct Connection {
     int fd = -1;
     Clock::time_point since;  // when the connection began, its request was complete, or its last answer ended
-    bool served = false;      // its request is complete
+    bool served = false;      // a complete request has arrived and is being answered
   };
   struct Exchange {
     std::uint64_t number = 0;

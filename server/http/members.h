@@ -27,7 +27,7 @@ struct Member {
   const Info::Field* report = nullptr;  // the member's field in the Info, with its other figures
 };
 
-// `info` must outlive the result.
+// Returns the cluster members that `info` lists. `info` must outlive the result.
 [[nodiscard]] std::vector<Member> members_of(const Info& info);
 
 }  // namespace redraft::http

@@ -11,8 +11,9 @@ namespace redraft::http {
 
 // Returns the commands whose replies `metrics` takes, in order.
 [[nodiscard]] std::vector<Words> metrics_commands();
-// The page for Prometheus. Without replies it says that the node does not answer. `read_error` is the result of the
-// last readiness read. Error codes that look like data are shown only with `show_arguments` (http-show-arguments).
+// Returns the metrics page for Prometheus. If `replies` is empty, the page says that the node does not answer.
+// `read_error` is the result of the last readiness read. Error codes that may contain user data are shown only with
+// `show_arguments` (http-show-arguments).
 [[nodiscard]] std::string metrics(const std::vector<Reply>& replies, const std::string& read_error,
                                   bool show_arguments);
 
@@ -20,8 +21,9 @@ namespace redraft::http {
 // and labels, so that its dashboards and alerts work here. All other names begin with `redraft_`.
 struct NodeReplies {
   Info info;
-  Info cluster;                        // CLUSTER INFO
-  const redisReply* config = nullptr;  // these pointers are nullptr if the node refused the command
+  Info cluster;  // CLUSTER INFO
+  // Each of the following replies is nullptr if the node refused the command.
+  const redisReply* config = nullptr;
   const redisReply* spikes = nullptr;
   const redisReply* commands = nullptr;
   const redisReply* stages = nullptr;

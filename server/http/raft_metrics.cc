@@ -20,7 +20,7 @@ void add_archive(const Info& info, Exposition& page) {
   add_archive_fields(info, page);
 }
 
-// Converts to a fixed set of bounds in seconds. The node itself lists only the buckets that have samples.
+// Converts histogram buckets to a fixed set of bounds in seconds. The node lists only the buckets that have samples.
 Exposition::Buckets in_seconds(const Exposition::Buckets& counted) {
   constexpr double kFirst_us = 16;
   constexpr double kLast_us = 16777216;

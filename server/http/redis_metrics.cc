@@ -80,8 +80,8 @@ void add_commands(const Info& info, Exposition& page) {
   add_labelled(info, "cmdstat_", "cmd", "failed_calls", 1, page);
 }
 
-// A script can return any text as an error, a key or a value too. Words that do not look like an error code are
-// therefore counted together.
+// Adds the counts of error replies by error code. A script can return any text as an error, including a key or a value,
+// so words that do not look like an error code are counted together as "other".
 void add_errors(const NodeReplies& replies, Exposition& page) {
   constexpr std::string_view kErrorPrefix = "errorstat_";
   constexpr std::size_t kCodeMax = 32;

@@ -9,12 +9,12 @@
 namespace redraft::http {
 namespace {
 
-// The slow log keeps this much of a command, and appends "... (N more bytes)" or "... (N more arguments)".
+// The slow log truncates a command to these limits, and appends "... (N more bytes)" or "... (N more arguments)".
 constexpr std::size_t kLoggedBytesMax = 128;
 constexpr std::size_t kLoggedWordsMax = 32;
 constexpr std::string_view kOmission = "... (";
 
-// Returns the N of such a note, or 0 if `note` is none.
+// Returns N from a slow log truncation note such as "... (N more bytes)", or 0 if `note` is other text.
 std::uint64_t omitted_count(std::string_view note, std::string_view ending) {
   if (!note.starts_with(kOmission) || !note.ends_with(ending)) return 0;
   note.remove_prefix(kOmission.size());

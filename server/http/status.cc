@@ -53,7 +53,7 @@ void add_problems(const History& history, History::Clock::time_point now, Json& 
   json.end_array();
 }
 
-// Left out without an archive. The newest range comes first.
+// Adds the archive's restorable time ranges, newest first. Adds nothing if the node has no archive.
 void add_archive_ranges(const Info& info, Json& json) {
   if (info.find("archive_status") == nullptr) return;
   json.name("archive").begin_object();

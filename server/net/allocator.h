@@ -8,9 +8,9 @@ namespace redraft::net {
 // links.
 [[nodiscard]] std::uint64_t allocated_bytes();
 
-// Starts jemalloc's background thread, which returns freed memory to the system. Without it, a node does so only while
-// it allocates, so a node that installed a snapshot and then went idle would keep the memory of its old data. Call this
-// after the process's last fork.
+// Starts jemalloc's background thread, which returns freed memory to the system. Without that thread, jemalloc returns
+// memory only during allocations, so a node that installed a snapshot and then went idle would keep the memory of its
+// old data. Call this after the process's last fork.
 void free_memory_in_background();
 
 }  // namespace redraft::net

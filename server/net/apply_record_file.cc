@@ -27,7 +27,8 @@ BootId read_boot_id() {
   return id;
 }
 
-// The blocks are allocated first: a store to a hole would raise SIGBUS on a full disk. Sets errno on failure.
+// Maps the file into memory, and sets errno on failure. Allocates the file's disk blocks first, because a write to a
+// hole in the mapping would raise SIGBUS on a full disk.
 void* map_shared(const std::string& path, std::size_t size) {
   const UniqueFd fd(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644));
   if (!fd.valid()) return MAP_FAILED;
@@ -81,7 +82,7 @@ replica::ApplyRecord& ApplyRecordFile::record() const {
 
 bool ApplyRecordFile::detach_after_fault(const void* address) const {
   const auto offset = reinterpret_cast<std::uintptr_t>(address) - reinterpret_cast<std::uintptr_t>(contents_);
-  // A file that is no longer updated must not stay: it would deny that later commands were applied.
+  // Delete the file, which will no longer be updated: its stale record would claim that later commands never ran.
   if (offset >= sizeof(Contents) || (unlink(path_.c_str()) != 0 && errno != ENOENT)) return false;
   if (map_private(contents_, sizeof(Contents)) == MAP_FAILED) return false;
   contents_->record = {};  // a new record assumes that any command may have been completed

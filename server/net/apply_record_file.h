@@ -19,12 +19,13 @@ class ApplyRecordFile {
   ApplyRecordFile(const ApplyRecordFile&) = delete;
   ApplyRecordFile& operator=(const ApplyRecordFile&) = delete;
 
-  // Call it once, before the record is used. The arguments are those of the directory's identity.
+  // Starts the record for this process. Call it once, before the record is used. Both arguments come from the data
+  // directory's identity.
   void begin_process(std::uint64_t incarnation, std::uint64_t boot);
   [[nodiscard]] replica::ApplyRecord& record() const;
 
-  // For the handler of SIGBUS. A store to the mapping can fail on a full copy-on-write file system. If `address` lies
-  // in the mapping, this deletes the file, moves the record to ordinary memory and returns true.
+  // Called by the SIGBUS handler, because a write to the mapping can fail on a full copy-on-write file system. If
+  // `address` lies in the mapping, this deletes the file, moves the record to ordinary memory and returns true.
   [[nodiscard]] bool detach_after_fault(const void* address) const;
 
  private:

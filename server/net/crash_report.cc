@@ -20,8 +20,8 @@
 #include "server/replica/state/logged_command.h"
 #include "server/replica/version.h"
 
-// The handler allocates nothing and takes no lock, since the heap or the logger may be what has failed. That is why the
-// report bypasses the logger and is plain text in every log-format.
+// The signal handler allocates nothing and takes no lock, since the heap or the logger may have caused the crash. The
+// crash report therefore bypasses the logger and is plain text in every log-format.
 
 namespace redraft::net {
 namespace {
@@ -92,7 +92,8 @@ void on_fatal_signal(int number, siginfo_t* info, void* /*context*/) {
   constexpr unsigned kReportTimeout_s = 10;
   alarm(kReportTimeout_s);  // SIGALRM ends a process whose report hangs
   if (!reporting.test_and_set()) write_report(fatal.name);
-  // The previous action ends the process with the usual status and core dump. A fault repeats when this returns.
+  // Restore the previous signal action, which ends the process with the usual status and core dump. After a fault, the
+  // faulting instruction raises the signal again when this handler returns.
   sigaction(number, &fatal.previous, nullptr);
   if (!is_fault) raise(number);
 }

@@ -7,11 +7,12 @@
 
 namespace redraft::net {
 
-// While this object lives, a fatal signal writes a report to the server log before it ends the process: the signal, the
-// broken invariant or uncaught exception, the command that was being applied, and a stack trace. There is at most one.
+// While this object exists, a fatal signal writes a report to the server log before the process ends. The report has
+// the signal, the broken invariant or uncaught exception, the command that was being applied, and a stack trace. A
+// process has at most one CrashReporter.
 class CrashReporter {
  public:
-  // An empty `log_file` means standard output. `apply_record` outlives this.
+  // An empty `log_file` means standard output. `apply_record` must outlive this object.
   CrashReporter(const std::string& log_file, const ApplyRecordFile& apply_record);
   ~CrashReporter();
   CrashReporter(const CrashReporter&) = delete;

@@ -9,11 +9,12 @@
 
 namespace redraft::net {
 
-// Wakes an event loop from another thread. It replaces uv_async_t: before libuv 1.45, the woken loop spins until the
-// sender returns from its system call, and often it has just taken the sender's CPU (libuv/libuv:src/unix/async.c).
+// Wakes an event loop from another thread. This class replaces uv_async_t, where before libuv 1.45 the woken loop spins
+// until the sender returns from its system call, often on the CPU that the sender needs (libuv/libuv:src/unix/async.c).
 class Doorbell {
  public:
-  // `rung` runs on the loop's thread, once for all rings since its last call. The loop listens from its next run on.
+  // The callback `rung` runs on the loop's thread, once for any number of `ring` calls since it last ran. The loop
+  // starts watching the doorbell in its next iteration.
   Doorbell(uv_loop_t* loop, std::function<void()> rung);
   ~Doorbell();
   Doorbell(const Doorbell&) = delete;

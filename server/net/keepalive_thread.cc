@@ -13,8 +13,9 @@
 namespace redraft::net {
 namespace {
 
-// A stall is noticed after two samples. Shorter stalls need no help: Raft's clock advances by up to 30 ms in each
-// iteration of the loop, so its own heartbeats are hardly late.
+// The upper bound on the time between two samples of the event loop. A stall is noticed after two samples. Shorter
+// stalls need no keepalives: Raft's clock advances by up to 30 ms in each event loop iteration, so Raft's own
+// heartbeats are hardly late.
 constexpr std::uint64_t kSamplePeriodMax_us = 25'000;
 
 clockid_t cpu_clock_of_this_thread() {

@@ -21,8 +21,8 @@ namespace redraft::net {
 class KeepaliveThread {
  public:
   struct Options {
-    std::uint64_t interval_us = 0;  // between keepalives
-    std::uint64_t limit_us = 0;     // of one stall; 0: never send
+    std::uint64_t interval_us = 0;  // time between two keepalives
+    std::uint64_t limit_us = 0;     // keepalives stop when a stall has lasted this long; 0 disables keepalives
     std::uint64_t report_us = 0;    // a stall of at least this length is logged
   };
 
@@ -32,14 +32,15 @@ class KeepaliveThread {
   KeepaliveThread(const KeepaliveThread&) = delete;
   KeepaliveThread& operator=(const KeepaliveThread&) = delete;
 
-  // Replaces the frames to send. The thread starts with the first ones, so a single node has none.
+  // Replaces the keepalive frames to send. The first non-empty list starts the thread, so a single node runs no
+  // keepalive thread.
   void set_keepalives(std::vector<replica::Keepalive> keepalives);
-  // Ends the thread for good.
+  // Stops the thread permanently.
   void stop();
 
-  // The calling thread runs the event loop from now on (LoopRelay moves the loop between two threads).
+  // Declares that the calling thread now runs the event loop (LoopRelay moves the loop between two threads).
   void watch_this_thread();
-  // The loop has just served its peers.
+  // Records that the event loop has just handled its peers' messages.
   void note_progress() { progress_.store(progress_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed); }
 
  private:
@@ -49,7 +50,8 @@ class KeepaliveThread {
   PeerNetwork& network_;
   const Options options_;
   std::atomic<std::uint64_t> progress_{0};
-  std::atomic<clockid_t> loop_clock_{0};  // CPU-time clock of the loop's thread; set before the thread starts
+  // CPU-time clock of the event loop's thread; set before the keepalive thread starts.
+  std::atomic<clockid_t> loop_clock_{0};
 
   std::mutex mutex_;  // guards keepalives_ and stopped_
   std::condition_variable wake_;

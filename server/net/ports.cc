@@ -46,15 +46,15 @@ void Ports::share_settings() {
                         .tcp_keepalive_s = settings_.values().tcp_keepalive_s});
 }
 
-// The leader has no way to verify a proxy's claim about a client's certificate.
+// Proxied clients cannot log in by certificate, because the leader cannot verify a proxy's claim about one.
 void Ports::warn_of_certificate_users() const {
   const bool proxies_tls = *settings_.find("tls-proxy-port") != "0" || *settings_.find("redirect-mode") == "proxy";
   if (!proxies_tls || !tls::user_field(settings_)) return;
   say::warning("tls-auth-clients-user does not apply to proxied clients: they are the default user until they AUTH");
 }
 
-// Opens `port` and `tls-port` unless they are already open. Each new connection checks which of the two its port
-// currently is, so the two settings may be swapped at run time.
+// Opens `port` and `tls-port` unless they are already open. Whether a connection uses TLS is decided when it is
+// accepted, so the two port numbers may be swapped at run time.
 Status Ports::open_client_ports() {
   for (const std::uint16_t port : {settings_.values().port, settings_.values().tls_port}) {
     if (port == 0 || std::ranges::find(ports_, port, &OpenPort::port) != ports_.end()) continue;
@@ -161,8 +161,8 @@ void Ports::listen_for_joining_nodes() {
 Status Ports::listen_to_peers() {
   if (peers_.listening()) return Done{};
   const replica::Values& values = settings_.values();
-  // Check again here, because the data directory may list peers that no setting names (redis-semantics, "Access
-  // control").
+  // Check for cluster-secret again, because the data directory may list peers that no setting names
+  // (redis-semantics, "Access control").
   if (values.cluster_secret.empty() && !settings_.loopback_only()) {
     return Error{ErrorCode::kInvalid,
                  "cluster-secret must be set on all nodes, since the peer port is not bound to loopback only"};

@@ -18,7 +18,7 @@ class ReplicaOf {
   // Both arguments must outlive this object.
   ReplicaOf(const replica::Settings& settings, Ports& ports) : settings_(settings), ports_(ports) {}
 
-  // Without a link, `follow` has no effect.
+  // Installs the replication link. Until it is installed, `follow` has no effect.
   void use_link(std::unique_ptr<SourceLink> link) { link_ = std::move(link); }
   // Replicates from `source`, which is "host port". An empty `source` stops the replication.
   void follow(const std::string& source, std::uint32_t databases);

@@ -18,8 +18,8 @@ struct ConnectionSettings {
   std::uint32_t tcp_keepalive_s = 0;
 };
 
-// Passes the node's current settings from the main loop to other threads. Those call `get` for each new connection and
-// keep no copy, so a change is in force everywhere when CONFIG SET replies. Thread-safe.
+// Passes the node's current settings from the main loop to other threads. Those threads call `get` for each new
+// connection and keep no copy, so a change is in force everywhere when CONFIG SET replies. Thread-safe.
 class SharedSettings {
  public:
   [[nodiscard]] ConnectionSettings get() const {

@@ -7,7 +7,7 @@
 
 namespace redraft::net {
 
-// The replication link of REPLICAOF, as the server controls it. server/redis_link implements it.
+// The interface through which the server controls the replication link of REPLICAOF. server/redis_link implements it.
 class SourceLink {
  public:
   struct Source {
@@ -16,8 +16,8 @@ class SourceLink {
     std::string user;
     std::string password;
     bool by_tls = false;
-    std::string directory;        // for the temporary RDB file of a full resync
-    std::string internal_socket;  // through which the link writes to this node
+    std::string directory;        // directory for the temporary RDB file of a full resync
+    std::string internal_socket;  // name of the socket through which the link writes to this node
     std::uint32_t databases = 0;
   };
 

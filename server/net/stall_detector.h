@@ -4,19 +4,20 @@
 
 namespace redraft::net {
 
-// Tells a busy event loop from a healthy or a blocked one, by periodic samples. The loop is stalled while it does not
-// serve its peers; it is busy if its thread uses CPU time meanwhile. Reads no clock itself.
+// Classifies an event loop as healthy, busy or blocked, from periodic samples. The loop is stalled while it handles no
+// peer messages. A stalled loop is busy if its thread uses CPU time, and blocked otherwise. The caller reads the
+// clocks.
 class StallDetector {
  public:
   struct Sample {
     std::uint64_t now_us = 0;
     std::uint64_t progress = 0;  // changes whenever the loop has served its peers
-    std::uint64_t cpu_ns = 0;    // of the loop's thread
+    std::uint64_t cpu_ns = 0;    // CPU time that the event loop's thread has used
   };
   enum class State : std::uint8_t {
     kServing,
     kBusy,       // stalled, and has used CPU time since the previous sample
-    kBlocked,    // stalled, and has used none
+    kBlocked,    // stalled, and has used no CPU time since the previous sample
     kOverLimit,  // stalled for longer than the limit, whether busy or blocked
   };
 

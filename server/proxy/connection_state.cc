@@ -13,8 +13,8 @@ namespace {
 using commands::CommandId;
 using commands::equals_ignoring_case;
 
-// Limits on the requests that are kept. A connection with a longer transaction or more options is closed when the
-// leader changes; with more watched keys its EXEC runs nothing.
+// Limits on the requests that are kept for replay at a new leader. If the leader changes, a connection that has
+// exceeded kTransactionMax or kOptionRequestsMax is closed. If it has exceeded kWatchMax, its next EXEC runs nothing.
 constexpr std::size_t kTransactionMax = std::size_t{16} << 20;
 constexpr std::size_t kWatchMax = std::size_t{1} << 20;
 constexpr std::size_t kOptionRequestsMax = 1024;
@@ -182,7 +182,7 @@ void ConnectionState::track(Arguments arguments) {
   if (on) remember(tracking_, resp::encode_request(arguments));
 }
 
-// Appends a request whose effect adds to that of the earlier ones.
+// Remembers a request for replay at a new leader, for commands whose effects accumulate, such as REPLCONF.
 void ConnectionState::remember(std::vector<std::string>& requests, std::string request) {
   std::erase(requests, request);
   if (requests.size() < kOptionRequestsMax) return requests.push_back(std::move(request));
@@ -253,7 +253,7 @@ void ConnectionState::forget_id() {
   once_.clear();
 }
 
-// ---- Notes from the leader
+// ---- Notes: push messages from the leader to the proxy
 
 void ConnectionState::watched_at(std::uint64_t index, std::uint64_t expiry_ms) {
   if (!watch_.active) return;
@@ -321,7 +321,8 @@ ConnectionState::Step ConnectionState::login() const {
 
 // ---- A change of leader
 
-// A MONITOR would miss commands on the way. The target of REDIRECT may have stayed with the previous leader.
+// A connection in MONITOR mode cannot move to a new leader, because it would miss commands. Nor can one that uses
+// CLIENT TRACKING REDIRECT, because the target connection may have stayed with the previous leader.
 bool ConnectionState::can_rebuild() const {
   return !incomplete_ && !transaction_.too_long && !monitors_ && !redirects_tracking_;
 }
@@ -360,7 +361,7 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
   add(once_, 1, has_id_ ? Step::Kind::kRequired : Step::Kind::kMayFail);
   if (transaction_.open) add(resp::encode_request({"MULTI"}));
   add(transaction_.requests, transaction_.count, Step::Kind::kMayFail);
-  // Every server refuses this request, which aborts the transaction again.
+  // Abort the transaction at the new leader too, by sending an invalid request that every server refuses.
   if (transaction_.aborted) add(resp::encode_request({"DISCARD", "aborted"}), 1, Step::Kind::kMayFail);
   return steps;
 }

@@ -19,7 +19,7 @@ namespace redraft::proxy {
 inline constexpr commands::Command kUnknownCommand{.name = "unknown", .flags = commands::kWrite};
 
 // The state that a client's commands have given its connection: user, database, name, reply mode, subscriptions,
-// tracking, watched keys and open transaction. From it a connection to another leader is brought to the same state.
+// tracking, watched keys and open transaction. The proxy uses it to restore that state at a new leader.
 class ConnectionState {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -27,8 +27,8 @@ class ConnectionState {
   struct Step {
     enum class Kind : std::uint8_t {
       kRequired,    // an error means that the client's connection cannot continue
-      kMayFail,     // the client learns of an error from its next command or from EXEC
-      kWatchCheck,  // answers 1 if a watched key has changed
+      kMayFail,     // an error is ignored; the client learns of it from its next command or from EXEC
+      kWatchCheck,  // the reply is 1 if a watched key has changed
     };
     std::string request;
     std::size_t replies = 1;
@@ -36,13 +36,14 @@ class ConnectionState {
   };
   // A queued command that changes this state when EXEC runs it.
   struct Change {
-    std::size_t position;  // in the transaction, from 0
+    std::size_t position;  // the command's zero-based position in the transaction
     std::vector<std::string> words;
   };
-  // The circumstances of a move to another leader.
+  // Describes a move of the connection to another leader, for `rebuild`.
   struct Move {
     bool keeps_watches = false;
-    std::optional<std::uint64_t> gap_ms;  // for how long no message could arrive; unset if the leader cannot check
+    // How long the client could not receive published messages; unset if the leader cannot check for missed ones.
+    std::optional<std::uint64_t> gap_ms;
   };
 
   // Returns what to send in place of a request that Redis does not answer, or an empty string. The substitute needs the
@@ -52,15 +53,16 @@ class ConnectionState {
   // ---- Requests. Each one is passed to `apply` or `fail`, unless `concerns` is false.
   [[nodiscard]] bool concerns(const commands::Command& command) const;
   void apply(const commands::Command& command, Arguments arguments);
-  // `reply` is an error, or the null of an EXEC that ran nothing.
+  // Records that a request failed. `reply` is an error, or the null reply of an EXEC that ran nothing.
   void fail(const commands::Command& command, Arguments arguments, std::string_view reply);
 
-  // The steps of `apply` for an EXEC, for a caller that knows which of the queued commands succeeded.
+  // These are the separate steps that `apply` performs for an EXEC. A caller that knows which of the queued commands
+  // succeeded calls them instead of `apply`.
   [[nodiscard]] std::vector<Change> begin_exec();
   void run(const commands::Command& command, Arguments arguments);
   void end_request(const commands::Command& command);
 
-  // ---- Notes from the leader
+  // ---- Notes: push messages from the leader to the proxy
   void watched_at(std::uint64_t index, std::uint64_t expiry_ms);
   void break_watch();
   void receive_invalidations() { receives_invalidations_ = true; }
@@ -69,10 +71,10 @@ class ConnectionState {
   [[nodiscard]] bool resp3() const { return resp3_; }
   [[nodiscard]] bool logged_in() const { return !login_.empty(); }
   [[nodiscard]] bool knows_its_id() const { return knows_its_id_; }
-  // CLIENT REPLY suppresses the reply to the current request.
+  // Returns true if CLIENT REPLY suppresses the reply to the current request.
   [[nodiscard]] bool muted() const { return replies_off_ || skips_this_; }
   [[nodiscard]] bool subscribed() const;
-  // The number of push messages with which a command of the SUBSCRIBE family would be answered now; 0 for any other.
+  // Returns how many confirmations a command of the SUBSCRIBE family would get now, or 0 for any other command.
   [[nodiscard]] std::size_t confirmations(const commands::Command& command, Arguments arguments) const;
   [[nodiscard]] bool monitors() const { return monitors_; }
   // The message that makes the client flush its cache; empty if the client gets no invalidations.
@@ -87,21 +89,24 @@ class ConnectionState {
     return resp3_ ? "_\r\n" : "*-1\r\n";
   }
   [[nodiscard]] bool transaction_changes_state() const { return !transaction_.changes.empty(); }
-  // A watched key has changed, or may have, without the present leader knowing it: the next EXEC must run nothing.
+  // Returns true if a watched key may have changed without the current leader's knowledge, so the next EXEC must run
+  // nothing.
   [[nodiscard]] bool watch_broken() const { return watch_.broken; }
-  // The next command or transaction has an idempotency key (CLIENT ONCE) and is the same when it is sent again.
+  // Returns true if the next command or transaction has an idempotency key (CLIENT ONCE) and can be resent unchanged.
   [[nodiscard]] bool has_id() const { return has_id_ && !watch_.active && !transaction_.aborted; }
 
-  // Its reads depend on nothing but `login`, so a shared connection can answer them.
+  // Returns true if this connection's reads depend only on its user, protocol and database, so that a connection shared
+  // with other clients can serve them.
   [[nodiscard]] bool reads_plainly() const;
-  // User, protocol and database as one step.
+  // Returns one step with the requests that restore the user, the protocol version and the database.
   [[nodiscard]] Step login() const;
-  // Bytes of the requests that are kept for `rebuild`, as far as they can be many.
+  // Returns the size of the transaction and WATCH requests that are kept for `rebuild`. The other state is small.
   [[nodiscard]] std::size_t memory() const { return transaction_.requests.size() + watch_.requests.size(); }
 
   // ---- A change of leader
   [[nodiscard]] bool can_rebuild() const;
-  // The requests that give a new connection this state. Breaks the watch if it cannot be restored.
+  // Returns the requests that restore this state on a new connection. If the watched keys cannot be restored, marks the
+  // watch as broken, so that the next EXEC runs nothing.
   [[nodiscard]] std::vector<Step> rebuild(const Move& move);
 
  private:
@@ -111,7 +116,7 @@ class ConnectionState {
     bool open = false;
     bool writes = false;
     bool aborted = false;   // a command was refused, so EXEC will run nothing and no request is kept
-    bool too_long = false;  // `requests` was dropped
+    bool too_long = false;  // the transaction exceeded kTransactionMax, so `requests` was discarded
     std::size_t count = 0;
     std::string requests;
     std::vector<Change> changes;
@@ -119,7 +124,8 @@ class ConnectionState {
   struct Watch {
     bool active = false;
     bool broken = false;
-    bool portable = true;  // `requests` is complete, and all of it is for the selected database
+    // WATCH can be replayed: `requests` is complete, and all its keys are in the selected database.
+    bool portable = true;
     std::size_t count = 0;
     std::string requests;
     std::optional<std::uint64_t> index;  // the log index at which the first key was watched
@@ -141,7 +147,7 @@ class ConnectionState {
   std::string login_;  // an AUTH request; empty for the default user
   bool resp3_ = false;
   std::string database_;
-  std::map<std::string, std::string> settings_;  // requests such as CLIENT SETNAME, by what they set
+  std::map<std::string, std::string> settings_;  // requests such as CLIENT SETNAME, keyed by the setting's name
   std::vector<std::string> replication_;         // REPLCONF requests
   std::array<Names, kKinds> names_;
   bool monitors_ = false;
@@ -153,13 +159,15 @@ class ConnectionState {
   bool skips_this_ = false;
   bool skips_next_ = false;
 
-  std::vector<std::string> tracking_;  // CLIENT TRACKING ON requests; their prefixes add up
-  std::string caching_;                // a CLIENT CACHING request that applies to the next command
+  // CLIENT TRACKING ON requests; several are kept because their prefixes accumulate.
+  std::vector<std::string> tracking_;
+  std::string caching_;  // a CLIENT CACHING request that applies to the next command
   bool redirects_tracking_ = false;
   bool receives_invalidations_ = false;  // the connection receives the invalidations of another connection
 
   bool has_id_ = false;
-  std::string once_;  // the last request, if it was CLIENT ONCE outside a transaction; also if it was refused
+  // The last request, if it was a CLIENT ONCE outside a transaction. It is kept even if the leader refused it.
+  std::string once_;
 
   Transaction transaction_;
   Watch watch_;

@@ -12,7 +12,8 @@
 namespace redraft::proxy {
 namespace {
 
-// A node may not have noticed yet that this client's previous connection to it is closed.
+// How often to retry a handshake that fails because the client id is in use. The node may not have noticed yet that the
+// client's previous connection is closed.
 constexpr std::uint32_t kIdConflictsMax = 20;
 
 }  // namespace
@@ -37,7 +38,8 @@ Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionS
   pending_ = false;
   const bool id_conflict = reply.starts_with("-ERR The client id ");
   if (id_conflict && ++id_conflicts_ > kIdConflictsMax) return Outcome::kClose;
-  // If the blocked command was given up meanwhile, the node would mistake a later one for it.
+  // The handshake announced an interrupted blocking command. If that command has been answered since, reconnect, or the
+  // node would mistake a later command for it.
   const bool outdated = sent_wait_ && !still_waits;
   if (is_redirect(reply) || reply.starts_with("-LOADING ") || id_conflict || outdated) return Outcome::kTryAnother;
   if (reply.front() == '-' && !reply.starts_with("-ERR unknown")) return Outcome::kRejected;
@@ -64,7 +66,8 @@ bool Handshake::accept(std::string_view reply, const ConnectionState& state) {
   if (closed_on_purpose || (!kept_id && state.knows_its_id())) return false;
   if (!sends_notes_) return true;
   client_id_ = client_id;
-  // On one Redis, a client that came in without a password stays in when a password is set.
+  // As in Redis, a client that connected while no password was required must stay authenticated when one is set. If the
+  // new leader no longer lets such a client in, the client is closed.
   const bool locked_out = needs_no_password_ && authenticated == 0 && !state.logged_in();
   needs_no_password_ = authenticated != 0;
   return !locked_out;

@@ -9,41 +9,45 @@
 
 namespace redraft::proxy {
 
-// The CLIENT PROXIED handshakes of one client with its successive leaders, and what they have established: the client's
-// id, the leader's term, and the leader's release (docs/internals/decisions/0018-proxy-connections.md).
+// Performs the CLIENT PROXIED handshake with each successive leader of one client, and remembers the results: the
+// client's id, the leader's term and the leader's release (docs/internals/decisions/0018-proxy-connections.md).
 class Handshake {
  public:
   // A blocking command that was interrupted by a change of leader, and that the next leader continues.
   struct InterruptedWait {
     std::uint64_t waited_ms = 0;
-    std::uint64_t rank = 0;  // among the previous leader's blocked clients; 0: unknown
+    std::uint64_t rank = 0;  // the client's position among the previous leader's blocked clients; 0 if unknown
   };
   enum class Outcome : std::uint8_t {
     kAccepted,
-    kSendBasic,   // the node is of release e6c4ab9 and needs `basic_request`
+    kSendBasic,   // the node runs the older release e6c4ab9, so `basic_request` must be sent
     kTryAnother,  // the node is not the leader, or not ready for this client yet
     kRejected,    // the client gets the node's error and is closed
     kClose,       // the client's connection cannot continue at this leader
   };
 
-  // `local`: the client is on this machine, for protected-mode. `by_tls`: the client's own connection uses TLS.
+  // `local` says that the client is on this machine, which matters for protected-mode. `by_tls` says that the client's
+  // own connection uses TLS.
   Handshake(bool local, bool by_tls) : local_(local), by_tls_(by_tls) {}
 
   // Returns the first request of a new connection.
   [[nodiscard]] std::string begin(std::optional<InterruptedWait> wait);
-  // The handshake that every release with a proxy port knows. It asks for no notes.
+  // Returns the short form of the handshake, which every release with a proxy port understands. It does not ask the
+  // node for notes (push messages to the proxy).
   [[nodiscard]] std::string basic_request() const;
-  // `still_waits`: the interrupted blocking command has not been answered meanwhile.
+  // Handles the node's reply to the handshake. `still_waits` is true if the client's interrupted blocking command is
+  // still unanswered.
   [[nodiscard]] Outcome on_reply(std::string_view reply, const ConnectionState& state, bool still_waits);
   void abandon() { pending_ = false; }
-  // The leader has closed the connection. If it still leads at the next handshake, it meant to close the client.
+  // Records that the leader closed the connection. If the next handshake finds the same term, the leader meant to
+  // disconnect the client.
   void closed_by_leader() { closed_by_leader_ = true; }
 
   [[nodiscard]] bool pending() const { return pending_; }
   // These describe the node that last accepted a handshake. The term is 0 if it is not known.
   [[nodiscard]] std::uint64_t term() const { return term_; }
   [[nodiscard]] bool sends_notes() const { return sends_notes_; }
-  // The node is of release 76a1af7, which has neither this handshake nor CLIENT ONCE.
+  // Returns true if the node runs release 76a1af7, which has neither CLIENT PROXIED nor CLIENT ONCE.
   [[nodiscard]] bool is_first_release() const { return is_first_release_; }
 
  private:

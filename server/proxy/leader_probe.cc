@@ -9,7 +9,7 @@
 namespace redraft::proxy {
 namespace {
 
-constexpr std::uint64_t kProbeInterval_ms = 2000;  // also the timeout
+constexpr std::uint64_t kProbeInterval_ms = 2000;  // the time between probes, and also the timeout of a probe
 constexpr std::size_t kProbeReplyMax = 200;
 
 }  // namespace

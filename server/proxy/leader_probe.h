@@ -19,9 +19,9 @@ class LeaderProbe final : public Stream::Owner {
   // `upstream` outlives this object.
   explicit LeaderProbe(const Upstream& upstream);
 
-  // Call it several times a second.
+  // Starts probes and handles their timeouts. Call it several times a second.
   void advance(std::uint64_t now_ms);
-  // Why the last probe of the current leader failed, or an empty string. From any thread.
+  // Returns why the last probe of the current leader failed, or an empty string. May be called from any thread.
   [[nodiscard]] std::string error() const;
 
  private:
@@ -31,14 +31,14 @@ class LeaderProbe final : public Stream::Owner {
   void written(Stream& stream) override { stream.write(request_); }
 
   void connected(std::unique_ptr<Stream> stream);
-  // `reason` is empty after a success.
+  // Ends the current probe and records its result. `reason` is empty if the probe succeeded.
   void finish(std::string_view reason);
 
   const Upstream& upstream_;
   Dial dial_;
-  std::string leader_;  // empty if this node leads, or knows no leader yet
+  std::string leader_;  // the leader's address; empty if this node is the leader or knows none
   std::unique_ptr<Stream> stream_;
-  std::string request_;  // not sent yet
+  std::string request_;  // the probe's request, until it has been sent
   std::string reply_;
   bool in_flight_ = false;
   std::uint64_t started_ms_ = 0;

@@ -31,7 +31,8 @@ LeaderWatch::LeaderWatch(Upstream& upstream) : upstream_(upstream), link_(upstre
 }
 
 void LeaderWatch::ask() {
-  // The node decides at accept whether it tells a connection the leader's plain port or its TLS port.
+  // Reconnect if the TLS setting has changed: the node decides when it accepts a connection whether to report the
+  // leader's plain port or its TLS port.
   const bool by_tls = upstream_.settings.get().leaders_by_tls;
   if (std::exchange(leaders_by_tls_, by_tls) != by_tls) link_.drop();
   if (link_.waits()) return;
@@ -42,7 +43,7 @@ void LeaderWatch::ask() {
   read_reply_soon();
 }
 
-// The link may close its descriptor at any time, so libuv cannot poll it.
+// Checks for the reply on a timer. libuv cannot poll the link, which may close its file descriptor at any time.
 void LeaderWatch::read_reply_soon() {
   if (!link_.waits()) return;
   const auto read = [](uv_timer_t* timer) {

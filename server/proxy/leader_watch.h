@@ -16,7 +16,7 @@ class LeaderWatch {
   // `upstream` outlives this object.
   explicit LeaderWatch(Upstream& upstream);
 
-  // Sends the query, unless the previous one is still unanswered. Call it several times a second.
+  // Asks this node who the leader is, unless the previous query is still unanswered. Call it several times a second.
   void ask();
 
  private:
@@ -24,7 +24,7 @@ class LeaderWatch {
 
   Upstream& upstream_;
   node_link::NodeLink link_;
-  bool leaders_by_tls_ = false;  // when the link was connected
+  bool leaders_by_tls_ = false;  // the value of the setting leaders_by_tls when `link_` was connected
   net::UniqueHandle<uv_timer_t> timer_;
 };
 

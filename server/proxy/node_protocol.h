@@ -15,7 +15,7 @@ namespace redraft::proxy {
 inline constexpr std::string_view kDismissed = "-CLOSED by the server";
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
 
-// The first element of an array or push of strings, such as "message". The beginning of the reply is enough.
+// Returns the first element of an array or push message of strings, such as "message". `reply` may be incomplete.
 [[nodiscard]] inline std::string_view kind_of(std::string_view reply) {
   const std::size_t length = reply.find('\n');
   const std::size_t text = length == std::string_view::npos ? length : reply.find('\n', length + 1);

@@ -23,7 +23,7 @@ constexpr std::string_view kOvertaken =
     "-INDOUBT outcome unknown: the leader changed, and a later command of the pipeline may have run\r\n";
 constexpr std::string_view kTooLate = "The command did not run: the leader changed after the client had disconnected";
 
-// A client that closes its connection this soon after its last request has not waited for a reply.
+// A client that disconnects within this time of its last request is assumed not to have waited for a reply.
 constexpr std::uint64_t kImmediateClose_ms = 20;
 
 }  // namespace
@@ -63,8 +63,8 @@ bool ProxiedConnection::may_send() const {
          shared_reads_ == nullptr;
 }
 
-// A leader of 76a1af7 rejects CLIENT ONCE and would run the next command without its id. So nothing more is sent, and
-// the connection is closed after the error.
+// Returns true for a CLIENT ONCE sent to a leader of release 76a1af7. Such a leader rejects it and would run the next
+// command without the idempotency key, so the proxy sends nothing more and closes the connection after the error.
 bool ProxiedConnection::is_unsupported_id(const Request& request) const {
   return handshake_.is_first_release() && request.command->id == CommandId::kClientOnce && !request.queued;
 }
@@ -79,7 +79,7 @@ void ProxiedConnection::send_requests() {
   while (whole && may_send()) {
     const std::string_view left = std::string_view(requests_).substr(parsed_);
     const resp::RequestParser::Outcome outcome = parser_.parse(left);
-    raw_ = outcome == resp::RequestParser::Outcome::kError;  // the leader will report it and close the connection
+    raw_ = outcome == resp::RequestParser::Outcome::kError;  // the leader will report the error and disconnect
     if (raw_) break;
     const std::string_view taken = left.substr(0, parser_.consumed());
     whole = outcome == resp::RequestParser::Outcome::kRequest;
@@ -96,8 +96,8 @@ void ProxiedConnection::send_requests() {
   drop_answered();
 }
 
-// An incomplete request is passed on, so that the leader's limits on requests apply to it. Only a short one that may
-// have to be replaced is held back.
+// Forwards the beginning of an incomplete request, so that the leader's limits on request size apply. Holds back only a
+// short request that the proxy may have to replace with a substitute.
 void ProxiedConnection::send_unfinished() {
   const std::string_view begun = std::string_view(requests_).substr(parsed_);
   const bool may_be_exec = sent_.watch_broken() && begun.size() <= kWholeMax;
@@ -199,7 +199,7 @@ bool ProxiedConnection::begin_reply(char type) {
   return false;
 }
 
-// Passes a long reply on while it arrives, unless it is for the proxy or earlier replies are missing.
+// Starts forwarding a long, incomplete reply to the client, unless it is for the proxy or earlier replies are missing.
 void ProxiedConnection::begin_passing() {
   if (is_note(partial_)) return;
   if (is_push(partial_)) {
@@ -241,8 +241,8 @@ bool ProxiedConnection::is_push(std::string_view reply) const {
   return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() && kind_of(reply).ends_with("message");
 }
 
-// Whether the request is for the next leader. That leader knows whether a command with an id has run. A script can
-// return any error, even after it has written, so its redirects are marked.
+// Returns true if the request must be resent to the next leader, which knows whether a CLIENT ONCE command has run.
+// A script can return any error, even after writing, so its redirects count only if marked with kNodeSpeaks.
 bool ProxiedConnection::refuses(const Request& request, std::string_view reply) const {
   if (reply.front() != '-') return reply.starts_with(kNodeSpeaks) && is_redirect(reply.substr(kNodeSpeaks.size()));
   if (!is_redirect(reply)) return request.has_id && reply.starts_with("-INDOUBT ");
@@ -256,13 +256,13 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   if (request.discards && reply.front() != '-') {
     reply = answered_.reply_to_cancelled_exec();
   } else if (request.discards && request.outcome != Outcome::kRefused) {
-    over_ = true;  // the user may not DISCARD, and the transaction is still open at the leader
+    over_ = true;  // the user may not run DISCARD, so the transaction is still open at the leader
   }
   const bool changes_state = answered_.concerns(*request.command);
   const ReplyMatcher::Verdict verdict =
       matcher_.take(answered_, *request.command, std::string_view(requests_).substr(done_, request.size), reply);
   if (verdict.shown) to_client_.append(reply);
-  // Under CLIENT REPLY OFF only the end of the connection can tell the client that a write may be lost.
+  // If CLIENT REPLY suppresses this reply, only a disconnect can tell the client that a write may be lost.
   if (!verdict.shown && (request.discards || reply.starts_with("-INDOUBT "))) over_ = true;
   if (verdict.failed) sent_is_stale_ = true;
   if (changes_state) {
@@ -284,7 +284,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
 }
 
 void ProxiedConnection::drop_answered() {
-  if (done_ < requests_.size() - done_) return;  // so that each byte is moved a few times at most
+  if (done_ < requests_.size() - done_) return;  // erase in bulk, so that each byte is moved only a few times
   requests_.erase(0, done_);
   parsed_ -= done_;
   done_ = 0;
@@ -302,7 +302,7 @@ void ProxiedConnection::check_invariants() const {
 
 // ---- Reads over a shared connection. The client's own connection is idle meanwhile, so its requests stay in order.
 
-// A short reply on the client's own connection proves that the leader accepts this client and permits its reads.
+// Allows shared reads once a short reply on the client's own connection shows that the leader permits its reads.
 void ProxiedConnection::note_own_reply(const Request& request, std::string_view reply) {
   if (!request.quick_read) return;
   may_share_ = reply.front() != '-' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
@@ -393,7 +393,7 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
     return leave_leader();
   }
   Step& step = steps_.front();
-  // If the user's password has changed, for example, the client must not continue as somebody else.
+  // Close the client if its state cannot be restored: after a password change, it must not continue as another user.
   if (reply.front() == '-' && step.kind != Step::Kind::kMayFail) over_ = true;
   if (step.kind == Step::Kind::kWatchCheck && reply != ":0\r\n") answered_.break_watch();
   if (--step.replies == 0) steps_.pop_front();
@@ -401,7 +401,7 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
 }
 
 void ProxiedConnection::finish_rebuild() {
-  // No invalidation has reached the client since its previous connection ended.
+  // Make a tracking client flush its cache: it has missed all invalidations since the previous connection ended.
   to_client_.append(answered_.cache_flush());
   gap_began_ms_.reset();
   lost_ = false;
@@ -409,7 +409,7 @@ void ProxiedConnection::finish_rebuild() {
   sent_is_stale_ = false;
 }
 
-// Notes of unknown kinds are ignored, so that later releases can add some.
+// Handles a push message from the leader to the proxy. Unknown kinds are ignored, so that later releases can add some.
 void ProxiedConnection::on_note(const Note& note) {
   const bool about_oldest = settled_ == 0 && !queue_.empty() && commands::may_block(*queue_.front().command);
   if (note.kind() == "transfer") {
@@ -442,7 +442,7 @@ void ProxiedConnection::settle(Request& request, std::string_view reply) {
     request.in_doubt = reply.starts_with("-INDOUBT ");
     request.outcome = Outcome::kRefused;
   } else {
-    over_ = request.has_parts && reply.front() != '-';  // only the oldest request's parts can be counted
+    over_ = request.has_parts && reply.front() != '-';  // only the oldest request's multi-part reply can be matched
     const bool harmless = (request.queued ? reply == "+QUEUED\r\n" : !request.in_doubt) ||
                           is_error_without_effect(*request.command, reply);
     request.outcome = harmless ? Outcome::kHarmless : Outcome::kMayHaveRun;
@@ -455,10 +455,10 @@ void ProxiedConnection::note_leader(std::string_view refusal) {
   leader_ = address_in_redirect(refusal).value_or(successor_.value_or(""));
 }
 
-// Whether the client's connection has to be closed if the leader's is lost now.
+// Returns true if losing the connection to the leader now would force the proxy to close the client's connection.
 bool ProxiedConnection::ends_with_leader() const {
   const auto shuts_down = [](const Request& request) { return request.command->name == "shutdown"; };
-  const bool misjudged = sent_is_stale_ && !queue_.empty();  // a request that was taken for queued may have run
+  const bool misjudged = sent_is_stale_ && !queue_.empty();  // a request that seemed queued by MULTI may have run
   const bool reply_is_cut = passing_ || matcher_.incomplete();
   return over_ || raw_ || reply_is_cut || sent_all() || misjudged || std::ranges::any_of(queue_, shuts_down);
 }
@@ -469,7 +469,7 @@ bool ProxiedConnection::can_move() const {
 
 void ProxiedConnection::closed() {
   if (open_) handshake_.closed_by_leader();
-  last_input_ms_ = now_ms_;  // all that the node has written has arrived
+  last_input_ms_ = now_ms_;  // everything that the node sent has been received
   lost();
 }
 
@@ -490,8 +490,8 @@ void ProxiedConnection::lost() {
   leave_leader();
 }
 
-// A read that is sent again would see what a later command with an id may have done already. So that command is
-// answered with INDOUBT and not sent again.
+// Keeps a pipeline in order across a change of leader. A resent read could see the effect of a later CLIENT ONCE write
+// that may already have run, so such a write is answered with INDOUBT instead of being resent.
 void ProxiedConnection::doubt_overtaken_writes() {
   bool repeats = false;
   for (Request& request : queue_) {
@@ -505,8 +505,8 @@ void ProxiedConnection::doubt_overtaken_writes() {
   }
 }
 
-// Leaves the node. The requests after the last one that may have changed data go to the next leader; the others are
-// answered now.
+// Ends the connection to the node. Answers all requests up to the last one that may have changed data, and keeps the
+// later requests for the next leader.
 void ProxiedConnection::leave_leader() {
   ensure(settled_ == queue_.size(), "every request that the node was sent has an outcome");
   leave_shared_reads();
@@ -515,14 +515,14 @@ void ProxiedConnection::leave_leader() {
   for (; !queue_.empty() && queue_.back().outcome != Outcome::kMayHaveRun; queue_.pop_back()) {
     blocks = commands::may_block(*queue_.back().command) && !queue_.back().queued;
   }
-  if (!queue_.empty()) blocks = false;  // it was still waiting for earlier replies
+  if (!queue_.empty()) blocks = false;  // a blocking command that follows unanswered requests has not begun to block
   while (!queue_.empty()) {
     if (queue_.front().outcome == Outcome::kRefused) {
       answer_unsent(kOvertaken);
     } else {
       static_cast<void>(answer_front(std::exchange(queue_.front().reply, {})));
     }
-    if (matcher_.incomplete()) {  // a command that was taken for queued has run, and the rest of its reply is missing
+    if (matcher_.incomplete()) {  // a command that seemed queued has run, and part of its reply is missing
       over_ = true;
       return;
     }
@@ -546,7 +546,7 @@ void ProxiedConnection::leave_leader() {
   if (too_late()) give_up(kTooLate);
 }
 
-// Answers the oldest request, which no leader will get. If it has an id, it may have run at an earlier attempt.
+// Answers the oldest request without sending it. A CLIENT ONCE command gets INDOUBT: an earlier attempt may have run.
 void ProxiedConnection::answer_unsent(std::string_view refusal) {
   Request& request = queue_.front();
   const commands::Command& command = *request.command;

@@ -27,14 +27,14 @@ class ReadCarrier {
   virtual void forget(const ProxiedConnection& proxied) = 0;
 };
 
-// One proxied connection: a client and its connection to the leader, as bytes in and bytes out, without sockets or a
-// clock of its own. The leader may change at any time. Requests that it certainly did not run go to the next leader,
-// after the connection's state has been restored there. Requests that may have run are answered with INDOUBT. If the
-// client cannot be served as by one Redis, its connection is closed
-// (docs/internals/decisions/0018-proxy-connections.md).
+// The protocol logic for one client of the proxy and its connection to the leader. This class only consumes and
+// produces bytes, and has no sockets or clock. The leader may change at any time. Requests that the old leader
+// certainly did not run go to the next leader, after the connection's state has been restored there. Requests that may
+// have run are answered with INDOUBT. If the proxy cannot behave as a single Redis would, it closes the client's
+// connection (docs/internals/decisions/0018-proxy-connections.md).
 class ProxiedConnection {
  public:
-  // `local`: the client is on this machine, for protected-mode.
+  // `local` says that the client is on this machine, which matters for protected-mode.
   explicit ProxiedConnection(bool local, bool by_tls = false) : handshake_(local, by_tls) {}
   ~ProxiedConnection() { leave_shared_reads(); }
   ProxiedConnection(const ProxiedConnection&) = delete;
@@ -45,57 +45,63 @@ class ProxiedConnection {
 
   // ---- The client's side
   void from_client(std::string_view bytes);
-  // The client has half-closed its connection. Its requests no longer go to another leader, because a client that has
-  // given up on a write may have made a newer one elsewhere. The exception is a planned transfer, for a client that
-  // closed right after sending and so has not given up on anything.
+  // Records that the client has half-closed its connection. Its requests are no longer resent to another leader,
+  // because a client that has given up on a write may have made a newer one elsewhere. They are still resent after a
+  // leadership transfer if the client closed right after sending, since that client has not given up on anything.
   void hang_up();
   [[nodiscard]] bool half_closed() const { return half_closed_; }
-  // The client has hung up and the leader has all its requests, so the leader's connection can be half-closed too.
+  // Returns true if the client has half-closed and all its requests have been sent, so that the connection to the
+  // leader can be half-closed too.
   [[nodiscard]] bool sent_all() const;
   [[nodiscard]] std::string& to_client() { return to_client_; }
-  // More than `bytes_max` of requests are unanswered, so reading from the client has to pause.
+  // Returns true if more than `bytes_max` bytes of requests are unanswered, so reading from the client has to pause.
   [[nodiscard]] bool full(std::size_t bytes_max) const;
-  // Bytes that this object holds.
+  // Returns the number of bytes of requests and replies that this object buffers.
   [[nodiscard]] std::size_t held() const {
     return requests_.size() + to_leader_.size() + to_client_.size() + sent_.memory() + answered_.memory();
   }
-  // The client's connection is to be closed once `to_client` is written.
+  // Returns true if the client's connection must be closed once `to_client` has been written.
   [[nodiscard]] bool over() const { return over_; }
 
   // ---- The leader's side
-  // Returns true if the client does not read its replies, so that reading from the leader has to pause. This is false
-  // for a client that has sent as much as it is answered, since libraries write a whole pipeline before they read.
+  //
+  // Returns true if the client is not reading its replies, so that reading from the leader has to pause. Unread replies
+  // are tolerated up to the size of the client's requests, since libraries write a whole pipeline before they read.
   [[nodiscard]] bool unread() const;
-  // A connection to the presumed leader was made.
+  // Call this when a connection to the presumed leader has been established.
   void connected();
   void from_leader(std::string_view bytes);
-  // The connection was given up because the node was silent for too long.
+  // Call this when the proxy abandons the connection because the node has been silent for too long.
   void lost();
-  // The node has closed the connection. If it turns out to lead still, it meant to close the client.
+  // Call this when the node has closed the connection. If that node turns out to be still the leader, it meant to
+  // disconnect the client.
   void closed();
   [[nodiscard]] std::string& to_leader() { return to_leader_; }
-  // The connection has to be replaced by one to `leader`, or to the proxy's own node if that is empty.
+  // Returns true if the proxy must reconnect: to the address `leader()`, or to its own node if that address is empty.
   [[nodiscard]] bool wants_another() const { return wants_another_; }
   [[nodiscard]] const std::string& leader() const { return leader_; }
-  // The node has accepted the handshake, as the leader of `term`. The term is 0 if it is not known.
+  // `open` returns true if the node has accepted the handshake. `term` returns that leader's term, or 0 if unknown.
   [[nodiscard]] bool open() const { return open_; }
   [[nodiscard]] std::uint64_t term() const { return open_ ? handshake_.term() : 0; }
-  // The node has said that it no longer leads, and has yet to answer some requests.
+  // Returns true if the node has said that it is no longer the leader, but has yet to answer some requests.
   [[nodiscard]] bool settling() const { return settled_ > 0 || successor_.has_value(); }
-  // The node has announced a leadership transfer, so it is expected to answer all requests.
+  // Returns true if the node has announced a leadership transfer, and so is expected to answer all requests.
   [[nodiscard]] bool transferring() const { return transferring_; }
-  // Giving up the connection now would cost the client neither an error nor its own connection.
+  // Returns true if the proxy could drop its connection to the leader now without giving the client an error or
+  // disconnecting it.
   [[nodiscard]] bool can_move() const;
-  // The client is a Redis replica or a backup tool, and is reading a stream from the node.
+  // Returns true if the client is a Redis replica or a backup tool that is reading a stream from the node.
   [[nodiscard]] bool streams() const { return streams_; }
   // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found.
   void give_up(std::string_view why);
 
   // ---- Reads over a shared connection
   static constexpr std::size_t kShortReplyMax = std::size_t{4} << 10;
-  // The only unanswered requests are a few quick reads, and they are still in `to_leader`.
+  // Returns true if a shared connection may serve the unanswered requests: they are all short reads, there are only a
+  // few, and none has left `to_leader` yet.
   [[nodiscard]] bool may_share_reads() const;
-  // After `may_share_reads`: the requests after which a new connection answers reads as this one does.
+  // Returns the requests that give a shared connection this client's user, protocol and database. Valid only after
+  // `may_share_reads` has returned true.
   [[nodiscard]] const ConnectionState::Step& login_step() const { return login_; }
   // Hands the reads to `shared_reads` and returns their number. Call `answer_shared_read` for each, or `unshare_reads`
   // for the rest, and then `send_requests`.
@@ -104,7 +110,7 @@ class ProxiedConnection {
   void unshare_reads();
   // Moves the client's requests to `to_leader`, if they can be sent now.
   void send_requests();
-  // The next reads use the client's own connection, so that the leader does not close it as idle.
+  // Sends the next reads over the client's own connection, so that the leader does not close that connection as idle.
   void use_own_connection() { may_share_ = false; }
 
  private:
@@ -113,29 +119,29 @@ class ProxiedConnection {
 
   enum class Outcome : std::uint8_t {
     kOpen,
-    kRefused,     // it has not run, or may be sent again
-    kHarmless,    // it was answered, and has changed no data
-    kMayHaveRun,  // it has changed data, or may have
+    kRefused,     // the request has not run, or may safely be resent
+    kHarmless,    // the request was answered and has changed no data
+    kMayHaveRun,  // the request has changed data, or may have
   };
   // One request of the client that was sent to the leader.
   struct Request {
     const commands::Command* command = nullptr;
-    std::size_t size = 0;  // its size in requests_
+    std::size_t size = 0;  // the request's size in `requests_`, in bytes
     Outcome outcome = Outcome::kOpen;
-    bool quick_read = false;  // any connection of its user and database could answer it
-    bool queued = false;      // it is expected to be queued in a transaction
-    bool discards = false;    // an EXEC whose watch is broken; DISCARD was sent in its place
-    bool has_parts = false;   // its reply may have several parts (ReplyMatcher)
-    bool has_id = false;      // CLIENT ONCE allows it to be sent again
+    bool quick_read = false;  // a short read that any connection with the same user and database could serve
+    bool queued = false;      // the request is expected to be queued in a transaction
+    bool discards = false;    // the request is an EXEC that must fail because of WATCH; DISCARD was sent instead
+    bool has_parts = false;   // the reply may have several parts (ReplyMatcher)
+    bool has_id = false;      // the request has an idempotency key (CLIENT ONCE), so it may be resent
     bool in_doubt = true;     // without a reply, it is unknown whether the request has changed something
-    std::string reply = {};   // kept while an earlier request's outcome is kRefused
+    std::string reply = {};   // the reply, buffered because an earlier request was refused
   };
-  // The oldest unanswered request, as far as the next leader needs to know it.
+  // What the next leader needs to know about the oldest unanswered request.
   struct Oldest {
     std::uint64_t since_ms = 0;  // when all earlier requests had been answered
-    bool interrupted = false;    // it is a blocking command, and the leader has changed
-    std::uint64_t rank = 0;      // among the previous leader's blocked clients; 0: unknown
-    std::string retry_as;        // the request to send again in its place
+    bool interrupted = false;    // the request is a blocking command that a change of leader has interrupted
+    std::uint64_t rank = 0;      // the client's position among the previous leader's blocked clients; 0 if unknown
+    std::string retry_as;        // if not empty, the request to send to the next leader instead of the original
   };
 
   static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
@@ -176,12 +182,12 @@ class ProxiedConnection {
   bool gave_up_ = false;  // the client waited for a reply before it half-closed
   bool over_ = false;
   bool raw_ = false;      // the client's bytes are passed on unparsed: after a protocol error, and for a replica
-  bool streams_ = false;  // so are the node's
+  bool streams_ = false;  // the node's bytes are a replication stream, and are passed on unparsed
 
   // The connection to a node.
   Handshake handshake_;
   bool open_ = false;
-  std::deque<Step> steps_;  // the rebuild's steps that are sent and unanswered
+  std::deque<Step> steps_;  // sent and unanswered requests that restore the connection's state
   bool transferring_ = false;
   std::optional<std::string> successor_;  // the next leader, once the node has named it in a note
   std::uint64_t last_input_ms_ = 0;
@@ -191,30 +197,32 @@ class ProxiedConnection {
   bool searching_ = false;  // the last leader has refused or failed, and no other has accepted the handshake yet
   bool planned_ = false;    // the last leader was left after it had announced a transfer
   std::string leader_;
-  bool lost_ = false;                          // the connection to the last leader was lost, not left
-  std::optional<std::uint64_t> gap_began_ms_;  // since then no published message could reach the client
+  bool lost_ = false;  // the connection to the last leader broke or timed out, instead of being left by the proxy
+  std::optional<std::uint64_t> gap_began_ms_;  // the time since which published messages could not reach the client
 
-  std::string requests_;    // those that are sent and unanswered, then those that are not parsed yet
-  std::size_t done_ = 0;    // bytes at the front that are answered
-  std::size_t parsed_ = 0;  // bytes at the front that are sent as whole requests
-  std::size_t ahead_ = 0;   // bytes of the next, incomplete request that are sent too
+  std::string requests_;    // the client's requests: answered ones, then sent ones, then unparsed input
+  std::size_t done_ = 0;    // bytes at the front of `requests_` that have been answered
+  std::size_t parsed_ = 0;  // bytes at the front of `requests_` that have been sent as complete requests
+  std::size_t ahead_ = 0;   // bytes of the next, incomplete request that have already been sent
   std::deque<Request> queue_;
-  std::size_t settled_ = 0;  // the number of requests at the front that have an outcome; the first one was refused
+  // The number of requests at the front of `queue_` whose outcome is known. The first of them was refused.
+  std::size_t settled_ = 0;
   Oldest oldest_;
   resp::RequestParser parser_ = resp::RequestParser::without_limits();
-  ConnectionState sent_;        // as it will be if all requests that were sent succeed
-  ConnectionState answered_;    // after the requests that were answered
-  bool sent_is_stale_ = false;  // a request has failed, so nothing is sent until all are answered
+  ConnectionState sent_;      // the connection's state if all sent requests succeed
+  ConnectionState answered_;  // the connection's state after the answered requests
+  // A request has failed, so `sent_` is wrong. Nothing more is sent until all sent requests are answered.
+  bool sent_is_stale_ = false;
   bool awaits_stream_ = false;  // the newest request is SYNC or PSYNC
 
   ReadCarrier* shared_reads_ = nullptr;  // the shared connection that currently has all requests of queue_
-  bool may_share_ = false;               // see note_own_reply
+  bool may_share_ = false;               // the next reads may use a shared connection (see note_own_reply)
   Step login_;
 
   ReplyScanner scanner_;
   ReplyMatcher matcher_;
   std::string partial_;   // the beginning of an incomplete reply
-  bool passing_ = false;  // a long reply has been dealt with, and its rest is still arriving
+  bool passing_ = false;  // the rest of a long reply is still arriving, and is not buffered
   bool passing_shown_ = false;
 
   std::uint64_t bytes_in_ = 0;

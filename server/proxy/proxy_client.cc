@@ -19,8 +19,9 @@ constexpr std::uint64_t kHandshakeMax_ms = 30'000;
 constexpr std::uint64_t kAttemptMax_ms = 1000;
 constexpr std::uint64_t kAttemptEvery_ms = 100;
 constexpr std::uint64_t kLeaderlessMax_ms = 5000;
-// How long a deposed leader may stay silent while a write depends on its answer: one that may be hung, and one that has
-// announced a transfer or has begun to refuse requests.
+// How long the proxy waits for a silent, deposed leader while a write depends on its reply. kSilenceOfLive_ms applies
+// if the node has announced a leadership transfer or has begun to refuse requests. Otherwise the node may be hung, and
+// kSilenceOfHung_ms applies.
 constexpr std::uint64_t kSilenceOfHung_ms = 500;
 constexpr std::uint64_t kSilenceOfLive_ms = 5000;
 constexpr std::uint32_t kRedirectsMax = 3;  // nodes may redirect to each other for a while
@@ -110,7 +111,7 @@ void ProxyClient::follow_leader() {
   if (proxied_.over()) leader_.reset();
   if (!proxied_.wants_another() || leader_ == nullptr) return;
   leader_.reset();
-  // A node that refused and names no leader is asked again a little later.
+  // If the node refused the client without naming a leader, `advance` tries again a little later.
   const bool knows_none = proxied_.leader().empty() && dial_.leader().empty();
   if (!knows_none && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
 }
@@ -171,12 +172,12 @@ void ProxyClient::advance(std::uint64_t now_ms) {
   if (now_ms > leaderless_ms_ + kLeaderlessMax_ms) proxied_.give_up("The cluster has no leader");
 }
 
-// A leader that hangs keeps its connections open, so the proxy's own node has to tell when it has been replaced. That
-// node may lag, and so only a later term counts.
+// Abandons the connection to a leader that has been replaced. A hung leader keeps its connections open, so the proxy
+// learns of the replacement from its own node. That node may lag, so only a leader of a later term counts.
 void ProxyClient::watch_leader() {
   const std::optional<KnownLeader>& known = upstream_.leader;
   const bool replaced = known && known->term > proxied_.term() && !known->is_at(dial_.leader());
-  // A replication stream continues from a follower, and its reader has a timeout of its own.
+  // Never time out a replication stream: a deposed leader keeps sending it, and its reader has its own timeout.
   if ((!replaced && !proxied_.settling()) || proxied_.streams() || proxied_.unread()) {
     trusted_ms_ = now_ms_;
     return;

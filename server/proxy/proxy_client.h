@@ -56,14 +56,14 @@ class ProxyClient final : public Stream::Owner {
   std::uint64_t now_ms_ = 0;
   std::uint64_t began_ms_ = 0;
   std::uint64_t attempt_ms_ = 0;     // when the last connection attempt began
-  std::uint64_t leaderless_ms_ = 0;  // since when no node has answered as the leader
-  std::uint64_t trusted_ms_ = 0;     // when the connected node last sent something, or was last taken for the leader
+  std::uint64_t leaderless_ms_ = 0;  // the time since which no node has answered as the leader
+  std::uint64_t trusted_ms_ = 0;     // when the connected node last sent data, or was last believed to be the leader
   std::uint32_t redirects_ = 0;      // consecutive redirects
   bool scheduled_ = false;
   bool reads_returned_ = false;  // the read pool has answered or returned this client's reads
   bool leader_gone_ = false;
   bool client_ended_ = false;  // the client will send no more input
-  bool client_gone_ = false;   // the client cannot be written to either
+  bool client_gone_ = false;   // the client's socket has failed, so replies cannot be written to it
   bool done_ = false;
 };
 

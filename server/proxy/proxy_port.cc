@@ -58,7 +58,7 @@ class ProxyPort::Thread {
   LeaderWatch leader_watch_{upstream_};
   LeaderProbe probe_{upstream_};
   bool probes_leader_;
-  std::size_t clients_max_;  // by the limit on file descriptors
+  std::size_t clients_max_;  // the most clients that the limit on file descriptors allows
   std::atomic<bool> is_full_ = false;
   std::mutex passed_mutex_;
   std::vector<std::unique_ptr<net::PassedClient>> passed_;
@@ -196,7 +196,7 @@ void ProxyPort::Thread::process() {
   } while (!upstream_.scheduled.empty());
 }
 
-// The list can grow during the loop, when a client's write fails.
+// Processes the scheduled clients. The list can grow during the loop, when a client's write fails.
 void ProxyPort::Thread::process_clients() {
   for (std::size_t i = 0; i < upstream_.scheduled.size(); ++i) {
     ProxyClient* const client = upstream_.scheduled[i];

@@ -26,7 +26,8 @@ class ProxyPort {
     bool probes_leader = false;  // probe the leader, so that `error` can report a failure
     std::string node;            // the socket name that net::Server::listen_to_proxy returned
   };
-  // Errors are sentences for the operator. `settings` outlives the port.
+  // Opens the port and starts its thread. Error messages are written for the operator. `settings` must outlive the
+  // port.
   [[nodiscard]] static Result<std::unique_ptr<ProxyPort>> open(const Options& options,
                                                                const net::SharedSettings& settings);
   ~ProxyPort();

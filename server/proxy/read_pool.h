@@ -10,15 +10,15 @@
 
 namespace redraft::proxy {
 
-// Owns the sockets of the port's SharedReads. There is one per leader, user and database, opened when many clients read
-// at the same time.
+// Owns the connections on which the proxy multiplexes the reads of many clients (SharedReads). There is one connection
+// per leader, user and database, opened when many clients read at the same time.
 class ReadPool {
  public:
   explicit ReadPool(const Upstream& upstream);
   ~ReadPool();
 
-  // Takes over the reads of a proxied connection with this leader, if multiplexing them is worthwhile. `done` is as in
-  // SharedReads::add.
+  // Takes over the pending reads of `proxied`, whose leader is `leader`, if multiplexing them is worthwhile. `done` is
+  // called when the reads have been answered or given back.
   void offer(ProxiedConnection& proxied, const std::string& leader, std::function<void()> done);
   // Sends the collected reads. Call it at the end of each event loop iteration.
   void flush();

@@ -9,8 +9,8 @@ namespace redraft::proxy {
 // Finds the ends of replies in a RESP2 or RESP3 stream that may be split anywhere. It does not buffer the replies.
 class ReplyScanner {
  public:
-  // Returns how many leading bytes belong to the current reply, which is all of them unless the reply has `ended`. In
-  // that case the next call starts the next reply.
+  // Returns how many leading bytes belong to the current reply. If the reply ends within `bytes`, `ended` becomes true
+  // and the next call starts the next reply.
   [[nodiscard]] std::size_t scan(std::string_view bytes);
   // Call between two replies. If the next reply is an array, its header and each element count as separate replies.
   void split_next_array() { splits_ = true; }

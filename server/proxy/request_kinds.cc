@@ -24,7 +24,7 @@ bool is_quick_read(const commands::Command& command) {
 bool may_need_substitute(std::string_view begun, std::size_t missing) {
   constexpr std::string_view kThreeWords = "*3\r\n";
   constexpr std::size_t kSizeMax = 128;
-  if (!begun.starts_with('*')) return true;  // an inline request, which the parser limits
+  if (!begun.starts_with('*')) return true;  // an inline request, whose size the parser limits
   return begun.size() + missing <= kSizeMax && (begun.starts_with(kThreeWords) || kThreeWords.starts_with(begun));
 }
 

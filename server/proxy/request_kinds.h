@@ -10,19 +10,23 @@
 
 namespace redraft::proxy {
 
-// The command is SYNC or PSYNC, after which the node sends a replication stream.
+// Returns true for SYNC and PSYNC, after which the node sends a replication stream.
 [[nodiscard]] bool asks_for_stream(const commands::Command& command);
-// The command can run twice unnoticed: it reads, or it is about the connection.
+// Returns true if running the command twice is harmless, because it only reads or only affects the connection.
 [[nodiscard]] bool is_repeatable(const commands::Command& command);
-// The command is a short read of data, which a shared connection can answer.
+// Returns true if the command is a fast read of data, which a connection shared by many clients can serve.
 [[nodiscard]] bool is_quick_read(const commands::Command& command);
-// The command only says how later commands are to run, so restoring the connection's state repeats its effect.
+// Returns true for commands such as MULTI and WATCH, which only determine how later commands run. Restoring the
+// connection's state at a new leader repeats their effect.
 [[nodiscard]] bool prepares(const commands::Command& command);
-// For a command that `prepares` and is not queued: whether Redis would accept it.
+// Returns whether Redis would accept the command in this state. Only for a command for which `prepares` is true and
+// that is not queued in a transaction.
 [[nodiscard]] bool is_valid_in(const ConnectionState& state, const commands::Command& command);
-// Without the command, later ones would run in another database, as another user, or with other replies.
+// Returns true if skipping the command would make later commands run in another database, as another user, or with
+// different replies.
 [[nodiscard]] bool is_relied_on(const commands::Command& command);
-// An error means that nothing has changed, except from a script, which an unknown command may be.
+// Returns true if `reply` is an error that proves that the command changed nothing. A script may fail after writing,
+// and an unknown command may be a script call.
 [[nodiscard]] bool is_error_without_effect(const commands::Command& command, std::string_view reply);
 // Whether an incomplete request may turn out to be one for which a substitute is sent, such as CLIENT REPLY OFF.
 [[nodiscard]] bool may_need_substitute(std::string_view begun, std::size_t missing);

@@ -13,7 +13,7 @@ void SharedReads::add(ProxiedConnection& proxied, std::function<void()> done) {
   ensure(has_room(), "a shared connection takes reads only after its login has succeeded");
   to_leader_.reserve(to_leader_.size() + proxied.to_leader().size());
   Batch& batch = batches_.emplace_back(Batch{&proxied, 0, std::move(done)});
-  // Nothing can fail from here on, so the requests and the loans stay consistent.
+  // Nothing can throw from here on, so `to_leader_` and `batches_` stay consistent.
   to_leader_.append(proxied.to_leader());
   batch.replies = proxied.share_reads(*this);
 }

@@ -13,8 +13,8 @@ namespace redraft::proxy {
 
 // One connection to the leader that multiplexes the short reads of many clients, so that all reads of an event loop
 // iteration cost one write and one read system call (docs/internals/decisions/0018-proxy-connections.md). Like a
-// ProxiedConnection, it only consumes and produces bytes. It recovers from no error: it ends, and the reads use their
-// clients' own connections.
+// ProxiedConnection, it only consumes and produces bytes. After any error the shared connection ends, and the
+// unanswered reads are sent over their clients' own connections.
 class SharedReads final : public ReadCarrier {
  public:
   // Serves the proxied connections that have the same `login_step` as `first`.

@@ -22,7 +22,7 @@ struct KnownLeader {
   bool is_own_node = false;
   std::string address;  // host:port, as redirects name it
 
-  // Whether a connection that Dial made to `dialled` leads to this node.
+  // Returns true if a connection to the address `dialled` reaches this leader. An empty address means the local node.
   [[nodiscard]] bool is_at(const std::string& dialled) const {
     return dialled.empty() ? is_own_node : dialled == address;
   }

@@ -39,7 +39,7 @@ bool has_later_command(std::string_view bytes) {
 
 // Checks that `tail`, the bytes from `offset` on that are not a complete command, is a torn write and not corruption.
 Status check_torn_tail(std::string_view tail, std::size_t offset) {
-  // The parser waits for a CR that never comes, so such a file would pass for one command that is cut off.
+  // Reject lines that end in a bare LF. The parser would wait for a CR and mistake the file for one truncated command.
   if (const std::size_t end = tail.find('\n'); end != std::string_view::npos && !tail.substr(0, end).ends_with('\r')) {
     return Error{
         ErrorCode::kInvalid,

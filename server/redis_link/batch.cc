@@ -69,7 +69,7 @@ Batch::Outcome Batch::evaluate(const std::vector<resp::Reply>& replies, std::vec
     }
     return Outcome::kCommitted;
   }
-  // If the position command was refused, the node is refusing everything, not particular commands.
+  // If the node refused CLUSTER REPLICATED, which sets the stream position, it is refusing all commands for now.
   if (replies[1].type == Type::kError) return Outcome::kUnknown;
   Outcome outcome = Outcome::kUnknown;
   for (std::size_t i = 0; i < requests_.size(); ++i) {

@@ -10,12 +10,12 @@
 
 namespace redraft::redis_link {
 
-// Commands of the source that take effect in one transaction, together with the position in the source's stream after
-// them (StateMachine::run_transaction).
+// Commands from the source Redis that are applied in one transaction, together with the replication stream position
+// that follows them (StateMachine::run_transaction).
 class Batch {
  public:
-  // Returns a request that stands for a key or command that cannot be sent. It fails on every node, so that it counts
-  // toward master_left_out like any other command that fails.
+  // Returns a placeholder request for a key or command that cannot be replicated. The placeholder fails on every node,
+  // so that it counts toward master_left_out like any other failed command.
   [[nodiscard]] static std::string left_out(std::string_view reason);
 
   // Sets the database in which the first command runs.
@@ -41,7 +41,7 @@ class Batch {
   static constexpr std::size_t kCommandsMax = 1000;
 
   std::vector<std::string> requests_;
-  std::size_t bytes_ = 0;  // added since `clear`
+  std::size_t bytes_ = 0;  // total size of `requests_` as they were added
   std::uint32_t db_ = 0;
 };
 

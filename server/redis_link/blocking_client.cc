@@ -72,7 +72,7 @@ Status BlockingClient::connect_internal(std::string_view socket_name) {
   return Done{};
 }
 
-// Returns 0 or an errno.
+// Opens the socket and connects it to `address`. Returns 0 on success, or an errno value.
 int BlockingClient::open(int family, const sockaddr* address, socklen_t size) {
   socket_.reset(::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!socket_.valid()) return errno;
@@ -84,7 +84,8 @@ int BlockingClient::open(int family, const sockaddr* address, socklen_t size) {
   return getsockopt(fd(), SOL_SOCKET, SO_ERROR, &error, &error_size) == 0 ? error : errno;
 }
 
-// Returns 0 when the socket is ready, and otherwise an errno.
+// Waits for poll events on the socket. Returns 0 when it is ready, or an errno value after a timeout, an interrupt or
+// an error.
 int BlockingClient::wait(short events) const {
   std::array<pollfd, 2> polled{{{fd(), events, 0}, {interrupt_, POLLIN, 0}}};
   int ready = -1;
@@ -135,7 +136,7 @@ Status BlockingClient::send_all(std::string_view bytes) {
   }
 }
 
-// Sends as much as the socket accepts without blocking, and removes that from `bytes`.
+// Sends as many bytes as the socket accepts without blocking, and removes them from the front of `bytes`.
 Status BlockingClient::send_now(std::string_view& bytes) {
   if (bytes.empty()) return Done{};
   const ssize_t sent = ::send(fd(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
@@ -147,7 +148,7 @@ Status BlockingClient::send_now(std::string_view& bytes) {
   return Done{};
 }
 
-// Returns 0 if the socket has no bytes now.
+// Receives bytes without blocking and returns their number, which is 0 if none are available.
 Result<std::size_t> BlockingClient::recv_now(std::span<char> into) {
   const ssize_t got = ::recv(fd(), into.data(), into.size(), 0);
   if (got > 0) return static_cast<std::size_t>(got);
@@ -176,7 +177,7 @@ Result<std::size_t> BlockingClient::read(std::span<char> into) {
   }
 }
 
-// Moves complete replies from the input to `replies`, until that has `count`.
+// Moves complete replies from the input buffer to `replies`, until `replies` has `count` elements.
 Status BlockingClient::parse_replies(std::size_t count, std::vector<resp::Reply>& replies) {
   std::string_view rest = input_;
   while (replies.size() < count) {

@@ -25,7 +25,7 @@ struct ServerAddress {
   [[nodiscard]] static Result<ServerAddress> parse(std::string_view text);
 };
 
-// A Redis client for a thread that can wait: that of a tool, or of the replication link. Every error closes the
+// A blocking Redis client, used by the command-line tools and by the replication link's thread. Every error closes the
 // connection.
 class BlockingClient {
  public:
@@ -35,11 +35,12 @@ class BlockingClient {
     std::function<void()> run;
   };
 
-  // `tls` outlives this object, and is null for plaintext. All waiting ends once `interrupt` is readable.
+  // `tls` must outlive this object, and is null for plaintext. Blocking calls fail as soon as the file descriptor
+  // `interrupt` becomes readable.
   explicit BlockingClient(const net::tls::Context* tls = nullptr, int interrupt = -1)
       : tls_(tls), interrupt_(interrupt) {}
 
-  // Returns kInvalid if the TLS handshake is rejected, in which case a retry is of no use.
+  // Connects to the server. Returns kInvalid if the TLS handshake is rejected, in which case retrying is useless.
   [[nodiscard]] Status connect(const ServerAddress& address);
   // Connects to the abstract unix socket on which the node serves the threads of its own process, without TLS.
   [[nodiscard]] Status connect_internal(std::string_view socket_name);
@@ -47,7 +48,8 @@ class BlockingClient {
   [[nodiscard]] bool connected() const { return socket_.valid(); }
   [[nodiscard]] int fd() const { return socket_.get(); }
 
-  // These fail after 30 seconds without progress. `call` sends one command and receives its reply.
+  // `send`, `receive` and `call` fail after 30 seconds without progress. `call` sends one command and returns its
+  // reply.
   [[nodiscard]] Status send(std::string_view bytes);
   [[nodiscard]] Result<resp::Reply> receive();
   [[nodiscard]] Result<resp::Reply> call(const std::vector<std::string_view>& words);
@@ -79,8 +81,8 @@ class BlockingClient {
   std::string server_;  // names the other end in error messages
   UniqueFd socket_;
   std::unique_ptr<net::tls::Codec> codec_;  // null without TLS
-  std::vector<char> ciphertext_;            // received, and not yet decrypted
-  std::string input_;                       // received, and not yet parsed
+  std::vector<char> ciphertext_;            // bytes that were received and not yet decrypted
+  std::string input_;                       // bytes that were received and not yet parsed
 };
 
 }  // namespace redraft::redis_link

@@ -11,7 +11,7 @@ namespace redraft::redis_link {
 class Items {
  public:
   virtual ~Items() = default;
-  // Must not be called after it has returned kEnd. The item's views are valid until the next call.
+  // Returns the next item, whose views are valid until the next call. Must not be called after it has returned kEnd.
   [[nodiscard]] virtual Result<RdbItem> next() = 0;
   // These return the progress so far and its total, in an arbitrary unit.
   [[nodiscard]] virtual std::uint64_t position() const = 0;

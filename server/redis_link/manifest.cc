@@ -23,7 +23,8 @@ struct ManifestLine {
   std::string type;  // "b": base, "i": incremental, "h": history
 };
 
-// A line is pairs of a key and a value, quoted like an inline request. Newer versions add keys, which are ignored.
+// Parses a line of an AOF manifest, which consists of key-value pairs quoted like an inline request. Unknown keys from
+// newer Redis versions are ignored.
 std::optional<ManifestLine> parse_manifest_line(std::string_view text) {
   const std::string request = std::string(text) + "\n";
   auto parser = resp::RequestParser::without_limits();

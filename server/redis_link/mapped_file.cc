@@ -83,7 +83,7 @@ std::string gunzip(std::string_view compressed, int file) {
     size += produced;
   }
   inflateEnd(&stream);
-  // Anything but zero padding may be a further member whose header is corrupt.
+  // Reject trailing bytes other than zero padding, because they may be another gzip member with a corrupt header.
   if (error.empty() && compressed.find_first_not_of('\0') != std::string_view::npos) {
     return fmt::format("the file ends with {} bytes that are not gzip data", compressed.size());
   }

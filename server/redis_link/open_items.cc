@@ -31,8 +31,8 @@ bool starts_with_commands(std::string_view bytes) {
   return bytes.starts_with("*") || bytes.starts_with("#");
 }
 
-// A dump may be followed by padding, or by the 40 hex digits that end a diskless transfer (`redis-cli --rdb -`).
-// Anything else may be data: a second dump, or commands whose first byte is corrupt.
+// Returns true if the bytes after an RDB file are only padding, or the 40 hex digits that end a diskless transfer
+// (`redis-cli --rdb -`). Anything else may be data: a second RDB file, or commands whose first byte is corrupt.
 bool is_padding(std::string_view bytes) {
   constexpr std::size_t kMarkSize = 40;
   constexpr std::string_view kBlanks(" \t\r\n\0", 5);

@@ -17,10 +17,10 @@ namespace {
 constexpr std::size_t kHeaderSize = 9;
 constexpr std::size_t kChecksumSize = 8;
 constexpr std::int64_t kChecksumSince = 5;
-constexpr std::uint64_t kDatabaseNumberMax = 0x7fffffff;  // Redis keeps it in an int
+constexpr std::uint64_t kDatabaseNumberMax = 0x7fffffff;  // Redis stores the database number in an int
 
 enum Opcode : std::uint8_t {
-  kKeyMetadata = 243,  // of modules; Valkey's files have slots there that were on their way to it
+  kKeyMetadata = 243,  // module metadata in Redis; Valkey uses this opcode for slots that are being imported
   kSlotInfo = 244,
   kFunction2 = 245,
   kModuleAux = 247,
@@ -38,7 +38,8 @@ Error invalid(const std::string& message) {
   return {ErrorCode::kInvalid, message};
 }
 
-// What people take for a dump, by how it begins: the program that unpacks it; empty for others.
+// Recognizes a compressed file by its first bytes, and returns the program that decompresses it. Returns an empty
+// string for any other file.
 std::string_view unpacker(std::string_view bytes) {
   if (bytes.starts_with("\x28\xb5\x2f\xfd")) return "zstd";
   if (bytes.starts_with(std::string_view("\xfd\x37zXZ", 5))) return "xz";
@@ -46,7 +47,7 @@ std::string_view unpacker(std::string_view bytes) {
   return {};
 }
 
-// Nine letters of six bits, in front of ten bits of version.
+// Decodes a module's name from its id, which holds nine characters of six bits each, followed by ten bits of version.
 std::string module_name(std::uint64_t id) {
   constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
   std::string name;
@@ -54,25 +55,28 @@ std::string module_name(std::uint64_t id) {
   return name;
 }
 
-// Search modules save their index definitions beside the keys. Returns a sentence about those in `module_data`, or an
-// empty string if there are none.
+// Search modules save their index definitions in the RDB file. Returns a message about the indexes in `module_data`, or
+// an empty string if there are none.
 std::string describe_search_indexes(rdb::Reader module_data) {
   const std::string module = module_name(module_data.length());
-  if (module == "Vk-Search") return "valkey-search indexes are not supported";  // it saves nothing otherwise
+  // The module saves data only if it has indexes.
+  if (module == "Vk-Search") return "valkey-search indexes are not supported";
   if (module != "ft_index0") return {};
-  // RediSearch saves when it was called, then the number of indexes. Each of the two is preceded by its type.
+  // RediSearch saves two values, each preceded by its type: the phase of the save, and the number of indexes. Skip to
+  // the number of indexes.
   for (int skipped = 0; skipped < 3; ++skipped) std::ignore = module_data.length();
   const std::uint64_t count = module_data.length();
   if (!module_data.ok() || count == 0) return {};
   return fmt::format("RediSearch indexes are not supported (the file defines {})", count);
 }
 
-// An item's 0 means no expiry. In a file it is a time in the past, like a negative one.
+// Converts an expiry time from the file for RdbItem, where 0 means no expiry. In the file, 0 and negative values are
+// times in the past, so they become 1.
 std::uint64_t expiry_time(std::int64_t unix_ms) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(unix_ms, 1));
 }
 
-// An old fault of Redis left such keys, and Redis skips them.
+// Returns true for a collection without elements. An old Redis bug left such keys, and Redis skips them when loading.
 bool is_empty(std::uint8_t type, std::string_view value) {
   switch (static_cast<rdb::ValueType>(type)) {
     case rdb::ValueType::kList:
@@ -114,7 +118,7 @@ Result<RdbFile> RdbFile::check(std::string_view bytes) {
   const Status whole = file.survey();
   const auto known = static_cast<std::int64_t>(*version);
   if (!whole) {
-    // Damage is told as such, not as what it makes of the bytes behind it.
+    // If the checksum is wrong, report that instead of the parse error that the corruption has caused.
     const std::string_view body = bytes.substr(0, bytes.size() - std::min(bytes.size(), kChecksumSize));
     const bool intact =
         known < kChecksumSince || load_little<std::uint64_t>(bytes.data() + body.size()) == rdb::crc64(0, body);
@@ -140,7 +144,7 @@ Status RdbFile::survey() {
   }
 }
 
-// Behind the last item. Zero: rdbchecksum was off.
+// Verifies the checksum that follows the last item. A checksum of zero means that rdbchecksum was off.
 Status RdbFile::check_end(std::int64_t version) {
   behind_ = reader_.rest();
   if (version < kChecksumSince) return Done{};
@@ -164,7 +168,8 @@ std::string_view RdbFile::raw_string() {
   return before.substr(0, before.size() - reader_.rest().size());
 }
 
-// What stands in front of keys and is about them or about nothing. False for what is a key's type or another item.
+// Consumes a record that precedes a key, such as an expiry time, a database number or an auxiliary field. Returns false
+// if `opcode` starts an item instead, for example if it is a key's value type.
 bool RdbFile::attribute(std::uint8_t opcode, RdbItem& item) {
   switch (opcode) {
     case kAux:
@@ -204,7 +209,7 @@ bool RdbFile::attribute(std::uint8_t opcode, RdbItem& item) {
   }
 }
 
-// Of each module four bytes that name it and what it has saved.
+// Skips a key's module metadata. Each entry has four bytes that identify the module, followed by the module's data.
 bool RdbFile::skip_key_metadata() {
   if (valkey_) {
     newer_ = true;
@@ -238,7 +243,8 @@ void RdbFile::take_value(std::uint8_t type, RdbItem& item) {
   }
 }
 
-// The type stands in front of the key; RESTORE wants it in front of the value.
+// Stores a value's type and its raw bytes in `item`. The file has the type before the key, but RESTORE needs the type
+// directly before the value.
 void RdbFile::cut_value(rdb::ValueType type, RdbItem& item) {
   const std::string_view before = reader_.rest();
   item.type = static_cast<std::uint8_t>(type);
@@ -251,7 +257,7 @@ Result<RdbItem> RdbFile::next() {
   RdbItem item;
   if (const std::uint64_t keys = std::exchange(unreported_metadata_, 0); keys != 0) {
     item.kind = RdbItem::Kind::kLeftOut;
-    item.key = "\x0ckey metadata";  // with its length, as in a file
+    item.key = "\x0ckey metadata";  // prefixed with its length, like a string in an RDB file
     item.reason = fmt::format("module metadata is not supported (attached to {} keys)", keys);
     return item;
   }
@@ -265,7 +271,7 @@ Result<RdbItem> RdbFile::next() {
   if (opcode == kEof) return item;
   if (opcode == kModuleAux) {
     item.kind = RdbItem::Kind::kLeftOut;
-    item.key = "\x0esearch indexes";  // with its length, as in a file
+    item.key = "\x0esearch indexes";  // prefixed with its length, like a string in an RDB file
     item.reason = describe_search_indexes(reader_);
     rdb::skip_module(reader_);
   } else if (opcode == kFunction2) {

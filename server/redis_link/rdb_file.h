@@ -9,39 +9,39 @@
 
 namespace redraft::redis_link {
 
-// What a dump of Redis holds, one thing after the other (redis/redis:src/rdb.c). Views point into the file.
+// One item of an RDB file, such as a key or a function library (redis/redis:src/rdb.c). The views point into the file.
 struct RdbItem {
   enum class Kind : std::uint8_t { kKey, kFunctions, kLeftOut, kEnd };
   Kind kind = Kind::kEnd;
   std::uint64_t db = 0;
-  std::string reason;              // kLeftOut: what it is
-  std::string_view key;            // as in the file, to be read by `text`; kKey and kLeftOut
-  std::uint8_t type = 0;           // of the value
-  std::string_view value;          // in its form in the file; a library's code, to be read by `text`
-  std::uint64_t deadline_ms = 0;   // 0: none
-  std::int64_t idle_seconds = -1;  // -1: not in the file
+  std::string reason;              // for kLeftOut: why the item cannot be imported
+  std::string_view key;            // for kKey and kLeftOut: the name in RDB encoding, which `text` decodes
+  std::uint8_t type = 0;           // the RDB type of the value
+  std::string_view value;          // the value in RDB encoding; for kFunctions, the code, which `text` decodes
+  std::uint64_t deadline_ms = 0;   // the key's expiry time; 0 if it has none
+  std::int64_t idle_seconds = -1;  // the key's LRU idle time; -1 if the file does not have it
   std::int64_t frequency = -1;
 
-  // A string of the file as its bytes.
+  // Decodes a string from its RDB encoding.
   [[nodiscard]] static std::string text(std::string_view raw);
 };
 
 class RdbFile {
  public:
-  // Goes through all of the file once, and checks its checksum if it has one.
+  // Parses the whole file once and verifies its checksum, if it has one. Returns a reader at the first item.
   [[nodiscard]] static Result<RdbFile> check(std::string_view bytes);
-  // How many databases its keys need.
+  // Returns the number of databases that the file's keys need.
   [[nodiscard]] std::uint64_t databases() const { return databases_; }
-  // The one in which the commands behind it begin. A replica passes its master's on as they are, with no SELECT of its
-  // own.
+  // Returns the database that is selected when the replication stream begins after the RDB file. A source that is
+  // itself a replica forwards its master's commands unchanged, without sending a SELECT first.
   [[nodiscard]] std::uint64_t stream_db() const { return stream_db_; }
 
-  // What follows its end: a log of commands, or what nobody looks at.
+  // Returns the bytes after the end of the RDB data: the commands of an append-only file, or padding.
   [[nodiscard]] std::string_view behind() const { return behind_; }
 
-  // The next item; after kEnd nothing may be asked. Errors name the offset.
+  // Returns the next item. Must not be called after it has returned kEnd. Errors for corrupt data name the offset.
   [[nodiscard]] Result<RdbItem> next();
-  // Bytes read so far.
+  // Returns the number of bytes read so far.
   [[nodiscard]] std::uint64_t position() const { return bytes_.size() - reader_.rest().size(); }
 
  private:
@@ -61,10 +61,11 @@ class RdbFile {
   std::uint64_t databases_ = 0;
   std::uint64_t stream_db_ = 0;
   std::string_view behind_;
-  std::uint64_t keys_with_metadata_ = 0;   // of modules, read so far
-  std::uint64_t unreported_metadata_ = 0;  // such keys in the whole file, until `next` has reported them
-  bool valkey_ = false;                    // its own format, which began as Redis's 11
-  bool newer_ = false;                     // something came that nobody knew when this was written
+  std::uint64_t keys_with_metadata_ = 0;  // the number of keys with module metadata read so far
+  // The file's total of keys with module metadata; 0 once `next` has reported it.
+  std::uint64_t unreported_metadata_ = 0;
+  bool valkey_ = false;  // the file has Valkey's format, which forked from Redis's RDB version 11
+  bool newer_ = false;   // the file contains a type or opcode that this release does not support
 };
 
 }  // namespace redraft::redis_link

@@ -88,11 +88,12 @@ std::string Replication::source_name() const {
   return options_.source.address.host + ":" + options_.source.address.port;
 }
 
-// Connects and does a partial or a full resync. Returns false if the connection was only for the dump.
+// Connects to the source and does a partial or a full resync. Returns false if the connection only transferred the RDB
+// file, so that the caller must reconnect for the stream.
 Result<bool> Replication::synchronize() {
   if (Status connected = source_.connect(); !connected) return connected.error();
-  // INFO recognizes a node of this cluster before it takes a snapshot for us. PSYNC's reply does so where masteruser
-  // may not run INFO.
+  // Check that the source is not a node of this cluster. INFO reveals that before the source takes a snapshot. If
+  // masteruser may not run INFO, the check is made on the reply to PSYNC.
   const Result<std::string> info = source_.info("replication");
   if (!info) return info.error();
   if (Status other = check_other_cluster(own_id_, info_field(*info, "master_replid")); !other) return other.error();
@@ -114,9 +115,10 @@ Result<bool> Replication::synchronize() {
   return !*rdb_only;
 }
 
-// A Redis that has never had a replica gives all its writes the offset 0, so WAIT there counts us as soon as the dump
-// is sent, whatever we acknowledge. We avoid that by being no replica during the load. The backlog has to hold the
-// writes meanwhile, so this is done only if there are none now.
+// Asks an idle source for the RDB file only, so that this node does not count as its replica during the load. A Redis
+// that has never had a replica gives all its writes the offset 0, so its WAIT would count this node as soon as the RDB
+// file is sent, whatever the node acknowledges. The source's backlog must hold all writes made during the load, so this
+// is done only if the source is receiving no writes now.
 Result<bool> Replication::detach_if_idle() {
   constexpr std::string_view kWrites = "rdb_changes_since_last_save";
   const Result<std::string> before = source_.info("persistence");
@@ -127,7 +129,8 @@ Result<bool> Replication::detach_if_idle() {
   return info_field(*before, kWrites) == info_field(*after, kWrites) ? source_.request_rdb_only() : false;
 }
 
-// The query goes through the Raft log, so that any batch that was in flight has either been applied or never will be.
+// Returns the replication stream position that the cluster has committed. The query goes through the Raft log, so that
+// any batch that was in flight has either been applied or never will be.
 Result<std::string> Replication::query_position() {
   for (;;) {
     const auto replies = call_node(encode_request({"CLUSTER", "REPLICATED"}), 1);
@@ -171,8 +174,8 @@ Status Replication::load() {
 }
 
 Status Replication::load_items(RdbFile& file) {
-  // During the load, the logged position is not a stream position, so a leader that finds it starts a full resync. It
-  // is also unique to this load.
+  // During the load, the Raft log records a marker instead of a stream position, so a new leader that finds the marker
+  // starts a full resync. The marker is unique to this load.
   const std::string load_id = "load " + std::to_string(Clock::now().time_since_epoch().count()) + " ";
   std::uint32_t db = 0;
   batch_.begin(db);
@@ -256,7 +259,7 @@ Status Replication::process_input() {
   }
   if (in_transaction_) return Done{};
   ensure(batch_.empty(), "an offset is acknowledged only when all commands before it are committed");
-  view_.offset = position_->offset;  // may be ahead of the logged position, by pings
+  view_.offset = position_->offset;  // may be ahead of the offset in the Raft log, because pings are not logged
   source_.acknowledge(position_->offset, std::exchange(ack_requested_, false));
   return Done{};
 }

@@ -19,7 +19,7 @@
 
 namespace redraft::redis_link {
 
-// The replica's clock (CLOCK_BOOTTIME).
+// Returns the seconds of CLOCK_BOOTTIME, the monotonic clock that the replica also uses.
 [[nodiscard]] std::uint64_t monotonic_s();
 
 // One connection to the source Redis (REPLICAOF), whose data it writes to the Raft log. The position in the source's
@@ -34,7 +34,7 @@ class Replication {
   };
   using Report = std::function<void(const replica::local::SourceView& view)>;
 
-  // All waiting ends once `interrupt` is readable.
+  // Blocking calls fail as soon as the file descriptor `interrupt` becomes readable.
   Replication(const Options& options, int interrupt, Report report);
 
   // Replicates until the connection ends, and returns the reason.

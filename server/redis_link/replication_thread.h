@@ -38,7 +38,7 @@ class ReplicationThread final : public net::SourceLink {
   const net::SharedSettings& settings_;
   UniqueFd interrupt_;  // an eventfd that is readable when the options have changed
   std::thread thread_;
-  std::string last_error_;  // not logged again until the link has been up
+  std::string last_error_;  // the last logged error, which is not logged again until the link has been up
 
   mutable std::mutex mutex_;  // guards the members below
   std::optional<Replication::Options> options_;

@@ -99,9 +99,9 @@ Status Source::connect() {
   const Result<std::string> pong = call({"PING"});
   if (!pong) return pong.error();
   if (pong->starts_with("-")) return Error{ErrorCode::kIo, fmt::format("the source refused PING: {}", pong->substr(1))};
-  // Old servers refuse options that they do not know. Valkey sends expiring fields only to replicas of version 9.
-  // No listening-port is announced: a Sentinel would connect to it, take this node for a misconfigured replica, kill
-  // its clients and perhaps promote it.
+  // Ignore error replies to REPLCONF, since old servers refuse options that they do not know. Announce version 9,
+  // because Valkey sends hash fields with a TTL only to such replicas. Do not announce a listening-port: a Sentinel
+  // would connect to it, take this node for a misconfigured replica, kill its clients and perhaps promote it.
   for (const auto& words : {std::vector<std::string_view>{"REPLCONF", "capa", "eof", "capa", "psync2"},
                             std::vector<std::string_view>{"REPLCONF", "version", "9.0.0"}}) {
     const Result<std::string> reply = call(words);
@@ -145,7 +145,8 @@ Result<bool> Source::psync(std::optional<StreamPosition>& position) {
     return Error{ErrorCode::kIo, fmt::format("the source refused PSYNC: {}", reply->substr(1))};
   }
   received_ = position->offset;
-  // The source needs acknowledgements during the load too, but WAIT must not count a dump before it is committed.
+  // During a full resync, acknowledge offset 0. The source needs acknowledgements during the load too, but its WAIT
+  // must not count this node before the RDB file's data is committed.
   acknowledged_ = full ? 0 : position->offset;
   return full;
 }
@@ -190,7 +191,7 @@ void Source::buffer_stream() {
   if (!client_.connected()) return;
   const Status received = receive_available();
   if (received) return acknowledge(acknowledged_, false);
-  // Nothing more may be buffered, because it would follow a gap in the stream.
+  // Close the connection after an error, because any further bytes would follow a gap in the stream.
   error_ = received.error().message;
   client_.close();
 }

@@ -35,21 +35,22 @@ class Source {
     std::string password;
     bool by_tls = false;
     std::shared_ptr<const net::tls::Context> tls;  // with `by_tls`, ReplicationThread sets it for each connection
-    std::string directory;                         // for temporary files that buffer input
+    std::string directory;                         // directory for the temporary files that buffer input
   };
 
-  // All waiting ends once `interrupt` is readable.
+  // Blocking calls fail as soon as the file descriptor `interrupt` becomes readable.
   Source(const Options& options, int interrupt) : options_(options), client_(options.tls.get(), interrupt) {}
 
   [[nodiscard]] Status connect();
   // Returns a section of the source's INFO, or an empty string if masteruser may not run INFO.
   [[nodiscard]] Result<std::string> info(std::string_view section);
-  // Asks the source to close the connection after the dump. False if it is older than Redis 6.2 and cannot.
+  // Asks the source to close the connection after the RDB file. Returns false if the source refuses, as Redis before
+  // 6.2 does.
   [[nodiscard]] Result<bool> request_rdb_only();
   // Requests a partial resync from `position`. Returns true if the source starts a full resync instead; `position` is
   // then the one after the RDB file.
   [[nodiscard]] Result<bool> psync(std::optional<StreamPosition>& position);
-  // The size is 0 until it is known.
+  // Reports the progress of the RDB file's transfer. `size` is 0 while the file's size is unknown.
   using Progress = std::function<void(std::uint64_t received, std::uint64_t size)>;
   [[nodiscard]] Result<MappedFile> receive_rdb(const Progress& progress);
 
@@ -60,7 +61,8 @@ class Source {
   [[nodiscard]] Status read_buffered(std::string& to, std::size_t size_max);
   // Returns the reason why the stream has ended, or an empty string while it continues.
   [[nodiscard]] const std::string& error() const { return error_; }
-  // Everything up to `offset` is committed. The source is told once a second, or at once with `now`.
+  // Records that the stream is committed up to `offset`. The acknowledgement is sent to the source once a second, or at
+  // once if `now` is set.
   void acknowledge(std::uint64_t offset, bool now);
   [[nodiscard]] std::uint64_t received() const { return received_; }  // the stream offset received so far
 

@@ -11,8 +11,9 @@
 
 namespace redraft::redis_link {
 
-// Buffers bytes that arrive faster than they are consumed, in an unnamed file. The writes of a Redis while its RDB file
-// is still being logged may not fit into memory, and it disconnects a replica that does not read.
+// Buffers bytes that arrive faster than they are consumed, in an unnamed file. The source Redis keeps sending writes
+// while its RDB file is being loaded. Those writes may not fit into memory, and Redis disconnects a replica that does
+// not read.
 class Spool {
  public:
   [[nodiscard]] static Result<Spool> open(const std::string& directory);

@@ -36,7 +36,7 @@ std::string command_line(std::span<const std::string_view> words) {
   return line;
 }
 
-// Cuts off the arguments of the commands that can carry a password into the log, inside a transaction.
+// Removes the arguments that may contain a password. Such commands reach the Raft log as part of a transaction.
 std::span<const std::string_view> before_passwords(std::span<const std::string_view> words) {
   const commands::Command* const command = commands::find_command(words);
   const CommandId id = command != nullptr ? command->id : CommandId::kNone;
@@ -116,9 +116,10 @@ class EntryPrinter {
   }
 
   const std::function<void(std::string_view)>& print_;
-  std::uint64_t clock_ms_ = 0;                                                // of the newest entry that has one
-  std::string prefix_;                                                        // index and time of the current entry
-  std::map<std::pair<std::uint64_t, std::uint64_t>, std::string> fragments_;  // by node and connection
+  std::uint64_t clock_ms_ = 0;  // the time of the newest entry that has a timestamp
+  std::string prefix_;          // index and time of the current entry
+  // Incomplete fragmented commands, keyed by node and connection.
+  std::map<std::pair<std::uint64_t, std::uint64_t>, std::string> fragments_;
 };
 
 }  // namespace

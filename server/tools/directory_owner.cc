@@ -14,7 +14,7 @@ DirectoryOwner::DirectoryOwner(const std::string& directory) : directory_(direct
   for (const std::filesystem::path& path : list()) existing_.insert(path);
 }
 
-// A folder comes before its files. Folders that do not exist yet have none.
+// Lists the files of the data directory, each folder before its contents. Missing folders are skipped.
 std::vector<std::filesystem::path> DirectoryOwner::list() const {
   std::vector<std::filesystem::path> paths;
   for (const char* folder : {".", "wal", "snapshot"}) {

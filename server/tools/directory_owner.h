@@ -14,8 +14,8 @@ class DirectoryOwner {
  public:
   explicit DirectoryOwner(const std::string& directory);
 
-  // Gives each file that was created since to the user and group of the folder it is in. Does nothing unless the
-  // process runs as root.
+  // Gives each file that was created since the constructor ran to the user and group of its folder. Does nothing unless
+  // the process runs as root.
   [[nodiscard]] Status chown_new_files() const;
 
  private:

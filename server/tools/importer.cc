@@ -25,7 +25,8 @@ constexpr std::chrono::seconds kPatience{60};
 constexpr std::chrono::milliseconds kPause{200};
 constexpr std::uint64_t kErrorsShown = 20;
 
-// Or nobody knows: it is sent again, which does no harm.
+// Returns true for an error after which the command did not run, or has an unknown outcome. The importer resends such
+// commands, which is safe because they are idempotent.
 bool not_executed(std::string_view error) {
   constexpr std::array<std::string_view, 8> kWords{"CLUSTERDOWN", "INDOUBT", "LOADING",  "MASTERDOWN",
                                                    "MISCONF",     "OOM",     "READONLY", "TRYAGAIN"};
@@ -68,7 +69,8 @@ Status Importer::load(Items& items) {
   return Done{};
 }
 
-// Without a reason: an empty key, which Redis would not have either.
+// Counts and reports a skipped item. An empty `reason` marks an empty collection, which is skipped silently as in
+// Redis.
 void Importer::leave_out(const std::string& name, const std::string& reason) {
   if (reason.empty()) return;
   if (++left_out_ > kErrorsShown) return;
@@ -85,7 +87,7 @@ Status Importer::check_server(const Items& items) {
   }
   request_max_ = std::min(setting("proto-max-bulk-len").value_or(request_max_),
                           setting("client-query-buffer-limit").value_or(request_max_));
-  // A user who may not ask learns it from SELECT, before the first key of that database.
+  // If the user may not run CONFIG GET, a missing database is detected later, when SELECT fails.
   const std::optional<std::uint64_t> databases = setting("databases");
   const std::uint64_t needed = items.databases();
   if (!databases || *databases >= needed) return check_room(items.bytes());
@@ -100,7 +102,8 @@ std::optional<std::uint64_t> Importer::setting(std::string_view name) {
   return reply && reply->elements.size() == 2 ? resp::parse_uint64(reply->elements[1].text) : std::nullopt;
 }
 
-// The data are no smaller here than their dump, but for the most unusual ones.
+// Fails if `bytes` exceeds the server's free memory or disk space. The size of an RDB file is a safe estimate, because
+// its data almost never take less space on the server.
 Status Importer::check_room(std::uint64_t bytes) {
   const Result<resp::Reply> reply = client_.call({"INFO", "memory", "raft"});
   if (!reply || reply->type == resp::Reply::Type::kError) return Done{};
@@ -133,7 +136,8 @@ Result<std::uint64_t> Importer::count_evictions() {
   return evicted - std::min(before, evicted);
 }
 
-// Under an eviction policy every RESTORE succeeds, at the cost of keys that were imported earlier.
+// Fails if the server has evicted keys during the import. Under an eviction policy every RESTORE succeeds, but may
+// evict keys that were imported earlier.
 Status Importer::check_evictions() {
   const Result<std::uint64_t> evicted = count_evictions();
   if (!evicted) {
@@ -171,7 +175,7 @@ Error Importer::give_up() const {
 }
 
 Status Importer::settle(std::size_t bytes_max) {
-  last_answer_ = std::chrono::steady_clock::now();  // time spent reading the file is not the server's silence
+  last_answer_ = std::chrono::steady_clock::now();  // time spent reading the file must not count toward the timeout
   for (;;) {
     if (std::chrono::steady_clock::now() - last_answer_ > kPatience) return give_up();
     Status ready = client_.connected() ? Status(Done{}) : connect();
@@ -199,7 +203,7 @@ Status Importer::connect() {
   return evicted ? Status(Done{}) : Status(evicted.error());
 }
 
-// Nothing may leave for a database before the server has said that it is selected.
+// Selects a database and waits for the reply, because no key may be sent before the server has confirmed the SELECT.
 Status Importer::select(std::uint64_t db) {
   const Result<resp::Reply> reply = client_.call({"SELECT", std::to_string(db)});
   if (!reply) return reply.error();
@@ -216,7 +220,7 @@ Status Importer::send_new() {
   for (; sent_ < requests_.size(); ++sent_) {
     const Request& request = requests_[sent_];
     if (db_ != request.db) {
-      if (sent_ > 0) break;  // once those before it are answered
+      if (sent_ > 0) break;  // switch databases only after all earlier requests are answered
       if (Status selected = select(request.db); !selected) return selected;
     }
     bytes += request.bytes;

@@ -54,7 +54,8 @@ int tell(const Result<Report>& report) {
   return static_cast<int>(report->damage.empty() ? ExitStatus::kClean : ExitStatus::kDirectoryCorrupt);
 }
 
-// An empty folder may be the mount point of an archive that is gone.
+// Checks a data directory. An empty folder is reported as damaged, because it may be the mount point of a missing
+// archive.
 int check_directory(FileSystem& files, const std::string& path) {
   Result<DirectoryReport> report = replica::report_directory(files, path);
   if (report && !report->identity && report->damage.empty()) {
@@ -120,7 +121,7 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
   if (const Status comparable = check_comparable(paths, reports); !comparable) return refuse(comparable.error());
   std::size_t best = 0;
   for (std::size_t i = 1; i < reports.size(); ++i) {
-    // As a vote would judge them (paper 5.4.1).
+    // Rank the logs as a Raft election does: by last term, then by last index (paper 5.4.1).
     const auto rank = [](const DirectoryReport& report) { return std::tie(report.last_term, report.last_index); };
     if (rank(reports[best]) < rank(reports[i])) best = i;
   }

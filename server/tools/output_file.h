@@ -37,7 +37,7 @@ class OutputFile {
   std::string path_;
   std::string temporary_;
   std::unique_ptr<File> file_;  // the temporary file, if the destination is a regular file
-  UniqueFd stream_;             // otherwise the destination itself
+  UniqueFd stream_;             // the destination itself, if it is standard output, a pipe or a device
   std::uint64_t size_ = 0;
 };
 

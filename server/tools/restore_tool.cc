@@ -108,7 +108,8 @@ Result<replica::RestoredPoint> restore_file(FileSystem& files, const std::string
   return replica::RestoredPoint{.index = raft::LogIndex{metadata.index}, .clock_ms = metadata.clock_ms};
 }
 
-// A backup is read from its footer first, so a stream is stored in the new directory for the time of the restore.
+// Restores a backup. Reading a backup starts at its footer, so input from a stream is first copied to a temporary file
+// in the new data directory.
 Result<replica::RestoredPoint> restore_backup(FileSystem& files, const RestoreOptions& options,
                                               replica::NewCluster& cluster) {
   std::error_code unknown;
@@ -124,8 +125,8 @@ Result<replica::RestoredPoint> restore_backup(FileSystem& files, const RestoreOp
   return Error{ErrorCode::kCorrupt, fmt::format("the input is truncated or corrupt: {}", moment.error().message)};
 }
 
-// A running node extends its archive once per interval, also while the cluster is idle. Waits for that if `time_ms` has
-// passed and is not covered yet. The restore reports an archive that stays short of it.
+// Waits until the archive covers `time_ms`, if that time has already passed. A running node extends its archive once
+// per interval, even while the cluster is idle. If the archive still ends too early, the restore reports the error.
 void wait_until_archived(FileSystem& files, const std::string& folder, std::uint64_t time_ms) {
   constexpr std::uint64_t kSlack_ms = 3000;
   for (bool first = true;; first = false) {
@@ -186,7 +187,8 @@ std::optional<int> run_restore_tool(std::span<const std::string> arguments) {
   }
   const DirectoryOwner owner(options->directory);
   const Result<std::string> summary = restore(*posix_file_system(), *options);
-  const Status owned = owner.chown_new_files();  // a failed restore leaves the lock file and the folders
+  // Change the owner even after a failed restore, which leaves the lock file and the folders behind.
+  const Status owned = owner.chown_new_files();
   if (!summary || !owned) {
     const Error& error = summary ? owned.error() : summary.error();
     std::fprintf(stderr, "Restore failed: %s\n", error.message.c_str());

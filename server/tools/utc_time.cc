@@ -5,7 +5,7 @@
 namespace redraft::tools {
 namespace {
 
-// Consumes the text of a time from the left. A mismatch is remembered until the end.
+// Parses the text of a timestamp from left to right. A mismatch is recorded, and `matched` reports it at the end.
 class TimeScanner {
  public:
   explicit TimeScanner(std::string_view text) : rest_(text) {}

@@ -12,17 +12,18 @@
 
 namespace redraft::net {
 
-// Clients while a script keeps the thread (docs/internals/decisions/0008-busy-scripts.md). The main loop must not be
-// run from inside one of its own callbacks, so this asks the kernel itself: which idle clients have sent something, and
-// who wants to connect. Holds nothing between two calls. Lives on the main loop's thread.
+// Serves clients while a long script occupies the main thread (docs/internals/decisions/0008-busy-scripts.md). The
+// event loop must not be run from inside one of its own callbacks, so this class calls poll(2) itself to find new
+// connections and idle clients that have sent input. It keeps no references to clients between calls. Use it only on
+// the main loop's thread.
 class BusyClients {
  public:
-  // All outlive it.
+  // All arguments must outlive this object.
   BusyClients(Clients& clients, std::vector<std::unique_ptr<Listener>>& listeners, TlsHandshakes& handshakes)
       : clients_(clients), listeners_(listeners), handshakes_(handshakes) {}
 
-  // Reads, and writes what came of it. Every hundredth of a second is enough for a person, and leaves the script its
-  // time however many clients there are; what is called sooner returns at once.
+  // Reads the clients' requests and writes the replies. Returns at once if it last ran less than 10 ms ago: that rate
+  // is fast enough for a person, and leaves the script enough CPU time however many clients there are.
   void serve(std::uint64_t now_us);
 
  private:
@@ -30,7 +31,7 @@ class BusyClients {
   std::vector<std::unique_ptr<Listener>>& listeners_;
   TlsHandshakes& handshakes_;
   std::uint64_t served_us_ = 0;
-  std::vector<pollfd> polled_;  // the listeners, then `idle_`
+  std::vector<pollfd> polled_;  // the sockets of the listeners, followed by those of the clients in `idle_`
   std::vector<Client*> idle_;
 };
 

@@ -17,14 +17,14 @@
 namespace redraft::net {
 namespace {
 
-// Idle clients should hold little memory and busy ones make few system calls, so the space offered to a read follows
-// what the last ones brought.
+// The size of a socket read adapts to the client's recent input, within these bounds, so that idle clients hold little
+// memory and busy clients need few system calls.
 constexpr std::size_t kReadMin = 1024;
 constexpr std::size_t kReadMax = std::size_t{1} << 20;
-// A client that reads as fast as it is sent to must not keep the others waiting.
+// The limit on one socket write, so that a fast reader with a large reply does not keep other clients waiting.
 constexpr std::size_t kWriteMax = std::size_t{1} << 20;
 constexpr std::size_t kOutputKept = 16384;  // every client may keep an emptied output buffer of this size
-// What TLS answers by itself, such as new keys, to a client that reads none of it.
+// The limit on unsent output that TLS generates itself, such as key updates. A client that exceeds it is closed.
 constexpr std::size_t kTlsAnswersMax = std::size_t{64} << 10;
 // Up to this many reply bytes may be in flight to the I/O thread. Further replies wait in the session, where the output
 // limits count them.
@@ -32,13 +32,14 @@ constexpr std::size_t kInFlightMax = std::size_t{64} << 10;
 
 }  // namespace
 
-// Output that the kernel did not take at once. Freed in its callback, which may come after the client is gone.
+// Output that the kernel did not accept at once. It is freed in libuv's write callback, which may run after the Client
+// was destroyed.
 struct Client::Write {
   uv_write_t request{};
   std::string bytes;
   std::size_t written = 0;
-  std::size_t writing = 0;  // so many of them now
-  std::string sealed;       // by TLS: what those are on the wire, or the rest of it
+  std::size_t writing = 0;  // the number of bytes that the current uv_write covers
+  std::string sealed;       // with TLS: the unsent ciphertext of the `writing` bytes
 
   [[nodiscard]] std::size_t left() const { return bytes.size() - written; }
 };
@@ -88,13 +89,15 @@ void Client::guard(Work work) noexcept {
   }
 }
 
-// Not every read begins here: the end of a stream and errors may be reported without it (libuv:docs/src/stream.rst). An
-// empty buffer is reported as UV_ENOBUFS: `read` always follows, so nothing may stop or close the stream before that.
+// Provides libuv with the buffer for a read. libuv may report EOF and errors without calling this function
+// (libuv:docs/src/stream.rst). If the buffer is left empty, `read` gets UV_ENOBUFS. libuv always calls `read` next, so
+// nothing may stop or close the stream in between.
 void Client::allocate(uv_handle_t* handle, std::size_t, uv_buf_t* buffer) noexcept {
   *buffer = uv_buf_init(nullptr, 0);
   auto* self = static_cast<Client*>(handle->data);
   if (self == nullptr) return;
-  // Before the space is taken: nothing may touch the session between here and `read`.
+  // Begin the event loop iteration before taking space in the session's input buffer, because nothing may touch the
+  // session from then until `read`.
   self->allocating_ = true;
   self->clients_.sink().begin_turn();
   self->allocating_ = false;
@@ -108,7 +111,7 @@ void Client::allocate(uv_handle_t* handle, std::size_t, uv_buf_t* buffer) noexce
     const std::span<char> space = self->clients_.sink().input_space(self->session_, self->read_size_);
     const std::size_t size = std::min<std::size_t>(space.size(), std::numeric_limits<int>::max());
     *buffer = uv_buf_init(space.data(), static_cast<unsigned>(size));
-  } catch (const std::exception&) {  // no memory, and `read` says so
+  } catch (const std::exception&) {  // out of memory; `read` gets UV_ENOBUFS and closes the client
   }
 }
 
@@ -130,7 +133,7 @@ void Client::read_now() {
 }
 
 void Client::begin() {
-  if (on_io_thread()) return;  // nothing came
+  if (on_io_thread()) return;  // a client moves to an I/O thread only if it has no buffered TLS input
   guard([&] { take_sealed(); });
 }
 
@@ -158,13 +161,15 @@ void Client::received(ssize_t size, const uv_buf_t& buffer) {
   }
 }
 
-// All of it goes to the session, also when that has become full meanwhile: the kernel has these bytes no more.
+// Decrypts all received TLS data into the session's input buffer. It continues even if that buffer fills up, because
+// the bytes have already been read from the socket.
 void Client::take_sealed() {
   while (!closed() && !closing_ && tls_->has_input()) {
     const std::span<char> space = clients_.sink().input_space(session_, std::max(tls_->input_size(), kReadMin));
     const std::size_t size = tls_->read(space);
     if (size == 0) break;
-    tls_->keep_input();  // what is run now may read other clients
+    // Copy the remaining ciphertext out of the shared buffer: the commands that run next may read from other clients.
+    tls_->keep_input();
     clients_.sink().client_input(session_, size);
     clients_.check_input(*this);
   }
@@ -176,8 +181,9 @@ void Client::take_sealed() {
   if (tls_->state() != tls::Codec::State::kOpen) hang_up();
 }
 
-// The client will send no more, but may still read: `printf ... | nc` wants to see the replies. All that came whole is
-// run, whether or not anybody is left to read; only what may wait for ever is given up, as in Redis.
+// Handles a half-close: the client sends no more, but may still read its replies, as in `printf ... | nc`. All complete
+// requests still run, even if the client no longer reads. As in Redis, only commands that could block forever are
+// abandoned.
 void Client::hang_up() {
   session_.half_closed = session_.notify_host_after_input = true;
   read_or_stop();
@@ -190,7 +196,7 @@ void Client::lose_reader() {
 }
 
 bool Client::finished() const {
-  if (closing_ && session_.write_failed) return true;  // what is on its way would reach nobody
+  if (closing_ && session_.write_failed) return true;  // the remaining output cannot be delivered
   if (!all_written()) return false;
   if (closing_) return true;
   if (!session_.half_closed) return false;
@@ -249,7 +255,7 @@ void Client::flush() {
   session_.output_sent < output.size() ? write_rest(std::make_unique<Write>()) : empty_output();
 }
 
-// As `flush`. Bytes count as written when their records are.
+// Encrypts and writes the session's output. Plaintext counts as written once its TLS records are completely sent.
 void Client::flush_sealed() {
   const std::size_t size = std::min(unsent_in_session(), kWriteMax);
   std::string& sealed = tls_->unsent();
@@ -280,8 +286,8 @@ void Client::empty_output() {
   keep_output();
 }
 
-// Whoever asks for long replies does so again at once: growing the next buffer anew would cost about as much as filling
-// it. The bound of all kept ones is `Clients`'.
+// Keeps a large, emptied output buffer if `Clients` allows it under the limit for all clients. A client that requests
+// long replies usually requests more at once, and growing a new buffer costs about as much as filling it.
 void Client::keep_output() {
   std::string& output = session_.output();
   if (output.capacity() > kOutputKept && !clients_.may_keep_output(*this, output.capacity())) output.shrink_to_fit();
@@ -298,7 +304,8 @@ void Client::wrote(std::size_t size) {
   clients_.sink().count_written(size);
 }
 
-// Takes the session's bytes over, so that it may go on writing into its buffer while libuv reads from this one.
+// Moves the session's unsent output into `write` and passes it to libuv. The session can then append new replies to its
+// own buffer while libuv sends the old ones.
 void Client::write_rest(std::unique_ptr<Write> write) {
   write->bytes = std::exchange(session_.output(), {});
   write->written = std::exchange(session_.output_sent, 0);
@@ -337,7 +344,7 @@ void Client::written(uv_write_t* request, int status) noexcept {
   if (self == nullptr) return;
   self->clients_.sink().begin_turn();
   self->guard([&] {
-    self->clients_.output_ready(*self);  // counts what is left
+    self->clients_.output_ready(*self);  // the next flush updates the count of unsent bytes
     if (status >= 0) {
       self->wrote(done->writing);
       done->written += done->writing;
@@ -350,7 +357,7 @@ void Client::written(uv_write_t* request, int status) noexcept {
   });
 }
 
-// The buffer is as good for the next replies as a new one.
+// Returns the buffer of a completed write to the session, to be reused for the next replies.
 void Client::take_back(std::string& bytes) {
   std::string& output = session_.output();
   if (!output.empty() || output.capacity() >= bytes.capacity()) return;
@@ -426,7 +433,9 @@ void Client::handle_event(const io::IoEvent& event, std::string_view bytes) {
       return return_to_main_loop();
     case io::IoEvent::Kind::kReturnDeclined:
       io_socket_->return_requested = false;
-      reading_ = !wants_input();  // the I/O thread missed any change meanwhile, so force read_or_stop to tell it
+      // The I/O thread was not told to start or stop reading while kReturn was pending, so force read_or_stop to tell
+      // it.
+      reading_ = !wants_input();
       read_or_stop();
       return clients_.output_ready(*this);
     case io::IoEvent::Kind::kWritten:
@@ -435,7 +444,8 @@ void Client::handle_event(const io::IoEvent& event, std::string_view bytes) {
   }
 }
 
-// Accepts all of the bytes, even if the session's buffer has filled up meanwhile, because they exist nowhere else.
+// Appends input from the I/O thread to the session's buffer. Accepts all of the bytes even if the buffer is full,
+// because they have already been read from the socket.
 void Client::take_input(std::string_view bytes) {
   if (closing_) return;
   replica::Input& input = session_.input;

@@ -19,11 +19,12 @@ namespace redraft::net {
 
 class Clients;
 
-// One client connection: the socket of one replica::Session. Reads straight into the session's input; writes its output
-// once per turn. Owned by `Clients`, which also decides when it goes.
+// One client connection: the socket of one replica::Session. It reads directly into the session's input buffer, and
+// writes the session's output once per event loop iteration. `Clients` owns it and decides when to close it.
 class Client {
  public:
-  // Starts to read. `clients` outlives it. `tls`: null on a plain connection, else open.
+  // Starts reading from the socket. `clients` must outlive this object. `tls` is null for a plaintext connection;
+  // otherwise its handshake must be complete.
   Client(Clients& clients, UniqueStream socket, replica::Session& session, std::uint64_t number,
          std::unique_ptr<tls::Codec> tls);
   Client(const Client&) = delete;
@@ -33,28 +34,29 @@ class Client {
   [[nodiscard]] const replica::Session& session() const { return session_; }
   [[nodiscard]] std::uint64_t number() const { return number_; }
 
-  // Who does not want input: the replica, or the host because too much of it waits behind a held request, because all
-  // clients together have sent too much of unfinished ones, or because a script runs and it is busy already.
+  // The reasons for pausing reads from the socket. kReplica: the replica asked for the pause. kFull: too much input is
+  // buffered after a request that has to wait. kCrowd: the incomplete requests of all clients together exceed
+  // client-memory-max. kScript: a script is running, and this client's input has to wait until the script ends.
   enum class Pause : std::uint8_t { kReplica = 1, kFull = 2, kCrowd = 4, kScript = 8 };
   void pause(Pause reason);
   void resume(Pause reason);
   [[nodiscard]] bool paused(Pause reason) const { return (pauses_ & static_cast<std::uint8_t>(reason)) != 0; }
-  // Writes what the session has, one system call if the kernel takes all of it. What it does not take is left to libuv,
-  // and later output waits in the session. What a client that is gone should have got goes nowhere.
+  // Writes the session's output, with one system call if the kernel accepts all of it. libuv sends any remainder, and
+  // later output waits in the session meanwhile. Output for a client that has disconnected is discarded.
   void flush();
-  // By TLS: takes what came with the end of the handshake.
+  // For a TLS client, processes the input that arrived together with the end of the handshake.
   void begin();
-  // Outside the main loop's run (busy_clients.h): what there is to read, at once. libuv's view of the socket stays
-  // true, since it asks the kernel anew whenever its loop runs.
+  // Reads the available input immediately, from outside the event loop (busy_clients.h). This does not confuse libuv,
+  // which polls the socket again whenever its loop runs.
   void read_now();
   [[nodiscard]] bool reading() const { return reading_; }
   [[nodiscard]] int descriptor() const { return session_.address().fd; }
-  // No more input; gone once everything is written.
+  // Stops reading. The connection is closed once all output has been written.
   void close_after_output();
-  // No more input or output, now. The session is told by `Clients`.
+  // Closes the socket immediately. `Clients` notifies the replica later.
   void close();
 
-  // The connection for somebody else to go on with; this object is to be closed then.
+  // Returns the connection so that the proxy can take it over. The caller must then close this object.
   [[nodiscard]] std::unique_ptr<PassedClient> pass();
 
   [[nodiscard]] bool closed() const { return socket_ == nullptr; }
@@ -67,39 +69,40 @@ class Client {
   void handle_event(const io::IoEvent& event, std::string_view bytes);
   // Asks the I/O thread to report as soon as all output is written.
   void request_flush_notice();
-  // Everything the replica has answered is in the kernel's hands.
+  // Returns true if the kernel has accepted all replies for this client.
   [[nodiscard]] bool all_written() const { return session_.output_at_host == 0 && unsent_in_session() == 0; }
   [[nodiscard]] std::size_t unsent_bytes() const { return session_.unsent(); }
-  // Closing or gone, and nothing is left to be run or written.
+  // Returns true if the connection is closing or half-closed, and has nothing left to run or write.
   [[nodiscard]] bool finished() const;
 
-  // Has exceeded client-output-buffer-limit: hard_bytes now, or soft_bytes for all of soft_seconds.
+  // Returns true if the unsent output has reached client-output-buffer-limit: the hard limit now, or the soft limit for
+  // longer than soft_seconds.
   [[nodiscard]] bool over_limit(const replica::OutputLimit& limit, std::uint64_t now_us);
 
-  // A large buffer that was kept for its next output is not needed, as it seems.
+  // Frees the large output buffer that was kept for later replies, if the buffer is empty.
   void give_back_output();
   void shrink_buffers();
 
   [[nodiscard]] std::size_t unparsed_bytes() const { return session_.input.size(); }
 
-  // Of Clients.
+  // The following members are bookkeeping for the class `Clients`.
   bool queued_for_flush = false;
-  std::size_t counted_bytes = 0;  // unparsed ones, as they were counted last
-  std::size_t kept_bytes = 0;     // of a large output buffer that it keeps while it is empty
+  std::size_t counted_bytes = 0;  // this client's unparsed input bytes, as last added to the total of all clients
+  std::size_t kept_bytes = 0;     // capacity of the large output buffer that this client may keep while it is empty
   std::size_t counted_unsent = 0;
-  std::uint64_t crowd_place = 0;  // 0: in no crowd
-  std::uint64_t stuck_at = 0;     // bytes_out when it was looked at last, while it sends but does not read
+  std::uint64_t crowd_place = 0;  // position in the queue of clients that wait for client-memory-max; 0 if not queued
+  std::uint64_t stuck_at = 0;  // the session's bytes_out at the last check for a client that does not read its replies
   std::uint32_t stuck_s = 0;
 
-  // Of ClientEviction.
+  // The following members are bookkeeping for the class `ClientEviction`.
   std::size_t counted_memory = 0;
   std::uint64_t memory_epoch = 0;
 
  private:
   struct Write;
 
-  // libuv's callbacks. Nothing is thrown through it: what goes wrong with one client's bytes is that client's end, and
-  // what goes wrong with the turn that they begin is the process's.
+  // These are libuv's callbacks, so no exception may leave them. An exception while handling one client's data closes
+  // that client. An exception while beginning the event loop iteration terminates the process.
   static void allocate(uv_handle_t* handle, std::size_t suggested, uv_buf_t* buffer) noexcept;
   static void read(uv_stream_t* stream, ssize_t size, const uv_buf_t* buffer) noexcept;
   static void written(uv_write_t* request, int status) noexcept;
@@ -127,7 +130,7 @@ class Client {
 
   Clients& clients_;
   UniqueStream socket_;
-  std::unique_ptr<io::Socket> io_socket_;  // while another thread reads and writes `socket_`
+  std::unique_ptr<io::Socket> io_socket_;  // set while an I/O thread reads and writes `socket_`
   replica::Session& session_;
   std::uint64_t number_;  // position in the order of connections, never reused
   std::unique_ptr<tls::Codec> tls_;
@@ -136,7 +139,7 @@ class Client {
   std::uint8_t pauses_ = 0;
   bool reading_ = false;
   bool allocating_ = false;
-  bool closing_ = false;  // close_after_output
+  bool closing_ = false;  // `close_after_output` has been called
 };
 
 }  // namespace redraft::net

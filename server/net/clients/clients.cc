@@ -12,29 +12,32 @@
 namespace redraft::net {
 namespace {
 
-// Unparsed bytes of a client whose next request is held; a partial request that is not held may be of any length.
+// Pause reading from a client whose next request has to wait once it has this many unparsed bytes. The limit does not
+// apply to a request that is merely incomplete.
 constexpr std::size_t kHeldInputMax = std::size_t{1} << 20;
 
-// Past the bound over all clients: who has less is read on, so that short requests come through, and whose turn it is
-// must bring so much in a second, or leaves when that has not happened for a while.
+// These apply while the unparsed input of all clients exceeds client-memory-max. Clients with at most kCrowdInputMin
+// unparsed bytes are still read, so that short requests get through. The others are read one at a time. The client
+// being read is closed if it sends less than kCrowdPace bytes per second for kCrowdPatience_s seconds.
 constexpr std::size_t kCrowdInputMin = 1024;
 constexpr std::size_t kCrowdPace = 16384;
 constexpr std::uint32_t kCrowdPatience_s = 5;
 
-// Emptied output buffers that are kept for up to a second: one, and all together.
+// Emptied output buffers are kept for reuse for up to a second. These limit the size of one, and of all together.
 constexpr std::size_t kKeptOutputMax = std::size_t{1} << 20;
 constexpr std::size_t kKeptOutputsMax = std::size_t{32} << 20;
 
 constexpr std::size_t kDroppedPerTurn = 128;
-// One message may be for thousands of clients. In bytes; a system call costs as much as so many.
+// One published message may go to thousands of clients, so `flush` yields to Raft after each kWorkPerBreath of work.
+// Work is measured in bytes written, and each system call counts as kWorkOfAWrite bytes.
 constexpr std::size_t kWorkOfAWrite = std::size_t{16} << 10;
 constexpr std::size_t kWorkPerBreath = 256 * kWorkOfAWrite;
 
-// From one client with TLS at once; as much for all.
+// The size of the ciphertext buffer that all TLS clients share, and so the limit on one read from a TLS client.
 constexpr std::size_t kSealedInput = std::size_t{256} << 10;
 
 constexpr std::string_view kTooManyClients = "-ERR max number of clients reached\r\n";
-// Redis's text, word for word: tools and people recognise it.
+// Redis's protected-mode error, copied word for word because tools and people recognise it.
 constexpr std::string_view kProtected =
     "-DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the "
     "default user. In this mode connections are only accepted from the loopback interface. If you want to connect from "
@@ -72,7 +75,7 @@ replica::ClientAddress Clients::address_of(const UniqueStream& socket, const std
     address.peer = format_address(name);
     address.loopback = is_loopback(name);
   } else {
-    address.peer = "?:0";  // it has left, and what it sent is still to be run
+    address.peer = "?:0";  // the client has already disconnected, but its requests must still run
   }
   return address;
 }
@@ -107,8 +110,8 @@ Client* Clients::admit(UniqueStream socket, replica::ClientAddress address, std:
   replica::Session& session = sink_.client_connected(std::move(address));
   session.admin = admin;
   session.may_move_to_proxy = pass_ && !session.address().unix_socket;
-  // A session that is authenticated from the start needs no password: the one that counts is in the log, not in the
-  // settings.
+  // A new session is already authenticated if the default user needs no password. Test the session, because the
+  // password in force comes from the Raft log and not from the settings.
   if (settings_.protected_mode && !local && session.authenticated && session.user == "default") {
     sink_.client_closed(session);
     refuse(socket, tls.get(), kProtected);
@@ -145,7 +148,7 @@ Client* Clients::add(UniqueStream socket, replica::Session& session, std::unique
   return client;
 }
 
-// A new socket has room for one line; whether it arrives is not worth waiting for.
+// Sends an error to a rejected connection without waiting for delivery. A new socket's buffer has room for one line.
 void Clients::refuse(const UniqueStream& socket, tls::Codec* tls, std::string_view reason) {
   if (tls != nullptr) {
     if (tls->write(reason)) tls->end();
@@ -160,7 +163,7 @@ Client* Clients::find(const replica::Session& session) {
   const int fd = session.address().fd;
   if (fd < 0 || by_fd_.size() <= static_cast<std::size_t>(fd)) return nullptr;
   Client* client = by_fd_[static_cast<std::size_t>(fd)];
-  // The descriptor may have been given to the next connection while the replica still knows the last.
+  // The file descriptor may already belong to a new connection while the replica still has the closed one's session.
   return client != nullptr && &client->session() == &session ? client : nullptr;
 }
 
@@ -213,7 +216,7 @@ bool Clients::is_crowded(const Client& client) const {
 
 bool Clients::is_full(const Client& client) const {
   if (!client.session().held() && client.session().input_drained) return false;
-  // Who writes a long pipeline before it reads any reply must be able to write it all.
+  // Allow more input from a client that is not reading its replies: it may write a long pipeline before it reads any.
   const bool unread = client.session().held(replica::Hold::kSlowReader);
   return is_crowded(client) || client.unparsed_bytes() > (unread ? settings_.client_memory_max : kHeldInputMax);
 }
@@ -224,8 +227,8 @@ void Clients::resume_full(Client& client) {
   client.resume(Client::Pause::kFull);
 }
 
-// Once a second. Its requests wait until it reads, and it seems to read only when it has sent more than there is room
-// for.
+// Detects a deadlocked client: its requests wait until it reads replies, but it apparently reads only after sending
+// more than its query buffer holds. Called once a second.
 bool Clients::is_stuck(Client& client) {
   const replica::Session& session = client.session();
   const bool waits = client.paused(Client::Pause::kFull) && session.held(replica::Hold::kSlowReader);
@@ -243,7 +246,8 @@ void Clients::count_input(Client& client) {
   client.counted_bytes = now;
 }
 
-// In the order in which they came: the first is read to its request's end, however long that is (pitfall B8).
+// Queues a client whose incomplete request must wait for client-memory-max. Clients are queued in order of arrival, and
+// only the first is read, up to the end of its request however long that is (pitfall B8).
 void Clients::hold_back(Client& client) {
   if (client.crowd_place != 0) return;
   client.crowd_place = next_crowd_place_++;
@@ -274,7 +278,8 @@ void Clients::resume_crowd() {
   }
 }
 
-// Once a second. Requests that were complete and had to wait may have been taken since they were counted.
+// Closes the first client in the queue for client-memory-max if it has stalled. Called once a second. Recounts all
+// input first, because waiting requests may have been parsed since the last count.
 void Clients::watch_crowd() {
   for (const auto& [number, client] : by_number_) count_input(*client);
   Client& first = *crowd_.begin()->second;
@@ -289,7 +294,8 @@ void Clients::watch_crowd() {
   drop(first);
 }
 
-// Subscribers have a class of their own: they cannot be held back, since they do not ask for what they get.
+// Closes a client that exceeds client-output-buffer-limit. Subscribers have their own limit, because pausing their
+// requests does not stop published messages.
 void Clients::check_output(Client& client, std::uint64_t now_us) {
   const replica::OutputLimit& limit = client.session().subscribed() ? settings_.output_pubsub : settings_.output_normal;
   if (client.closed() || !client.over_limit(limit, now_us)) return;
@@ -346,13 +352,13 @@ void Clients::serve(Client& client, std::uint64_t now_us) {
   if (settings_.maxmemory_clients != 0) eviction_.count(client);
   if (client.finished()) return leaving_.push_back(client.number());
   if (had_unsent || client.unsent_bytes() > 0) {
-    check_output(client, now_us);  // also when all is written: the time of a soft limit ends then
+    check_output(client, now_us);  // this also resets the soft limit's timer once all output is written
   }
   if (client.on_io_thread() != io_.offloading()) client.switch_thread();
 }
 
-// All of them in this turn, or a publisher could outrun its subscribers. Who gets output during a breath comes in the
-// next one.
+// Flushes all queued clients in this event loop iteration, or a publisher could outrun its subscribers. Clients that
+// are queued while this function yields to Raft are flushed in the next iteration.
 void Clients::flush(std::uint64_t now_us) {
   const std::size_t count = to_flush_.size();
   io_.count_served(count);
@@ -371,7 +377,7 @@ void Clients::flush(std::uint64_t now_us) {
   io_.send_requests();
 }
 
-// To close thousands of sockets at once would keep the node from its peers.
+// Closes a limited number of clients, because closing thousands of sockets at once would delay Raft messages.
 void Clients::drop_some_leaving() {
   for (std::size_t left = std::min(leaving_.size(), kDroppedPerTurn); left > 0; --left) {
     if (const auto found = by_number_.find(leaving_.front()); found != by_number_.end()) drop(*found->second);

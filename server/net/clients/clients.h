@@ -22,11 +22,11 @@
 
 namespace redraft::net {
 
-// Every client connection, the rules for who gets in and who must go, and the list of those with replies to write in
-// this turn. Lives on the main loop's thread.
+// Owns all client connections, decides which to admit and which to close, and tracks the clients that have replies to
+// write in this event loop iteration. Use it only on the main loop's thread.
 class Clients {
  public:
-  // Both outlive it. Settings are looked at when they are needed, so CONFIG SET works at once.
+  // Both arguments must outlive this object. Settings are read at each use, so CONFIG SET takes effect at once.
   Clients(ClientSink& sink, const replica::Values& settings) : sink_(sink), settings_(settings) {}
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
@@ -36,72 +36,77 @@ class Clients {
     io_.start(loop, count, active_min, [this] { sink_.begin_turn(); });
   }
 
-  // A connection of a listener; `unix_path` is empty for TCP. Refused with Redis's words past maxclients, and by
-  // protected-mode.
+  // Accepts a plaintext connection from a listener; `unix_path` is empty for TCP. If maxclients or protected-mode
+  // forbids the connection, it is refused with Redis's error message.
   void accept(UniqueStream socket, const std::string& unix_path);
-  // The same for TLS whose handshake is done. `certified`: the users that the client's certificate names.
+  // Accepts a TLS connection whose handshake is complete, subject to maxclients and protected-mode. `certified` lists
+  // the users that the client's certificate names.
   void accept(UniqueStream socket, std::unique_ptr<tls::Codec> tls, std::vector<std::string> certified);
 
-  // One of a thread of this process, such as the HTTP port's. It is always let in.
+  // Accepts a connection from another thread of this process, such as the HTTP port's. It is never refused.
   void accept_own(UniqueStream socket);
-  // One of this process's proxy port. `by_tls`: it is to be told the leader's TLS port.
+  // Accepts a connection from this process's proxy. If `by_tls` is set, redirects name the leader's TLS port.
   void accept_proxied(UniqueStream socket, bool by_tls);
-  // From now on clients that come by TCP go there with their first request, but for other nodes' proxies.
+  // After `pass_to`, each new TCP client is handed to the `Pass` callback at its first request. Connections from the
+  // proxies of other nodes are not handed over.
   using Pass = std::function<void(std::unique_ptr<PassedClient>)>;
   void pass_to(Pass pass) { pass_ = std::move(pass); }
 
-  // From replica::Host. A session whose socket is gone already is ignored.
+  // These implement the calls of replica::Host. They ignore a session whose socket is already closed.
   void output_ready(replica::Session& session);
   void close_client(replica::Session& session);
   void pause_reading(replica::Session& session);
   void resume_reading(replica::Session& session);
 
-  // The end of a turn: writes all output that was reported.
+  // Writes the output of all clients that `output_ready` has queued. Call it at the end of an event loop iteration.
   void flush(std::uint64_t now_us);
-  // The beginning of a turn: tells the replica about connections that went in the last one, or that have read enough to
-  // go on. Nothing that a turn's end did reaches the replica in the same turn. Then come the requests that other
-  // threads have read.
+  // Call this at the start of an event loop iteration. It tells the replica which connections were closed in the
+  // previous iteration, and which slow readers have caught up; `flush` never reports these itself. It then delivers the
+  // requests that the I/O threads have read.
   void report();
-  // False: nothing is left for the next turn, and what comes from other threads will begin one.
+  // Returns true if work is left for the next event loop iteration. After false, an I/O thread's next event wakes the
+  // loop.
   [[nodiscard]] bool has_news() {
     return !to_flush_.empty() || !gone_.empty() || !leaving_.empty() || !relieved_.empty() || !io_.fall_asleep();
   }
-  // Once a second: idle clients, soft limits, half-closed clients that are done, large buffers.
+  // Closes idle, stuck and finished clients, enforces soft output limits and frees large buffers. Call it once a
+  // second.
   void sweep(std::uint64_t now_us);
-  // Closes every socket; the replica is not told any more.
+  // Closes every client socket without notifying the replica.
   void close_all();
-  // Whoever asks is told soon when that changes.
+  // Returns true if the output of all clients is written. Otherwise asks the I/O threads to report as soon as it is.
   [[nodiscard]] bool all_written();
 
-  // Those that may be read outside their turn (busy_clients.h).
+  // Appends to `idle` the clients that may be read while a script is running (busy_clients.h).
   void collect_idle(std::vector<Client*>& idle);
   void serve_idle_on_io_threads() {
     io_.serve_idle_clients([this](Client& client) { flush_now(client); });
   }
-  // What one of them got to read leaves at once.
+  // Writes a client's output immediately, instead of at the end of the event loop iteration.
   void flush_now(Client& client);
 
-  // The connections that count toward maxclients: all but those of this process's own threads.
+  // Returns the number of connections that count toward maxclients: all but those of this process's own threads.
   [[nodiscard]] std::size_t count() const { return by_number_.size() - own_count_; }
-  // Replies of all clients that the kernel has not taken.
+  // Returns the reply bytes that the kernel has not accepted yet, summed over all clients.
   [[nodiscard]] std::size_t unsent_bytes() const { return unsent_bytes_; }
 
-  // From Client.
+  // The following methods are called by `Client`.
   [[nodiscard]] ClientSink& sink() { return sink_; }
-  // Where what comes by TLS is read to, to be made plain at once.
+  // Returns the shared buffer into which TLS ciphertext is read. The caller must decrypt the data at once.
   [[nodiscard]] std::span<char> sealed_input() { return sealed_input_; }
   void output_ready(Client& client);
   void count_unsent(Client& client);
   [[nodiscard]] io::Threads& threads() { return io_.threads(); }
-  // Bytes came: too many for the limit, or so many behind a request that has to wait that its socket waits too. TCP
-  // then makes the client wait (architecture, "Backpressure"). Past client-memory-max for all clients
-  // together, of those with a longer unfinished request only one is read at a time.
+  // Enforces the input limits after a client has sent data. Closes the client if it exceeds client-query-buffer-limit.
+  // Pauses reading if too much input follows a request that has to wait, so that TCP makes the client wait
+  // (architecture, "Backpressure"). While all clients together exceed client-memory-max, clients with long incomplete
+  // requests are read one at a time.
   void check_input(Client& client);
-  // The socket is useless: no reply can be written.
+  // Closes a client immediately and discards its unsent replies.
   void drop(Client& client);
-  // Something went wrong that is only about this client: it leaves, and the log says why.
+  // Closes a client after an error that affects only that client, and logs the reason.
   void give_up(Client& client, std::string_view why);
-  // Whether a client's emptied output buffer of that size may stay until the next `sweep`.
+  // Returns whether a client may keep an emptied output buffer of this capacity until the next `sweep`.
   [[nodiscard]] bool may_keep_output(Client& client, std::size_t capacity);
 
  private:
@@ -134,20 +139,24 @@ class Clients {
   std::size_t own_count_ = 0;
   std::uint64_t next_number_ = 1;
   std::vector<Client*> to_flush_;
-  std::size_t unparsed_bytes_ = 0;  // of all clients; what the replica consumed later is noticed later
-  std::size_t unsent_bytes_ = 0;    // of all clients
-  std::vector<Client*> relieved_;   // were held for Hold::kSlowReader, and have little left to read
-  std::size_t kept_bytes_ = 0;      // of large output buffers, at most
+  // Unparsed input of all clients. The total may still include input that the replica has consumed since.
+  std::size_t unparsed_bytes_ = 0;
+  std::size_t unsent_bytes_ = 0;  // unsent reply bytes of all clients
+  // Clients that were paused as slow readers (Hold::kSlowReader) and have now read most of their replies.
+  std::vector<Client*> relieved_;
+  std::size_t kept_bytes_ = 0;  // upper bound on the total size of the large output buffers kept for reuse
   std::map<std::uint64_t, Client*>
-      crowd_;  // in the order of their coming, for Client::Pause::kCrowd; the first is read
+      // Clients that wait for client-memory-max (Client::Pause::kCrowd), in order of arrival. Only the first is read.
+      crowd_;
   std::uint64_t next_crowd_place_ = 1;
-  std::size_t first_bytes_ = 0;  // what it had when it was looked at last, second by second
+  std::size_t first_bytes_ = 0;  // unparsed bytes of the first client in `crowd_` at the last once-a-second check
   std::uint32_t first_idle_s_ = 0;
-  std::vector<char> sealed_input_;     // empty before the first client with TLS
-  std::deque<std::uint64_t> leaving_;  // by their numbers; some may be gone already
+  std::vector<char> sealed_input_;     // shared buffer for ciphertext; empty until the first TLS client connects
+  std::deque<std::uint64_t> leaving_;  // numbers of the clients to be closed; some may be closed already
   Pass pass_;
   ClientEviction eviction_;
-  std::vector<std::unique_ptr<Client>> gone_;  // closed; their sessions are told at the next turn's beginning
+  // Closed clients, which are reported to the replica at the start of the next event loop iteration.
+  std::vector<std::unique_ptr<Client>> gone_;
   IoDispatcher io_{[this](Client& client, std::string_view reason) { give_up(client, reason); }};
 };
 

@@ -39,7 +39,7 @@ class IoDispatcher {
     if (clients > 0) ++turns_;
     served_ += clients;
   }
-  // Updates `offloading` from those counts. Call it once a second.
+  // Updates `offloading` from the numbers that `count_served` has recorded. Call it once a second.
   void update_offloading();
 
   // Delivers all waiting events. Call it at the start of an event loop iteration.
@@ -63,7 +63,7 @@ class IoDispatcher {
   std::uint64_t active_min_ = 0;
   bool offloading_ = false;
   std::uint64_t turns_ = 0;          // event loop iterations with output in this second
-  std::uint64_t served_ = 0;         // sum of the clients that they served
+  std::uint64_t served_ = 0;         // clients served in this second, summed over the event loop iterations
   io::Queue<io::IoEvent> deferred_;  // events that arrived for busy clients while a script ran
 };
 

@@ -16,7 +16,8 @@
 namespace redraft::net {
 namespace {
 
-// The time for handshakes in one event loop iteration. It is too short to affect peers, and hardly affects clients.
+// The time budget for TLS handshakes in one event loop iteration. It is short enough that peers are not affected and
+// clients hardly are.
 constexpr std::uint64_t kHandshakeBudget_ns = 2'000'000;
 constexpr std::uint32_t kHandshakeTimeout_s = 30;
 constexpr std::size_t kPastMaxclients = 16;

@@ -150,7 +150,7 @@ class Channel {
     if (wake) bell_.ring();
     return size;
   }
-  // Blocks until at most `bytes_max` bytes are waiting, or the mailbox is closed.
+  // Blocks until at most `bytes_max` bytes are waiting, or the channel is closed.
   void wait_until_drained(std::size_t bytes_max) {
     std::unique_lock lock(mutex_);
     taken_.wait(lock, [&] { return closed_ || waiting_.size() <= bytes_max; });
@@ -158,7 +158,7 @@ class Channel {
 
   // ---- Called on either thread
 
-  // Wakes both threads. Neither waits or sleeps afterwards.
+  // Closes the channel and wakes both threads. Neither thread blocks on the channel afterwards.
   void close() {
     {
       const std::lock_guard lock(mutex_);

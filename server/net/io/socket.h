@@ -31,13 +31,15 @@ class Socket {
 
   // ---- Used by the main loop
 
-  Client* client;                     // nullptr if the client is gone but the I/O thread still uses the socket
-  UniqueStream handle = {};           // in that case, the handle that closes the socket later
+  Client* client;  // nullptr if the client is gone but the I/O thread still uses the socket
+  // Set when the client is closed: keeps the socket open until the I/O thread has released it.
+  UniqueStream handle = {};
   std::size_t thread = 0;             // index of the I/O thread
   std::uint32_t deferred_events = 0;  // number of this socket's events that are deferred until a script ends
-  bool return_requested = false;      // kReturn was sent and is unanswered; no other request may be sent
+  // kReturn was sent to the I/O thread and is unanswered; no other request may be sent meanwhile.
+  bool return_requested = false;
 
-  // Call this only after the I/O thread has given the socket back.
+  // Returns the TLS codec to the main loop. Call this only after the I/O thread has given the socket back.
   [[nodiscard]] std::unique_ptr<tls::Codec> take_tls() { return std::move(tls_); }
 
  private:

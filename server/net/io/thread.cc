@@ -46,7 +46,7 @@ Thread::~Thread() {
 void Thread::run() {
   while (!request_channel_.closed()) {
     uv_run(loop_.get(), request_channel_.fall_asleep() ? UV_RUN_ONCE : UV_RUN_NOWAIT);
-    if (has_events_) send_events();  // before writing, so that the main loop can start on the input
+    if (has_events_) send_events();  // send events before writing replies, so that the main loop can start on the input
     execute_requests();
     if (has_events_) send_events();
     if (unreported_writes_.empty() || uv_is_active(reinterpret_cast<uv_handle_t*>(report_timer_.get())) != 0) continue;

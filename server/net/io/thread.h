@@ -39,7 +39,7 @@ struct IoEvent {
   enum class Kind : std::uint8_t {
     kInput,        // the payload was read from the client
     kReadPaused,   // there is more to read, and the thread waits for kStartReading
-    kWritten,      // only reports `written`
+    kWritten,      // the event only reports the field `written`
     kEndOfInput,   // the client will send no more input
     kWriteFailed,  // the socket cannot be written to; unwritten output is discarded
     kReturned,

@@ -47,7 +47,8 @@ bool names_files(std::span<const std::string_view> directives) {
 }  // namespace
 
 Certificates::Loaded Certificates::read_files(const Options& options) {
-  std::string files = state_of_files(options);  // first, so that a file that changes during the read is reloaded later
+  // Record the files' state before reading them, so that a file that changes during the read is reloaded later.
+  std::string files = state_of_files(options);
   return {options, std::move(files), Context::read(options)};
 }
 
@@ -88,7 +89,8 @@ Status Certificates::read_changed(std::span<const std::string_view> changed) {
   if (context_ != nullptr && !new_names && options == options_) return Done{};
   Loaded loaded = read_files(options);
   if (!loaded.context) return loaded.context.error();
-  // A certificate that is in force already may have expired. That must not block a change of other directives.
+  // Check for expiry only if the files have changed. The certificate in use may have expired, and that must not block a
+  // change of other directives.
   if (new_names || loaded.files != files_) {
     const std::string expired = (*loaded.context)->expired(std::time(nullptr));
     if (!expired.empty()) return Error{ErrorCode::kInvalid, expired};
@@ -123,7 +125,7 @@ void Certificates::watch_files() {
 
 void Certificates::finish_reload(std::optional<Loaded> loaded) {
   if (!loaded) return reload_error_.clear();
-  if (loaded->options != options_of(settings_)) return;  // CONFIG SET has changed them meanwhile
+  if (loaded->options != options_of(settings_)) return;  // CONFIG SET has changed the options during the reload
   const std::string error =
       loaded->context ? (*loaded->context)->expired(std::time(nullptr)) : loaded->context.error().message;
   if (error.empty()) {

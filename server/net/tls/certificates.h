@@ -15,9 +15,9 @@
 
 namespace redraft::net::tls {
 
-// The node's one TLS context, which all ports and outgoing connections use, and its replacement at run time. New files
-// that cannot be loaded, or whose certificate is not valid now, leave the old context in force. Lives on the main
-// loop's thread; other threads get the context through SharedSettings.
+// Holds the node's TLS context, which all ports and outgoing connections use, and replaces it at run time. The old
+// context stays in force if the new files cannot be loaded or their certificate is not currently valid. Use it only on
+// the main loop's thread; other threads get the context through SharedSettings.
 class Certificates {
  public:
   // `settings` outlives this object.
@@ -26,13 +26,13 @@ class Certificates {
   // Loads the files at startup. An expired certificate is only logged, because the cluster may need this node for its
   // quorum. Files that cannot be loaded are an error only if a port or tls-cluster needs them.
   [[nodiscard]] Status read();
-  // Reloads if needed after CONFIG SET has changed these directives.
+  // Reloads the certificates if needed, after CONFIG SET has changed the directives in `changed`.
   [[nodiscard]] Status read_changed(std::span<const std::string_view> changed);
   // Implements tls-auto-reload-interval; call it once a second. The files are read on another thread. Files that were
   // rejected are tried again at every interval, since a certificate may become valid or a file readable.
   void watch_files();
 
-  // Null if the node has no certificates.
+  // Returns the current TLS context, or null if the node has no certificates.
   [[nodiscard]] const Context* get() const { return context_.get(); }
   [[nodiscard]] const std::shared_ptr<const Context>& shared() const { return context_; }
   void show(replica::local::ProcessView& view) const;
@@ -40,7 +40,7 @@ class Certificates {
  private:
   struct Reload {
     Options options;
-    std::string files;  // the state of the files in force
+    std::string files;  // inodes, sizes and modification times of the certificate files in use
   };
   struct Loaded {
     Options options;
@@ -54,13 +54,13 @@ class Certificates {
   void finish_reload(std::optional<Loaded> loaded);
 
   const replica::Settings& settings_;
-  Options options_;    // `context_` was loaded with these options
-  std::string files_;  // and from files in this state
+  Options options_;    // the options with which `context_` was loaded
+  std::string files_;  // inodes, sizes and modification times of the files from which `context_` was loaded
   std::shared_ptr<const Context> context_;
-  std::string reload_error_;  // why the changed files are not in force; empty if they are
+  std::string reload_error_;  // why the changed files could not be loaded; empty after a success
   std::optional<Reader> reader_;
   bool reloading_ = false;     // `reader_` has not answered yet
-  std::uint32_t seconds_ = 0;  // since the last reload began
+  std::uint32_t seconds_ = 0;  // seconds since the last reload began
 };
 
 }  // namespace redraft::net::tls

@@ -130,7 +130,7 @@ Status configure(SSL_CTX* context, const Options& options, const KeyPair& pair) 
       pair.key_file.empty() ? 1 : SSL_CTX_use_PrivateKey_file(context, pair.key_file.c_str(), SSL_FILETYPE_PEM);
   SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
   if (key_read != 1) return invalid(fmt::format("Failed to load private key: {}: {}", pair.key_file, last_error()));
-  // OpenSSL compares a key only with a certificate of the same algorithm.
+  // Check the key explicitly: when loading a key, OpenSSL compares it only with a certificate of the same algorithm.
   if (!pair.key_file.empty() && SSL_CTX_check_private_key(context) != 1) {
     ERR_clear_error();
     return invalid(fmt::format("Failed to load private key: {}: it does not match the certificate", pair.key_file));
@@ -251,7 +251,8 @@ Result<std::unique_ptr<const Context>> Context::read_for_client(const Options& o
 UniqueSsl Context::accept(Port port, ClientAuth proof) const {
   UniqueSsl ssl(SSL_new(server_.get()));
   if (ssl == nullptr) return ssl;
-  // OpenSSL does a full handshake with a client that offers a session of another id context.
+  // Tie TLS sessions to the kind of port and the client authentication mode. OpenSSL does a full handshake if a client
+  // offers a session with a different session id context.
   const std::array<unsigned char, 2> id_context{static_cast<unsigned char>(port), static_cast<unsigned char>(proof)};
   if (SSL_set_session_id_context(ssl.get(), id_context.data(), id_context.size()) != 1) return nullptr;
   constexpr int kRequired = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
@@ -268,7 +269,7 @@ UniqueSsl Context::connect(const std::string& host) const {
   if (ssl == nullptr) return ssl;
   SSL_set_verify(ssl.get(), SSL_VERIFY_PEER, nullptr);
   if (checks_host_name_ && !expect_host(ssl.get(), host)) return nullptr;
-  if (!is_address(host)) {  // SSL_set_tlsext_host_name, without its cast
+  if (!is_address(host)) {  // send SNI; equivalent to SSL_set_tlsext_host_name, without that macro's cast
     SSL_ctrl(ssl.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, const_cast<char*>(host.c_str()));
   }
   SSL_set_connect_state(ssl.get());

@@ -32,7 +32,7 @@ struct Options {
   std::string cert_file = {};
   std::string key_file = {};
   std::string key_file_pass = {};
-  // The certificate for outgoing connections. If these are not set, the certificate above is used.
+  // The certificate for outgoing connections. If it is not set, `cert_file` and `key_file` are used.
   std::string client_cert_file = {};
   std::string client_key_file = {};
   std::string client_key_file_pass = {};
@@ -46,7 +46,7 @@ struct Options {
   bool session_caching = true;
   std::uint32_t session_cache_size = 20480;
   std::uint32_t session_cache_timeout_s = 300;
-  bool needs_ca = true;  // peers or clients will be verified
+  bool needs_ca = true;  // a CA is required, because the certificates of peers or clients will be verified
 
   friend bool operator==(const Options&, const Options&) = default;
 };
@@ -65,18 +65,18 @@ class Context {
   // Loads a context. Errors are sentences for the operator. A key that does not match its certificate is an error, but
   // the caller decides what to do about an expired certificate.
   [[nodiscard]] static Result<std::unique_ptr<const Context>> read(const Options& options);
-  // For a tool that only opens connections, and may have no certificate. Without a CA it trusts the system's CAs, and
-  // then also checks the server's host name: those CAs sign certificates for anybody.
+  // Loads a context for a tool that only opens connections and may have no certificate. If no CA is configured, the
+  // context trusts the system's CAs and also checks the server's host name, since those CAs sign for anybody.
   [[nodiscard]] static Result<std::unique_ptr<const Context>> read_for_client(const Options& options);
 
-  // The server side of a new connection; null if memory runs out. A session can be resumed only at the kind of port and
-  // under the `proof` that created it, because resumption skips the certificate check.
+  // Creates the server side of a new connection, or returns null if memory runs out. A TLS session can be resumed only
+  // with the `port` and `proof` that created it, because resumption skips the certificate check.
   [[nodiscard]] UniqueSsl accept(Port port, ClientAuth proof) const;
-  // The client side, which always verifies the server; null if memory runs out. A `host` that is not an IP address is
-  // sent as SNI.
+  // Creates the client side of a new connection, which always verifies the server. Returns null if memory runs out. A
+  // `host` that is not an IP address is sent as SNI.
   [[nodiscard]] UniqueSsl connect(const std::string& host) const;
 
-  // Differs between any two contexts of this process.
+  // Returns an id that no other context of this process has.
   [[nodiscard]] std::uint64_t id() const { return id_; }
 
   [[nodiscard]] const Certificate& server_certificate() const { return server_certificate_; }

@@ -17,7 +17,7 @@ bool is_on(const replica::Settings& settings, std::string_view name) {
   return text(settings, name) == "yes";
 }
 
-// The canonical text of a numeric directive is always a valid number within its bounds.
+// Returns the value of a numeric directive. Parsing cannot fail, because the settings hold only validated numbers.
 std::uint32_t number(const replica::Settings& settings, std::string_view name) {
   const std::string& digits = text(settings, name);
   std::uint32_t value = 0;

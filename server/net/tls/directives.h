@@ -16,7 +16,8 @@ namespace redraft::net::tls {
 [[nodiscard]] std::optional<Codec::Field> user_field(const replica::Settings& settings);
 // Returns tls-auto-reload-interval. 0 disables reloading.
 [[nodiscard]] std::uint32_t reload_interval_s(const replica::Settings& settings);
-// Whether the nodes use TLS with each other. Replication shares their links, so tls-replication implies tls-cluster.
+// Returns whether nodes use TLS with each other. Replication uses the same links as all other traffic between nodes, so
+// tls-replication implies tls-cluster.
 [[nodiscard]] bool peers_by_tls(const replica::Settings& settings);
 // Whether the proxy connects to the leader's tls-port instead of its plain port.
 [[nodiscard]] bool leaders_by_tls(const replica::Settings& settings);
