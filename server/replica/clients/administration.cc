@@ -64,7 +64,8 @@ void log_administration(Host& host, const Session& session, const commands::Comm
   std::set<const Directive*> seen;
   for (std::size_t i = 2; command.id == commands::CommandId::kConfigSet && i < arguments.size(); i += 2) {
     const Directive* const directive = find_directive(arguments[i]);
-    if (directive == nullptr || !seen.insert(directive).second) break;  // the command fails there
+    // CONFIG SET fails at an unknown or repeated directive.
+    if (directive == nullptr || !seen.insert(directive).second) break;
     if (directive->is(Directive::kEffect)) continue;
     host.log(LogLevel::kWarning, fmt::format("CONFIG SET: '{}' {}", directive->name, no_effect_note(directive->name)));
   }

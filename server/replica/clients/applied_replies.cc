@@ -12,7 +12,8 @@ using commands::CommandId;
 
 namespace {
 
-constexpr std::size_t kUnreadKept = std::size_t{4} << 20;  // the capacity kept for replies that no client here reads
+// The buffer for discarded replies is shrunk when its capacity exceeds this many bytes.
+constexpr std::size_t kUnreadKept = std::size_t{4} << 20;
 
 // Returns the arguments that the client sent, or only the command name if the node logged a different command for it.
 // `words` stores any result that is built here.
@@ -50,7 +51,8 @@ AppliedReplies::AppliedReplies(const ClientServices& services, RunningCommand& r
 
 void AppliedReplies::batch_begins(const Batch& batch) {
   serving_.writers = batch.writers;
-  // Prefetch the first, partial group. The rest are whole groups, which `open` prefetches as it reaches them.
+  // Sessions are prefetched in groups of kSessionsPrefetched. Prefetch the first group here, which may be smaller;
+  // `open` prefetches each later group when it reaches it.
   prefetch_for_replies(sessions_, serving_.writers.first(batch.writers.size() % kSessionsPrefetched));
 }
 

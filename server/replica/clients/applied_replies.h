@@ -19,8 +19,8 @@
 
 namespace redraft::replica {
 
-// Delivers the replies of applied commands to the clients that wait for them on this node. The functions implement
-// those of the same name in `GroupClients`.
+// Delivers the replies of applied commands to the clients that wait for them on this node. Each public function
+// implements the `GroupClients` function of the same name.
 class AppliedReplies {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -41,7 +41,8 @@ class AppliedReplies {
  private:
   // The state of the command being applied, from `open` to `close`.
   struct Serving {
-    // The clients of the entry's remaining commands, if the entry is this node's own.
+    // The sessions that sent the remaining commands of the entry being applied. Empty unless this node proposed the
+    // entry.
     std::span<const SessionId> writers;
     Session* session = nullptr;  // the session that gets the reply
     bool gone = false;           // the client's connection is closed

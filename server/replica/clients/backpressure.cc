@@ -6,8 +6,8 @@
 namespace redraft::replica {
 namespace {
 
-// How far unsent replies may exceed client-output-buffer-limit. This is more than the kernel buffers, so that the host
-// sees that the limit was passed.
+// The number of bytes by which a client's unsent replies may exceed client-output-buffer-limit. The margin is larger
+// than the kernel's socket buffers, so that the host still sees the limit exceeded after it has written to the socket.
 constexpr std::size_t kPastLimitMax = std::size_t{16} << 20;
 
 }  // namespace

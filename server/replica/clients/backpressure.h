@@ -12,18 +12,20 @@ namespace redraft::replica {
 // read its replies (Hold::kSlowReader). See the architecture, "Backpressure".
 class Backpressure {
  public:
-  // A client's next request waits while it has more unsent reply bytes than this, regardless of the total over all
-  // clients. A single reply may be of any length.
+  // A client's next request waits while more than this many bytes of its replies are unsent, regardless of the total
+  // over all clients. A single reply may still be of any length.
   static constexpr std::size_t kUnsentMax = std::size_t{4} << 20;
 
   explicit Backpressure(const ClientServices& services);
 
   // Holds a session whose next write does not fit into the log pipeline, and stops reading its socket.
   void hold_for_log(Session& session);
-  // Holds the session and returns true if it has too many unsent replies. The host reports when they are sent.
+  // Holds the session and returns true if it has too many unsent replies. The host reports when it has sent those
+  // replies, which ends the hold.
   [[nodiscard]] bool hold_slow_reader(Session& session);
 
-  // Calls `process` for the sessions of `hold_for_log`, one at a time, until the pipeline is full again.
+  // Resumes the sessions that `hold_for_log` has held and calls `process` for each, until the log pipeline is full
+  // again.
   template <class Process>
   void release(Process process) {
     const Slice slice(host_);
@@ -44,7 +46,7 @@ class Backpressure {
   Group& group_;
   Sessions& sessions_;
 
-  std::deque<SessionId> waiting_;  // oldest first
+  std::deque<SessionId> waiting_;  // the sessions that wait for space in the log pipeline, oldest first
 };
 
 }  // namespace redraft::replica

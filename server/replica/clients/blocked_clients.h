@@ -25,7 +25,8 @@ class BlockedClients {
   BlockedClients(const ClientServices& services, ProxiedClients& proxied, Redirects& redirects, Proposer& proposer,
                  ReplyOrder& reply_order);
 
-  // Called when the write at the front of the session was applied and has blocked. A timeout of 0 means forever.
+  // Registers a blocked client. Called when the session's oldest pending write was applied and has blocked. A timeout
+  // of 0 means that the client waits forever.
   void begin(Session& session, std::uint64_t timeout_ms);
   // Returns the writer for the reply to a blocked command, or null if its client is not blocked on this node. Call
   // `finish_served` when the entry's command has run.
@@ -34,24 +35,25 @@ class BlockedClients {
 
   // Handles CLIENT UNBLOCK. Returns false if the session has no blocking command in the log.
   [[nodiscard]] bool unblock(const Session& session, bool with_error);
-  // Must be called before the session is destroyed.
+  // Stops tracking the session and withdraws its blocking command. Must be called before the session is destroyed.
   void remove(Session& session);
 
-  // Logs the unblocks of clients whose timeout has passed. Call it in each event loop iteration.
+  // Proposes an unblock command for each blocked client whose timeout has passed. Call it in each event loop iteration.
   void time_out();
-  // Returns true once per step-down, if this node has learned nothing of the next term for a while. The caller then
-  // ends the waits.
+  // Returns true once after each step-down, when Group::kDoubtAfter_us has passed and this node is still not the
+  // leader. The caller then answers the clients that are still blocked with -INDOUBT.
   [[nodiscard]] bool doubt_is_due();
-  // Answers -INDOUBT to all blocked clients, because a push may have served them.
+  // Answers -INDOUBT to all blocked clients, because an entry that this node has not seen, such as an LPUSH, may have
+  // served them.
   void end_in_doubt();
-  // Called when a new term's first entry has removed all waiters from the state, so their pops have not happened. Each
-  // client blocks again if this node is the leader, and is redirected otherwise.
+  // Called when the first entry of a new term has removed all blocked clients from the replicated state, which proves
+  // that they popped nothing. Each client blocks again if this node is the leader, and is redirected otherwise.
   void restart();
 
  private:
   struct Served {
     Session* session;
-    std::size_t begin;  // of its reply in the session's output
+    std::size_t begin;  // the offset at which the reply starts in the session's output
   };
   void end(const Served& served);
   void answered(Session& session, std::uint64_t index);
@@ -66,10 +68,13 @@ class BlockedClients {
   Redirects& redirects_;
   Proposer& proposer_;
   ReplyOrder& reply_order_;
-  std::set<std::uint64_t> waiting_;                           // sessions
-  std::set<std::pair<std::uint64_t, std::uint64_t>> by_end_;  // those whose time ends: when, and the session
-  std::uint64_t doubted_us_ = 0;                              // the step-down whose waits were doubted
-  std::vector<Served> served_;                                // answered inside the command being applied
+  std::set<std::uint64_t> waiting_;  // the ids of the blocked sessions
+  // The blocked sessions that have a timeout, as pairs of the time at which it passes and the session id.
+  std::set<std::pair<std::uint64_t, std::uint64_t>> by_end_;
+  // The time of the last step-down for which `doubt_is_due` returned true.
+  std::uint64_t doubted_us_ = 0;
+  // The blocked clients that the command being applied has served.
+  std::vector<Served> served_;
 };
 
 }  // namespace redraft::replica

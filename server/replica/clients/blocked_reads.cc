@@ -38,7 +38,8 @@ void BlockedReads::time_out() {
   }
 }
 
-// Ends a wait by its timeout or by CLIENT UNBLOCK. Redis replies with the null array.
+// Unblocks an XREAD because of its timeout or CLIENT UNBLOCK. As in Redis, the reply is the null array unless
+// `with_error` is set.
 void BlockedReads::finish(Session& session, bool with_error) {
   read_waits_.remove(session.id());
   {

@@ -7,22 +7,22 @@
 
 namespace redraft::replica {
 
-// Ends the waits of XREAD BLOCK, a read that blocks on its own node without a log entry (redis-semantics, "Blocking").
-// The read ran after its barrier and found nothing. Each later entry was committed after the request arrived, so the
-// state after any of them may answer it. The read stays at the front of its session, and runs again when one of its
-// streams changes.
+// Unblocks the clients of XREAD BLOCK, which blocks on the client's node without a log entry (redis-semantics,
+// "Blocking"). A blocked XREAD has passed its read barrier and found nothing. It stays the session's oldest pending
+// request, and runs again when one of its streams changes. It needs no new barrier then, because every later entry was
+// committed after the request arrived.
 class BlockedReads {
  public:
   BlockedReads(const ClientServices& services, ReadWaits& read_waits, Redirects& redirects, ReplyOrder& reply_order);
 
-  // Runs the reads whose streams have changed.
+  // Runs each blocked XREAD again if one of its streams has changed.
   void wake();
   // Answers the reads whose timeout has passed.
   void time_out();
   // Handles CLIENT UNBLOCK. Returns false if the session is not blocked in a read.
   [[nodiscard]] bool unblock(Session& session, bool with_error);
-  // Called when the leader has changed or the state was replaced. Each read is redirected, or runs again if this node
-  // still serves it.
+  // Called when the leader has changed or a snapshot has replaced the state. Each blocked XREAD runs again if this node
+  // still serves the client's reads, and is redirected otherwise.
   void restart();
 
  private:

@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t kInputSpaceMin = std::size_t{8} << 10;
 constexpr std::size_t kInputKept = std::size_t{64} << 10;
 constexpr std::size_t kLargeInput = std::size_t{16} << 20;
-// The most bytes of requests that one connection may have dispatched in one event loop iteration.
+// At most this many bytes of one connection's requests are dispatched in one event loop iteration.
 constexpr std::size_t kDispatchedPerTurn = std::size_t{256} << 10;
 
 }  // namespace
@@ -38,9 +38,9 @@ std::span<char> ClientInput::space(Session& session, std::size_t suggested) {
   const std::size_t missing = session.parser.needed();
   const std::size_t wanted = std::min(std::max(missing, kInputSpaceMin), suggested);
   if (session.input.space().size() < wanted) {
-    // Grow in proportion to the data received, up to what the parser knows to be missing plus space for later
-    // arguments. A client that announces 512 MiB and sends nothing then costs nothing, and only the first megabytes of
-    // a large value are ever copied.
+    // Grow the input buffer in proportion to the bytes received so far, up to what the parser still needs plus space
+    // for later arguments. This way a client that announces 512 MiB and sends nothing costs no memory, and only the
+    // first megabytes of a large value are ever copied.
     const std::size_t used = session.input.size();
     const std::size_t step = used < kLargeInput ? std::min(missing, used * 3) : missing;
     session.input.reserve(std::max(wanted, missing > suggested ? step + kInputKept : used));
@@ -98,8 +98,8 @@ void ClientInput::parse_requests(Session& session) {
     session.input_drained = outcome == resp::RequestParser::Outcome::kIncomplete;
     if (session.input_drained) break;
     dispatched += consumed;
-    // Requests that were answered immediately ran in this loop and may have used any amount of time. While a script is
-    // busy there is no next event loop iteration to defer to.
+    // Requests that were answered immediately ran inside this loop and may have taken long, so check the time slice.
+    // Skip the check while a script is busy, because the event loop does not advance until the script ends.
     const auto has_spent_its_slice = [&] { return session.pending.empty() && !scripts_.busy() && slice.over(); };
     if (!session.input.empty() && (dispatched >= kDispatchedPerTurn || has_spent_its_slice())) {
       ready_.push(session);

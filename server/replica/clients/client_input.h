@@ -29,7 +29,7 @@ class ClientInput {
   // Dispatches the session's requests until it is held, has no complete request left, or has used up its share of this
   // event loop iteration.
   void process(Session& session);
-  // Processes the sessions whose wait has ended. Call it in each event loop iteration.
+  // Continues to parse the input of sessions that are no longer held. Call it in each event loop iteration.
   void process_resumed();
 
  private:

@@ -10,7 +10,8 @@ using commands::Command;
 
 namespace {
 
-// MONITOR shows only the name of a larger request, which would stall the event loop.
+// For a request of more than this many bytes, MONITOR shows only the command name, because formatting the arguments
+// would stall the event loop.
 constexpr std::uint64_t kShownMax = std::uint64_t{4} << 20;
 
 }  // namespace

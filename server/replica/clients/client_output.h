@@ -34,7 +34,8 @@ class ClientOutput {
         self_(self),
         now_(now) {}
 
-  // Tells the host that the session has output, which it writes at the end of the event loop iteration.
+  // Tells the host that the session has new output. The host writes it to the socket at the end of the event loop
+  // iteration.
   void report(Session& session);
 
   // A scope guard to be placed around all code that writes a reply to a session's output.
@@ -57,24 +58,24 @@ class ClientOutput {
   // Answers the request that is being dispatched. If the session has pending requests, the reply is queued after them.
   void answer(Session& session, const std::function<void(resp::Writer&)>& write);
 
-  // Counts a command that was accepted.
+  // Counts an accepted command in the statistics of the node and of the session.
   void count(Session& session, const commands::Command& command);
   [[nodiscard]] static bool is_own(const Session& session, const commands::Command& command);
   // Updates INFO's errorstats for the reply that starts at offset `begin`.
   void count_errors(const Session& session, std::size_t begin);
   // Updates INFO's commandstats for a blocked command that ended with an error.
   void count_failed(const commands::Command& command);
-  // Records a command that ran for a client of this node in commandstats, COMMANDLOG and LATENCY. Only the execution is
-  // timed (redis-semantics, "Node-local behaviour"). `reply` shows whether the command failed, or was refused because
-  // of permissions revoked since it arrived. Returns the duration in nanoseconds.
+  // Records a command that ran for a client of this node in commandstats, COMMANDLOG and LATENCY, and returns its
+  // duration in nanoseconds. Only the execution is timed (redis-semantics, "Node-local behaviour"). `reply` is used to
+  // tell whether the command failed, or was refused because the user lost a permission after sending it.
   std::uint64_t executed(const Session& session, const commands::Command& command, Arguments arguments,
                          std::uint64_t begin_ns, std::string_view reply);
-  // Like `executed`, for a blocked command that is now served. No execution time is charged to it.
+  // Records a blocked command that has now been served in the statistics, with no execution time.
   void executed_later(const Session& session, const commands::Command& command, Arguments arguments,
                       std::string_view reply) {
     executed(session, command, arguments, host_.measure_ns(), reply);
   }
-  // Like `executed`, for a command inside a transaction or a script.
+  // Records a command that ran inside a transaction or a script in the statistics.
   void executed_inside(std::uint64_t session, const commands::Command& command, Arguments arguments,
                        std::uint64_t begin_ns, std::string_view reply);
   // Sends the command to MONITOR clients. `session` is null if the client is connected to another node.

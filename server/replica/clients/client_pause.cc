@@ -11,7 +11,7 @@ ClientPause::ClientPause(const ClientServices& services, ReadyQueue& ready)
     : group_(services.group), state_(services.state), now_(services.now), sessions_(services.sessions), ready_(ready) {}
 
 void ClientPause::pause(local::PauseMode mode, std::uint64_t until_monotonic_ms) {
-  // Of two overlapping pauses, the stricter mode and the later end apply (redis.io/commands/client-pause).
+  // When two pauses overlap, the stricter mode and the later end time apply (redis.io/commands/client-pause).
   mode_ = std::max(mode_, mode);
   until_ms_ = std::max(until_ms_, until_monotonic_ms);
   group_.pause_writes(true);

@@ -9,7 +9,8 @@
 
 namespace redraft::replica {
 
-// CLIENT PAUSE. It holds clients of this node (Hold::kPaused), never peers (redis-semantics, "Node-local behaviour").
+// Implements CLIENT PAUSE. A pause holds the clients of this node (Hold::kPaused), but never traffic between nodes
+// (redis-semantics, "Node-local behaviour").
 class ClientPause {
  public:
   ClientPause(const ClientServices& services, ReadyQueue& ready);
@@ -28,7 +29,7 @@ class ClientPause {
     held_.insert(session.id());
     return true;
   }
-  // Must be called before the session is destroyed.
+  // Removes the session from the paused sessions. Must be called before the session is destroyed.
   void forget(const Session& session) { held_.erase(session.id()); }
 
  private:

@@ -9,8 +9,9 @@
 
 namespace redraft::replica {
 
-// The objects that most parts of `Clients` need. Each part's constructor copies the references that it uses, and names
-// the other parts that it calls. Everything passed to such a constructor must outlive the part.
+// The objects that most components of `Clients` need. A component's constructor copies the references that it uses from
+// this struct, and takes the other components that it calls as further arguments. All of these objects must outlive the
+// component.
 struct ClientServices {
   const Settings& settings;
   Host& host;

@@ -71,7 +71,8 @@ void Clients::call_done(const ServerCallDone& done) {
 void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) {
   events_.attach_store();
   config_sync_.start(user_changes, has_cluster);
-  // SELECT must not accept a database that this node's configuration has and the cluster has not.
+  // Adopt the cluster's `databases` setting from the unapplied log now, so that SELECT does not accept a database that
+  // exists only in this node's configuration.
   for (const UserChange& change : user_changes) {
     for (std::size_t i = 0; change.settings && i + 1 < change.words.size(); i += 2) {
       if (change.words[i] == "databases") static_cast<void>(settings_.set("databases", change.words[i + 1]));
@@ -126,9 +127,9 @@ void Clients::follow(bool led) {
   if (!led) return;
   pause_.unpause();
   if (redirects_.cluster_enabled()) return;
-  // Closing the connection, after its pending replies, makes a plain or Sentinel client look for the master again. A
-  // client that receives maintenance notifications, or subscribes to this node as its Sentinel, is told the new address
-  // instead.
+  // Close each connection after its pending replies, which makes a plain or Sentinel client look for the master again.
+  // READONLY clients stay connected, and so do clients that will be told the new address: proxied clients, those that
+  // receive maintenance notifications, and those that subscribe to +switch-master.
   sessions_.for_each([&](Session& session) {
     const bool asks_sentinel = session.subscribed() && session.subscriptions->channels.contains("+switch-master");
     const bool is_told = session.proxy.active || session.options.notices != Notices::kNone || asks_sentinel;
@@ -138,11 +139,14 @@ void Clients::follow(bool led) {
 
 void Clients::lead() {
   proxied_.term_began();
-  reads_.cancel();                  // ReadIndex rounds begun as a follower
-  lost_writes_.cancel_fragments();  // left from an earlier term, if leadership was lost and regained in one iteration
+  reads_.cancel();  // cancels the ReadIndex rounds that this node began as a follower
+  // Fragments of an earlier term remain if this node lost and regained leadership within one event loop iteration.
+  lost_writes_.cancel_fragments();
 }
 
-// Only an entry of this node's own term can serve its blocked clients. If it has applied its whole log, none has.
+// Answers the waiting clients of a node that was removed from its cluster. A blocked client can be served only by an
+// entry of the term in which this node led. So if this node has applied its whole log, the clients that are still
+// blocked were not served and can be redirected. Otherwise they get -INDOUBT.
 void Clients::leave() {
   const bool applied_all = group_.raft() != nullptr && state_.applied() == group_.raft()->last_index();
   applied_all ? restart_blocked() : end_blocked_in_doubt();
@@ -191,7 +195,7 @@ void Clients::settings_changed() {
   const std::uint32_t databases = state_.store()->database_count();
   if (databases < std::exchange(databases_, databases)) {
     sessions_.for_each([&](Session& session) {
-      // The session selected that database before this node joined the cluster.
+      // Close a session whose database does not exist in the cluster. It was selected before this node joined.
       if (session.db >= databases && !session.closing) closer_.kill(session);
     });
   }
@@ -241,7 +245,8 @@ void Clients::users_replaced(const std::set<std::string>& names) {
   config_sync_.acl_load_applied();
 }
 
-// The first argument is the node whose client requested the change. Only a forwarded change is answered here.
+// Passes the reply of an applied change to settings or users to its requester on this node: ConfigSync, or a client
+// whose change was forwarded to the leader. The command's first argument is the id of the requesting node.
 void Clients::change_applied(const commands::Context& context, std::string_view reply) {
   if (context.arguments[0] != std::to_string(self_.node)) return;
   config_sync_.applied(context.origin, reply);

@@ -87,18 +87,21 @@ class Clients final : public GroupClients {
   void run_reads();
   // Resumes the clients that wait for a leader, or refuses their requests if they have waited too long.
   void release_leader_wait();
-  // Ends the other waits that are over, and continues with the input of resumed sessions.
+  // Handles the timeouts of blocked, paused and otherwise held clients, except those that wait for a leader. Then
+  // continues to parse the input of the resumed sessions.
   void end_waits();
-  // The only work of an event loop iteration while the data directory is loading.
+  // Serves clients while the data directory is loading. An event loop iteration does no other work during that time.
   void serve_while_loading();
   void push_events();
-  // Called when another node or no node is the leader. `led` is true if this node was the leader until now.
+  // Called when this node's Raft role has changed and it is not the leader. `led` is true if it was the leader until
+  // now.
   void follow(bool led);
   void lead();
   // Called when this node has been removed from its cluster.
   void leave();
   void close_all();
-  // These return the monotonic time at which there is work next, and whether there is work now.
+  // `next_step_us` returns the monotonic time at which the clients next need an event loop iteration. `work_is_left`
+  // returns true if they need one immediately.
   [[nodiscard]] std::uint64_t next_step_us() const;
   [[nodiscard]] bool work_is_left() const {
     return !ready_.empty() || events_.work_is_left() || config_sync_.work_is_left();
@@ -199,7 +202,8 @@ class Clients final : public GroupClients {
   const Self& self_;
   const Time& now_;
 
-  // Each part calls only parts that are declared before it, apart from the callbacks of the first group.
+  // Each component below calls only components that are declared before it. The exceptions are the callbacks that
+  // `users_`, `pushes_` and `tracking_` are given.
   Sessions sessions_;
   Users users_{settings_, state_.users(), sessions_, state_.breather(),
                [this](Session& session) { closer_.close_deleted(session); }};
@@ -265,7 +269,8 @@ class Clients final : public GroupClients {
   ClientInput input_{services_, closer_, ready_, leader_wait_, backpressure_, memory_, scripts_, dispatcher_};
 
   std::vector<SessionId> waiting_for_snapshot_;
-  std::uint32_t databases_ = settings_.values().databases;  // the count that SELECT has accepted so far
+  // The number of databases that SELECT has allowed so far.
+  std::uint32_t databases_ = settings_.values().databases;
 };
 
 }  // namespace redraft::replica

@@ -14,8 +14,8 @@ void Closer::close_after_replies(Session& session) {
   if (session.pending.empty()) close_now(session);
 }
 
-// The proxy port moves a client to the next leader when this node shuts down. kDismissed tells it that this node closed
-// the client deliberately, so that it does not.
+// When a node closes a proxied connection, the proxy assumes a shutdown and moves the client to the next leader. The
+// kDismissed error tells the proxy that the close is deliberate, so that it disconnects the client instead.
 void Closer::close_now(Session& session) {
   if (session.proxy.active && !shutting_down_ && !session.is_proxied_replica()) session.writer().error(kDismissed);
   host_.close_client(session);

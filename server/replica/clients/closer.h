@@ -4,7 +4,7 @@
 
 namespace redraft::replica {
 
-// Closes client connections. The host completes each close later, so the session stays valid until it calls
+// Closes client connections. The host completes each close later, so a session stays valid until the host calls
 // `Clients::closed`.
 class Closer {
  public:
@@ -14,11 +14,12 @@ class Closer {
   void close_after_replies(Session& session);
   // Closes the connection without waiting for pending requests. Buffered output is still sent.
   void close_now(Session& session);
-  // Like `close_now`, and also withdraws a blocking command, so that it pops nothing.
+  // Closes the connection at once, and withdraws the client's blocking command so that it pops nothing.
   void kill(Session& session);
   // Closes a session whose user was deleted.
   void close_deleted(Session& session);
-  // Called when this node shuts down. A proxy port moves the clients that are closed from then on to the next leader.
+  // Called when this node begins to shut down. Proxied clients that are closed after this call are moved to the next
+  // leader by their proxy.
   void begin_shutdown() { shutting_down_ = true; }
   void kill_all();
 

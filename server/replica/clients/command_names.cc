@@ -52,7 +52,8 @@ std::string CommandNames::unknown(Arguments arguments) const {
     commands::Unknown::append_error(arguments, line);
     return line;
   }
-  // A removed name is still in the command table, perhaps with subcommands. The error must not reveal that.
+  // A command that rename-command has disabled is still in the command table, perhaps with subcommands. The error must
+  // look like the one for any unknown command.
   std::vector<std::string_view> nameless(arguments.begin(), arguments.end());
   nameless.front() = {};
   commands::Unknown::append_error(nameless, line);

@@ -38,7 +38,8 @@ class CommandNames {
   // Returns the real name for `name`, or an empty string if no command has that name on this node.
   [[nodiscard]] std::string own_name(const std::string& name) const;
 
-  // From the client's name to the real name, both in lower case.
+  // Maps the name that clients use to the real command name, both in lower case. The real name is empty if the client's
+  // name is disabled.
   std::map<std::string, std::string, std::less<>> renamed_;
 };
 

@@ -14,7 +14,7 @@ namespace {
 constexpr std::uint64_t kBarrierRetry_us = 50'000;
 constexpr std::uint64_t kOversizeRetry_us = 10'000'000;
 
-// Sessions are numbered from 1, so no client has this connection id.
+// Returns the connection id under which ConfigSync proposes its changes. It uses session number 0, which no client has.
 std::uint64_t own_connection(const Self& self) {
   return ConnectionId{static_cast<std::uint32_t>(self.boot), 0}.in_log();
 }
@@ -35,7 +35,8 @@ void ConfigSync::start(std::span<const UserChange> log, bool has_cluster) {
   std::vector<UserChange> expected(log.begin(), log.end());
   if (changed || !lines_.empty()) {
     step_ = Step::kWait;
-    // This node's log may be out of date, so the plan is made again after the barrier.
+    // This first plan is provisional, because this node's log may be out of date. `send_changes` plans again after the
+    // read barrier.
     const ConfigPlan first = plan(users_after(store, log));
     const bool knows_users = has_cluster && (!log.empty() || !store.users().empty());
     if (knows_users) expected.insert(expected.end(), first.changes.begin(), first.changes.end());
@@ -54,7 +55,7 @@ bool ConfigSync::work_is_left() const {
 void ConfigSync::turn() {
   switch (step_) {
     case Step::kWait:
-      // The first entry of a cluster's state creates the default user.
+      // Wait until a leader is known and the cluster's first entry, which creates the default user, is applied.
       if (group_.state().store()->users().empty() || (!group_.leading() && !group_.leader_known())) return;
       if (group_.leading() && group_.seeded()) return finish();
       if (now_.monotonic_us < retry_us_) return;
@@ -63,7 +64,7 @@ void ConfigSync::turn() {
       return;
     case Step::kBarrier:
       if (group_.reads().passed() >= round_) return send_changes();
-      if (!group_.reads().waiting()) retry_after(kBarrierRetry_us);  // the round was cancelled
+      if (!group_.reads().waiting()) retry_after(kBarrierRetry_us);  // the ReadIndex round was cancelled
       return;
     case Step::kSent:
       if (unconfirmed_ == 0) return finish();
@@ -98,7 +99,7 @@ void ConfigSync::send_changes() {
   }
 }
 
-// Returns false if the change has to wait for another attempt.
+// Proposes one change, or forwards it to the leader. Returns false if that is not possible now and must be retried.
 bool ConfigSync::send(const UserChange& change) {
   const CommandHeader header{
       .id = change.settings ? commands::CommandId::kSetSetting : commands::CommandId::kChangeUsers,
@@ -141,7 +142,7 @@ void ConfigSync::finish() {
   users_.end_provisional(*group_.state().store());
 }
 
-// ---- The record
+// ---- The record file, which stores the configuration lines of the last start
 
 void ConfigSync::read_record() {
   const std::string& path = settings_.values().config_record;
@@ -150,8 +151,9 @@ void ConfigSync::read_record() {
   recorded_ = ConfigRecord::decode(*text);
   if (recorded_) return;
   host_.log(LogLevel::kWarning,
-            fmt::format("{} is corrupt, so this node cannot tell which configuration lines have changed since its last "
-                        "start. It will log the lines that are not in effect, and rewrite the file",
+            fmt::format("{0} is corrupt, so this node cannot tell which configuration lines have changed since its "
+                        "last start. The node recreates {0} from its current configuration, and will write a warning "
+                        "to the server log for each configuration line that is not in effect",
                         path));
 }
 
@@ -170,7 +172,8 @@ void ConfigSync::write_record() {
 
 void ConfigSync::line_rewritten(std::string_view name, std::string_view before, std::string_view after) {
   const auto line = lines_.find(name);
-  if (line == lines_.end() || line->second != before) return;  // the command line or an included file overrides it
+  // Ignore a line that the command line or an included file overrides.
+  if (line == lines_.end() || line->second != before) return;
   line->second = after;
   record_is_due_ = true;
 }

@@ -16,31 +16,34 @@
 
 namespace redraft::replica {
 
-// Brings the replicated lines of this node's configuration into force, once per start. After a read barrier it plans
-// the changes, logs them or forwards them to the leader like a CONFIG SET, and waits until they are applied here. Only
-// then does it record the lines, so a node that stops earlier tries again at its next start.
+// Applies the cluster-wide settings and users from this node's configuration to the cluster, once per start. After a
+// read barrier this class plans the changes, proposes them or forwards them to the leader like a CONFIG SET, and waits
+// until they are applied on this node. Only then does it save the configuration lines in the record file, so a node
+// that stops earlier tries again at its next start.
 class ConfigSync {
  public:
-  // All outlive this.
+  // All arguments must outlive this object.
   ConfigSync(const Settings& settings, Host& host, Group& group, Peers& peers, Users& users, const Self& self,
              const Time& now)
       : settings_(settings), host_(host), group_(group), peers_(peers), users_(users), self_(self), now_(now) {}
 
-  // Starts `users` too, as they will be after the unapplied entries in `log` and after this node's own changes.
+  // Starts the synchronization. Also initializes `Users` with the users that will exist once the unapplied changes in
+  // `log` and this node's own changes are applied.
   void start(std::span<const UserChange> log, bool has_cluster);
   void turn();
   [[nodiscard]] bool work_is_left() const;
   // Reports that a change of settings or users from this node has been applied.
   void applied(const Caller& origin, std::string_view reply);
 
-  // A line that may have changed is not in force yet, so a connection's first command should wait.
+  // Returns true while a configuration line that may have changed is not in effect yet. A connection's first command
+  // should wait during that time.
   [[nodiscard]] bool has_changes() const { return has_changes_; }
-  // The cluster's users may not be those that this node's configuration demands, so no client may reach the data
-  // through this node.
+  // Returns true while the cluster's ACL users may differ from the users in this node's configuration. No client may
+  // access data through this node during that time.
   [[nodiscard]] bool withholds_data() const { return withholds_data_; }
 
-  // The next start must not mistake a file that CONFIG REWRITE or ACL SAVE has written, or that ACL LOAD has applied,
-  // for a change. `users` are the lines of the ACL file.
+  // These functions update the record of the configuration lines after CONFIG REWRITE, ACL SAVE or ACL LOAD, so that
+  // the next start does not mistake their effect for an edit by the operator. `users` holds the lines of the ACL file.
   void line_rewritten(std::string_view name, std::string_view before, std::string_view after);
   void acl_file_saved(ConfigLines users);
   void acl_file_read(ConfigLines users) { loading_users_ = std::move(users); }
@@ -73,12 +76,14 @@ class ConfigSync {
   bool withholds_data_ = false;
 
   Step step_ = Step::kDone;
-  std::uint64_t retry_us_ = 0;         // kWait, kSent: when to begin another attempt
-  std::uint64_t round_ = 0;            // kBarrier: the read round. Also the command number of the attempt's changes
-  std::uint64_t term_ = 0;             // kSent: the term in which they were sent
-  std::size_t unconfirmed_ = 0;        // kSent: how many are not applied yet
-  std::vector<std::string> reasons_;   // as logged last
-  std::vector<std::string> warnings_;  // to be logged at the end
+  // In steps kWait and kSent, the time at which the next attempt begins.
+  std::uint64_t retry_us_ = 0;
+  // The ReadIndex round that step kBarrier waits for. It is also the command number of the changes that are then sent.
+  std::uint64_t round_ = 0;
+  std::uint64_t term_ = 0;             // in step kSent, the term in which the changes were sent
+  std::size_t unconfirmed_ = 0;        // in step kSent, the number of sent changes that are not applied yet
+  std::vector<std::string> reasons_;   // the reasons for the changes, as last written to the server log
+  std::vector<std::string> warnings_;  // the warnings that `finish` writes to the server log
 };
 
 }  // namespace redraft::replica

@@ -21,8 +21,8 @@ namespace {
 
 constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset in memory";
 
-// This reply reveals no more to an unauthenticated client than the LOADING error would. Libraries poll until it
-// changes.
+// The reply to INFO while the node is loading; client libraries poll INFO until `loading` is 0. It reveals no more to
+// an unauthenticated client than the LOADING error would.
 constexpr std::string_view kLoadingInfo = "# Persistence\r\nloading:1\r\n";
 
 // Detects cross-protocol scripting, as Redis does. A browser that was tricked into posting a form to this port sends
@@ -127,7 +127,7 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
   const bool writes =
       command->id == CommandId::kExec ? session.transaction.changes_data : command->is(commands::kWrite);
   if (writes && min_replicas_.refuses(session)) return refusals_.refuse(session, command, MinReplicas::kError);
-  // Libraries from the source of REPLICAOF have no time limit, as in Redis.
+  // Loading a function library has a time limit. As in Redis, libraries from the source of REPLICAOF are exempt.
   if ((command->categories & commands::kScripting) != 0 && group_.leading() && !by_own_name &&
       !commands::libraries_load_in_time(*command, arguments, state_.scripts(), state_.breather())) {
     return refusals_.refuse(session, command, commands::kLoadTimeout);
@@ -227,7 +227,8 @@ bool Dispatcher::dispatch_client_once(Session& session, const Command& command, 
     if (!transactions_.queue(session, command, arguments)) return false;
     if (session.transaction.aborted && !group_.leading()) return true;
   } else {
-    // A cluster client follows this redirect together with that of the next command.
+    // A follower redirects CLIENT ONCE. A cluster client follows this redirect together with the redirect of the
+    // command that the id is for.
     if (!group_.leading()) {
       const bool consumed = redirects_.redirect_or_hold(session, command, arguments);
       if (consumed) session.idempotency_key.refuse(session.command_number);

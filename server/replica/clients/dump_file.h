@@ -21,8 +21,8 @@ class DumpFile {
 
   // Takes a snapshot when a save point is due.
   void turn();
-  // Called when a snapshot is complete. Returns false if no RDB file is wanted; otherwise a call of `Group::saved`
-  // follows.
+  // Starts converting the snapshot that has just been completed to an RDB file, and calls `Group::saved` when that is
+  // done. Returns false and does nothing if the `save` directive is not set.
   [[nodiscard]] bool begin();
   void written(const BulkDone& done);
 

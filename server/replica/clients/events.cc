@@ -9,12 +9,13 @@
 namespace redraft::replica {
 namespace {
 
-// Every node sends its status once a second.
+// A peer counts as reachable if its last status message is more recent than this. Nodes send one every second.
 constexpr std::uint64_t kHeardWithin_us = 3'000'000;
-// A published message is not relayed to a node that has more than this many bytes unsent. That node detects the gap
-// from the sequence numbers.
+// A published message is not relayed to a peer while more than this many bytes are waiting to be sent to that peer. The
+// peer detects the gap from the sequence numbers.
 constexpr std::size_t kRelayUnsentMax = std::size_t{64} << 20;
-// If more than this many relayed bytes are waiting, this node cannot keep up with the publishing node.
+// If more than this many bytes of messages from other nodes are waiting for delivery, this node cannot keep up. It then
+// drops the messages and disconnects its subscribers.
 constexpr std::size_t kRelayedMax = std::size_t{64} << 20;
 
 }  // namespace
@@ -106,8 +107,8 @@ void Events::heard(std::uint64_t node) {
   peers_heard_us_[node] = now_.monotonic_us;
 }
 
-// Returns true if a majority, including this node, was heard from recently. No message is then lost unnoticed, because
-// each unreachable node is asked what was missed when its link comes back.
+// Returns true if a majority of the members, counting this node, has sent a status recently. In that state no published
+// message is lost unnoticed, because a gap is detected when the link to an unreachable node comes back.
 bool Events::quorum_is_reachable() const {
   if (group_.raft() == nullptr) return true;
   std::size_t heard = 1;

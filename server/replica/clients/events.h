@@ -23,32 +23,36 @@
 
 namespace redraft::replica {
 
-// What happened, here or on another node, as clients of this node are told unasked: published messages, keyspace
-// events, invalidations of their caches (redis-semantics, "Pub/sub, keyspace events, tracking"). Who notices that some
-// of it was missed ends what clients rely on.
+// Sends push messages to this node's clients about events on any node: published messages, keyspace events and
+// invalidations of client-side caches (redis-semantics, "Pub/sub, keyspace events, tracking"). If this node may have
+// missed an event, it disconnects its subscribers or tells tracking clients to drop their caches.
 class Events final : public store::Observer {
  public:
   Events(const ClientServices& services, const RunningCommand& running, PubSub& pubsub, Tracking& tracking,
          Closer& closer, RedisReplicas& redis_replicas);
 
-  // PUBLISH: to the subscribers here and on the other nodes; returns how many got it here. Takes no entry. The
-  // connection's earlier writes are committed, since node-local commands wait for them.
+  // Handles PUBLISH without a log entry: sends the message to the subscribers on all nodes, and returns the number of
+  // receivers on this node. The connection's earlier writes are already committed, because node-local commands wait for
+  // them.
   std::uint64_t publish(std::string_view channel, std::string_view message, bool sharded);
-  // The same out of an entry, which every node applies.
+  // Publishes a message from an applied log entry. Every node applies the entry, so each delivers the message only to
+  // its own subscribers.
   std::uint64_t publish_applied(std::string_view channel, std::string_view message, bool sharded);
   void relay_ready(std::uint64_t node);
-  // It may come in a breath, so its message waits for `publish_relayed`, which takes a slice of each turn.
+  // Queues a message that another node has published. The frame may arrive while a command yields to Raft, when nothing
+  // may be sent to clients. `publish_relayed` delivers the queue, for one time slice per event loop iteration.
   void relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame);
   void publish_relayed();
   [[nodiscard]] bool work_is_left() const { return !relayed_.empty(); }
 
   [[nodiscard]] const RecentChannels& recent_channels() const { return recent_channels_; }
 
-  // A keyspace event, if notify-keyspace-events wants it.
+  // Publishes a keyspace event, if notify-keyspace-events enables its class.
   void notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db);
-  // The store is another one.
+  // Registers this object's callbacks with the store. Call it at startup and whenever the store has been replaced.
   void attach_store();
-  // What is asked of the store follows from the settings and from who tracks keys.
+  // Tells the store whether to report key changes and key misses. Call it when notify-keyspace-events changes, or when
+  // tracking starts or stops being used.
   void observe_keys();
 
   // store::Observer
@@ -56,18 +60,22 @@ class Events final : public store::Observer {
   void database_changed(std::uint32_t db) override;
   void key_missed(std::uint32_t db, std::string_view name) override;
 
-  // A command begins.
+  // Called before each command is applied, so that a flush sends tracking clients only one invalidation per command.
   void command_begins() { told_to_forget_ = false; }
-  // The session tracks keys and read those of this command.
+  // Records the keys that `command` has read, so that the client gets an invalidation when one of them changes. The
+  // session must have CLIENT TRACKING on.
   void remember_read(Session& session, const commands::Command& command, std::span<const std::string_view> arguments,
                      bool caching);
 
-  // This node will not notice changes, or has not.
+  // Tells all tracking clients to drop their caches. Called when this node has missed key changes, or may miss them
+  // from now on.
   void forget_tracked();
-  // Subscribers that may wait for what will never come notice by losing their connection, and subscribe anew.
+  // Disconnects all subscribers, because this node may have missed published messages. The disconnect tells them of the
+  // gap, and they subscribe again.
   void miss_messages();
   void heard(std::uint64_t node);
-  // Each turn: without leader and majority for a while this node may be cut off from where things happen.
+  // Disconnects subscribers and invalidates client-side caches once this node has reached neither a leader nor a
+  // majority for leaderless-wait, because it may be missing events. Call it in each event loop iteration.
   void detect_isolation();
 
  private:
@@ -98,10 +106,14 @@ class Events final : public store::Observer {
   RecentChannels recent_channels_;
   std::deque<Relayed> relayed_;
   std::size_t relayed_memory_ = 0;
-  std::uint32_t event_bits_ = 0;                           // notify-keyspace-events
-  bool told_to_forget_ = false;                            // by the command that runs
-  std::map<std::uint64_t, std::uint64_t> peers_heard_us_;  // by node: its last status
-  std::uint64_t isolated_since_us_ = 0;                    // since when no leader is known; 0: one is
+  // The event classes that notify-keyspace-events enables, as a bit mask.
+  std::uint32_t event_bits_ = 0;
+  // True if the running command has already told tracking clients to drop their caches.
+  bool told_to_forget_ = false;
+  // The time at which each peer's last status message arrived, by node id.
+  std::map<std::uint64_t, std::uint64_t> peers_heard_us_;
+  // The time since which this node has reached neither a leader nor a majority, or 0 if it reaches one of them.
+  std::uint64_t isolated_since_us_ = 0;
   bool isolation_handled_ = false;
 };
 

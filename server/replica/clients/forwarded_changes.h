@@ -12,15 +12,16 @@
 
 namespace redraft::replica {
 
-// Logs cluster-wide changes to settings and users. A follower forwards its client's change to the leader and holds the
-// client (Hold::kBlocked).
+// Proposes cluster-wide changes to settings and users. A follower forwards its client's change to the leader and holds
+// the client (Hold::kBlocked).
 class ForwardedChanges {
  public:
   using Arguments = std::span<const std::string_view>;
 
   ForwardedChanges(const ClientServices& services, ReadyQueue& ready, Redirects& redirects, Proposer& proposer);
 
-  // The client is answered when the entry is applied on this node, or gets -INDOUBT if that takes too long.
+  // Proposes the change on the leader, or forwards it from a follower. The client is answered when the entry is applied
+  // on this node, or gets -INDOUBT if that takes too long.
   void propose_or_forward(Session& session, const commands::Command& command, Arguments arguments);
   // Sends the encoded `reply` to the session, if it still waits for the forwarded request with this number.
   void answer(SessionId session_id, std::uint64_t number, std::string_view reply);
@@ -44,7 +45,7 @@ class ForwardedChanges {
   Redirects& redirects_;
   Proposer& proposer_;
 
-  std::deque<Forwarded> forwarded_;  // oldest first
+  std::deque<Forwarded> forwarded_;  // the forwarded changes that are not answered yet, oldest first
 };
 
 }  // namespace redraft::replica

@@ -16,7 +16,8 @@ Idempotency::Idempotency(const ClientServices& services) : group_(services.group
 std::string_view Idempotency::check(const Session& session, const Command& command) const {
   const bool runs = session.transaction.open ? command.id == CommandId::kExec : command.id != CommandId::kMulti;
   if (!runs) return {};
-  // A follower refuses it too: after a redirect, the client would run the command without an id.
+  // If CLIENT ONCE failed, refuse the command that its id was for. A follower refuses it too, because after a redirect
+  // the client would run the command without an id. The exception is a CLIENT ONCE that was itself redirected.
   if (session.idempotency_key.refused() && (group_.leading() || !session.idempotency_key.redirected()))
     return kIdRefusedError;
   if (!group_.leading()) return {};
@@ -29,7 +30,8 @@ std::string_view Idempotency::check(const Session& session, const Command& comma
   return {};
 }
 
-// A transaction that has run must reach its EXEC without an error, so this cannot wait for a barrier.
+// Checks the applied state without waiting for a read barrier. The answer is needed at once, because the retry of a
+// transaction that has already run must reach its EXEC without an error.
 bool Idempotency::has_run(const Session& session) const {
   const std::optional<IdempotencyTable::Id> id = IdempotencyTable::read(session.idempotency_key.id());
   IdempotencyTable::Answer answer;

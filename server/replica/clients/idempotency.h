@@ -7,10 +7,10 @@
 
 namespace redraft::replica {
 
-// The checks for idempotent commands that are made outside the log. CLIENT ONCE gives an id to the next command, or to
-// the transaction that follows or contains it. A command that reaches the log is deduplicated at apply
-// (StateMachine::execute_once). A command that does not, because it is refused or turns out to only read, looks its id
-// up here, after a read barrier.
+// Makes the checks for idempotent commands that happen outside the Raft log. CLIENT ONCE gives an id to the next
+// command, or to the transaction that follows or contains it. A command that reaches the log is deduplicated when it is
+// applied (StateMachine::execute_once). For a command that is refused or turns out to only read, this class looks up
+// the id after a read barrier.
 class Idempotency {
  public:
   // The error for a command whose CLIENT ONCE was refused.
@@ -19,15 +19,16 @@ class Idempotency {
 
   explicit Idempotency(const ClientServices& services);
 
-  // Returns the error for a command that the session's id would not protect from running twice, or an empty string.
+  // Returns an error if the session's CLIENT ONCE id cannot protect this command from running twice, and otherwise an
+  // empty string.
   [[nodiscard]] std::string_view check(const Session& session, const commands::Command& command) const;
-  // Returns true if the applied state has a reply for the session's id.
+  // Returns true if the applied state has a stored reply for the session's CLIENT ONCE id.
   [[nodiscard]] bool has_run(const Session& session) const;
-  // Answers a read whose barrier has passed, if an earlier attempt with this id decides the reply. Returns false
-  // otherwise.
+  // Answers a retried request and returns true if an earlier attempt with the same CLIENT ONCE id determines the reply.
+  // Returns false otherwise. The request's read barrier must have passed.
   [[nodiscard]] bool answer_as_retry(Session& session, const Pending& head, std::string_view id_text);
 
-  // These record that a command with this id is in flight, and that it no longer is.
+  // `proposed` records that a command with this CLIENT ONCE id is in flight, and `applied` removes that record.
   void proposed(std::string_view id_text);
   void applied(const store::IdempotencyTable::Id& id) { proposed_ids_.applied(id); }
 

@@ -14,8 +14,8 @@
 namespace redraft::replica {
 
 // Records the commands that ran inside a transaction or script for a client of this node, so that INFO, COMMANDLOG and
-// LATENCY show them as if they had been sent alone. The commands of a read are held back until the read is answered,
-// because it may have to run again.
+// LATENCY show them as if they had been sent alone. If the transaction or script runs as a read, its commands are
+// recorded only once it is answered, because a read may have to run again.
 class InnerRuns {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -23,7 +23,7 @@ class InnerRuns {
   // Both arguments must outlive this object.
   InnerRuns(Statistics& statistics, Timings& timings) : statistics_(statistics), timings_(timings) {}
 
-  // The fast path for a command that only has to be counted; `reply` is its reply. Returns false if the caller must use
+  // Counts a successful command that needs no COMMANDLOG entry, as a fast path. Returns false if the caller must use
   // `add` instead, which needs the client's session.
   [[nodiscard]] bool count_quickly(const commands::Command& command, Arguments arguments, std::uint64_t taken_ns,
                                    std::string_view reply, std::uint64_t wall_ms);
@@ -35,7 +35,8 @@ class InnerRuns {
   // Returns true if the outer command's reply repeats an inner command's error, which has already been counted.
   [[nodiscard]] bool counted(std::string_view reply);
 
-  // These bracket a read. `answered` is false if the read will run again.
+  // Call `begin_read` before a read runs and `end_read` after it. `answered` is false if the read will run again, which
+  // discards the commands recorded for it.
   void begin_read() { held_from_.push_back(runs_.size()); }
   void end_read(const Session& session, bool answered, std::uint64_t wall_ms);
 
@@ -54,8 +55,10 @@ class InnerRuns {
   Statistics& statistics_;
   Timings& timings_;
   std::vector<Run> runs_;
-  std::string last_error_;  // the last inner error of the running command, without its line ending
-  // One start position in runs_ per nested read; a read can run while another one yields.
+  // The last error reply of a command inside the running script or transaction, without its line ending.
+  std::string last_error_;
+  // For each running read, the position in `runs_` at which its commands start. Reads nest, because one can run while
+  // another yields.
   std::vector<std::size_t> held_from_;
 };
 

@@ -7,8 +7,8 @@ namespace redraft::replica {
 LeaderWait::LeaderWait(const ClientServices& services, ReadyQueue& ready)
     : settings_(services.settings), now_(services.now), sessions_(services.sessions), ready_(ready) {}
 
-// The wait counts from the request's arrival, or from the loss of the leader if that was later, so the waits of a
-// pipeline's requests do not add up.
+// The leaderless-wait timeout starts when the request arrived, or when the leader was lost if that was later. This way
+// the timeouts of pipelined requests do not add up.
 bool LeaderWait::hold(Session& session) {
   const std::uint64_t end = session.traffic.bytes_in() - session.input.size() + session.parser.consumed();
   const std::uint64_t lost_us = leader_lost_us_.value_or(now_.monotonic_us);

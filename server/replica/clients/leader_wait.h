@@ -15,19 +15,19 @@ class LeaderWait {
  public:
   LeaderWait(const ClientServices& services, ReadyQueue& ready);
 
-  // Records the arrival time of `size` bytes. Call it after they were added to the session's input, and before they are
-  // counted.
+  // Records the arrival time of `size` bytes of input. Call it after the bytes were added to `session.input`, and
+  // before they are counted in `session.traffic`.
   void input_arrived(Session& session, std::size_t size) {
     if (leader_lost_us_) {
       session.arrivals.received(session.traffic.bytes_in(), session.input.size() - size, now_.monotonic_us);
     }
   }
-  // Holds the session and returns true, unless its next request has waited long enough.
+  // Holds the session and returns true, unless its next request has already waited leaderless-wait for a leader.
   [[nodiscard]] bool hold(Session& session);
   // Resumes all sessions if a leader is known, and otherwise those that have waited long enough. Call it in each event
   // loop iteration.
   void release(bool leader_is_known);
-  // Returns the monotonic time at which the first wait ends.
+  // Returns the earliest monotonic time at which a held session stops waiting for a leader.
   [[nodiscard]] std::uint64_t next_step_us() const {
     return parked_.empty() ? ~std::uint64_t{0} : parked_.begin()->first;
   }
@@ -38,7 +38,7 @@ class LeaderWait {
   Sessions& sessions_;
   ReadyQueue& ready_;
 
-  std::multimap<std::uint64_t, SessionId> parked_;  // keyed by the time at which the wait ends
+  std::multimap<std::uint64_t, SessionId> parked_;  // the held sessions, by the time at which they stop waiting
   std::optional<std::uint64_t> leader_lost_us_;     // since when this node has known no leader
 };
 

@@ -16,12 +16,13 @@ using commands::CommandId;
 
 namespace {
 
-// Yield to Raft after a node-local command that took longer than this. Thousands of clients may send it at once.
+// Yield to Raft after a node-local command that took longer than this, because thousands of clients may send such a
+// command at once.
 constexpr std::uint64_t kQuickLocal_ns = 10'000;
 
-// Returns true for a change to other users. Such changes can be pipelined into the log like writes, and are checked
-// when they are applied. That excludes a change that may affect the client's own permissions, or that must look up a
-// password to remove.
+// Returns true for an ACL SETUSER or ACL DELUSER that changes only users other than the client's own. Such commands can
+// be pipelined into the log like writes, and are checked when they are applied. Returns false for a command that
+// removes a password, because the password must be looked up first.
 bool changes_other_users(const Session& session, const commands::Command& command, LocalCommands::Arguments arguments) {
   const auto none = [](LocalCommands::Arguments words, auto matches) { return std::ranges::none_of(words, matches); };
   if (command.id == commands::CommandId::kAclSetuser) {
@@ -51,14 +52,16 @@ bool LocalCommands::dispatch(Session& session, const Command& command, Arguments
   if (!command.name.starts_with("client|")) session.consume_caching();
   session.blocking.for_replicas = command.id == CommandId::kWait || command.id == CommandId::kWaitaof;
   run(session, command, arguments, session.writer());
-  // Count the command afterwards, so that INFO omits itself and RESETSTAT is the first of the new count.
+  // Count the command after it has run, so that INFO does not include itself and CONFIG RESETSTAT is the first command
+  // counted after the reset.
   output_.count(session, command);
   if (!session.pending.empty() && !follows) session.hold(Hold::kOrder);
   if (session.half_closed && session.waits()) closer_.close_now(session);
   return true;
 }
 
-// If the newest pending request is such a change, then all pending requests are.
+// Returns true if an ACL change may be pipelined after the session's pending requests, which must all be ACL changes
+// too. Checking the newest request is enough, because no ACL change is queued after a request of another kind.
 bool LocalCommands::may_follow_change(const Session& session, Arguments arguments) const {
   const commands::Command* const last = session.pending.back().command;
   return last != nullptr && last->id == commands::CommandId::kChangeUsers && group_.takes_writes() &&
@@ -90,7 +93,7 @@ void LocalCommands::run_queued(Session* session, const Command& command, Argumen
   if (session == nullptr) return reply.null();  // the reply is discarded on this node
   if (command.id == CommandId::kUnwatch) return reply.ok();
   call_handler(*session, command, arguments, reply, true);
-  host_.pump();  // these commands do not yield, and some of them scan every client
+  host_.pump();  // node-local commands do not yield to Raft themselves, and some scan every client
 }
 
 std::vector<std::string> LocalCommands::cluster_change(Session& session, const Command& command, Arguments arguments) {

@@ -23,8 +23,8 @@ class LocalCommands {
   bool dispatch(Session& session, const commands::Command& command, Arguments arguments);
   // Runs a queued command when EXEC reaches it. `session` is null if the client is not connected to this node.
   void run_queued(Session* session, const commands::Command& command, Arguments arguments, resp::Writer& reply);
-  // Returns the cluster-wide change that MULTI queues in place of the command. The result is empty if the command is
-  // queued unchanged.
+  // Returns the cluster-wide change that a transaction must queue in place of a command such as CONFIG SET or ACL
+  // SETUSER. The result is empty if the command itself is queued.
   [[nodiscard]] std::vector<std::string> cluster_change(Session& session, const commands::Command& command,
                                                         Arguments arguments);
 

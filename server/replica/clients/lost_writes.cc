@@ -9,7 +9,8 @@
 namespace redraft::replica {
 namespace {
 
-// Uses binary search: a connection's pending requests are sorted by number.
+// Returns the position of the first pending request whose number is at least `number`. Pending requests are sorted by
+// number.
 std::size_t place_of(const Session& session, std::uint64_t number) {
   std::size_t begin = 0;
   std::size_t end = session.pending.size();
@@ -20,8 +21,8 @@ std::size_t place_of(const Session& session, std::uint64_t number) {
   return begin;
 }
 
-// Cancels the reads whose barrier was this write's batch. They directly follow this write or a later write of that
-// batch.
+// Cancels the reads that used the batch of the lost write at position `write` as their read barrier. Only the reads up
+// to the session's next write are cancelled here; later ones are cancelled with that write.
 void cancel_readers(Session& session, std::size_t write) {
   const std::uint64_t batch = session.pending[write].batch;
   for (std::size_t place = write + 1; place < session.pending.size(); ++place) {
@@ -54,7 +55,7 @@ void LostWrites::batch_lost(const Batch& batch, Outcome outcome) {
   for (const SessionId id : batch.readers) {
     Session* session = sessions_.find(id);
     if (session == nullptr) continue;
-    // A read only discovers that it needs an entry once it is at the front of the queue.
+    // Check only the oldest pending request, because a read starts to wait for a log entry only when it is the oldest.
     const bool waits = !session->pending.empty() && session->pending.front().kind == Pending::Kind::kRead;
     if (waits && session->pending.front().batch == batch.number) session->pending.front().cancelled = true;
     reply_order_.drain(*session);
@@ -70,7 +71,7 @@ void LostWrites::cancel_fragments() {
 }
 
 void LostWrites::lose_write(Session& session, const CommandHeader& header, Arguments arguments, Outcome outcome) {
-  // Earlier reads are cancelled too. Any read whose ReadIndex round had passed has been answered already.
+  // Cancel the reads that precede the lost write. A read whose ReadIndex round had passed has been answered already.
   while (!session.pending.empty() && session.pending.front().kind != Pending::Kind::kWrite) {
     session.pending.front().cancelled = true;
     if (ReplyOrder::read_awaits_write(session)) break;
@@ -79,7 +80,7 @@ void LostWrites::lose_write(Session& session, const CommandHeader& header, Argum
   const std::size_t place = place_of(session, header.number);
   if (place == session.pending.size()) return;
   Pending* const lost = &session.pending[place];
-  // A fragmented command is answered only once.
+  // A command that was proposed in fragments can be reported lost more than once. Answer it only the first time.
   if (lost->kind != Pending::Kind::kWrite || lost->number != header.number) return;
   cancel_readers(session, place);
   ++statistics_.lost_writes;

@@ -10,8 +10,8 @@
 
 namespace redraft::replica {
 
-// Answers writes whose entry was lost, with a redirect, or whose outcome is unknown, with -INDOUBT (architecture,
-// "Outcome of a proposed write").
+// Answers proposed writes whose log entry was lost or whose outcome is unknown. A lost write gets a redirect, and a
+// write with an unknown outcome gets -INDOUBT (architecture, "Outcome of a proposed write").
 class LostWrites {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -19,9 +19,11 @@ class LostWrites {
 
   LostWrites(const ClientServices& services, Redirects& redirects, Proposer& proposer, ReplyOrder& reply_order);
 
-  // Answers the batch's writers, each in the order of its requests, and cancels the reads that waited for the batch.
+  // Answers the writes of a lost batch, keeping each client's replies in request order, and cancels the reads that
+  // waited for the batch.
   void batch_lost(const Batch& batch, Outcome outcome);
-  // Called when leadership changes. A command whose last fragment was not proposed has certainly not run.
+  // Answers the commands whose last fragment was not proposed, which have certainly not run. Called when leadership
+  // changes.
   void cancel_fragments();
 
  private:

@@ -18,7 +18,7 @@ MemoryAdmission::MemoryAdmission(const ClientServices& services, Refusals& refus
       refusals_(refusals),
       proposer_(proposer) {}
 
-// When nothing can be evicted, Redis refuses commands that need memory and all commands that would be queued.
+// As in Redis, when nothing can be evicted, refuse commands that need memory and all commands that MULTI would queue.
 bool MemoryAdmission::out_of_memory(const Session& session, const Command& command) {
   if (!group_.limits_memory()) return false;
   bool needs_memory = command.is(commands::kDenyOom);

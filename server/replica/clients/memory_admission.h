@@ -13,9 +13,9 @@
 
 namespace redraft::replica {
 
-// Admits writes under maxmemory. A write that does not fit beside those in flight waits (Hold::kMemory), in the order
-// of arrival, until they are applied and eviction has caught up. Then it is proposed, or refused if it still does not
-// fit.
+// Decides whether a write fits under maxmemory. A write that does not fit together with the writes in flight is held
+// (Hold::kMemory) until those writes are applied and eviction has caught up. Held writes are then proposed in order of
+// arrival, or refused if they still do not fit.
 class MemoryAdmission {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -26,13 +26,14 @@ class MemoryAdmission {
   [[nodiscard]] bool out_of_memory(const Session& session, const commands::Command& command);
   // Returns the error for a write that no amount of eviction would make fit, and otherwise an empty string.
   [[nodiscard]] std::string_view size_error(const commands::MemoryDemand& demand, std::size_t encoded_bytes) const;
-  // Holds the session if the write must wait, and answers it if it is refused.
+  // Decides whether the write is proposed, has to wait or is refused. Holds the session if the write has to wait, and
+  // sends the error reply if it is refused.
   [[nodiscard]] Group::Admission admit(Session& session, const commands::Command& command, Arguments arguments,
                                        const commands::MemoryDemand& demand);
   [[nodiscard]] bool any_waiting() const { return !waiting_.empty(); }
 
-  // Calls `process` for the waiting sessions in order. A session keeps the first place until one of its commands has
-  // been dispatched, so that a large write is not starved.
+  // Calls `process` for the sessions that wait for memory, oldest first. A session stays at the front of the queue
+  // until one of its commands has been dispatched, so that a large write is not starved.
   template <class Process>
   void release(Process process) {
     if (waiting_.empty()) return;

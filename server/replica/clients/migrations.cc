@@ -31,7 +31,8 @@ bool Migrations::begin(Session& session, Pending& head) {
   return false;
 }
 
-// A connection that is gone has moved its keys all the same, as in Redis.
+// Handles the replies of MIGRATE's target server. As in Redis, the migrated keys are deleted here even if the client
+// has disconnected in the meantime.
 Session* Migrations::call_done(const ServerCallDone& done) {
   const auto node = under_way_.extract(done.id);
   if (node.empty()) return nullptr;
@@ -62,7 +63,7 @@ Session* Migrations::call_done(const ServerCallDone& done) {
   return nullptr;
 }
 
-// Without an entry: nothing changes here.
+// Answers a MIGRATE that deletes no keys from this cluster and therefore needs no log entry.
 void Migrations::finish(Session& session, std::string_view error) {
   const Pending head = session.pending.front();
   {

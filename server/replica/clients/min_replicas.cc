@@ -11,7 +11,8 @@ MinReplicas::MinReplicas(const ClientServices& services, RedisReplicas& redis_re
       now_(services.now),
       redis_replicas_(redis_replicas) {}
 
-// Counts the other members, learners included, and the Redis replicas. Each of them reports once a second.
+// Counts the other cluster members, learners included, and the Redis replicas that have reported within
+// min-replicas-max-lag. Both kinds report once a second.
 std::uint64_t MinReplicas::good_replicas() const {
   const std::uint64_t lag_max_s = settings_.values().min_replicas_max_lag_s;
   std::uint64_t count = 0;
@@ -26,7 +27,7 @@ std::uint64_t MinReplicas::good_replicas() const {
   return count;
 }
 
-// As in Redis, the stream from a source (REPLICAOF) is exempt.
+// As in Redis, min-replicas-to-write does not apply to writes that come from the source of REPLICAOF.
 bool MinReplicas::too_few_replicas(const Session& session) const {
   return group_.leading() && !session.address().own_process &&
          good_replicas() < settings_.values().min_replicas_to_write;

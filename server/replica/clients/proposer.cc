@@ -42,7 +42,8 @@ std::uint64_t Proposer::log(const CommandHeader& header, Arguments arguments, Se
   return writer->writes.last_batch = group_.log(header, arguments, writer->id());
 }
 
-// The session's queue and the batch must always agree, so no exception may come between the two updates.
+// Adds a write to the session's pending requests and to the open batch. The two must always agree, so this function is
+// noexcept.
 void Proposer::add_write(Session& session, const Pending& pending, const CommandHeader& header,
                          Arguments arguments) noexcept {
   session.pending.push_back(pending);

@@ -11,9 +11,9 @@
 
 namespace redraft::replica {
 
-// Passes sessions' commands to the log, and keeps each session's pending requests consistent with the batches. A
+// Proposes clients' commands to the Raft log, and records in each session which batch holds its pending writes. A
 // command that is larger than an entry is proposed in fragments as backpressure allows (Hold::kFragments). This class
-// makes no admission checks; `Writes` does.
+// makes no admission checks; `Writes` makes them.
 class Proposer {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -27,14 +27,16 @@ class Proposer {
 
   explicit Proposer(const ClientServices& services);
 
-  // Logs a write of any size. It becomes the session's newest pending request.
+  // Proposes a write of any size, and makes it the session's newest pending request.
   void log_for(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments);
-  // The same for an internal command: CONFIG SET of cluster-wide settings, or the last step of MIGRATE.
+  // Proposes an internal command on behalf of a client, such as a CONFIG SET of cluster-wide settings or the last step
+  // of MIGRATE. It becomes the session's newest pending request.
   void propose_for(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments);
-  // Logs the session's only request again. It was blocked in an earlier term and has to block again.
+  // Proposes the session's only pending request again: a command that was blocked in an earlier term and has to block
+  // again in the new one.
   void log_again(Session& session, const CommandHeader& header, Arguments arguments);
-  // Logs a command that fits into one entry and returns its batch. `writer` gets the reply, unless it is null; the
-  // caller maintains its pending requests.
+  // Proposes a command that fits into one entry, and returns the number of its batch. The reply goes to the session
+  // `writer`, unless that is null. The caller must update the session's pending requests.
   std::uint64_t log(const CommandHeader& header, Arguments arguments, Session* writer);
   // Reserves memory for the session's most recently logged write.
   void reserve_memory(const Session& session, const commands::MemoryDemand& demand);
@@ -55,7 +57,7 @@ class Proposer {
   const Self& self_;
   Sessions& sessions_;
 
-  std::deque<Fragmented> fragmenting_;  // oldest first
+  std::deque<Fragmented> fragmenting_;  // the commands that still have fragments to propose, oldest first
 };
 
 }  // namespace redraft::replica

@@ -16,8 +16,9 @@ namespace {
 // the cluster, above the ids of other connections, and exact as a JavaScript number.
 constexpr std::uint64_t kProxiedIdBase = std::uint64_t{1} << 48;
 
-// A new leader takes all connections to be back when none has returned for `kReturnPause_us`. After a crash the
-// proxies find the new leader at different times, hence `kReturnMin_us`.
+// A new leader assumes that all proxied connections have moved to it once none has arrived for `kReturnPause_us`.
+// Commands that concern other connections also wait until `kReturnMin_us` into the term, because after a crash the
+// proxies find the new leader at different times. No command waits beyond `kReturnMax_us` into the term.
 constexpr std::uint64_t kReturnPause_us = 50'000;
 constexpr std::uint64_t kReturnMin_us = 300'000;
 constexpr std::uint64_t kReturnMax_us = 1'000'000;
@@ -32,12 +33,13 @@ bool concerns_other_connections(const commands::Command& command, ProxiedClients
          command.name == "client|kill" || command.name == "client|unblock" || command.name == "client|list";
 }
 
-// Notes would corrupt the stream of a Redis replica, which stays on this node when the leader changes.
+// Returns true if notes (push messages for the proxy) may be sent on this connection. A proxied Redis replica gets
+// none: they would corrupt its replication stream, and it stays on this node when the leader changes.
 bool accepts_notes(const Session& session) {
   return session.proxy.link != nullptr && !session.is_proxied_replica();
 }
 
-// Returns `from_us` less `milliseconds`, but at least 1.
+// Returns the time that is `milliseconds` before `from_us`, but at least 1.
 std::uint64_t earlier_by(std::uint64_t from_us, std::uint64_t milliseconds) {
   return milliseconds < from_us / 1000 ? from_us - milliseconds * 1000 : 1;
 }
@@ -79,8 +81,9 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   reply.error("ERR syntax error");
 }
 
-// `numbers`: the client's id, for how many milliseconds it has been blocked, and its rank. Each is 0 if there is none.
-// A fourth number, 1, says that the client uses TLS.
+// Handles the handshake CLIENT PROXIED LOCAL or REMOTE. `numbers` holds the client's id, the milliseconds for which it
+// has been blocked, and its rank among the blocked clients; each is 0 if it does not apply. An optional fourth number
+// is 1 if the client uses TLS.
 void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
   const std::uint64_t term = group_.raft()->term().value;
   ProxyLink link{.client_id = numbers[0], .handshake_us = now_.monotonic_us};
@@ -102,7 +105,8 @@ void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> 
   if (transferring_) note(session, {"transfer"});
 }
 
-// Every node answers at once: the term, 1 if the leader is this node, and the leader's address; or null.
+// Handles CLIENT PROXIED LEADER, which any node answers at once. The reply holds the term, 1 or 0 for whether this node
+// is the leader, and the leader's address. It is null if no leader is known.
 void ProxiedClients::name_leader(const Session& session, resp::Writer& reply) const {
   if (!group_.leading() && !group_.leader_known()) return reply.null();
   reply.simple(std::to_string(group_.raft()->term().value) + (group_.leading() ? " 1 " : " 0 ") +
@@ -116,8 +120,9 @@ std::string ProxiedClients::leader_address(const Session& session) const {
   return leader->host + ':' + std::to_string(session.address().tls && tls_port != 0 ? tls_port : leader->port);
 }
 
-// The subscriber had no connection for `gap_ms` before its handshake. Messages of this term may have reached the
-// previous leader only after the subscriber had left, so they count in any case.
+// Returns true if a subscriber may have missed a published message while its proxy moved it to this leader. The
+// subscriber was disconnected for `gap_ms` before its handshake. Any message since the start of this term also counts
+// as missed, because it may have reached the previous leader after the subscriber had left.
 bool ProxiedClients::missed_messages(const Session& session, std::uint64_t gap_ms) const {
   if (!session.subscribed()) return false;
   const std::uint64_t since_us = std::min(earlier_by(session.proxy.link->handshake_us, gap_ms), term_began_us_);
@@ -125,7 +130,8 @@ bool ProxiedClients::missed_messages(const Session& session, std::uint64_t gap_m
                                              store::Steps(group_.state().breather()));
 }
 
-// The session has just watched its keys again. This covers the time from its first WATCH until then.
+// Returns true if a watched key has changed or expired since the client's original WATCH at log index `index`, on an
+// earlier leader. The proxy has just repeated the WATCH on this node, which detects only later changes.
 bool ProxiedClients::watched_keys_changed(const Session& session, std::uint64_t index, std::uint64_t expiry_ms) const {
   store::Steps steps(group_.state().breather());
   return std::ranges::any_of(session.watched, [&](const Watched& watched) {
@@ -135,7 +141,7 @@ bool ProxiedClients::watched_keys_changed(const Session& session, std::uint64_t 
   });
 }
 
-// ---- Notes
+// ---- Notes: push messages that tell a proxy about the state of its connection
 
 void ProxiedClients::note(Session& session, std::initializer_list<std::string_view> words) {
   if (!accepts_notes(session)) return;
@@ -155,7 +161,8 @@ void ProxiedClients::pop_interrupted(Session& session) {
   if (session.proxy.link != nullptr) note(session, {"rank", std::to_string(session.proxy.link->blocked_rank)});
 }
 
-// In `resolved` each "$" of an XREAD is replaced by the id that it stood for.
+// Tells the proxy how to resend a blocked XREAD to the next leader. `resolved` is the request with each "$" replaced by
+// the stream id that it stood for.
 void ProxiedClients::read_blocked(Session& session, Arguments resolved) {
   if (session.proxy.link != nullptr) note(session, {"retry-as", resp::encode_request(resolved)});
 }
@@ -163,7 +170,9 @@ void ProxiedClients::read_blocked(Session& session, Arguments resolved) {
 void ProxiedClients::key_watched(Session& session) {
   if (session.proxy.link == nullptr) return;
   const commands::WatchedKey& seen = session.watched.back().seen;
-  if (seen.deadline_ms == 0 && session.watched.size() > 1) return;  // nothing that the first note has not said
+  // The note for the first watched key already gave the proxy the log index. Later keys need a note only if they have
+  // an expiry time.
+  if (seen.deadline_ms == 0 && session.watched.size() > 1) return;
   note(session, {"watched", std::to_string(seen.index), std::to_string(seen.deadline_ms)});
 }
 
@@ -202,8 +211,8 @@ void ProxiedClients::term_began() {
   must_name_successor_ = true;
 }
 
-// Clients that were blocked at the previous leader block again in their old order, and before any other proxied client
-// gets at the data.
+// Holds commands briefly after a leader change. Clients that were blocked on the previous leader must block again in
+// their old order, and before any other proxied client accesses the data.
 bool ProxiedClients::hold(Session& session, const commands::Command& command, Arguments arguments) {
   std::uint64_t rank = kUnranked;
   if (ProxyLink* const link = session.proxy.link.get(); link != nullptr && commands::may_block(command)) {
@@ -226,7 +235,7 @@ bool ProxiedClients::hold(Session& session, const commands::Command& command, Ar
   return true;
 }
 
-// A session that has to wait longer is held again when its command is parsed again.
+// Resumes all held sessions. A session that still has to wait is held again when its command is parsed again.
 void ProxiedClients::release() {
   for (const auto& [rank, id] : std::exchange(held_, {})) {
     Session* const session = sessions_.find(id);

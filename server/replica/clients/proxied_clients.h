@@ -17,9 +17,10 @@
 
 namespace redraft::replica {
 
-// The node's side of moving proxied connections from one leader to the next
-// (docs/internals/decisions/0018-proxy-connections.md). An old leader tells the proxies what only it knows about their
-// connections. A new leader takes that over, and briefly holds back commands that would notice a connection's absence.
+// Implements the node's side of moving proxied connections from one leader to the next
+// (docs/internals/decisions/0018-proxy-connections.md). The old leader sends the proxies the connection state that only
+// it knows. The new leader restores that state, and briefly holds commands whose result would be affected by
+// connections that have not moved yet.
 class ProxiedClients {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -29,10 +30,12 @@ class ProxiedClients {
 
   // Runs the forms of CLIENT PROXIED that have to do with a change of leader.
   void serve(Session& session, Arguments arguments, resp::Writer& reply);
-  // True if the session's next command has to wait for returning connections. The session is then held.
+  // Holds the session and returns true if its next command must wait until the other proxied connections have moved to
+  // this new leader.
   [[nodiscard]] bool hold(Session& session, const commands::Command& command, Arguments arguments);
 
-  // These events become notes to the session's proxy, if it understands notes.
+  // These functions report an event to the session's proxy in a note (a push message), if the proxy accepts notes.
+  // `pop_blocked` only records the client's rank among the blocked clients, which `pop_interrupted` reports later.
   void pop_interrupted(Session& session);
   void read_blocked(Session& session, Arguments resolved);
   void key_watched(Session& session);
@@ -42,7 +45,8 @@ class ProxiedClients {
   void term_began();
   void turn();
   [[nodiscard]] std::uint64_t next_step_us() const { return held_.empty() ? ~std::uint64_t{0} : release_us_; }
-  // True for a short time after a transfer, while proxies still have connections to this node.
+  // Returns true while proxies still have connections to move away from this node, for a short time after a leadership
+  // transfer.
   [[nodiscard]] bool awaits_moves() const;
 
  private:
@@ -65,13 +69,15 @@ class ProxiedClients {
   std::uint64_t next_client_id_ = 0;
   std::uint64_t last_rank_ = 0;
 
-  // As the new leader.
+  // The state that this node uses as the new leader.
   std::uint64_t term_began_us_ = 0;
-  std::uint64_t last_return_us_ = 0;              // when the newest connection from an earlier leader arrived
-  std::multimap<std::uint64_t, SessionId> held_;  // by rank; blocked clients come before all others
+  std::uint64_t last_return_us_ = 0;  // when the newest connection from an earlier leader arrived
+  // The held sessions, ordered by their rank among the previous leader's blocked clients. Sessions that were not
+  // blocked come last.
+  std::multimap<std::uint64_t, SessionId> held_;
   std::uint64_t release_us_ = 0;
 
-  // As the old leader.
+  // The state that this node uses as the old leader.
   bool transferring_ = false;
   bool must_name_successor_ = false;
   std::uint64_t moves_until_us_ = 0;

@@ -12,7 +12,7 @@
 namespace redraft::replica {
 namespace {
 
-constexpr std::size_t kPrefetchScanMax = 128;  // pending requests
+constexpr std::size_t kPrefetchScanMax = 128;  // the most pending requests that one call of `prefetch` examines
 
 }  // namespace
 
@@ -42,15 +42,15 @@ ReadRunner::ReadRunner(const ClientServices& services, RunningCommand& running, 
       idempotency_(idempotency),
       writes_(writes) {}
 
-// A read may meet a key whose expiry time lies between the last applied clock and the leader's. An expiry that a client
-// has seen must be committed, so such a read waits for an entry that carries the leader's clock.
+// A read may find a key that has expired by the leader's clock, but not by the clock of the last applied entry. An
+// expiry must be committed before a client sees it, so such a read waits for an entry that carries the leader's clock.
 bool ReadRunner::run(Session& session) {
   Pending& head = session.pending.front();
   // Skip pure reads for a client that can no longer be written to. WATCH and MIGRATE have side effects, so they still
   // run.
   if (session.write_failed && head.command->is(commands::kReadonly)) return true;
-  // A yield inside a long read never runs another read, but a read inside apply may. Reuse one vector per nesting
-  // depth.
+  // Reads can nest, so keep one reusable argument vector per nesting depth. A yield inside a long read never runs
+  // another read, but a read that runs during apply may.
   if (read_depth_ == read_commands_.size()) read_commands_.emplace_back();
   std::vector<std::string_view>& arguments = read_commands_[read_depth_++];
   CommandReader reader(std::string_view(session.arena).substr(head.offset, head.size));
@@ -66,7 +66,7 @@ bool ReadRunner::run(Session& session) {
     if (head.cancelled) {
       redirects_.redirect(session, head, head.refused ? Arguments() : Arguments(arguments), session.writer());
     } else if (!once.id.empty() && idempotency_.answer_as_retry(session, head, once.id)) {
-      // An earlier attempt has decided the reply.
+      // `answer_as_retry` has written the reply, based on an earlier attempt with the same CLIENT ONCE id.
     } else if (head.refused) {
       session.writer().error(arguments.front());
     } else if (head.command->id == commands::CommandId::kWatch) {
@@ -84,7 +84,8 @@ bool ReadRunner::run(Session& session) {
   return answered;
 }
 
-// The user's rights may have changed since the read was sent: while it waited for its barrier, or for a stream.
+// Checks the ACL again, and writes the error and returns true if the read is denied. The user's permissions may have
+// changed while the read waited for its barrier or was blocked on a stream.
 bool ReadRunner::refuse_if_denied(Session& session, const Pending& head, Arguments arguments) {
   if (!session.login.restricted) return false;
   const std::string why = state_.refusal(session.login.user_id, *head.command, arguments);
@@ -117,7 +118,8 @@ bool ReadRunner::execute(Session& session, Pending& head, Arguments arguments, c
   state_.store()->access_clock().set_touching(!session.options.no_touch);
   Monitors::Held lines(monitors_);
   try {
-    const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);  // also applies between two commands of an entry
+    // A failed allocation throws and fails only this read, even if the read runs between two commands of an entry.
+    const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);
     if (head.command->id == commands::CommandId::kExec) {
       state_.run_transaction(context);
       if (!state_.scripts().wants_log()) session.db = context.db;
@@ -165,7 +167,8 @@ bool ReadRunner::execute(Session& session, Pending& head, Arguments arguments, c
   return true;
 }
 
-// Checks the lease again after the read has run (pitfall C4). If it has expired, the caller asks a quorum instead.
+// Returns false if the read relied on the leader's lease and the lease has expired by the time the read has run
+// (pitfall C4). The caller then repeats the read after a ReadIndex round.
 bool ReadRunner::still_leads(const Pending& read) const {
   if (read.batch != 0 || read.round <= group_.reads().passed_by_quorum()) return true;
   return group_.raft()->lease_holds(host_.monotonic_us());

@@ -34,8 +34,9 @@ class ReadRunner {
              Events& events, ProxiedClients& proxied, ReadWaits& read_waits, Migrations& migrations, Closer& closer,
              Redirects& redirects, WatchedKeys& watched_keys, Idempotency& idempotency, Writes& writes);
 
-  // Runs the read at the front of the session and writes its reply. Returns false if the request has to stay there: it
-  // waits for a stream, for the target of MIGRATE or for another barrier, or it has become a write.
+  // Runs the session's oldest pending request, a read, and writes its reply. Returns false if the request stays
+  // pending, because it waits for a stream, for the target of MIGRATE or for another read barrier, or has become a
+  // write.
   [[nodiscard]] bool run(Session& session);
   // Prefetches the keys of the pending reads of the first few sessions. Returns the number of sessions covered.
   std::size_t prefetch(std::span<const SessionId> sessions);

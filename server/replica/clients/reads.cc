@@ -16,7 +16,8 @@ using commands::Command;
 
 namespace {
 
-// An earlier attempt of a transaction or script may have written, although this one runs as a read.
+// Returns true for a transaction or script call, of which an earlier attempt with the same CLIENT ONCE id may have
+// written even though this attempt runs as a read.
 bool may_have_written(const commands::Command& command) {
   return command.id == commands::CommandId::kExec ||
          (commands::is_script_call(command) && !command.is(commands::kReadonly));
@@ -51,8 +52,8 @@ void Reads::add(Session& session, const Command& command, Arguments arguments, b
   place(session, pending);
 }
 
-// A read between writes of its own connection needs no ReadIndex round: the entry proposed after it arrived is its
-// barrier.
+// Chooses the read's barrier and queues the read. If the connection's last write is in the batch that is still open,
+// the read needs no ReadIndex round: that batch is proposed after the read arrived, so it serves as the barrier.
 void Reads::place(Session& session, Pending pending) {
   if (session.writes.pending > 0 && session.writes.last_batch == group_.open_batch()) {
     pending.batch = session.writes.last_batch;
@@ -81,7 +82,8 @@ void Reads::serve_passed_rounds() {
   }
 }
 
-// A session is listed once per read but scanned only once.
+// The ReadIndex rounds list a session once for each of its reads, so `cancelled` makes sure that each session is
+// scanned only once.
 void Reads::cancel() {
   const std::uint64_t passed = group_.reads().passed();
   std::set<SessionId> cancelled;

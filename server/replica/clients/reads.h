@@ -9,7 +9,8 @@
 
 namespace redraft::replica {
 
-// Gives each read its barrier, and has it answered when the barrier has passed (architecture, "The life of a GET").
+// Assigns a read barrier to each read, and runs the read once that barrier has passed (architecture, "The life of a
+// GET").
 class Reads {
  public:
   using Arguments = std::span<const std::string_view>;

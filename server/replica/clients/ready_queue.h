@@ -13,7 +13,7 @@ class ReadyQueue {
  public:
   explicit ReadyQueue(const ClientServices& services) : host_(services.host), sessions_(services.sessions) {}
 
-  // Releases one hold. The session is queued if that was its last one.
+  // Releases one hold of the session, and queues the session if no other hold remains.
   void resume(Session& session, Hold hold) {
     session.release(hold);
     if (!session.held()) push(session);

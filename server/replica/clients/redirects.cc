@@ -81,7 +81,8 @@ void Redirects::redirect(Session& session, const Command& command, Arguments arg
   reply.error("MOVED " + std::to_string(slot) + " " + endpoint(*leader) + ":" + std::to_string(port));
 }
 
-// Client libraries follow a redirect with the command alone, so the next node would not get its id.
+// A command with a CLIENT ONCE id gets -INDOUBT instead of a redirect. Client libraries resend only the redirected
+// command, so the next node would run it without its id.
 void Redirects::redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply) {
   if (!pending.has_id || session.proxy.active) return redirect(session, *pending.command, arguments, reply);
   reply.error("INDOUBT outcome unknown: retry the command with the same CLIENT ONCE id");

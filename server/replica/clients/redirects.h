@@ -21,8 +21,9 @@ class Redirects {
             std::function<std::string()> no_leader_reason);
 
   [[nodiscard]] bool cluster_enabled() const;
-  // Returns true if this node serves the client's reads even as a follower, at the leader's read index. That is so
-  // after READONLY, and when cluster mode is off, because no redirect then tells clients where the leader is.
+  // Returns true if this node serves the client's reads even as a follower, at the leader's read index. It does so
+  // after the client has sent READONLY. It also does so when cluster mode is off, because clients then get no redirect
+  // that names the leader.
   [[nodiscard]] bool reads_here(const Session& session) const {
     return (session.options.readonly || (!session.proxy.active && !cluster_enabled())) && !group_.halted();
   }
@@ -33,7 +34,7 @@ class Redirects {
   // Writes the redirect. Use it only for a command that definitely did not run and never will, because clients resend a
   // redirected command.
   void redirect(Session& session, const commands::Command& command, Arguments arguments, resp::Writer& reply);
-  // The same for a pending request, which gets -INDOUBT instead if it has an idempotency key.
+  // Writes the redirect for a pending request, or -INDOUBT if the request has an idempotency key.
   void redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply);
   // Returns the -CLUSTERDOWN error, with the reason if one is known.
   [[nodiscard]] std::string cluster_down() const;

@@ -108,10 +108,11 @@ void RedisReplicas::closed(const Session& session) {
 
 // ---- The RDB file
 
-// A dump is a linearizable read of everything, in every read-mode: it replaces a backup, or all data of a replica. The
-// request waits for as long as this node is catching up, and is refused when the node makes no progress.
+// Waits for a read barrier before a full resync. The RDB file replaces a backup or all data of a replica, so it must be
+// a linearizable read in every read-mode. The request waits as long as this node is catching up, and is refused when
+// the node stops making progress.
 void RedisReplicas::confirm(Replica& replica) {
-  // A round that was cancelled by a change of leader never passes, but any later one will do as well.
+  // A ReadIndex round that a leader change has cancelled never passes, but any later round is an equally good barrier.
   if (replica.round != 0 && group_.reads().passed() >= replica.round) {
     replica.stage = Stage::kWaiting;
     return;
@@ -227,7 +228,8 @@ void RedisReplicas::turn() {
   if (now_.monotonic_us >= last_second_us_ + kSecond_us) each_second();
   for (auto& [id, replica] : replicas_) {
     send_more(replica);
-    // Checked in every event loop iteration: within one second, clients can write many times the limit.
+    // Check the output limit in every event loop iteration, because clients can write many times that limit within one
+    // second.
     if (too_slow(replica)) disconnect(replica, "its replication lag exceeds client-output-buffer-limit");
   }
 }
@@ -300,7 +302,7 @@ void RedisReplicas::disconnect(const Replica& replica, std::string_view why) {
   if (replica.accepts_pieces) {
     replica.session->writer().error("ERR " + std::string(why));
   } else {
-    replica.session->write_failed = true;  // discard its output, since it may never read it
+    replica.session->write_failed = true;  // discard the replica's output, which it may never read
   }
   output_.report(*replica.session);
   closer_.kill(*replica.session);
@@ -334,7 +336,8 @@ void RedisReplicas::end_stream() {
   }
 }
 
-// The next full resync starts a stream with a new replication id.
+// Disconnects the replicas and ends the replication stream. The next full resync starts a stream with a new replication
+// id.
 void RedisReplicas::state_replaced() {
   for (const auto& [id, replica] : replicas_) {
     if (replica.stage > Stage::kWaiting) {

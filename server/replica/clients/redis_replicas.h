@@ -47,7 +47,7 @@ class RedisReplicas {
 
  private:
   enum class Stage : std::uint8_t {
-    kHandshake,   // has sent REPLCONF
+    kHandshake,   // the replica has sent REPLCONF, and no sync is in progress
     kConfirming,  // waits until this node has applied everything that was acknowledged before the request
     kWaiting,     // waits for a snapshot to begin
     kSnapshot,    // waits for the snapshot that is being taken
@@ -78,8 +78,9 @@ class RedisReplicas {
     std::uint64_t size = 0;
     std::string mark;
     bool asked = false;  // the next piece of the RDB file has been requested
-    // With Stage::kConfirming: the first ReadIndex round after the request, when a round was last joined, and this
-    // node's progress.
+    // These fields are used in Stage::kConfirming. `round` is the first ReadIndex round after the sync request, and
+    // `joined_us` is when a round was last joined. `applied_index` is this node's applied index at the last check, and
+    // `progress_us` is when this node last made progress.
     std::uint64_t round = 0;
     std::uint64_t joined_us = 0;
     std::uint64_t applied_index = 0;
@@ -108,7 +109,7 @@ class RedisReplicas {
   const local::Actions& actions_;
   Closer& closer_;
   std::map<std::uint64_t, Replica> replicas_;  // by session id
-  std::string stream_;                         // the replication id; it changes after each gap
+  std::string stream_;                         // the replication id, which changes after each gap in the stream
   ReplicationBacklog backlog_;
   commands::Effects effects_{[this](std::string_view bytes) { backlog_.append(bytes); }};
   std::uint64_t last_second_us_ = 0;

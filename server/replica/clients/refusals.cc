@@ -31,7 +31,9 @@ bool Refusals::refuse(Session& session, const Command* command, std::string_view
   if (command == nullptr) {
     output_.answer(session, [why](resp::Writer& reply) { reply.error(why); });
   } else if (session.transaction.open && idempotency_.has_run(session)) {
-    output_.answer(session, [](resp::Writer& reply) { reply.simple("QUEUED"); });  // EXEC repeats the first reply
+    // The transaction has already run under this CLIENT ONCE id, so accept the command. EXEC will repeat the stored
+    // reply.
+    output_.answer(session, [](resp::Writer& reply) { reply.simple("QUEUED"); });
   } else {
     answer_error(session, *command, why);
   }
@@ -46,8 +48,8 @@ bool Refusals::refuse_exec(Session& session, const Command& command, std::string
   return true;
 }
 
-// The error is definite, because nothing was proposed. Reads continue, and writes resume as soon as there is free space
-// (storage-faults row 7).
+// A write that gets this error has certainly not run, because it was never proposed. Reads continue, and writes resume
+// as soon as the disk has free space (storage-faults row 7).
 bool Refusals::refuse_write(Session& session, const Command& command) {
   answer_error(
       session, command,

@@ -6,11 +6,12 @@
 namespace redraft::replica {
 namespace {
 
-// A megabyte of input can request tens of thousands of values. Yield to Raft after this many replies or bytes.
+// Yield to Raft after this many replies or reply bytes, because one megabyte of pipelined input can request tens of
+// thousands of values.
 constexpr std::size_t kReadsPerPump = 128;
 constexpr std::size_t kBytesPerPump = std::size_t{1} << 20;
 
-// The most buffer capacity that a connection keeps after a large pipeline.
+// After a large pipeline, a connection's buffers are shrunk if their capacity exceeds these limits.
 constexpr std::size_t kArenaKept = std::size_t{64} << 10;
 constexpr std::size_t kPendingKept = 1024;  // requests
 

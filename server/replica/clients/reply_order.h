@@ -18,12 +18,12 @@ class ReplyOrder {
   ReplyOrder(const ClientServices& services, Closer& closer, ReadyQueue& ready, Backpressure& backpressure,
              ReadRunner& read_runner);
 
-  // Runs the reads and writes the replies that are due at the front of the session.
+  // Answers the session's pending requests in order, until it reaches a write or a read that cannot run yet.
   void drain(Session& session);
-  // The same for each of these sessions that is still connected.
+  // Calls `drain` for each of these sessions that is still connected.
   void drain_all(std::span<const SessionId> sessions);
   // Answers all requests before the session's oldest write, which is about to be applied. The write was proposed after
-  // them, so it is the barrier of the reads among them.
+  // those requests arrived, so its commit serves as the read barrier for any reads among them.
   void answer_before_write(Session& session);
   // Called after the reply to the session's oldest pending write was written. `index` is the log index at which the
   // session's newest applied write took effect.
@@ -31,9 +31,9 @@ class ReplyOrder {
   // Releases the holds of a write that is no longer in flight. `might_wait` is true for a blocking command.
   void settled_write(Session& session, bool might_wait);
 
-  // Returns true if the session's first request is a cancelled read whose redirect has to wait for a later write of the
-  // same pipeline. If that write commits, the read runs just before it; a proxy could no longer send it to the next
-  // leader.
+  // Returns true if the redirect of a proxied session's cancelled read must wait for the outcome of a later write in
+  // the same pipeline. If that write commits, the read has to run on this node just before it, because on the next
+  // leader the read would see the write.
   [[nodiscard]] static bool read_awaits_write(const Session& session);
 
  private:

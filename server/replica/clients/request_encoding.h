@@ -9,20 +9,21 @@
 #include "server/replica/session.h"
 #include "server/replica/subscribers/sessions.h"
 
-// How a session and its requests are represented in the log and in the session's arena.
+// These functions encode sessions and their requests for the Raft log and for the session's arena, the buffer that
+// holds its pending requests.
 
 namespace redraft::replica {
 
-// Returns the session's connection id in the log.
+// Returns the connection id that identifies the session in log entries.
 [[nodiscard]] std::uint64_t connection_of(const Self& self, const Session& session);
-// Returns the session with this identity in the log, or null if the client is not connected to this node.
+// Returns the session that `caller` from a log entry refers to, or null if that client is not connected to this node.
 [[nodiscard]] Session* find_caller(const Self& self, Sessions& sessions, const Caller& caller);
 
 // Copies the arguments into the session's arena, where they stay until the request has run.
 void keep_arguments(Host& host, Session& session, Pending& pending, const CommandHeader& header,
                     std::span<const std::string_view> arguments);
 
-// Returns the arguments with the session's idempotency key appended. They are stored in `with_id`.
+// Returns the arguments with the session's idempotency key appended. The result points into `with_id`.
 [[nodiscard]] std::span<const std::string_view> append_id(const Session& session, Pending& pending,
                                                           CommandHeader& header,
                                                           std::span<const std::string_view> arguments,

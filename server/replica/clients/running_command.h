@@ -11,7 +11,7 @@ namespace redraft::replica {
 struct RunningCommand {
   SessionId session = 0;              // 0 if no command runs, or its client is on another node
   bool caching = false;               // CLIENT CACHING preceded the command
-  std::uint64_t queued_began_ns = 0;  // start time of the transaction's running command
+  std::uint64_t queued_began_ns = 0;  // the start time of the command that is running inside EXEC
 };
 
 }  // namespace redraft::replica

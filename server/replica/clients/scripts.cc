@@ -45,7 +45,8 @@ bool Scripts::dispatch(Session& session, const Command& command, Arguments argum
     const Arguments logged = script_for_log(state_, command, arguments, id, replaced);
     return writes_.propose(session, id, command, logged);
   }
-  // A script that turns out to write is proposed without another check, so it waits for its turn here.
+  // Check maxmemory now, because a script that is tried as a read and turns out to write is proposed without another
+  // check.
   if (path == ScriptPath::kTry && group_.limits_memory()) {
     const Group::Admission admission =
         memory_.admit(session, command, arguments, commands::memory_demand(command, arguments));
@@ -55,8 +56,9 @@ bool Scripts::dispatch(Session& session, const Command& command, Arguments argum
   return true;
 }
 
-// A command may run beside a script only if it touches neither the data nor the state of the script's command. That
-// excludes WATCH and a follower's reads. A command that another node has to answer is redirected as usual.
+// While a script is busy, another command may run only if it touches neither the data nor the state of the script's own
+// command. WATCH and reads on a follower therefore get -BUSY. A command that only the leader can answer is redirected
+// as usual.
 std::string_view Scripts::busy_error(const Session& session, const Command& command) const {
   if (command.is(commands::kAllowBusy) && command.id != CommandId::kWatch) return {};
   const bool reads = redirects_.reads_here(session) && command.is(commands::kReadonly);
@@ -64,8 +66,9 @@ std::string_view Scripts::busy_error(const Session& session, const Command& comm
   return state_.scripts().running()->busy_error();
 }
 
-// After busy-reply-threshold the other clients are served, although nearly all their commands get -BUSY. A client that
-// waits for something keeps waiting, so no reply overtakes another (docs/internals/decisions/0008-busy-scripts.md).
+// Once a script has run for busy-reply-threshold, the other clients are served again, although nearly all their
+// commands get -BUSY. A client with an unanswered request keeps waiting, so that its replies stay in order
+// (docs/internals/decisions/0008-busy-scripts.md).
 void Scripts::script_runs(commands::ScriptHost::Running& running) {
   const std::uint64_t now_ms = now_.monotonic_us / 1000;
   if (running.since_ms == 0) running.since_ms = now_ms;
@@ -109,8 +112,9 @@ void Scripts::script_ended(bool again) {
   again ? script_log_.clear() : flush_log();
 }
 
-// Every node runs a logged script, but only the client's own node writes the line to its server log. The lines of a
-// script that runs as a read are buffered, because it logs them again if it is promoted to a write.
+// Handles redis.log(). Every node runs a replicated script, but only the client's own node writes the line to its
+// server log. The lines of a script that runs as a read are buffered, because the script emits them again if it is
+// promoted to a write.
 void Scripts::script_logs(int level, std::string_view line) {
   constexpr std::size_t kLineMax = 1024;  // as in Redis
   constexpr std::size_t kLinesMax = 1000;

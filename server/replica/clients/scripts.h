@@ -25,9 +25,9 @@ namespace redraft::replica {
 // Routes script calls, and observes the running script for MONITOR, tracking, the server log and -BUSY
 // (redis-semantics, "Scripts").
 //
-// A script that is declared or known to write is logged. Any other script is tried as a read. If it then reaches a
-// write, nothing has happened yet, so it is logged instead (`Writes::promote_script`). No later write of the connection
-// is proposed until that is decided.
+// A script that is declared or known to write goes through the Raft log. Any other script is first tried as a read. If
+// it reaches a write command, it has changed nothing yet and is proposed instead (`Writes::promote_script`). The
+// connection's later writes wait until it is known whether the script writes.
 class Scripts final : public commands::ScriptHost::Watcher {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -41,7 +41,7 @@ class Scripts final : public commands::ScriptHost::Watcher {
 
   // Returns true while a script that has passed busy-reply-threshold lets the host serve other clients.
   [[nodiscard]] bool busy() const { return busy_; }
-  // Returns the error if the command may not run beside the busy script, and otherwise an empty string.
+  // Returns the -BUSY error if the command may not run while a script is busy, and otherwise an empty string.
   [[nodiscard]] std::string_view busy_error(const Session& session, const commands::Command& command) const;
 
   // commands::ScriptHost::Watcher
@@ -78,7 +78,7 @@ class Scripts final : public commands::ScriptHost::Watcher {
 
   std::vector<std::pair<LogLevel, std::string>> script_log_;  // log lines of the script that is running as a read
   std::uint64_t called_began_ns_ = 0;  // start time of the command that the script has called; 0 if it is not timed
-  bool busy_ = false;                  // inside Host::serve_busy_clients
+  bool busy_ = false;                  // true while Host::serve_busy_clients is running
 };
 
 }  // namespace redraft::replica

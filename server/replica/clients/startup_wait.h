@@ -10,9 +10,9 @@
 
 namespace redraft::replica {
 
-// Holds clients that connect before this node knows its users (Hold::kNoUsers). Redis serves connection setup commands
-// while it loads, and client libraries fail all their queued commands if one of these is refused. So each connection
-// waits once, for at most leaderless-wait.
+// Holds clients that connect before this node knows its ACL users (Hold::kNoUsers). Redis serves connection setup
+// commands while it loads, and client libraries fail all their queued commands if a setup command is refused. So each
+// connection is held instead, once, for at most leaderless-wait.
 class StartupWait {
  public:
   StartupWait(const ClientServices& services, Users& users, ConfigSync& config_sync, ReadyQueue& ready);
@@ -35,7 +35,7 @@ class StartupWait {
   ConfigSync& config_sync_;
   ReadyQueue& ready_;
 
-  std::deque<Waiting> waiting_;  // oldest first
+  std::deque<Waiting> waiting_;  // the held sessions, oldest first
 };
 
 }  // namespace redraft::replica

@@ -68,8 +68,8 @@ bool Transactions::dispatch(Session& session, const Command& command, Arguments 
   }
 }
 
-// WATCH waits for its read barrier as the connection's only pending request, so that a following EXEC knows what it
-// saw.
+// WATCH runs as the connection's only pending request, and later requests wait until it is answered. This way a
+// following EXEC knows the state in which WATCH found the keys.
 bool Transactions::dispatch_watch(Session& session, const Command& command, Arguments arguments) {
   if (!session.pending.empty()) {
     session.hold(Hold::kOrder);
@@ -107,7 +107,8 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
     transaction.data = true;
   }
   ++transaction.count;
-  // PUBLISH counts as a write too. As part of the entry, it reaches the subscribers of every node in log order.
+  // PUBLISH makes the transaction a write. As part of the log entry, the message reaches the subscribers of every node
+  // in log order.
   const bool publishes = command.where == commands::Where::kForward;
   transaction.writes =
       transaction.writes || command.is(commands::kWrite) || publishes || commands::changes_scripts(command);

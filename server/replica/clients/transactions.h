@@ -15,9 +15,9 @@
 
 namespace redraft::replica {
 
-// MULTI, EXEC, DISCARD, WATCH and UNWATCH (redis-semantics, "Transactions"). A transaction is logged as one entry: the
-// state of the watched keys, then the queued commands, each encoded as it would be on its own. The functions return
-// false if the session is held and the request has to be dispatched again.
+// Implements MULTI, EXEC, DISCARD, WATCH and UNWATCH (redis-semantics, "Transactions"). A transaction is proposed as
+// one entry, which holds the state of the watched keys followed by the queued commands in their usual encoding. The
+// functions return false if the session is held and the request has to be dispatched again.
 class Transactions {
  public:
   using Arguments = std::span<const std::string_view>;

@@ -124,7 +124,8 @@ void Users::log_out(Session& session) {
   }
   session.login.restricted = !present().unrestricted(0);
   session.authenticated = known() && present().open_to_strangers();
-  // While the users are unknown, do not disconnect a client for a long request. It is told that the node is loading.
+  // While the users are unknown, lift the request size limits for unauthenticated clients, so that a client with a long
+  // request gets -LOADING instead of being disconnected.
   session.parser.set_authenticated(session.authenticated || !known());
 }
 
@@ -132,7 +133,9 @@ void Users::log_out(Session& session) {
 
 void Users::changed(std::string_view name) {
   if (name == "default") return all_changed({});
-  if (!settled()) return;  // clients are still checked against the expected users
+  // Until `settle` has taken effect, clients are not checked against the applied users, so the change does not affect
+  // them.
+  if (!settled()) return;
   std::vector<SessionId> ids;
   for (auto one = logged_in_.lower_bound({std::string(name), 0}); one != logged_in_.end() && one->first == name;
        ++one) {

@@ -26,10 +26,10 @@ namespace redraft::replica {
 // at the same point. Every command is checked twice, before it is proposed and when it is applied, so that none runs
 // after a change that forbids it. ACL LOG is local to the node.
 //
-// No client may do anything before this node knows the users. It cannot know them while it loads its data directory,
-// because the log may have changed any password in a configuration file. After loading, clients are checked against the
-// `expected` users: those at the end of the log that is still to be applied or, if the node has no cluster yet, those
-// of its own files.
+// No client may do anything before this node knows the ACL users. They are unknown while the data directory is loading,
+// because the log may have changed any password that a configuration file sets. After loading, clients are checked
+// against the `expected` users: the users that will exist once the whole log is applied or, if the node has no cluster
+// yet, the users from its configuration files.
 class Users {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -68,12 +68,15 @@ class Users {
 
   // Called once the data directory is loaded. `log` holds the changes to users in the entries that are not applied yet.
   void start(const store::Store& store, std::span<const UserChange> log, bool has_cluster);
-  // Called when this node joins a cluster that another node bootstrapped, and has none of its state yet.
+  // Called when this node joins a cluster that another node bootstrapped. The users become unknown until the cluster's
+  // state arrives.
   void join_cluster();
-  // Called between two entries, once all entries that were in the log at startup are applied.
+  // Switches from the expected users to the applied users. Called between two entries, once all entries that were in
+  // the log at startup are applied.
   void settle(const store::Store& store);
-  // Between these two calls, `settle` and `adopt` do nothing: this node's configuration is yet to change the applied
-  // users, or to be compared with them (ConfigSync). Call the first before `start`.
+  // From `keep_provisional` until `end_provisional`, `settle` and `adopt` do nothing, because ConfigSync has yet to
+  // compare the applied users with this node's configuration, or to change them. Call `keep_provisional` before
+  // `start`.
   void keep_provisional() { provisional_ = true; }
   void end_provisional(const store::Store& store);
   [[nodiscard]] bool settled() const { return state_ == State::kApplied; }
@@ -98,7 +101,8 @@ class Users {
   bool provisional_ = false;
   commands::AclUsers expected_;  // used in State::kExpected
   local::AclLog log_;
-  std::set<std::pair<std::string, SessionId>> logged_in_;  // the user name of each session, except for "default"
+  // The user name and id of each session that is logged in as a user other than "default".
+  std::set<std::pair<std::string, SessionId>> logged_in_;
 };
 
 }  // namespace redraft::replica

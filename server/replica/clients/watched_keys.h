@@ -10,8 +10,8 @@
 
 namespace redraft::replica {
 
-// The keys that sessions have under WATCH. It keeps each `Session::watched` consistent with the node's index of watched
-// keys.
+// Manages the keys that sessions have under WATCH, and keeps each `Session::watched` consistent with the node's index
+// of watched keys.
 class WatchedKeys {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -23,7 +23,8 @@ class WatchedKeys {
   void unwatch(Session& session);
   // Discards the session's transaction and unwatches its keys, as EXEC, DISCARD and RESET do.
   void end_transaction(Session& session);
-  // Returns the session's watched keys as EXEC logs them, each with the index after which it must not have changed.
+  // Encodes the session's watched keys for EXEC's log entry. Each key comes with a log index, and EXEC fails if the key
+  // has changed after that index.
   [[nodiscard]] std::string encode(const Session& session);
   // Called when a snapshot has replaced the state. All watched keys then count as changed.
   void state_replaced();

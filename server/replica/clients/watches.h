@@ -13,13 +13,16 @@ namespace redraft::replica {
 // (store/watch_table.h) occasionally confuses two keys, so EXEC consults it only for entries that are still in flight.
 class Watches final : public store::Observer {
  public:
-  // `present` says whether the key existed when it was watched. Returns false if the session already watches the key.
+  // Starts watching a key for a session, or returns false if the session already watches it. `present` is true if the
+  // key exists at the time of the WATCH.
   bool add(std::uint64_t session, std::uint32_t db, std::string_view key, bool present);
   void remove(std::uint64_t session, std::uint32_t db, std::string_view key);
   [[nodiscard]] bool changed(std::uint64_t session, std::uint32_t db, std::string_view key) const;
-  // Marks all keys as changed. Called when a snapshot has replaced the state, so that the actual changes are unknown.
+  // Marks all watched keys as changed. Called when a snapshot has replaced the state, because the actual changes are
+  // then unknown.
   void change_all() { all_changed_ = ++changes_; }
-  // Sets the store that holds the keys. It reports changes while any key is watched, and must outlive this object.
+  // Sets the store that holds the keys. The store reports changes to this object while any key is watched, and must
+  // outlive this object.
   void use(store::Store& store);
 
   void key_changed(std::uint32_t db, std::string_view name) override;
@@ -29,8 +32,8 @@ class Watches final : public store::Observer {
   void key_missed(std::uint32_t, std::string_view) override {}
 
  private:
-  // Times here are values of the counter `changes_`, so that a change costs the same however many sessions watch the
-  // key.
+  // The fields `since`, `changed` and `emptied` below hold values of the counter `changes_`, which acts as a logical
+  // clock. A change then updates one number, however many sessions watch the key.
   struct Watcher {
     bool present = false;
     std::uint64_t since = 0;
@@ -38,7 +41,8 @@ class Watches final : public store::Observer {
   struct Key {
     std::map<std::uint64_t, Watcher> watchers;  // by session id
     std::uint64_t changed = 0;
-    // When its database was flushed or swapped, which is a change for watchers that saw the key.
+    // The value of `changes_` when the key's database was last flushed or swapped. That counts as a change only for
+    // sessions that watched the key while it existed.
     std::uint64_t emptied = 0;
   };
   using Keys = std::map<std::string, Key, std::less<>>;

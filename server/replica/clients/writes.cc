@@ -14,16 +14,16 @@ using commands::CommandId;
 
 namespace {
 
-// A client's next write waits while it has this many unanswered requests, because growing their queue moves all of
-// them.
+// A client's next write waits while the client has this many unanswered requests, because growing the queue of pending
+// requests copies all of them.
 constexpr std::size_t kPendingMax = 32768;
 
 constexpr std::string_view kDivergedError =
     "MISCONF The nodes' copies of the data differ and no majority agrees: see their logs";
 
 // Returns true if the pending requests may produce a large volume of replies, in which case the next write must wait.
-// Once a write is applied, it and all reads before it are answered, whether or not the client is reading. A
-// connection's first requests are assumed to have large replies; later, its most recent replies provide the estimate.
+// The reason is that applying a write answers it and all reads before it, even if the client is not reading its socket.
+// The estimate is based on the connection's recent replies; a new connection is assumed to have large ones.
 bool expects_large_replies(const Session& session) {
   constexpr std::size_t kFew = 16;
   constexpr std::size_t kSmall = 64;  // bytes
@@ -101,8 +101,8 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
 
 bool Writes::promote_script(Session& session, Pending& head, Arguments arguments, const Once& once) {
   if (!head.tries) {
-    // A function with the no-writes flag was replaced meanwhile. Later writes of the connection may already be
-    // proposed, so this one cannot be logged in order.
+    // The function had the no-writes flag when it was called, but has since been replaced by one that writes. Later
+    // writes of the connection may already be proposed, so this call cannot enter the log in request order.
     session.writer().error("TRYAGAIN The function was replaced by one that may write");
     return true;
   }

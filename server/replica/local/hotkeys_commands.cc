@@ -123,7 +123,8 @@ class Fields {
   std::size_t count_ = 0;
 };
 
-// Replies with the runs of consecutive slots, each as a single number or as its first and last slot.
+// Replies with the ranges of consecutive slots in `slots`. Each range is written as its first and last slot, or as one
+// number if it has only one slot.
 void answer_slots(resp::Writer& reply, const std::vector<std::uint32_t>& slots) {
   if (slots.empty()) {
     reply.array(1);

@@ -106,7 +106,8 @@ void Info::nodes() {
   }
 }
 
-// Shows the totals of the latencies whose distributions LATENCY HISTOGRAM shows under the same names.
+// Writes the count and total time of each latency stage. LATENCY HISTOGRAM shows the distributions under the same stage
+// names.
 void Info::stages() {
   section("Stages");
   for (const std::string_view name : LatencyMonitor::kStages) {

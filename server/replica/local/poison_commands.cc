@@ -8,7 +8,8 @@
 #include "server/replica/state/debug_poison.h"
 #include "server/replica/state/skipped_commands.h"
 
-// The commands about commands that crash nodes (docs/operate/poison-commands.md).
+// Implements CLUSTER POISON and DEBUG POISON, which deal with poison commands: commands that crash the nodes that apply
+// them (docs/operate/poison-commands.md).
 
 namespace redraft::replica::local {
 namespace {

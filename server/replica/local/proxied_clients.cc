@@ -2,9 +2,9 @@
 
 namespace redraft::replica::local {
 
-// CLIENT PROXIED is how a proxy port talks to a node (docs/internals/decisions/0018-proxy-connections.md). The forms
-// LOCAL and REMOTE are the handshake, the first command of each of its connections. Without further arguments the
-// handshake answers the term in which this node leads.
+// Handles CLIENT PROXIED, the command with which a proxy port talks to a node
+// (docs/internals/decisions/0018-proxy-connections.md). The forms LOCAL and REMOTE are the handshake, which a proxy
+// sends first on each connection. A handshake without further arguments is answered with this leader's term.
 void client_proxied(LocalContext& context) {
   Session& session = context.session;
   const bool remote = argument_is(context, 2, "remote");

@@ -14,7 +14,7 @@ struct Shard {
   std::uint64_t master = 0;  // 0 if no leader was ever known, so that no node owns the slots
   std::int64_t first_slot = 0;
   std::int64_t last_slot = kLastSlot;
-  std::vector<const MemberView*> members;  // the master first
+  std::vector<const MemberView*> members;  // the nodes of the shard, with the master first
 };
 
 // Returns the shards, the leader's first. With `follower_slots`, each reachable follower is the master of one of the

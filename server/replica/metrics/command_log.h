@@ -21,7 +21,7 @@ class CommandLog {
   struct Entry {
     std::uint64_t id = 0;
     std::uint64_t time_s = 0;            // Unix time
-    std::uint64_t cost = 0;              // microseconds, or bytes
+    std::uint64_t cost = 0;              // microseconds in the slow log, bytes in the other two logs
     std::vector<std::string> arguments;  // truncated as in Redis, to 32 arguments of at most 128 bytes
     std::string peer;
     std::string client_name;

@@ -45,8 +45,8 @@ struct HotKeysWanted {
   std::uint64_t ratio = 1;           // one in this many commands is sampled
   std::vector<std::uint32_t> slots;  // sorted; empty means all slots
 };
-// Totals over all commands, over the commands with a key in the selected slots, and over those of them that were
-// sampled.
+// Totals of one HOTKEYS metric. `all` covers every command, `selected` the commands with a key in the selected slots,
+// and `sampled` the selected commands that were sampled.
 struct HotKeysTotals {
   std::uint64_t all = 0;
   std::uint64_t selected = 0;

@@ -45,7 +45,8 @@ void Timings::command(const Session& session, const commands::Command& command, 
 std::vector<std::string> Timings::shown(const commands::Command& command, std::span<const std::string_view> arguments,
                                         const Cost& cost) const {
   if (!is_costly(command, cost)) return {};
-  // Avoids copying what may be millions of arguments.
+  // Call `without_secrets` only when necessary, because it copies the argument list, which may have millions of
+  // elements.
   if (!may_have_secrets(command)) return local::CommandLog::shorten(arguments);
   return local::CommandLog::shorten(without_secrets(command, arguments));
 }

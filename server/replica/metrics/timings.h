@@ -32,7 +32,7 @@ class Timings {
 
   void command(const Session& session, const commands::Command& command, std::span<const std::string_view> arguments,
                const Cost& cost, std::uint64_t wall_ms);
-  // Like the overload above, with arguments that `shown` prepared when the command ran.
+  // Records a command for COMMANDLOG and LATENCY, using the arguments that `shown()` returned when the command ran.
   void command(const Session& session, const commands::Command& command, const std::vector<std::string>& shown,
                const Cost& cost, std::uint64_t wall_ms);
   // Returns the arguments as COMMANDLOG will store them, or nothing if the command will not be logged there.

@@ -9,7 +9,8 @@
 namespace redraft::replica {
 namespace {
 
-// Bootstrapping creates term 1, and a single node wins term 2 at once.
+// The highest term that an interrupted bootstrap can leave on disk: bootstrapping creates term 1, and a single node
+// wins term 2 at once.
 constexpr raft::Term kBootstrapTermMax{2};
 
 }  // namespace
@@ -69,9 +70,9 @@ void ClusterMember::cluster_id_saved() {
   }
 }
 
-// Returns true if this node was bootstrapping and stopped after the cluster's id was durable but before its first entry
-// was. No other node knows that cluster, because members are told only of a configuration that is on disk, and this
-// node has voted for no other. So it can bootstrap again.
+// Returns true if this node stopped during a bootstrap, after the cluster id was durable but before the first entry
+// was. The node can then safely bootstrap again: it has voted for no other node, and no other node knows the cluster,
+// because a configuration is sent to the members only once it is on disk.
 bool ClusterMember::bootstrap_was_interrupted(bool alone) const {
   const std::vector<InitialMember>& members = settings_.values().initial_cluster;
   const bool bootstraps =
@@ -83,7 +84,8 @@ bool ClusterMember::bootstrap_was_interrupted(bool alone) const {
                      (voted_for.value == 0 || voted_for.value == self_.node);
   if (cluster_ == ClusterId{} || !bootstraps || !empty) return false;
   if (members.empty() && !alone) {
-    // A single node, or a member of several that was started without --initial-cluster: only the operator knows.
+    // This is either a single node, or a member of a larger cluster that was restarted without --initial-cluster. Only
+    // the operator knows which.
     host_.log(LogLevel::kWarning,
               "The bootstrap of this data directory was interrupted before the first log entry was written, so it "
               "holds no data. Remove the directory and start again, or start with --initial-cluster.");
@@ -101,8 +103,8 @@ void ClusterMember::bootstrap_again_if_lost() {
   group_.feed(raft::Bootstrap{std::move(*configuration)});
 }
 
-// A single node bootstraps its own cluster, and several nodes need each initial member to connect once. A node that was
-// started with `join` asks the members of an existing cluster.
+// Bootstraps or joins a cluster. A single node bootstraps at once, while a cluster of several nodes waits until each
+// initial member has connected once. A node that was started with `join` asks an existing cluster to add it.
 void ClusterMember::form_cluster() {
   if (self_.node == 0 || !settings_.values().join.empty()) {
     // A directory that was meant to bootstrap a cluster, and is now told to join one, gives up its node id.
@@ -122,7 +124,7 @@ void ClusterMember::form_cluster() {
   if (settings_.values().initial_cluster.size() > 1) return;
   ClusterId cluster;
   host_.random_bytes(std::span(reinterpret_cast<char*>(cluster.data()), cluster.size()));
-  cluster[0] |= 1;  // never the id that means none
+  cluster[0] |= 1;  // an all-zero cluster id means "no cluster"
   raft::Member self;
   self.id = raft::NodeId{self_.node};
   self.incarnation = incarnation_;
@@ -160,7 +162,8 @@ MemberAddress ClusterMember::own_address() const {
     own.host = own_host_is_guessed() ? "127.0.0.1" : bound_host(values);
     own.port = values.main_port();
     own.peer_port = values.peer_port != 0 ? values.peer_port : static_cast<std::uint16_t>(own.port + 10000);
-    // What the cluster recorded is better than a guess: an address must not change by a restart with fewer settings.
+    // Prefer the host recorded in the Raft configuration to a guessed one, so that a restart with fewer settings does
+    // not change this node's address.
     const raft::Member* recorded =
         group_.raft() == nullptr ? nullptr : group_.raft()->configuration().find(raft::NodeId{self_.node});
     const auto known = recorded == nullptr ? std::nullopt : parse_member_address(recorded->address);
@@ -193,10 +196,9 @@ void ClusterMember::link_to_initial_members() {
   peers_.set_members(members);
 }
 
-// Links to every member of the newest configuration and of the newest committed one, because a leaving member is needed
-// until its removal is committed. A node that restarted before it had a configuration on disk relies on its settings
-// and on members that dial it (AddressBook::adopt). Without links it could not answer the leader that sends it the
-// first entry.
+// Connects to every member of the newest configuration and of the newest committed one, because a leaving member is
+// needed until its removal is committed. A node that has no configuration on disk yet relies on its settings and on
+// members that connect to it (AddressBook::adopt), so that it can answer the leader that sends it the first entry.
 void ClusterMember::follow_configuration() {
   const raft::Configuration& configuration = group_.raft()->configuration();
   if (configuration.empty()) {
@@ -218,8 +220,9 @@ void ClusterMember::follow_configuration() {
     }
   }
   peers_.set_members(members);
-  // A node that catches up passes through old configurations, and must keep its link to the leader. The first one of a
-  // restored cluster has no address at all.
+  // Keep the links to peers that are connected but not in this configuration. A node that catches up passes through old
+  // configurations and must not lose its link to the leader, and the first configuration of a restored cluster has no
+  // addresses at all.
   if (!group_.removed()) peers_.adopt_connected_peers();
 }
 
@@ -246,9 +249,9 @@ void ClusterMember::assigned(const ClusterId& cluster, std::uint64_t node) {
   host_.submit(std::move(request));
 }
 
-// The cluster of --initial-cluster exists, but this directory is not its member with that id: the directory was
-// emptied, or the member was removed. The node gives up the id (storage-faults row 16, pitfall D10) and joins under a
-// new one.
+// Called when the cluster named by --initial-cluster exists but does not accept this data directory under its node id,
+// because the directory was emptied or the member was removed. The node gives up the id (storage-faults row 16, pitfall
+// D10) and joins under a new one.
 void ClusterMember::must_join(const std::string& sentence) {
   if (cluster_ != ClusterId{} || self_.node == 0 || group_.bootstrapping()) return;
   host_.log(LogLevel::kWarning,
@@ -264,7 +267,8 @@ void ClusterMember::must_join(const std::string& sentence) {
   membership_.join(std::move(contacts));
 }
 
-// From now on this node only reports its removal (pitfall D4). Its directory is kept for the operator to inspect.
+// Called when this node learns that it was removed from the cluster. From then on it answers requests only by reporting
+// the removal (pitfall D4). Its data directory is kept for the operator to inspect.
 void ClusterMember::was_removed(const std::string& sentence) {
   if (group_.removed()) return;
   group_.leave();

@@ -25,7 +25,7 @@ class ClusterMember final : public Membership::Node {
                 Clients& clients)
       : settings_(settings), host_(host), peers_(peers), membership_(membership), group_(group), clients_(clients) {}
 
-  // Both are all zero while the node loads.
+  // The node's identity and the cluster id are all zero while the data directory is loading.
   [[nodiscard]] const Self& self() const { return self_; }
   [[nodiscard]] const ClusterId& cluster() const { return cluster_; }
 

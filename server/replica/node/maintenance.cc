@@ -17,8 +17,9 @@ using local::NodeView;
 constexpr std::string_view kShard = "1";  // there is only one shard, which has all slots
 constexpr std::string_view kSlots = "0-16383";
 constexpr std::int64_t kHandOver_s = 2;
-// kMovedTo_s is how long a client keeps using the address that it was given. A client that was given no address
-// reconnects after half of kMoved_s; by then, whatever routes it to a node has noticed the new leader.
+// The times that a MOVING notification carries. kMovedTo_s is how long a client keeps using the address in the
+// notification. kMoved_s is sent when there is no address: the client reconnects after half of that time, by which
+// point its load balancer or DNS has noticed the new leader.
 constexpr std::int64_t kMovedTo_s = 30;
 constexpr std::int64_t kMoved_s = 10;
 constexpr std::uint64_t kPatience_us = 2'000'000;
@@ -73,7 +74,8 @@ void Maintenance::begin(std::uint64_t term) {
   });
 }
 
-// Also called when the transfer failed. The slots are then reported as moving from this node to this node.
+// Notifies clients that a leadership transfer has ended. If the transfer failed, the slots are reported as moving from
+// this node to itself.
 void Maintenance::end(std::uint64_t term, std::uint64_t leader) {
   const NodeView view = actions_.view();
   if (!view.cluster_enabled) {

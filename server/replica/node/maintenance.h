@@ -21,7 +21,7 @@ class Node;
 //     no                FAILING_OVER <n> <seconds> <shard>   MOVING <n> <seconds> <host:port>, FAILED_OVER <n> <shard>
 //     yes               SMIGRATING <n> <slots>               SMIGRATED <n> [[<from>, <to>, <slots>]]
 //
-// With cluster-enabled no, where clients are not redirected, a follower that shuts down also sends MOVING.
+// With cluster-enabled no, clients are not redirected, so a follower that shuts down also sends MOVING.
 class Maintenance {
  public:
   // Both arguments must outlive this object.
@@ -29,8 +29,8 @@ class Maintenance {
 
   // Call this at the end of each event loop iteration, before a stopping node exits.
   void turn();
-  // Returns true while this node is shutting down and clients that were sent MOVING are still connected. They get two
-  // seconds.
+  // Returns true while this node is shutting down and clients that were sent MOVING are still connected, for at most
+  // two seconds after the notification.
   [[nodiscard]] bool awaits_moves() const;
 
  private:

@@ -111,8 +111,8 @@ void Node::apply_committed() {
   if (!group_.diverged()) clients_.run_reads();
 }
 
-// Acts on the role changes that Raft has reported, between applies. The order matters: first cancel the lost reads,
-// then start this node's own term.
+// Acts on the role changes that Raft has reported. Does nothing while an entry is being applied. The order matters:
+// reads from the previous role are cancelled before this node starts its own term.
 void Node::settle_role() {
   if (group_.applying() || group_.raft() == nullptr) return;
   Group::RaftChanges& raft_changes = group_.raft_changes();
@@ -169,7 +169,7 @@ void Node::peer_message(raft::Envelope envelope) {
 void Node::peer_ready(std::uint64_t node) {
   host_.log(LogLevel::kVerbose, fmt::format("Connected to node {}", node));
   if (group_.raft() != nullptr) group_.poison().report_to(node);
-  // The peer needs this node's clock before it becomes the leader.
+  // Send the status at once, because the peer must know this node's wall clock before it can become the leader.
   peers_.send_status_to(node, group_.status());
   if (group_.raft() != nullptr) group_.feed(raft::LinkRestored{raft::NodeId{node}});
 }
@@ -261,7 +261,8 @@ void Node::transfer_leadership() {
   if (best != nullptr) group_.feed(raft::TransferLeadership{best->node});
 }
 
-// A leader whose followers lag waits for one of them for shutdown-timeout, as Redis waits for its replicas.
+// Stops the node once it is ready to exit. A leader whose followers lag waits up to shutdown-timeout for one of them to
+// catch up and take over, as Redis waits for its replicas.
 void Node::continue_shutdown() {
   if (stopped_) return;
   transfer_leadership();
@@ -274,8 +275,8 @@ void Node::continue_shutdown() {
   if (!maintenance_.awaits_moves() && !clients_.proxied().awaits_moves()) stop_host(exit_status_);
 }
 
-// The event loop iteration of a node whose state has diverged. It closes its clients, transfers leadership, and exits
-// once the divergence is recorded on disk.
+// Runs in place of the normal event loop iteration once this node's state has diverged. The node closes its clients,
+// transfers leadership, and exits once the divergence is recorded on disk.
 void Node::shut_down_diverged() {
   if (!diverged_) {
     diverged_ = true;

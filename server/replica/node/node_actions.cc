@@ -122,8 +122,8 @@ void NodeActions::random_bytes(std::span<char> into) {
 
 namespace {
 
-// The client's command was already counted and shown when it arrived. The entries derived from it may contain secrets,
-// so they are hidden from MONITOR and the slow log.
+// The flags of the internal commands that carry a client's change to settings or users. They are hidden from MONITOR
+// and the slow log, because they may contain secrets and the client's own command was already counted and shown.
 constexpr std::uint32_t kOwnEntry = commands::kWrite | commands::kSkipMonitor | commands::kSkipSlowlog;
 
 }  // namespace
@@ -164,7 +164,7 @@ Result<std::string> NodeActions::describe_halt() const {
   return node_.group().poison().describe_loss();
 }
 
-// ---- WAIT and WAITAOF: how many nodes have the connection's writes durable
+// ---- WAIT and WAITAOF, which count the nodes on which the connection's writes are durable
 
 std::uint64_t NodeActions::durable_replicas(const Session& session) const {
   if (!node_.group().raft_leads()) return 0;
@@ -194,8 +194,8 @@ void NodeActions::publish_leader() {
   switch_master_.publish(leader->host, leader->port, tls_port, pubsub());
 }
 
-// Checks a limited number of waiting clients per event loop iteration, so that many of them do not slow down the
-// others.
+// Answers the WAIT and WAITAOF commands that are satisfied or have timed out. Only a limited number are checked per
+// event loop iteration, so that many waiting clients do not slow down the other clients.
 void NodeActions::check_replica_waits() {
   constexpr std::size_t kPerTurn = 1000;
   for (std::size_t left = std::min(replica_waits_.size(), kPerTurn); left > 0; --left) {
@@ -206,7 +206,7 @@ void NodeActions::check_replica_waits() {
   }
 }
 
-// Returns false if the client has to keep waiting.
+// Answers a WAIT or WAITAOF and returns true, or returns false if the client has to keep waiting.
 bool NodeActions::answer_replica_wait(Session& session, const ReplicaWait& waiting) {
   const std::uint64_t replicas = durable_replicas(session);
   const bool local = durable_here(session);
@@ -285,8 +285,8 @@ Status NodeActions::start_audit() {
   return Done{};
 }
 
-// DEBUG POPULATE logs a few numbers from which each node generates the keys. All slices are proposed at once, and the
-// last one answers the client.
+// DEBUG POPULATE proposes only a prefix and a range of numbers, from which each node generates the keys. The range is
+// split into several commands that are all proposed at once, and the last one answers the client.
 void NodeActions::populate(Session& session, std::uint64_t count, std::string_view prefix, std::uint64_t size) {
   const commands::Command* command = commands::find_command(CommandId::kDebug);
   if (!node_.group().leading()) {

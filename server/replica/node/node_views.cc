@@ -25,7 +25,8 @@ local::NodeView NodeViews::view() const {
   view.loading_bytes_read = node_.loading().bytes_read;
   view.source = node_.host().source();
   if (const store::Store* const store = node_.group().state().store(); store != nullptr && store->follows()) {
-    // Below feature level 3 there is only the link's own count.
+    // The replicated count of keys and commands left out by REPLICAOF exists only from feature level 3. Below that
+    // level, the replication link's own count is the only one.
     view.source.left_out = std::max(view.source.left_out, commands::left_out_count(*store));
   }
   if (const ArchiveFeed* archive = node_.host().archive()) view.archive = archive->view();

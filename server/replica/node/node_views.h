@@ -9,7 +9,7 @@ namespace redraft::replica {
 
 class Node;
 
-// Collects the data that node-local commands show from the node's components.
+// Queries the node's components for the data that node-local commands such as INFO show.
 class NodeViews {
  public:
   // `node` must outlive this object.

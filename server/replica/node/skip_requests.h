@@ -10,13 +10,15 @@
 
 namespace redraft::replica {
 
-// The clients that have sent CLUSTER POISON SKIP and wait until the cluster has committed the decision.
+// Holds the clients that have sent CLUSTER POISON SKIP until the cluster has committed the decision to skip the
+// command.
 class SkipRequests {
  public:
-  // Both outlive this.
+  // Both arguments must outlive this object.
   SkipRequests(PoisonRecovery& recovery, Clients& clients) : recovery_(recovery), clients_(clients) {}
 
-  // Answers the session at once with an error, or holds it and answers later.
+  // Handles CLUSTER POISON SKIP for the command in entry `index`. Replies with an error at once if the request is
+  // invalid, and otherwise holds the session until `turn` answers it.
   void begin(Session& session, std::uint64_t index, Time now);
   // Answers the sessions whose command was skipped, or that have waited too long.
   void turn(Time now);
@@ -25,7 +27,8 @@ class SkipRequests {
   struct Request {
     std::uint64_t session = 0;
     CommandPlace place;
-    std::string loss;  // the reply after success
+    // The reply that the client gets once the command is skipped. It describes the command and what was lost with it.
+    std::string loss;
     std::uint64_t until_us = 0;
   };
 

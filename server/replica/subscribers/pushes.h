@@ -11,16 +11,18 @@
 
 namespace redraft::replica {
 
-// What a client gets without having asked for it just now: published messages, invalidations, MONITOR's lines. It goes
-// straight into the session's output, which holds replies of commands that ran already; so it leaves in the order of
-// execution. While a command runs its own reply may be half written, and all pushes wait for its end.
+// Sends push messages to clients: published messages, tracking invalidations and MONITOR lines. A message is appended
+// directly to the session's output, after the replies of the commands that have already run, so the client receives
+// both in execution order. Messages that arise during a command are queued until the command ends, because its reply
+// may be only partly written.
 class Pushes {
  public:
-  // `report` is told of each session that has got output. All outlive this.
+  // `report` is called for each session that has received new output. All references must outlive this object.
   Pushes(Sessions& sessions, store::Breather& breather, std::function<void(Session&)> report)
       : sessions_(sessions), steps_(breather), report_(std::move(report)) {}
 
-  // Around the execution of a command; they nest.
+  // Call `begin_command` before a command runs and `end_command` after it. Push messages are queued in between. The
+  // calls may nest.
   void begin_command() { ++running_; }
   void end_command() {
     if (--running_ == 0 && !waiting_.empty()) flush();
@@ -36,16 +38,17 @@ class Pushes {
     Pushes& pushes_;
   };
 
-  // One whole push or message, encoded for that session's protocol. A session that is closing gets nothing more.
-  // Breathes, so nothing that happens in a breath may send.
+  // Sends one complete push message, which must be encoded for the session's protocol. A session that is closing gets
+  // nothing. This function may yield to Raft, so code that runs during a yield must not call it.
   void send(Session& session, std::string_view bytes);
-  // For other work that grows with the number of listeners.
+  // Returns the step counter that yields to Raft periodically, for use in other loops over many subscribers.
   [[nodiscard]] store::Steps& steps() { return steps_; }
 
  private:
   struct Waiting {
     std::uint64_t session;
-    std::size_t begin;  // in `bytes_`, which has the same bytes once for all in a row that get them
+    // The offset of the message in `bytes_`. Consecutive receivers of the same message share one copy of it.
+    std::size_t begin;
     std::size_t size;
   };
   void flush();

@@ -12,7 +12,8 @@ constexpr std::uint64_t kNumbers = std::uint64_t{1} << 32;
 
 }  // namespace
 
-// Skips ids whose low 32 bits are 0, which stands for the node itself, or equal those of an open session.
+// Returns the next session id. Log entries identify a session by the low 32 bits of its id, so an id is skipped if
+// those bits are 0, which stands for the node itself, or are already used by an open session.
 SessionId Sessions::take_id() {
   while (next_id_ % kNumbers == 0 || (next_id_ > kNumbers && find_numbered(static_cast<std::uint32_t>(next_id_)))) {
     ++next_id_;

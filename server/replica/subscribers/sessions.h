@@ -18,16 +18,17 @@ class Sessions {
   // Destroys the session.
   void close(Session& session);
 
-  // Returns nullptr if the client has disconnected.
+  // Returns the session with this id, or nullptr if its client has disconnected.
   [[nodiscard]] Session* find(SessionId id) {
     const Recent& recent = recent_[id % recent_.size()];
     return recent.id == id ? recent.session : search(id);
   }
   // Finds a session by the id that clients see (Session::client_id).
   [[nodiscard]] Session* find_client(std::uint64_t client_id);
-  // Needs a session without a link, and a client id that is not in use.
+  // Attaches a proxy link to the session and registers the session under the link's client id. The session must not
+  // have a link yet, and the client id must not be in use.
   void link(Session& session, const ProxyLink& link);
-  // The sessions that have a link, by client id.
+  // Returns the proxied sessions that have a ProxyLink, by client id.
   [[nodiscard]] const std::map<std::uint64_t, Session*>& linked() const { return linked_; }
   // Finds a session by the low 32 bits of its id, which identify it in the log (connection_id.h) and are unique among
   // open sessions.
@@ -56,7 +57,7 @@ class Sessions {
 
   std::map<SessionId, std::unique_ptr<Session>> by_id_;
   std::map<std::uint64_t, Session*> linked_;
-  std::array<Recent, 1024> recent_;  // a cache, because every reply looks up its session
+  std::array<Recent, 1024> recent_;  // caches lookups in `by_id_`, because every reply looks up its session
   SessionId next_id_ = 1;
   std::size_t of_own_process_ = 0;
 };

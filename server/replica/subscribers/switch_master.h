@@ -19,7 +19,7 @@ class SwitchMaster {
 
  private:
   std::set<std::string, std::less<>> names_{"mymaster"};
-  std::string last_plain_;  // "host port"
+  std::string last_plain_;  // the last address for subscribers without TLS, as "host port"
   std::string last_tls_;
 };
 
