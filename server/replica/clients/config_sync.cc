@@ -153,7 +153,7 @@ void ConfigSync::read_record() {
   host_.log(LogLevel::kWarning,
             fmt::format("{0} is corrupt, so this node cannot tell which configuration lines have changed since its "
                         "last start. The node recreates {0} from its current configuration, and will write a warning "
-                        "to the server log for each configuration line that is not in effect",
+                        "to the server log for each configuration line that is not in force",
                         path));
 }
 

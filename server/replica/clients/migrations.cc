@@ -27,16 +27,16 @@ bool Migrations::begin(Session& session, Pending& head) {
     return true;
   }
   head.blocked = true;
-  under_way_.emplace(last_call_, Under{session.id(), std::exchange(wanted_, {})});
+  in_flight_.emplace(last_call_, InFlight{session.id(), std::exchange(wanted_, {})});
   return false;
 }
 
 // Handles the replies of MIGRATE's target server. As in Redis, the migrated keys are deleted here even if the client
 // has disconnected in the meantime.
 Session* Migrations::call_done(const ServerCallDone& done) {
-  const auto node = under_way_.extract(done.id);
+  const auto node = in_flight_.extract(done.id);
   if (node.empty()) return nullptr;
-  const Under& migrating = node.mapped();
+  const InFlight& migrating = node.mapped();
   commands::MigrationReplies replies = commands::judge_replies(migrating.migration, done.errors);
   using End = ServerCallDone::End;
   if (replies.error.empty() && done.end != End::kAnswered) {

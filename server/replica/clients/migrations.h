@@ -13,26 +13,27 @@
 
 namespace redraft::replica {
 
-// MIGRATE's way through a node (commands/migrate.h has its steps): a read behind its barrier, a call of the host, an
-// entry. The connection waits, all others go on, and the log has nothing of it before the target has the keys.
+// Runs MIGRATE in three steps (commands/migrate.h): a linearizable read of the keys, a call to the target server, and a
+// log entry that deletes the keys. Only the client's own connection waits, and nothing is logged before the target has
+// the keys.
 class Migrations {
  public:
-  // Of one whose last step came to nothing. It did something, so no word that clients send again for.
+  // The reply if the deleting entry was lost. The keys were copied, so this must not be an error that clients retry.
   static constexpr std::string_view kCopiedOnly =
       "ERR MIGRATE copied the keys to the target but did not delete them here, because the leader changed";
 
   Migrations(const ClientServices& services, Proposer& proposer);
 
-  // Where a MIGRATE that is executed leaves what it wants sent.
+  // A running MIGRATE command stores here what is to be sent to the target.
   [[nodiscard]] commands::Migration* wanted() { return &wanted_; }
-  // It was the read at the session's front. True when it was answered.
+  // Calls the target for the MIGRATE at the front of the session. Returns true if the command is already answered.
   bool begin(Session& session, Pending& head);
   // Returns the session if its MIGRATE is answered now, so that the caller continues with its later requests.
   [[nodiscard]] Session* call_done(const ServerCallDone& done);
 
  private:
-  // Its target has not answered yet.
-  struct Under {
+  // A MIGRATE whose target has not answered yet.
+  struct InFlight {
     std::uint64_t session = 0;
     commands::Migration migration;
   };
@@ -45,7 +46,7 @@ class Migrations {
   ClientOutput& output_;
   Proposer& proposer_;
   commands::Migration wanted_;
-  std::map<std::uint64_t, Under> under_way_;  // by the number of their calls
+  std::map<std::uint64_t, InFlight> in_flight_;  // keyed by the number of the call
   std::uint64_t last_call_ = 0;
 };
 
