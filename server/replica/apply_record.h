@@ -24,7 +24,7 @@ struct CommandPlace {
 // The record is never synced. The host must replace it with a new one after the machine has rebooted, and the record
 // then treats everything that an earlier process could have applied as possibly answered.
 //
-// Trivially copyable, and used by the event loop only. The handler of fatal signals reads `running`.
+// The class is trivially copyable. Only the event loop uses it, except that the fatal signal handler calls `running`.
 class ApplyRecord {
  public:
   // A node stops trying a command after it has died in that command this many times in a row.
@@ -32,8 +32,8 @@ class ApplyRecord {
 
   // ---- The life of a process
 
-  // Takes over what the previous process left. A gap in the boot numbers means that a process ran without the record
-  // (an older release, for example), so the record starts again.
+  // Called at startup to count a crash, if the previous process died inside a command. A gap in the boot numbers means
+  // that a process ran without the record (an older release, for example), so the record is reset.
   void begin_process(std::uint64_t incarnation, std::uint64_t boot) {
     if (version_ != kVersion || incarnation_ != incarnation || boot_ + 1 != boot) *this = ApplyRecord();
     const std::uint64_t step = step_;
@@ -43,7 +43,8 @@ class ApplyRecord {
       crash_step_ = step;
       crash_command_ = command_;
     } else if (stopped_cleanly_ != 0) {
-      // The operator may have installed a fix or added memory, so the command gets one more try.
+      // After a clean shutdown, the crashing command gets one more try: the operator may have installed a fix or added
+      // memory.
       crashes_ = std::min(crashes_, kCrashesMax - 1);
     }
     step_ = 0;
@@ -58,7 +59,8 @@ class ApplyRecord {
   void note_term_at_start(std::uint64_t term) {
     if (untracked_term_ == kUnknown) untracked_term_ = term;
   }
-  // A leader's commit index never falls, so it bounds what earlier processes have applied in the same term.
+  // Notes the leader's commit index as an upper bound on what processes without this record applied in the same term.
+  // The bound holds because a leader's commit index never falls.
   void note_leader_commit(std::uint64_t term, std::uint64_t commit_index) {
     if (term == untracked_term_ && untracked_index_ == kUnknown) untracked_index_ = commit_index;
   }
@@ -69,7 +71,7 @@ class ApplyRecord {
   void begin_command() { advance(); }
   void name_command(commands::CommandId id) { command_ = id; }
   void end_command() { advance(); }
-  // The state includes all of this entry, either because it was applied or because a snapshot was installed.
+  // Records that the state includes the whole entry at `index`: it was applied, or an installed snapshot covers it.
   void end_entry(std::uint64_t index) { step_ = index << kStepBits | kEntryDone; }
 
   struct Command {
@@ -83,26 +85,28 @@ class ApplyRecord {
 
   // ---- Crashes
 
-  // The command in which the node died last, and how often in a row it died there (0: no crash is on record).
+  // `crash` returns the command in which the node last died. `crashes` returns how many times in a row the node died in
+  // that command, or 0 if no crash is on record.
   [[nodiscard]] Command crash() const { return {place_of(crash_step_), crash_command_}; }
   [[nodiscard]] std::uint64_t crashes() const { return crashes_; }
   void forget_crashes() { crashes_ = 0; }
 
-  // Returns false only if no process of this node has ever completed the command. `term` is that of its entry.
+  // Returns false only if no process of this node has ever completed the command at `place`. `term` is the term of the
+  // command's entry.
   [[nodiscard]] bool may_have_completed(CommandPlace place, std::uint64_t term) const {
     const bool untracked = term < untracked_term_ || (term == untracked_term_ && place.index <= untracked_index_);
     const std::uint64_t step = step_;
     return untracked || std::max(furthest_step_, step) > (place.index << kStepBits | (2 * place.position + 1));
   }
 
-  // ---- Replication. A set of nodes is a bit mask; nodes whose ids share a bit only make the answer more cautious.
+  // ---- Replication. A set of nodes is a bit mask. Node ids may share a bit, which can only overstate the recipients.
 
   [[nodiscard]] static std::uint64_t bit_of(std::uint64_t node) { return std::uint64_t{1} << (node % kNodeSlots); }
   void note_sent(std::uint64_t node, std::uint64_t last_index) {
     std::uint64_t& sent = sent_index_[node % kNodeSlots];
     sent = std::max(sent, last_index);
   }
-  // The nodes to which this node may have sent the entry.
+  // Returns a bit mask of the nodes to which this node may have sent the entry at `index`.
   [[nodiscard]] std::uint64_t recipients(std::uint64_t index) const {
     std::uint64_t nodes = 0;
     for (std::uint64_t slot = 0; slot < kNodeSlots; ++slot) nodes |= sent_index_[slot] >= index ? bit_of(slot) : 0;
@@ -113,8 +117,9 @@ class ApplyRecord {
   static constexpr std::uint64_t kVersion = 1;
   static constexpr std::uint64_t kUnknown = ~std::uint64_t{0};
   static constexpr std::uint64_t kNodeSlots = 64;
-  // A step is one word, so that a kill cannot tear it: the entry's index, then a counter that rises at the beginning
-  // and at the end of each command. An entry of 1 MiB holds at most 2^17 commands.
+  // A step is a position in applying the log, packed into one word so that a kill cannot tear it. The high bits hold
+  // the entry's index. The low bits hold a counter that rises at the beginning and at the end of each command. An entry
+  // of 1 MiB holds at most 2^17 commands.
   static constexpr std::uint64_t kStepBits = 20;
   static constexpr std::uint64_t kCounterMask = (std::uint64_t{1} << kStepBits) - 1;
   static constexpr std::uint64_t kEntryDone = kCounterMask - 1;
@@ -123,7 +128,7 @@ class ApplyRecord {
   [[nodiscard]] static CommandPlace place_of(std::uint64_t step) {
     return {step >> kStepBits, (step & kCounterMask) / 2};
   }
-  // The fences keep the compiler from moving the store across the command.
+  // The fences keep the compiler from moving the write of `step_` across the execution of the command.
   void advance() {
     std::atomic_signal_fence(std::memory_order_seq_cst);
     ++step_;
@@ -137,10 +142,10 @@ class ApplyRecord {
   std::uint32_t stopped_cleanly_ = 0;
   std::uint64_t incarnation_ = 0;
   std::uint64_t boot_ = 0;
-  std::uint64_t furthest_step_ = 0;  // of all earlier processes
+  std::uint64_t furthest_step_ = 0;  // the furthest position in the log that any earlier process reached
   std::uint64_t crash_step_ = 0;
   std::uint64_t crashes_ = 0;
-  // Processes from before this record may have applied entries up to this term and index.
+  // Processes that ran before this record was created may have applied entries up to this term and index.
   std::uint64_t untracked_term_ = kUnknown;
   std::uint64_t untracked_index_ = kUnknown;
   std::array<std::uint64_t, kNodeSlots> sent_index_{};

@@ -6,7 +6,7 @@
 
 namespace redraft::replica::local {
 
-// Every index and every time from the first to the last can be restored. Times are by the log's clock.
+// A span of the archive in which every log index and every time can be restored. Times are by the Raft log's clock.
 struct RestorableRange {
   std::uint64_t first_index = 0;
   std::uint64_t first_ms = 0;
@@ -23,7 +23,7 @@ struct ArchiveView {
   std::uint64_t timeline = 0;
   std::vector<RestorableRange> ranges;  // oldest first
   std::uint64_t interval_s = 0;
-  std::uint64_t lag_ms = 0;         // time since the end of the newest range
+  std::uint64_t lag_ms = 0;         // time since the end of the newest restorable range
   std::uint64_t behind_bytes = 0;   // bytes of the log that are durable here but cannot be restored yet
   std::uint64_t files = 0;          // files written since startup
   std::uint64_t lost_files = 0;     // files found missing or corrupt since startup

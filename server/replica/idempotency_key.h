@@ -6,11 +6,11 @@
 
 namespace redraft::replica {
 
-// The id that CLIENT ONCE has given to a connection's next command or transaction. `request` is always the
-// connection's number of the request that is being dispatched.
+// The id that CLIENT ONCE has given to a connection's next command or transaction. In all methods, `request` is the
+// sequence number, on that connection, of the request being dispatched.
 class IdempotencyKey {
  public:
-  // Stands in for an id that was refused, so that the command it was meant for does not run without it.
+  // A placeholder for an id that CLIENT ONCE refused. It keeps the following command from running without an id.
   static constexpr std::string_view kRefused = "refused";
 
   [[nodiscard]] bool empty() const { return id_.empty(); }

@@ -26,8 +26,8 @@ class Input {
   // Makes `space` at least `more` bytes long.
   void reserve(std::size_t more) {
     if (capacity_ - end_ >= more) return;
-    // Compact in place only if at least as many bytes were consumed as must be moved, so that each byte moves a few
-    // times at most.
+    // Compact the buffer in place only if the consumed bytes are at least as many as the bytes to move, so that each
+    // byte moves only a few times.
     if (begin_ >= size() && capacity_ - size() >= more) {
       std::memmove(bytes_.get(), bytes_.get() + begin_, size());
     } else {

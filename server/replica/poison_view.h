@@ -12,10 +12,10 @@ namespace redraft::replica::local {
 // The condition that a halted node needs to resume applying the log (docs/operate/poison-commands.md).
 enum class HaltWait : std::uint8_t {
   kNothing,   // the node is not halted
-  kLeader,    // a leader must bring the entry, or commit the decision to skip
+  kLeader,    // a leader must replicate the crashing entry, or commit the decision to skip the command
   kMembers,   // a member that may have received the command has not reported that it is halted too
   kSnapshot,  // another member has applied the entry, and its snapshot is being fetched
-  kOperator,  // the command may have been answered
+  kOperator,  // a client may have received the command's reply, so an operator must decide
   kUpgrade,   // a member's release, or feature-level-max, is below feature level 3
 };
 
@@ -28,7 +28,7 @@ enum class HaltWait : std::uint8_t {
 struct PoisonView {
   HaltWait waits_for = HaltWait::kNothing;
   CommandPlace halted_at;
-  std::string_view halted_command;  // its name
+  std::string_view halted_command;  // the name of the command at `halted_at`
   std::uint64_t skipped = 0;        // commands that the cluster has ever skipped
   std::uint64_t last_skipped_index = 0;
   std::uint64_t refused = 0;  // skipped commands that are still refused when a client sends them again

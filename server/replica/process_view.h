@@ -8,7 +8,7 @@ namespace redraft::replica::local {
 // Describes a TLS certificate, for INFO.
 struct CertificateView {
   std::string serial = "none";
-  std::uint64_t begins_s = 0;  // expiry, as Unix time
+  std::uint64_t begins_s = 0;  // the start of the validity period, as Unix time; `ends_s` is the expiry
   std::uint64_t ends_s = 0;
 };
 
@@ -32,7 +32,7 @@ struct ProcessView {
   CertificateView client_certificate;
   CertificateView ca_certificate;
   bool has_tls_client_port = false;
-  std::string tls_reload_error;  // why changed certificate files are not in force
+  std::string tls_reload_error;  // why changed certificate files could not be loaded
   std::string proxy_error;       // why the proxy port cannot serve new clients
 };
 

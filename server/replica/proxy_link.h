@@ -7,28 +7,30 @@ namespace redraft::replica {
 
 // The protocol between a proxy port and a node is in docs/internals/decisions/0018-proxy-connections.md.
 
-// The error that tells the proxy that this node closes the client on purpose, so that it does not reconnect.
+// The error by which a node tells the proxy that it closes a client on purpose, so that the proxy does not reconnect.
 inline constexpr std::string_view kDismissed = "CLOSED by the server";
-// An empty attribute before the redirect of a script. It tells the redirect from an error that the script returned.
+// An empty RESP3 attribute that a node sends before redirecting a script. It lets the proxy distinguish the redirect
+// from an error that the script itself returned.
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
 // The first element of a note: a push message that is meant for the proxy and never reaches its client.
 inline constexpr std::string_view kProxyNote = "proxy-note";
 
-// State of a proxied connection whose proxy understands notes. Proxies of earlier releases and shared read
-// connections have none.
+// The state of a proxied connection whose proxy understands proxy-note push messages. Connections from proxies of
+// earlier releases, and connections that multiplex the reads of several clients, have no ProxyLink.
 struct ProxyLink {
   std::uint64_t client_id = 0;  // the reply to CLIENT ID, the same at every leader
   std::uint64_t handshake_us = 0;
-  std::uint64_t inherited_index = 0;  // its writes at earlier leaders are at or below this log index
+  std::uint64_t inherited_index = 0;  // the client's writes at earlier leaders are at or below this log index
   bool receives_invalidations = false;
-  bool client_uses_tls = false;  // at the proxy port
+  bool client_uses_tls = false;  // the client connected to the proxy port with TLS
 
-  // A blocking command that was interrupted by a change of leader. The first one on the connection continues it.
-  std::uint64_t wait_began_us = 0;  // 0: there is none
-  std::uint64_t wait_request = 0;   // the number of the request that continues it, once that has arrived
-  std::uint64_t wait_rank = 0;      // its position among the previous leader's blocked clients; 0: unknown
+  // The `wait_` fields describe a blocking command that a change of leader has interrupted. The first blocking command
+  // on this connection resumes it.
+  std::uint64_t wait_began_us = 0;  // when the client first blocked; 0 if no command was interrupted
+  std::uint64_t wait_request = 0;   // the number of the request that resumes the blocked command, once it arrives
+  std::uint64_t wait_rank = 0;      // the client's position among the previous leader's blocked clients; 0: unknown
 
-  std::uint64_t blocked_rank = 0;  // the position of its newest blocking pop on this node
+  std::uint64_t blocked_rank = 0;  // the position of the client's newest blocking pop among this node's blocked clients
 };
 
 }  // namespace redraft::replica

@@ -12,10 +12,11 @@
 
 namespace redraft::replica {
 
-// CLIENT MAINT_NOTIFICATIONS: whether a client is told of leadership transfers, and how another node is named to it.
+// The mode set by CLIENT MAINT_NOTIFICATIONS: whether the client is notified of leadership transfers, and how the
+// notification names the other node.
 enum class Notices : std::uint8_t { kNone, kByAddress, kByHostname, kUnnamed };
 
-// CLIENT REPLY.
+// The mode set by CLIENT REPLY.
 enum class ReplyMode : std::uint8_t { kOn, kOff, kSkip };
 
 // The options that a client sets for its own connection. The handlers in `local/` write them.
@@ -33,11 +34,11 @@ struct ClientOptions {
 struct Login {
   std::uint32_t user_id = 0;      // identifies the user in log entries
   bool restricted = false;        // the user may not do everything, so each command is checked
-  bool waited_for_users = false;  // `StartupWait` has held the session once
+  bool waited_for_users = false;  // `StartupWait` has already made this session wait for the cluster's users
 };
 
-// The state of a connection that came through a node's proxy port. Its client is to see one plain Redis, so only the
-// leader answers it. The `Dispatcher` and `Redirects` write the flags, and `Sessions::link` sets the link.
+// The state of a connection that came through a node's proxy port. Its client must see a single standalone Redis, so
+// only the leader answers it. `Dispatcher` and `Redirects` write the flags, and `Sessions::link` sets `link`.
 struct ProxyState {
   bool active = false;
   // One request was redirected, so all later ones are too, which keeps them in order.
@@ -53,7 +54,7 @@ struct WriteProgress {
   std::uint64_t last_index = 0;  // the log index of the newest applied write, for WAIT and CLIENT LASTINDEX
 };
 
-// The wait of a blocked session. `BlockedClients`, `ReadRunner` and `LocalCommands` write it.
+// The state of a session that is blocked in a command. `BlockedClients`, `ReadRunner` and `LocalCommands` write it.
 struct Blocking {
   std::uint64_t until_us = 0;  // the monotonic time at which the blocked command times out; 0 means never
   bool for_replicas = false;   // the session's last node-local command was WAIT or WAITAOF

@@ -17,14 +17,15 @@ struct InitialMember {
   std::uint16_t peer_port = 0;
 };
 
-// client-output-buffer-limit of one class; bytes and seconds, 0 is no limit.
+// The client-output-buffer-limit of one client class. A value of 0 means no limit.
 struct OutputLimit {
   std::uint64_t hard_bytes = 0;
   std::uint64_t soft_bytes = 0;
   std::uint64_t soft_seconds = 0;
 };
 
-// The directives that code reads, typed. Defaults are Redis 7.2's, ours where Redis has none. Milliseconds end in _ms.
+// The parsed values of the directives that the code reads. The defaults are those of Redis 7.2, where Redis has the
+// directive. Fields in milliseconds end in _ms.
 struct Values {
   // Listeners and connections
   std::vector<std::string> bind = {"*", "-::*"};
@@ -60,16 +61,16 @@ struct Values {
   std::string enable_debug_command = "no";  // yes, no, local
 
   // Cluster and Raft
-  std::uint64_t node_id = 0;    // 0: 1 for a single node, else it must be given
+  std::uint64_t node_id = 0;    // 0 means 1 for a single node; a node in a larger cluster must set it
   std::uint16_t peer_port = 0;  // 0: port + 10000
   std::vector<InitialMember> initial_cluster;
   std::string join;  // host:port[@peer-port] of a member, `wait`, or empty
   std::string cluster_secret;
-  std::string cluster_enabled = "auto";  // auto: yes with several nodes, no for one
+  std::string cluster_enabled = "auto";  // "auto" means yes with several nodes and no with one
   AppendFsync append_fsync = AppendFsync::kAlways;
   ReadMode read_mode = ReadMode::kReadIndex;
-  // The lease that a leader asks its voters to grant (thesis 6.4.1); 0: none. Half an election timeout has passed
-  // before any node that hears no leader campaigns.
+  // Returns the length of the lease that a leader asks its voters to grant (thesis 6.4.1), or 0 if leases are off. It
+  // is half an election timeout, the least time that a node waits without a leader before it campaigns.
   [[nodiscard]] std::uint64_t lease_us() const {
     return read_mode == ReadMode::kLease ? std::uint64_t{election_timeout_ms} * 1000 / 2 : 0;
   }
@@ -80,20 +81,20 @@ struct Values {
   std::uint32_t busy_poll_us = 0;
   std::uint32_t feature_level_max = 0;  // limits the cluster's feature level; 0: the highest that all members support
   std::uint64_t log_segment_size = 67108864;
-  std::uint64_t disk_reserve = 16777216;         // kept free for a full disk to recover with; 0: none
-  std::uint64_t snapshot_log_bytes = 268435456;  // a snapshot after this much log...
-  std::uint64_t snapshot_log_entries = 1000000;  // ...or this many entries since the last
-  std::uint64_t snapshot_rate = 33554432;        // bytes per second of a snapshot under load; 0: no limit
+  std::uint64_t disk_reserve = 16777216;         // bytes set aside for recovering from a full disk; 0: none
+  std::uint64_t snapshot_log_bytes = 268435456;  // take a snapshot after this many bytes of log
+  std::uint64_t snapshot_log_entries = 1000000;  // take a snapshot after this many log entries
+  std::uint64_t snapshot_rate = 33554432;        // limit in bytes per second for snapshots under load; 0: no limit
   std::uint64_t snapshot_tail_bytes = 67108864;  // log kept before a snapshot, for followers that were down briefly
   std::uint64_t snapshot_tail_entries = 10000;
   std::uint64_t audit_interval_s = 600;        // the pause between two consistency checks; 0: no checks
-  std::uint64_t client_memory_max = 67108864;  // the one bound over unparsed input, open batch and uncommitted bytes
+  std::uint64_t client_memory_max = 67108864;  // limits the total of unparsed input, open batch and uncommitted bytes
 
   std::uint32_t min_replicas_to_write = 0;
   std::uint32_t min_replicas_max_lag_s = 10;
   [[nodiscard]] bool needs_replicas() const { return min_replicas_to_write != 0 && min_replicas_max_lag_s != 0; }
 
-  // Cluster settings as this node's configuration has them; the values in force are in the store.
+  // The cluster-wide settings as this node's own configuration gives them. The values in force are in the store.
   std::string config_record;  // the path of the ConfigRecord; empty if the settings come from no configuration text
   std::string require_pass;
   std::uint32_t databases = 16;
@@ -106,13 +107,13 @@ struct Values {
   std::vector<SavePoint> save_points;
 
   std::string acl_file;
-  std::vector<std::string> users;  // name and rules, from `user` lines and later from read_own_users
+  std::vector<std::string> users;  // each user's name and rules, from `user` lines or from the ACL file
   std::vector<std::pair<std::string, std::string>> renamed_commands;  // rename-command: name and new name
   std::uint64_t acllog_max_len = 128;
   std::string keyspace_events;  // notify-keyspace-events
   std::uint64_t tracking_table_max_keys = 1000000;
 
-  // Which keys are evicted (maxmemory and its policy are cluster state)
+  // Tuning of eviction. maxmemory and maxmemory-policy are not here, because they are replicated state.
   std::uint32_t maxmemory_samples = 5;
   std::uint32_t lfu_log_factor = 10;
   std::uint32_t lfu_decay_minutes = 1;

@@ -7,8 +7,8 @@
 
 namespace redraft::replica::local {
 
-// The id of each replication stream that a node sends begins with this many digits of its cluster's master_replid. So
-// the replication link recognizes its own cluster's data without INFO, also behind a Redis that passes them on.
+// The id of each replication stream that a node sends begins with this many digits of its cluster's master_replid. The
+// prefix lets the REPLICAOF link recognize its own cluster's data without INFO, even if another Redis relays the data.
 inline constexpr std::size_t kClusterDigitsInStreamId = 16;
 
 // The leader's replication link to the source (REPLICAOF), for INFO. Offsets are those of the source's stream.
@@ -23,7 +23,7 @@ struct SourceView {
   bool syncing = false;                   // a dump is being received or loaded
   std::uint64_t sync_bytes = 0;           // size of the dump; 0: not known yet
   std::uint64_t sync_bytes_read = 0;
-  std::uint64_t left_out = 0;  // keys and commands that did not arrive
+  std::uint64_t left_out = 0;  // the number of keys and commands from the source that were skipped or failed
   std::string error;           // why the link is down
 };
 

@@ -27,11 +27,12 @@ bool is_archive(FileSystem& files, const std::string& path) {
   return (names && std::ranges::any_of(*names, belongs)) || (snapshots && !snapshots->empty());
 }
 
-// Every timeline but the first begins with a snapshot.
+// Returns true if the timeline in `folder` begins after `target`. Every timeline but the first begins with a snapshot.
 bool begins_after(FileSystem& files, const std::string& folder, const RestoreTarget& target) {
   if (!target.index && !target.time_ms) return false;
   const Result<ArchiveContents> contents = ArchiveContents::list(files, folder);
-  if (!contents || contents->snapshots.empty() || !contents->unreadable.empty()) return false;  // the restore says why
+  // Leave it to the restore to report an unreadable or empty folder.
+  if (!contents || contents->snapshots.empty() || !contents->unreadable.empty()) return false;
   const ArchivedSnapshot& first = contents->snapshots.front();
   return target.index ? first.index > target.index->value : first.clock_ms > *target.time_ms;
 }
@@ -52,7 +53,8 @@ Status verify_snapshots(FileSystem& files, ArchiveContents& contents) {
   return Done{};
 }
 
-// Replaces `contents.logs` by the runs of entries that can be read, in either format.
+// Reads all log files, of either archive format, and replaces `contents.logs` with the runs of consecutive entries that
+// are readable. Returns one message for each corrupt file.
 std::vector<std::string> verify_logs(FileSystem& files, ArchiveContents& contents) {
   std::vector<ArchivedLog> runs;
   std::uint64_t origin_ms = 0;
@@ -168,7 +170,7 @@ std::vector<std::string> scan_archive(FileSystem& files, const ArchiveContents& 
 }
 
 Result<ArchiveReport> report_archive(FileSystem& files, const std::string& folder) {
-  // The manifest is read first, because a running node updates it last.
+  // Read the manifest before listing the folder, because a running node adds files first and updates the manifest last.
   const Result<ArchiveManifest> manifest = ArchiveManifest::read(files, folder);
   Result<ArchiveContents> contents = ArchiveContents::list(files, folder);
   if (!contents) return contents.error();

@@ -25,10 +25,11 @@ struct RestoredPoint {
   raft::LogIndex index;
   std::uint64_t clock_ms = 0;
   bool certain = true;                     // all restored entries are known to be committed
-  std::vector<std::string> warnings = {};  // about corrupt files that the restore did without
+  std::vector<std::string> warnings = {};  // one message for each corrupt file that the restore could bypass
 };
 
-// A node starts a new timeline, in a new folder, when its log stops continuing the archived one. The first is 1.
+// Returns the folder name of one of a node's timelines, which are numbered from 1. A node starts a new timeline when
+// its Raft log no longer continues the archived log.
 [[nodiscard]] std::string timeline_name(const std::string& node_name, std::uint64_t timeline);
 struct Timeline {
   std::string node_name;
@@ -36,14 +37,15 @@ struct Timeline {
 };
 [[nodiscard]] Timeline parse_timeline_name(const std::string& name);
 
-// The folder of one node's archive: `path` itself, or a folder in it. Of that node's timelines it is the newest one
-// that begins at or before `target`. kInvalid lists the folders if they belong to several nodes.
+// Returns the archive folder to restore from, which is `path` itself or one of its subfolders. If the node has several
+// timelines, the newest timeline that begins at or before `target` is chosen. If the subfolders belong to several
+// nodes, fails with kInvalid and lists them.
 [[nodiscard]] Result<std::string> find_archive(FileSystem& files, const std::string& path,
                                                const RestoreTarget& target = {});
 
-// Fills a new cluster from the newest intact snapshot before the target and the log after it. kInvalid: the target is
-// outside the restorable ranges, which the message lists. kCorrupt names the file that is corrupt or missing. After an
-// error `cluster` must be discarded.
+// Fills a new cluster from the newest intact snapshot before the target and from the log after that snapshot. Fails
+// with kInvalid if the target is outside the restorable ranges, which the message lists. Fails with kCorrupt if a
+// needed file is corrupt or missing. After an error, `cluster` must be discarded.
 [[nodiscard]] Result<RestoredPoint> restore_archive(FileSystem& files, const std::string& folder,
                                                     const RestoreTarget& target, NewCluster& cluster);
 
@@ -56,7 +58,7 @@ struct ArchiveReport {
   std::vector<std::string> damage;      // empty if all files are intact and the newest entry can be restored
   std::vector<RestorableRange> ranges;  // oldest first
 };
-// Reads every byte.
+// Verifies the archive in `folder` by reading every byte of it, and reports what can be restored.
 [[nodiscard]] Result<ArchiveReport> report_archive(FileSystem& files, const std::string& folder);
 
 }  // namespace redraft::replica

@@ -72,7 +72,7 @@ void ArchiveContents::add(ArchivedSnapshot snapshot) {
   snapshots.insert(place, std::move(snapshot));
 }
 
-// An error is ignored here. It is reported when the file is verified or restored.
+// Read errors are ignored here, because they are reported when the log file is verified or restored.
 void ArchiveContents::read_origin(FileSystem& files) {
   std::uint64_t next = 1;
   for (auto log = logs.begin(); log != logs.end() && log->first <= next && origin_ms == 0; ++log) {
@@ -126,7 +126,7 @@ std::vector<std::string> ArchiveContents::missing(const ArchiveManifest& manifes
   std::vector<std::string> found;
   for (const std::string& name : manifest.files) {
     const std::string path = folder + "/" + name;
-    // Format 1 replaced a piece by a longer copy of the same segment.
+    // Archive format 1 replaced a log file by a longer copy of the same segment, so a later file also counts.
     const auto piece = wal::parse_piece_name(name);
     const bool present = piece ? !legacy.empty() && std::pair(legacy.back().segment, legacy.back().end) >=
                                                         std::pair(piece->segment, piece->end)

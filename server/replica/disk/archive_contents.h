@@ -21,7 +21,7 @@ struct ArchivedSnapshot {
 };
 
 using local::RestorableRange;
-// Like "from 2026-01-31T12:00:00.000Z (index 5) to 2026-01-31T13:00:00.000Z (index 90)".
+// Formats a range as "from 2026-01-31T12:00:00.000Z (index 5) to 2026-01-31T13:00:00.000Z (index 90)".
 [[nodiscard]] std::string describe(const RestorableRange& range);
 
 // The files of one archive folder, as far as their names and headers tell.
@@ -34,10 +34,10 @@ struct ArchiveContents {
 
   std::string folder;
   std::vector<ArchivedSnapshot> snapshots;  // oldest first
-  std::vector<ArchivedLog> logs;            // by first index; they may overlap
-  std::vector<wal::Piece> legacy;           // the log files of format 1
+  std::vector<ArchivedLog> logs;            // sorted by first index; the files may overlap
+  std::vector<wal::Piece> legacy;           // the log files of archive format 1
   std::vector<Unreadable> unreadable;       // snapshots whose header cannot be read
-  std::uint64_t origin_ms = 0;              // the first clock in the log, if the archive has the log from entry 1
+  std::uint64_t origin_ms = 0;              // the log's earliest clock value; 0 unless entry 1 is archived
 
   [[nodiscard]] static Result<ArchiveContents> list(FileSystem& files, const std::string& folder);
 
@@ -46,14 +46,15 @@ struct ArchiveContents {
   // Sets `origin_ms` if it is not known yet.
   void read_origin(FileSystem& files);
 
-  // The highest index of any file; 0 if there is none. This and the following functions ignore `legacy`.
+  // Returns the highest log index in any file, or 0 if there is none. `last_index`, `runs` and `ranges` ignore the
+  // files in `legacy`.
   [[nodiscard]] std::uint64_t last_index() const;
-  // The maximal sequences of consecutive entries, oldest first, without paths.
+  // Merges the log files into maximal runs of consecutive entries, oldest first. The results have no `path`.
   [[nodiscard]] std::vector<ArchivedLog> runs() const;
-  // Oldest first. There is a gap between any two.
+  // Returns the ranges that can be restored, oldest first. Neighbouring ranges are separated by a gap.
   [[nodiscard]] std::vector<RestorableRange> ranges(const ArchiveManifest::IdleTimes& idle_until_ms) const;
 
-  // One sentence for each thing that `manifest` lists and the folder lacks.
+  // Returns one message for each file or run of entries that `manifest` lists and the folder lacks.
   [[nodiscard]] std::vector<std::string> missing(const ArchiveManifest& manifest) const;
 };
 

@@ -17,7 +17,7 @@ namespace redraft::replica {
 // and `unlock`.
 class ArchiveFeed {
  public:
-  // `backlog_max`: by how many bytes the log may exceed its bounds while it waits for the archive.
+  // `backlog_max` is the number of bytes by which the Raft log may exceed its size limit to keep unarchived segments.
   explicit ArchiveFeed(std::uint64_t backlog_max) : backlog_max_(backlog_max) { view_.enabled = true; }
   virtual ~ArchiveFeed() = default;
   ArchiveFeed(const ArchiveFeed&) = delete;
@@ -27,11 +27,12 @@ class ArchiveFeed {
     raft::LogIndex index;
     raft::Term term;
   };
-  // Every write that was acknowledged before the log's clock showed `clock_ms` is at or before `applied`.
+  // States that every write acknowledged before the log's clock showed `clock_ms` is in entry `applied` or earlier.
   struct Confirmation {
     EntryId applied;
     std::uint64_t clock_ms = 0;
-    std::uint64_t asked_us = 0;  // the same moment by the monotonic clock; 0 if nothing is confirmed yet
+    // The monotonic time at which `clock_ms` was read; 0 if nothing has been confirmed yet.
+    std::uint64_t asked_us = 0;
   };
   // The archive needs a new snapshot at `index` or later.
   struct SnapshotRequest {
@@ -41,9 +42,10 @@ class ArchiveFeed {
 
   // ---- The log thread
 
-  // Call it after each sync, and after segments were deleted.
+  // Tells the archive which part of the Raft log is durable. Call it after each sync and after deleting segments.
   void durable(const wal::Identity& identity, const wal::Log& log);
-  // This segment and later ones are kept while the backlog allows it.
+  // Returns the first log segment that the archive still needs. The Raft log keeps the segments from there on, unless
+  // it grows more than `backlog_max` bytes beyond its size limit.
   [[nodiscard]] std::uint64_t first_needed() const;
   [[nodiscard]] std::uint64_t backlog_max() const { return backlog_max_; }
 
@@ -57,8 +59,8 @@ class ArchiveFeed {
 
   struct Offer {
     std::string name;                // identifies the node and its incarnation; empty until it has a cluster
-    std::vector<wal::Piece> pieces;  // the durable part of the log; all but the last are full
-    wal::Sequence next_sequence;     // the sequence number of the record after the pieces
+    std::vector<wal::Piece> pieces;  // the durable segments of the log; all but the last are full
+    wal::Sequence next_sequence;     // the sequence number of the first record after `pieces`
     EntryId committed;
     Confirmation confirmed;
   };
@@ -66,9 +68,8 @@ class ArchiveFeed {
   // Shows that the archive thread is not stuck in a system call.
   void alive();
   void keep_from(std::uint64_t segment);
-  // Publishes the archive's status. The feed computes lag_ms, behind_bytes and lost_segments itself, and ignores them
-  // in
-  // `view`. `restorable` is the log position up to which the archive can be restored.
+  // Publishes the archive's status. The feed ignores lag_ms, behind_bytes and lost_segments in `view`, and computes
+  // them itself. `restorable` is the log position up to which the archive can be restored.
   void publish(local::ArchiveView view, wal::Position restorable, std::optional<SnapshotRequest> request);
 
  private:
@@ -87,7 +88,7 @@ class ArchiveFeed {
   std::optional<SnapshotRequest> request_;
 
   std::uint64_t clock_ms_ = 0;
-  bool alive_ = true;  // since the last node_progress
+  bool alive_ = true;  // the archive thread has called alive() since the last node_progress()
   std::uint64_t alive_us_ = 0;
   std::uint64_t silence_us_ = 0;
 };

@@ -13,7 +13,7 @@ namespace {
 constexpr const char* kIncomingName = "incoming.tmp";
 constexpr std::size_t kSnapshotCopySize = std::size_t{1} << 20;
 constexpr std::uint64_t kSnapshotSyncSize = std::uint64_t{8} << 20;  // keeps each sync short
-constexpr std::uint64_t kScrubCostOfOpen = 16 << 10;                 // in bytes
+constexpr std::uint64_t kScrubCostOfOpen = 16 << 10;                 // opening a file counts as reading this many bytes
 constexpr int kReadFailuresMax = 3;
 
 bool is_data_file(const std::string& name) {
@@ -54,7 +54,8 @@ Status ArchiveFolder::open(const std::string& path) {
   return quarantine(contents_.unreadable.front().path, contents_.unreadable.front().error);
 }
 
-// Only --check reads the log files of format 1, so the snapshots among them must not count as separate ranges.
+// Omits ranges that end before the log files of format 2 begin. Only --check reads the log files of format 1, so each
+// snapshot from that period would otherwise look like a separate range.
 std::vector<RestorableRange> ArchiveFolder::ranges() const {
   std::vector<RestorableRange> found = contents_.ranges(idle_until_ms_);
   if (contents_.legacy.empty() || found.empty()) return found;
@@ -186,7 +187,7 @@ Status ArchiveFolder::rename_temporary(const std::string& name) {
 
 void ArchiveFolder::discard_unfinished() {
   writer_.reset();
-  // If this fails too, the next file or the next `open` replaces it.
+  // If the temporary file cannot be removed, the next write overwrites it or the next `open` deletes it.
   if (!contents_.folder.empty()) static_cast<void>(files_.remove(path_of(kIncomingName)));
 }
 
@@ -218,11 +219,11 @@ Status ArchiveFolder::scrub(std::uint64_t budget) {
   return continue_scrub(history_scrub_, budget, 0, base);
 }
 
-// Covers the files that restores from index `first` up to before `end` begin with or read.
+// Continues verifying the snapshots and log files that are needed to restore an index in [`first`, `end`).
 Status ArchiveFolder::continue_scrub(Scrub& scrub, std::uint64_t budget, std::uint64_t first, std::uint64_t end) {
   scrub.credit = std::min<std::int64_t>(scrub.credit, 0) + static_cast<std::int64_t>(budget);
   Status status = Done{};
-  // Returns false if the scrub cannot go on now.
+  // Verifies one file. Returns false if the scrub must stop, because its budget is used up or the file is bad.
   const auto check = [&](const std::string& path, const auto& read_back) {
     if (scrub.done.contains(path)) return true;
     if (scrub.paced && scrub.credit <= 0) return false;
@@ -246,7 +247,8 @@ Status ArchiveFolder::continue_scrub(Scrub& scrub, std::uint64_t budget, std::ui
   return status;
 }
 
-// An I/O error may pass, so it counts as corruption only when it repeats. The next `changes` reports the file as lost.
+// Renames a corrupt file to *.corrupt, so that the next `changes` reports it as lost. An I/O error may be transient, so
+// it counts as corruption only when it repeats.
 Error ArchiveFolder::quarantine(const std::string& path, Error error) {
   if (std::exchange(unreadable_path_, path) != path) read_failures_ = 0;
   const bool bad_sector = error.code == ErrorCode::kIo && ++read_failures_ >= kReadFailuresMax;
@@ -265,7 +267,7 @@ std::uint64_t ArchiveFolder::retention_horizon(std::uint64_t keep_ms) const {
   return 0;
 }
 
-// The manifest goes first, so that it never lists a deleted file.
+// The manifest is written before expired files are deleted, so that it never lists a deleted file.
 Status ArchiveFolder::commit(std::uint64_t idle_until_ms, std::uint64_t horizon) {
   std::uint64_t& known_ms = idle_until_ms_[contents_.last_index()];
   known_ms = std::max(known_ms, idle_until_ms);

@@ -13,7 +13,7 @@
 // The log files of an archive. Each holds consecutive committed entries (docs/internals/wal-format.md, "Archives").
 namespace redraft::replica {
 
-// Consecutive entries, and the file that holds them. The file's name has the three numbers.
+// Describes an archived log file of consecutive entries. Its name encodes `first`, `last` and `last_ms`.
 struct ArchivedLog {
   std::uint64_t first = 0;
   std::uint64_t last = 0;
@@ -27,7 +27,7 @@ struct ArchivedLog {
 // The log's clock at `entry`, or `previous_ms` if the entry is a configuration, which has no clock.
 [[nodiscard]] std::uint64_t clock_of(const raft::Entry& entry, std::uint64_t previous_ms = 0);
 
-// Returns false to stop reading.
+// A callback that receives each entry, and returns false to stop the reading.
 using EntryVisitor = std::function<bool(const raft::Entry&)>;
 // Passes each verified entry to `visitor`. A file that differs from its name or its checksums is kCorrupt.
 [[nodiscard]] Status read_archived_log(FileSystem& files, const ArchivedLog& log, const EntryVisitor& visitor);
@@ -37,7 +37,7 @@ class ArchivedLogWriter {
  public:
   [[nodiscard]] static Result<ArchivedLogWriter> create(FileSystem& files, const std::string& path);
 
-  // `entry` must follow the one added before.
+  // Appends `entry`, whose index must directly follow that of the previously added entry.
   [[nodiscard]] Status add(const raft::Entry& entry);
   // Makes the file durable.
   [[nodiscard]] Status finish();

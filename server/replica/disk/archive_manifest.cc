@@ -11,7 +11,8 @@
 namespace redraft::replica {
 namespace {
 
-// A reader of format 1 takes this line for a missing file, and so refuses the archive instead of restoring a part.
+// A release that knows only format 1 reads this heading as the name of a missing file. That release therefore refuses
+// the archive instead of restoring only part of it.
 constexpr std::string_view kManifestHeading = "redraft archive format 2\n";
 constexpr std::uint64_t kManifestSizeMax = std::uint64_t{16} << 20;
 

@@ -1,4 +1,4 @@
-// restore_archive() of archive.h.
+// Implements restore_archive(), which archive.h declares.
 
 #include <fmt/core.h>
 
@@ -22,7 +22,7 @@ class ConsecutiveReader {
   ConsecutiveReader(FileSystem& files, const ArchiveContents& contents, raft::LogIndex after, LegacyVisitor visitor)
       : files_(files), contents_(contents), last_(after), visitor_(std::move(visitor)) {}
 
-  // Ends when the visitor stops or no file has the next entry. Returns the first error on the way.
+  // Visits entries until the visitor stops or no file has the next entry. Returns the first error that occurred.
   Status run() {
     for (const ArchivedLog& log : contents_.logs) {
       if (log.first > last_.value + 1) read_legacy(log.first);
@@ -43,7 +43,8 @@ class ConsecutiveReader {
     return wanted_;
   }
 
-  // Stops before entry `end`, unless that is 0. The last visited entry must be the same in both formats.
+  // Continues reading in the log files of format 1, and stops before index `end` unless `end` is 0. Reads nothing if
+  // their copy of the last visited entry differs from the one already visited.
   void read_legacy(std::uint64_t end) {
     if (!wanted_ || contents_.legacy.empty()) return;
     const raft::LogIndex after = last_crc_ ? last_ - 1 : last_;
@@ -88,7 +89,8 @@ class ArchiveRestorer {
     return (target_.index && index > *target_.index) || (target_.time_ms && clock_ms > *target_.time_ms);
   }
 
-  // Without a snapshot, the log has to reach back to its first entry.
+  // Copies the newest intact snapshot that is not beyond the target. If there is none, the restore must replay the log
+  // from entry 1.
   Status begin_with_snapshot() {
     for (auto file = contents_.snapshots.rbegin(); file != contents_.snapshots.rend(); ++file) {
       if (beyond(raft::LogIndex{file->index}, file->clock_ms)) continue;
@@ -124,7 +126,7 @@ class ArchiveRestorer {
     return added_ && !reached_;
   }
 
-  // The readable log has ended before any entry beyond the target.
+  // Called when the readable log has no entry beyond the target. Returns true if the log's end is the requested point.
   [[nodiscard]] bool ends_at_target(const Status& read) const {
     if (target_.index) return false;
     if (target_.time_ms) return *target_.time_ms <= std::max(point_.clock_ms, idle_until_ms());
@@ -138,7 +140,7 @@ class ArchiveRestorer {
     return idle == manifest_->idle_until_ms.end() ? 0 : idle->second;
   }
 
-  // The highest index of which the archive has any trace.
+  // Returns the highest log index that any archived file or the manifest mentions.
   [[nodiscard]] std::uint64_t newest_index() const {
     std::uint64_t newest = contents_.last_index();
     for (const auto& [first, last] : manifest_->runs) newest = std::max(newest, last);
@@ -176,8 +178,9 @@ class ArchiveRestorer {
     return {damage.empty() && has_target ? ErrorCode::kInvalid : ErrorCode::kCorrupt, message};
   }
 
-  // The cluster may have decided after the target to skip a command that lies before it. Such decisions are appended to
-  // the restored log. The search ends at damage, which is no reason to refuse an earlier moment.
+  // Appends later skip decisions to the restored log: after the restore target, the cluster may have decided to skip a
+  // crashing command that lies before the target. The search stops silently at a corrupt file, because corruption after
+  // the target must not fail the restore.
   Status add_later_decisions() {
     if (!reached_ || point_.index == snapshot_index_) return Done{};
     const raft::LogIndex horizon = search_horizon();
@@ -200,8 +203,9 @@ class ArchiveRestorer {
     return Done{};
   }
 
-  // A node takes no snapshot past a command that crashes it until it knows the decision, and it reaches the decision's
-  // entry soon afterwards. So the search can end at the second snapshot after the target.
+  // Returns the index at which the search for skip decisions can stop, which is that of the second snapshot after the
+  // target. A node cannot snapshot past a command that crashes it until it knows the skip decision, and it reaches the
+  // decision's entry soon afterwards.
   [[nodiscard]] raft::LogIndex search_horizon() const {
     const auto& snapshots = contents_.snapshots;
     const auto later = std::ranges::upper_bound(snapshots, point_.index.value, {}, &ArchivedSnapshot::index);
@@ -214,7 +218,7 @@ class ArchiveRestorer {
   const RestoreTarget& target_;
   NewCluster& cluster_;
   RestoredPoint point_;
-  raft::LogIndex snapshot_index_;  // of the snapshot that the restore begins with
+  raft::LogIndex snapshot_index_;  // the index of the snapshot that the restore begins with
   Status added_ = Done{};          // the result of the last write to the new directory
   bool reached_ = false;           // the target entry was restored, or the next entry is beyond the target
 };
@@ -223,7 +227,7 @@ class ArchiveRestorer {
 
 Result<RestoredPoint> restore_archive(FileSystem& files, const std::string& folder, const RestoreTarget& target,
                                       NewCluster& cluster) {
-  // The manifest is read first, because a running node updates it last.
+  // Read the manifest before listing the folder, because a running node adds files first and updates the manifest last.
   const Result<ArchiveManifest> manifest = ArchiveManifest::read(files, folder);
   const Result<ArchiveContents> contents = ArchiveContents::list(files, folder);
   if (!contents) return contents.error();

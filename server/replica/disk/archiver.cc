@@ -37,7 +37,8 @@ void Archiver::step(std::uint64_t now_us) {
   now_us_ = now_us;
   offer_ = feed_.offer();
   if (offer_.name.empty() || now_us < retry_us_) return;
-  // Listed after the offer was taken, so that the snapshot of any restart record in the offer is among them.
+  // List the snapshots after reading the offer, so that the list includes any snapshot that the offered log refers to
+  // in a restart record.
   const Result<Snapshots> snapshots = snapshot::list_snapshots(node_files_, options_.snapshots);
   if (snapshots && !pass_is_due(*snapshots)) return;
   const Result<std::optional<Problem>> problem = snapshots ? pass(*snapshots) : snapshots.error();
@@ -86,7 +87,7 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
 
 // ---- The folder
 
-// Checks that the folder has what this object believes, and that the files can be read.
+// Checks that no known file has disappeared from the archive folder, and verifies some of the files.
 Status Archiver::survey() {
   const bool due = now_us_ >= next_survey_us_;
   if (session_ && !due && view_.error.empty() && folder_.manifest_exists()) return Done{};
@@ -97,7 +98,7 @@ Status Archiver::survey() {
   return Done{};
 }
 
-// Continues the newest timeline, and reads the node's log again from its beginning.
+// Opens the folder of this node's newest timeline, and restarts reading the node's log from its beginning.
 Status Archiver::open_folder() {
   const bool is_first = view_.folder.empty();
   session_.reset();
@@ -129,9 +130,8 @@ Status Archiver::notice_changes() {
   if (!changes) return changes.error();
   if (!changes->lost.empty()) {
     view_.lost_files += changes->lost.size();
-    warn_(fmt::format(
-        "The archive in {} has lost {} files, such as {}. Archiving the data that this node still has again",
-        view_.folder, changes->lost.size(), changes->lost.front()));
+    warn_(fmt::format("The archive in {} has lost {} files, such as {}. Re-archiving whatever this node still has",
+                      view_.folder, changes->lost.size(), changes->lost.front()));
     report(Problem{.reason = "files have disappeared from " + view_.folder});
   }
   return changes->any ? open_folder() : Status(Done{});
@@ -139,7 +139,8 @@ Status Archiver::notice_changes() {
 
 // ---- Copying
 
-// The log goes first: a snapshot of another history must not be copied before that is noticed.
+// Copies the log before the snapshots. Comparing the log reveals whether the node's history has diverged from the
+// archive, in which case its snapshots must not be copied into this timeline.
 Status Archiver::copy_all(const Snapshots& snapshots) {
   const ArchiveContents& contents = folder_.contents();
   const ArchiveFeed::EntryId applied = offer_.confirmed.applied;
@@ -160,7 +161,8 @@ Status Archiver::copy_all(const Snapshots& snapshots) {
   return session_->diverged ? Status(Done{}) : copy_snapshots(snapshots);
 }
 
-// The node's log may still hold entries of the abandoned history, so a later timeline begins with a fresh snapshot.
+// Starts a timeline other than the first by copying a fresh snapshot. The timeline cannot start from the node's log,
+// which may still hold entries of the abandoned history.
 Status Archiver::begin_timeline(const Snapshots& snapshots) {
   if (session_->start_index == 0 && confirmed_since_open())
     session_->start_index = offer_.confirmed.applied.index.value;
@@ -168,7 +170,7 @@ Status Archiver::begin_timeline(const Snapshots& snapshots) {
   return copy_snapshot(snapshots.front());
 }
 
-// The cursor advances only if everything that was read is durable in the archive.
+// Archives the committed entries of one log segment. The cursor advances only once they are durable in the archive.
 Status Archiver::copy_segment(const wal::Piece& piece, const Snapshots& snapshots) {
   Cursor cursor = session_->cursor;
   const std::uint64_t offset = piece.segment == cursor.position.segment ? cursor.position.offset : 0;
@@ -202,7 +204,8 @@ Status Archiver::copy_committed(Cursor& cursor) {
   const std::vector<ArchivedSnapshot>& snapshots = folder_.contents().snapshots;
   while (const std::optional<raft::Entry> entry = session_->diverged ? std::nullopt : cursor.filter.next()) {
     const auto fingerprint = ArchiveFolder::Fingerprint::of(*entry);
-    // Terms never decrease, so an entry with a lower term than a snapshot before it is from an abandoned history.
+    // Terms never decrease along a log, so an entry whose term is below an earlier snapshot's is from an abandoned
+    // history.
     const auto later = std::ranges::upper_bound(snapshots, fingerprint.index, {}, &ArchivedSnapshot::index);
     if (later != snapshots.begin() && fingerprint.term < std::prev(later)->term) continue;
     if (fingerprint.index <= session_->floor_index) continue;
@@ -225,7 +228,8 @@ Status Archiver::copy_snapshots(const Snapshots& snapshots) {
   Cursor& cursor = session_->cursor;
   bool is_newest = true;
   for (const snapshot::SnapshotFile& file : snapshots) {
-    // A node can apply entries before they are durable in its own log. The snapshot waits, or it would show a gap.
+    // A node can snapshot entries before they are durable in its own log. Postpone copying such a snapshot until the
+    // log has caught up, or the archive would show a gap.
     const std::uint64_t logged = cursor.filter.last_index().value;
     if (logged != 0 && logged < file.index && !cursor.filter.lost_tail()) continue;
     cursor.committed = std::max(cursor.committed, file.index);
@@ -239,12 +243,12 @@ Status Archiver::copy_snapshots(const Snapshots& snapshots) {
   return Done{};
 }
 
-// A corrupt snapshot is skipped. If the archive cannot do without it, find_problem asks for a new one, which may have
-// the same name.
+// Copies one of the node's snapshots to the archive, and skips it if it is corrupt. If the archive needs a snapshot,
+// find_problem then requests a new one, which may get the same file name as the corrupt one.
 Status Archiver::copy_snapshot(const snapshot::SnapshotFile& file) {
   if (corrupt_.contains(file.path) && (view_.error.empty() || now_us_ < next_recheck_us_)) return Done{};
   const auto source = snapshot::SnapshotReader::open(node_files_, file.path);
-  if (!source && source.error().code == ErrorCode::kNotFound) return Done{};  // a newer one has replaced it
+  if (!source && source.error().code == ErrorCode::kNotFound) return Done{};  // a newer snapshot has replaced it
   if (source) {
     const snapshot::Metadata& metadata = (*source)->metadata();
     const Result<bool> conflicts = folder_.conflicts_with({metadata.index, metadata.term, metadata.clock_ms});

@@ -29,16 +29,16 @@ class Archiver {
     std::uint64_t keep_ms = 0;      // retention; 0 keeps everything
   };
   using Warn = std::function<void(const std::string&)>;
-  // The references outlive this. `say` gets warnings for the server log.
+  // The file systems and `feed` must outlive the archiver. `warn` receives warnings for the server log.
   Archiver(FileSystem& node_files, FileSystem& archive_files, ArchiveFeed& feed, Options options, Warn warn);
 
-  // Makes a pass if one is due. Call it a few times a second, with the clock that the main loop uses.
+  // Runs an archiving pass if one is due. Call it a few times a second, with the main loop's monotonic clock.
   void step(std::uint64_t now_us);
   // Aborts the current pass soon. May be called from any thread.
   void stop() { stopping_ = true; }
 
  private:
-  using Snapshots = std::vector<snapshot::SnapshotFile>;  // the node's, newest first
+  using Snapshots = std::vector<snapshot::SnapshotFile>;  // the node's own snapshots, newest first
 
   // How far the node's log has been read.
   struct Cursor {
@@ -49,17 +49,17 @@ class Archiver {
   // The state of one timeline's folder since it was last listed.
   struct Session {
     std::uint64_t opened_us = 0;
-    std::uint64_t inherited_index = 0;  // the archive's last index at that time
-    std::uint64_t start_index = 0;      // an empty later timeline waits for a snapshot at or after this index
-    std::uint64_t floor_index = 0;      // earlier entries have expired or precede the timeline
+    std::uint64_t inherited_index = 0;  // the archive's last index when the folder was opened
+    std::uint64_t start_index = 0;      // a new timeline must begin with a snapshot at or after this index
+    std::uint64_t floor_index = 0;      // entries up to this index are past retention or precede the timeline
     Cursor cursor;
-    std::set<std::string> copied;  // paths of the node's snapshots that need no further look
+    std::set<std::string> copied;  // paths of the node's snapshots that are already archived
     bool diverged = false;         // the node's history does not continue this timeline
   };
   // Why the node's newest state cannot be restored.
   struct Problem {
     std::string reason;
-    std::uint64_t snapshot_index = 0;  // a snapshot at or after this index would help; 0 if none would
+    std::uint64_t snapshot_index = 0;  // a new snapshot at or after this index solves the problem; 0 if none does
     bool failed = false;               // a file operation failed
   };
 
@@ -90,14 +90,14 @@ class Archiver {
   const Warn warn_;
   std::atomic<bool> stopping_ = false;
 
-  std::uint64_t now_us_ = 0;  // the start of this step
-  ArchiveFeed::Offer offer_;  // the feed's offer at the start of this step
+  std::uint64_t now_us_ = 0;  // the time at which the current `step` call began
+  ArchiveFeed::Offer offer_;  // what the feed offered when the current `step` call began
   ArchiveFolder folder_;
-  std::optional<Session> session_;  // empty: the folder has to be opened
+  std::optional<Session> session_;  // unset while the archive folder still has to be opened
   std::uint64_t retry_us_ = 0;      // no pass before this time
   std::uint64_t next_interval_us_ = 0;
   std::uint64_t next_survey_us_ = 0;
-  std::uint64_t next_recheck_us_ = 0;  // applies to the snapshots in `corrupt_`
+  std::uint64_t next_recheck_us_ = 0;  // the snapshots in `corrupt_` are not retried before this time
   std::set<std::string> corrupt_;      // paths of the node's snapshots that could not be copied
 
   local::ArchiveView view_;

@@ -35,7 +35,8 @@ void CommitFilter::add_entry(const wal::RecordView& record) {
 
 void CommitFilter::add_restart(const wal::RecordView& record) {
   const std::string_view bytes = record.payload.view();
-  if (bytes.empty() || bytes.back() != 0) return;  // the log agrees with the snapshot and keeps its entries
+  // A nonzero last byte means that the log agrees with the snapshot and keeps its entries.
+  if (bytes.empty() || bytes.back() != 0) return;
   waiting_.clear();
   if (const auto snapshot = raft::decode_snapshot_metadata(bytes.substr(0, bytes.size() - 1))) {
     last_index_ = snapshot->index;

@@ -13,7 +13,8 @@ namespace {
 
 constexpr std::uint64_t kStep = std::uint64_t{1} << 20;
 
-// A file system that compresses, or keeps equal blocks once, would store nothing else (xorshift64*).
+// Returns pseudo-random bytes (xorshift64*). With regular content, the reserve file would occupy almost no space on a
+// file system that compresses or deduplicates.
 std::string incompressible(std::uint64_t seed, std::size_t size) {
   std::string bytes(size, '\0');
   std::uint64_t state = seed * 0x9e3779b97f4a7c15;
@@ -42,14 +43,14 @@ Status DiskReserve::find() {
   if (!read) return read.error();
   const bool takes_room = std::ranges::any_of(begin, [](char byte) { return byte != 0; });
   whole_ = size_ != 0 && *size == size_ && takes_room;
-  if (!whole_) remove();  // half made, of another size, or of zeros
+  if (!whole_) remove();  // the file is incomplete, has another size, or holds only zeros
   return Done{};
 }
 
 void DiskReserve::remove() {
   file_.reset();
   filled_ = 0;
-  // If this fails the room is not there; the next attempt to write says so.
+  // Errors are ignored: if the file stays, its space is not freed, and the next write reports the full disk.
   if (files_.exists(path_) && files_.remove(path_).ok()) static_cast<void>(files_.sync_directory(directory_));
 }
 
@@ -64,7 +65,8 @@ bool DiskReserve::restore() {
   if (whole()) return true;
   if (file_ == nullptr) {
     const Result<std::uint64_t> free = files_.free_bytes(directory_);
-    // Soon again when it was spent; but a small disk is not filled with it in the first place.
+    // A reserve that was used up is recreated once 1.5 times its size is free. The first reserve needs 4 times its
+    // size, so that it does not fill a small disk.
     if (!free || (spent_ ? *free < size_ + size_ / 2 : *free / 4 < size_)) return true;
     auto file = files_.open(path_, OpenMode::kCreateOrTruncate);
     if (!file) return true;

@@ -71,13 +71,15 @@ std::vector<std::string> scan_legacy_log(FileSystem& files, const std::vector<wa
     return wanted;
   };
   for (auto piece = pieces.begin(); piece != pieces.end() && wanted; ++piece) {
-    // The first attempt also fails for an intact piece that does not continue the previous one.
+    // Try each file twice: the first read also fails for an intact file that does not continue the previous file, and
+    // the second read starts afresh.
     for (int attempt = 0; attempt < 2; ++attempt) {
       const Status read = reader.read(*piece, add);
       if (read) break;
       if (damage.empty() || damage.back() != read.error().message) damage.push_back(read.error().message);
       reader.begin_anew();
-      while (committed.next_uncertain()) continue;  // the lost records may have replaced these entries
+      // Drop the unconfirmed entries, which the lost records may have overwritten.
+      while (committed.next_uncertain()) continue;
     }
   }
   if (wanted) drain_entries(committed, false, visitor);

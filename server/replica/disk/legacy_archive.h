@@ -13,10 +13,12 @@
 // Reads the log files of archive format 1, which are copies of a node's segments. Nothing writes them any more.
 namespace redraft::replica {
 
-// `certain` is false for the last entries, which no later record shows to be committed. Returns false to stop reading.
+// A callback that receives each entry, and returns false to stop the reading. `certain` is false for the entries at the
+// end of the log, which no later record shows to be committed.
 using LegacyVisitor = std::function<bool(const raft::Entry& entry, bool certain)>;
 
-// The position of the last piece that begins at or before entry `index`. Earlier pieces have nothing after it.
+// Returns the position in `pieces` of the last file that begins at or before entry `index`. Earlier files are not
+// needed to read from `index` on.
 [[nodiscard]] std::size_t first_piece_for(FileSystem& files, const std::vector<wal::Piece>& pieces,
                                           raft::LogIndex index);
 

@@ -27,8 +27,8 @@ Status LogRetention::note_snapshot(FileSystem& files, const std::string& directo
   return Done{};
 }
 
-// Returns the first record worth keeping before the snapshot: for nodes that were down briefly, for nodes that are
-// catching up, and for the previous snapshot.
+// Returns the first log record worth keeping. Records from before the newest snapshot are useful to followers that were
+// down briefly or are catching up, and for recovering from the previous snapshot.
 wal::Sequence LogRetention::first_to_keep() const {
   const auto place = [this](raft::LogIndex index) { return places_.first_from(index).value_or(log_->next_sequence()); };
   const wal::Sequence after_snapshot = place(snapshot_ + 1);
@@ -78,7 +78,8 @@ Status LogRetention::delete_before(wal::Sequence keep, std::uint64_t size_wanted
   return released;
 }
 
-// Between two snapshots, the growing log reclaims the space of segments that were kept only optionally.
+// Compacts the log when a new segment brings it near its size limit. Between two snapshots, this deletes the older
+// segments that are useful but not required.
 Status LogRetention::keep_within_bounds() {
   if (log_->newest_segment() == bounded_segment_) return Done{};
   bounded_segment_ = log_->newest_segment();

@@ -27,17 +27,17 @@ class LogRetention {
 
   void set_bounds(const LogBounds& bounds) { bounds_ = bounds; }
   [[nodiscard]] const LogBounds& bounds() const { return bounds_; }
-  // Call it once the log is open, before any of the following functions.
+  // Supplies the opened log. Call it before any function that notes or compacts anything.
   void attach(wal::Log& log, std::uint64_t segment_size) {
     log_ = &log;
     segment_size_ = segment_size;
   }
 
-  // The snapshot at `index` is durable in `directory`.
+  // Records that the snapshot at `index` is durable in `directory`.
   [[nodiscard]] Status note_snapshot(FileSystem& files, const std::string& directory, raft::LogIndex index);
   // Raft needs no entries before `index`.
   void note_needed_from(raft::LogIndex index) { needed_from_ = std::max(needed_from_, index); }
-  // The newest record of the term and vote is at `sequence`.
+  // Records that the newest log record with the term and vote has the number `sequence`.
   void note_hard_state(wal::Sequence sequence) { hard_state_record_ = sequence; }
   // Tells the archive which part of the log is durable. Call it after each sync.
   void notify_archive();
@@ -60,7 +60,7 @@ class LogRetention {
   std::uint64_t segment_size_ = 0;
   LogBounds bounds_;
   raft::LogIndex snapshot_;        // the index of the newest durable snapshot
-  raft::LogIndex older_snapshot_;  // the index of the previous one; 0 if there is none
+  raft::LogIndex older_snapshot_;  // the index of the second newest snapshot; 0 if there is none
   raft::LogIndex needed_from_;
   wal::Sequence hard_state_record_{0};
   std::uint64_t bounded_segment_ = 0;  // the newest segment when the bounds were last checked

@@ -36,8 +36,8 @@ NewCluster::NewCluster(FileSystem& files, wal::DataDirectory data, const NewName
   assign_new_identity(identity_, random);
 }
 
-// This node alone. New members get ids that the old cluster had not used, since the restored log and the operator's
-// configuration files still mention the old ones.
+// Returns a configuration whose only member is this node. It keeps the old cluster's highest node id, so that new
+// members get unused ids: the restored log and the operator's configuration files still mention the old ids.
 raft::Configuration NewCluster::replacement_for(std::string_view old_configuration) const {
   raft::Member self;
   self.id = raft::NodeId{identity_.node_id};
@@ -74,7 +74,8 @@ NewCluster::~NewCluster() {
   if (finished_) return;
   try {
     remove_all();
-  } catch (const std::exception&) {  // as after a crash: begin() names what is left
+  } catch (const std::exception&) {
+    // Leave the files behind, as a crash would. The next begin() reports them.
     return;
   }
 }

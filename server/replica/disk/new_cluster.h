@@ -54,8 +54,8 @@ class NewCluster {
   wal::DataDirectory data_;
   wal::Identity identity_;
   std::unique_ptr<wal::Log> log_;
-  std::vector<raft::Entry> entries_;  // not written yet
-  std::size_t bytes_ = 0;             // total size of their payloads
+  std::vector<raft::Entry> entries_;  // entries that are not written to the log yet
+  std::size_t bytes_ = 0;             // total size of `entries_`, including their headers
   raft::LogIndex last_index_;
   raft::Term last_term_;
   bool finished_ = false;

@@ -18,7 +18,7 @@ namespace redraft::replica {
 class SnapshotDump {
  public:
   enum class Form : std::uint8_t {
-    kRdb,        // no TTLs on hash fields; the replication stream that follows deletes them when they expire
+    kRdb,        // omits TTLs of hash fields; the replication stream that follows deletes the fields when they expire
     kRdbAlone,   // includes any TTLs on hash fields, in which case Redis before 7.4 refuses the file
     kValkey,     // like kRdbAlone, in the format of Valkey 9
     kFunctions,  // an RDB file with the function libraries and no keys

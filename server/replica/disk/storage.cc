@@ -20,14 +20,14 @@ std::optional<raft::LogIndex> installed_by(const DiskRequest& request) {
   return request.raft.restart_after->index;
 }
 
-constexpr std::size_t kSpareSegments = 8;  // as many as a snapshot gives up at once
+constexpr std::size_t kSpareSegments = 8;  // about as many segments as one snapshot frees
 constexpr std::size_t kAppendMax = std::size_t{1} << 20;
 
 Error damaged(const std::string& what) {
   return {ErrorCode::kCorrupt, what};
 }
 
-// Of requests that may wait for their sync: what only commands are in.
+// Returns true if the request writes nothing but command entries. Only such a request may be reported before its sync.
 bool holds_commands_only(const DiskRequest& request) {
   const bool else_asked = request.raft.hard_state || request.raft.restart_after || request.raft.forgot ||
                           request.bootstrap || request.repaired || request.mark_diverged;
@@ -105,7 +105,7 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
     contents->entries.clear();
     contents->places.clear();
   }
-  // Alone a node knows no better, and goes on with what is there.
+  // Lost unsynced writes start a repair only if the node has peers. A single node continues with the log that it has.
   const bool forgot = unsynced_->lost() && has_peers(*recovered, *contents);
   if (forgot)
     recovered->warnings.emplace_back(
@@ -116,18 +116,20 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   if (unsynced_->lost()) {
     if (Status cleared = unsynced_->clear(); !cleared) return cleared.error();
   }
-  // Only now, when it is clear that this directory is used: a refusal leaves it as it was.
+  // Delete stale snapshot files only now that recovery cannot refuse the directory, so that a refusal leaves them
+  // intact.
   Status cleaned =
       snapshot::remove_newer(files_, snapshot_directory_, restored.snapshot.index.value, restored.snapshot.term.value);
   if (cleaned) cleaned = snapshot::clean_directory(files_, snapshot_directory_);
-  if (cleaned) cleaned = files_.sync_directory(snapshot_directory_);  // a name may be in the cache only
+  // Sync the directory, because a snapshot's file name may so far be only in the page cache.
+  if (cleaned) cleaned = files_.sync_directory(snapshot_directory_);
   if (cleaned) cleaned = retention_.note_snapshot(files_, snapshot_directory_, restored.snapshot.index);
   if (!cleaned) return cleaned.error();
   restored.commit_index = contents->commit_index;
   for (raft::Entry& entry : contents->entries) restored.entries.push_back(std::move(entry));
   recovered->user_changes = user_changes(restored.entries);
   if (diverged) restored.commit_index = {};
-  // Others may have lost what was committed here.
+  // After a loss of unsynced writes, distrust the logged commit index: other nodes may have lost those entries too.
   if (mark_->repair() == Repair::kUnsynced) restored.commit_index = restored.snapshot.index;
   places_ = std::move(contents->places);
   retention_.note_hard_state(contents->hard_state_record);
@@ -181,9 +183,9 @@ Result<LogContents> Storage::open_log(const raft::SnapshotMetadata& snapshot) {
   return contents;
 }
 
-// A directory with a past and without a single segment is no new one, whatever became of its log (row 16): a new log
-// there could replace one that the file system only failed to show. The first segment is there before the node joins a
-// cluster or votes.
+// Detects a data directory that has been used before but has no log segment, and marks it for repair (row 16). Such a
+// directory must not be treated as new, because a new log could replace one that the file system only failed to show.
+// The test is reliable because a node creates its first segment before it joins a cluster or votes.
 Status Storage::mark_lost_log(const raft::SnapshotMetadata& snapshot) {
   Result<bool> has_log = directory_.has_log();
   if (!has_log) return has_log.error();
@@ -205,7 +207,8 @@ Status Storage::mark_lost_log(const raft::SnapshotMetadata& snapshot) {
   return mark_->set(Repair::kEntries);
 }
 
-// A log whose newest files are gone looks like a shorter log; the mark beside it tells (row 16, in part).
+// Detects missing segments at the end of the log, which would otherwise just look like a shorter log. The file `extent`
+// records the number of the newest segment (row 16, in part).
 Status Storage::read_extent(LogContents& contents) {
   const std::string directory = directory_.group_path();
   Result<wal::TwoSlotFile> file = wal::TwoSlotFile::open(files_, directory, "extent");
@@ -226,15 +229,15 @@ Status Storage::note_extent() {
   std::string value(sizeof newest, '\0');
   store_little(value.data(), newest);
   if (Status written = extent_->write(value); !written) {
-    // Without room the mark stays behind, which only makes it say less.
+    // On a full disk, `extent` keeps an older segment number. That is safe: it only detects fewer losses.
     return written.error().code == ErrorCode::kNoSpace ? Status(Done{}) : written;
   }
   noted_segment_ = newest;
   return Done{};
 }
 
-// A vote is written to its file and then to the log, and promised when both are durable: so what the log alone says was
-// all that was ever promised, and the file alone as well.
+// Recovers the term and vote, and returns false if they are lost. A vote is written to the vote file and then to the
+// log, and is sent only when both copies are durable. Either copy alone therefore covers every vote that was sent.
 Result<bool> Storage::recover_vote(const LogContents& contents, std::vector<std::string>& warnings) {
   hard_state_ = contents.hard_state;
   Result<wal::TwoSlotFile> vote = directory_.open_vote();
@@ -245,7 +248,7 @@ Result<bool> Storage::recover_vote(const LogContents& contents, std::vector<std:
     if (vote_->absent()) return contents.hard_state_known();
     Result<raft::HardState> voted = raft::decode_hard_state(vote_->value());
     if (!voted) return damaged(fmt::format("{}/vote: cannot decode the term and vote", directory_.group_path()));
-    // The file is written before the record that follows it, so of two terms the later one counts.
+    // The vote file is written before the log record, so the two may differ. The copy with the later term wins.
     if (contents.hard_state.term <= voted->term) hard_state_ = *voted;
     return true;
   }
@@ -259,13 +262,14 @@ Result<bool> Storage::recover_vote(const LogContents& contents, std::vector<std:
   return known;
 }
 
-// By its settings, or by what the directory says.
+// Returns true if the settings or the contents of the data directory show that this node has peers.
 bool Storage::has_peers(const Recovered& recovered, const LogContents& contents) const {
   return options_.has_peers || contents.members_seen > 1 ||
          recovered.restored.snapshot.configuration.members().size() > 1 || mark_->repair() == Repair::kState;
 }
 
-// From here on the log goes on behind what is verified; the mark is durable first.
+// Durably marks this node as needing repair by a peer, and then makes the log continue after its last verified entry.
+// Fails if the node has no peers.
 Status Storage::begin_repair(Recovered& recovered, const LogContents& contents, bool vote_known) {
   const raft::Restored& restored = recovered.restored;
   std::string what = contents.hole() ? contents.hole()->describe() : "";
@@ -280,7 +284,7 @@ Status Storage::begin_repair(Recovered& recovered, const LogContents& contents, 
   const Repair why = !vote_known ? Repair::kVote : only_unsynced ? Repair::kUnsynced : Repair::kEntries;
   if (Status marked = mark_->set(why); !marked) return marked;
   if (!vote_known) {
-    // The term at least never goes back (pitfall A4).
+    // Even though the vote is lost, the term must not fall below that of the last entry (pitfall A4).
     if (!contents.entries.empty()) hard_state_.term = std::max(hard_state_.term, contents.entries.back().term);
     if (Status written = write_vote(hard_state_); !written) return written;
     recovered.restored.hard_state = hard_state_;
@@ -299,7 +303,7 @@ Status Storage::begin_repair(Recovered& recovered, const LogContents& contents, 
   return synced;
 }
 
-// All of the state is to come from a peer: no snapshot of it must be found again.
+// Deletes all snapshots of a node whose state has diverged, so that it fetches the whole state from a peer.
 Status Storage::forget_state() {
   Result<std::vector<snapshot::SnapshotFile>> snapshots = snapshot::list_snapshots(files_, snapshot_directory_);
   if (!snapshots) return snapshots.error();
@@ -309,7 +313,8 @@ Status Storage::forget_state() {
   return files_.sync_directory(snapshot_directory_);
 }
 
-// A past without a segment looks like a lost log (mark_lost_log), and the disk may have been full at the first start.
+// Creates the first log segment if there is none, as when the disk was full at the first start. A directory with a vote
+// or a cluster id but no segment would look as if it had lost its log (see mark_lost_log).
 Status Storage::begin_log() {
   if (log_->newest_segment() != 0) return Done{};
   const Result<bool> has_log = directory_.has_log();
@@ -374,8 +379,9 @@ Result<std::vector<DiskDone>> Storage::execute(std::vector<DiskRequest> requests
   return done;
 }
 
-// Before a write is reported without a sync the mark says so; it goes when nothing was between two syncs. Without room
-// for it there is a sync.
+// Syncs the log, unless appendfsync lets all requests be reported first. In that case the unsynced mark is set instead,
+// or the log is synced anyway if the disk is too full for the mark. The mark is cleared once no write has been reported
+// early between two syncs.
 Status Storage::make_durable(const std::vector<DiskRequest>& requests) {
   if (std::ranges::all_of(requests, [](const auto& one) { return one.lazy && holds_commands_only(one); })) {
     reported_early_ = true;
@@ -410,7 +416,7 @@ DiskDone Storage::report() {
   return done;
 }
 
-// What needs no room, so that a full disk does not hold it up: reading, and shortening the log.
+// Does the parts of a request that need no free space and so also work on a full disk: reading and compacting the log.
 Status Storage::finish(const DiskRequest& request, DiskDone& done) {
   if (request.load) load(*request.load, done);
   if (request.bounds) retention_.set_bounds(*request.bounds);
@@ -421,7 +427,7 @@ Status Storage::finish(const DiskRequest& request, DiskDone& done) {
   if (request.release_below) {
     retention_.note_needed_from(*request.release_below);
     Status released = retention_.compact(request.make_room);
-    // With the next snapshot it is tried again.
+    // If compaction fails for lack of space, it is retried after the next snapshot.
     if (!released && released.error().code != ErrorCode::kNoSpace) return released;
     done.released_below = request.release_below;
     done.log_bytes = log_->size_on_disk();
@@ -438,7 +444,7 @@ std::vector<DiskDone> Storage::stall(std::vector<DiskRequest> requests) {
     if (request.load || request.release_below || request.snapshot_taken) {
       done.push_back(report());
       done.back().no_space = true;
-      // An error that is final shows again, in the next sync.
+      // The error can be ignored here, because a permanent error recurs in the next sync.
       static_cast<void>(finish(request, done.back()));
       request.load.reset();
       request.snapshot_taken.reset();
@@ -468,7 +474,7 @@ Status Storage::append(const std::vector<DiskRequest>& requests) {
   headers_.clear();
   std::size_t entries = 0;
   for (const DiskRequest& request : requests) entries += request.raft.entries.size();
-  headers_.resize(entries * raft::kEntryHeaderSize);  // the records hold views into it
+  headers_.resize(entries * raft::kEntryHeaderSize);  // allocated up front, because `records_` holds views into it
   std::deque<std::string> hard_states;
   char* header = headers_.data();
   for (const DiskRequest& request : requests) {
@@ -511,8 +517,8 @@ Status Storage::append(const std::vector<DiskRequest>& requests) {
   return Done{};
 }
 
-// In pieces that leave little of a segment unused and never need a larger one. What a piece that failed leaves in front
-// of it is written again with the rest, and overridden.
+// Appends `records_` in groups small enough to waste little of a segment and never to need a larger segment. If one
+// group fails, the retry writes all records again, and the new copies supersede the groups that had succeeded.
 Status Storage::append_records() {
   std::size_t begin = 0;
   std::size_t bytes = 0;
@@ -528,7 +534,8 @@ Status Storage::append_records() {
   return Done{};
 }
 
-// Never a byte that does not verify (row 8): what cannot be read is not there, and the follower gets a snapshot.
+// Reads entries from the log for a follower. Data that fails its checksum is never returned (row 8): an unreadable
+// entry counts as missing, and the follower gets a snapshot instead.
 void Storage::load(const raft::LogRead& read, DiskDone& done) {
   done.load = read;
   std::size_t bytes = 0;
@@ -554,7 +561,8 @@ void Storage::load(const raft::LogRead& read, DiskDone& done) {
 
 Result<bool> Storage::idle() {
   if (!reserve_.restore()) return false;
-  if (reserve_.spent()) return true;  // what room there is a snapshot needs, to shorten the log
+  // Do not preallocate on a nearly full disk: a snapshot needs the remaining space so that the log can be compacted.
+  if (reserve_.spent()) return true;
   Result<bool> prepared = log_->prepare_next();
   if (!prepared) {
     if (prepared.error().code != ErrorCode::kNoSpace) return prepared.error();

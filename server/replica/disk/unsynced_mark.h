@@ -8,14 +8,15 @@
 
 namespace redraft::replica {
 
-// The file D/unsynced, which records the boot of the machine whose page cache has writes that were acknowledged before
-// they were synced. Such writes survive the end of this process but not a reboot. Not thread-safe.
+// Manages the file `unsynced` in the data directory. While the page cache holds writes that were acknowledged but not
+// synced, the file records the machine's boot id. Such writes survive the end of this process but not a reboot. Not
+// thread-safe.
 class UnsyncedMark {
  public:
   [[nodiscard]] static Result<UnsyncedMark> open(FileSystem& files, const std::string& directory);
   // Returns true if the machine has rebooted since the mark was set, so that the end of the log may be missing.
   [[nodiscard]] bool lost() const { return lost_; }
-  // The change is durable when these return. They do nothing if the mark already has that value.
+  // `set` and `clear` change the mark durably before they return. They do nothing if the mark is already in that state.
   [[nodiscard]] Status set() { return write(boot_); }
   [[nodiscard]] Status clear() { return write(""); }
 

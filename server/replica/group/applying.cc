@@ -138,14 +138,14 @@ void Group::swap_in_snapshot() {
   while (!pipeline_.in_flight().empty() && pipeline_.in_flight().front().index <= loaded->metadata.index) {
     lose_batch(pipeline_.take_oldest(), Outcome::kUnknown);
   }
-  // Freeing the old state can take seconds, so the bulk thread does it.
+  // Freeing the old state can take seconds, so it is handed to the bulk thread.
   BulkRequest discard{.kind = BulkRequest::Kind::kFreeStore};
   discard.old_store = state_.become(std::move(loaded->store), std::move(loaded->fragments), loaded->metadata.index,
                                     loaded->metadata.term);
   host_.submit(std::move(discard));
   snapshots_.swapped_in(loaded->metadata);
   check_.audit().forget_digests();
-  logged_clock_.note(state_.store()->clock_ms());  // the snapshot's clock may be old
+  logged_clock_.note(state_.store()->clock_ms());  // `note` ignores the snapshot's clock if it is older
   log_.committed().drop_up_to(state_.applied());
   adopt_settings();
   clients_.state_replaced();

@@ -18,7 +18,7 @@ void ArchiveLink::exchange(ArchiveFeed& feed, Time now, const State& state) {
   next_exchange_us_ = now.monotonic_us + kArchiveExchange_us;
   confirm(now, state);
   const auto request = feed.node_progress(now.monotonic_us, state.clock_ms, state.committed, confirmed_);
-  // A request from before the end of the last snapshot may have been met by it.
+  // Ignore a snapshot request made before the last snapshot finished, because that snapshot may have satisfied it.
   if (!request || request->made_us <= snapshot_busy_us_) return;
   if (state.applied.index < request->index || now.monotonic_us < next_snapshot_us_) return;
   next_snapshot_us_ = now.monotonic_us + kArchiveSnapshotRetry_us;
@@ -33,7 +33,7 @@ void ArchiveLink::confirm(Time now, const State& state) {
   }
   if (!state.has_leader || now.monotonic_us < next_round_us_ || (round_ != 0 && reads_.waiting())) return;
   next_round_us_ = now.monotonic_us + kArchiveRound_us;
-  // This also replaces a round that a change of leader has cancelled.
+  // Start a new ReadIndex round. It also replaces a pending round that a change of leader has cancelled.
   round_ = reads_.join(kNoSession);
   pending_ = {.applied = {}, .clock_ms = state.clock_ms, .asked_us = now.monotonic_us};
 }

@@ -9,20 +9,20 @@
 
 namespace redraft::replica {
 
-// The main loop's side of the archive. It tells the archive thread what is committed, confirms with a ReadIndex round
-// that nothing newer was acknowledged, and takes the snapshots that close gaps.
+// The main loop's side of archiving. It tells the archive thread what is committed, uses ReadIndex rounds to confirm
+// that no newer write was acknowledged, and requests the snapshots that the archive needs after a gap.
 class ArchiveLink {
  public:
-  // Both outlive this.
+  // `reads` and `snapshots` must outlive this object.
   ArchiveLink(ReadRounds& reads, Snapshots& snapshots) : reads_(reads), snapshots_(snapshots) {}
 
   struct State {
     ArchiveFeed::EntryId committed;
     ArchiveFeed::EntryId applied;
-    std::uint64_t clock_ms = 0;  // never ahead of the leader's clock; 0 if unknown
+    std::uint64_t clock_ms = 0;  // this node's estimate of the leader's clock, never too high; 0 if unknown
     bool has_leader = false;
   };
-  // Call it in each turn, and `exchange` if it returns true.
+  // Returns true if it is time to call `exchange`. Call it in each event loop iteration.
   [[nodiscard]] bool due(Time now);
   void exchange(ArchiveFeed& feed, Time now, const State& state);
 
@@ -33,7 +33,7 @@ class ArchiveLink {
   Snapshots& snapshots_;
   std::uint64_t next_exchange_us_ = 0;
   std::uint64_t next_round_us_ = 0;
-  std::uint64_t round_ = 0;  // that `pending_` waits for; 0 if none
+  std::uint64_t round_ = 0;  // the ReadIndex round that will confirm `pending_`; 0 if none
   ArchiveFeed::Confirmation pending_;
   ArchiveFeed::Confirmation confirmed_;
   std::uint64_t snapshot_busy_us_ = 0;  // when a snapshot was last seen in progress

@@ -9,10 +9,10 @@
 
 namespace redraft::replica {
 
-// A cluster's settings start with the defaults of the release that bootstrapped it. If a later release changes a
-// default, the cluster adopts the new value once, when its feature level rises to that release's, unless the setting
-// was changed from the old default. This internal setting, which is not a directive, records the level up to which that
-// has been done.
+// The name of an internal setting (not a directive) that records the feature level whose defaults the cluster uses. A
+// cluster's settings start with the defaults of the release that bootstrapped it. If a later release changes a default,
+// the cluster adopts the new value once, when it reaches that release's feature level, unless the setting was changed
+// from the old default.
 inline constexpr std::string_view kDefaultsLevel = "defaults-level";
 
 // Returns the arguments of the kSetSetting entry to log when all members support `level`, or nothing if no entry is

@@ -8,7 +8,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kLeastOfScripts_ns = 50'000;
-// The estimate until some scripts have run; hundreds may arrive at once.
+// The estimated run time of a script until some have been measured. It is high because hundreds may arrive at once.
 constexpr std::uint64_t kUnknownScript_ns = 1'000'000;
 constexpr std::uint64_t kMemory = 8;  // each cheap run lowers the estimate by at most 1/kMemory
 constexpr std::uint64_t kMemoryOfSlowest = 64;

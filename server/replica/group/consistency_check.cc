@@ -69,8 +69,8 @@ void ConsistencyCheck::apply_verdict(const StateMachine::Effects::Verdict& decid
               fmt::format("Audit: the data of node {} differs from the majority's at index {} in {}", report.node,
                           verdict.index, verdict.range.describe()));
   }
-  // Compare the digest that this process computed, not the logged report, which may describe a state that has since
-  // been replaced.
+  // Judge this node by the digest that this process computed. The node's report in the log may describe a state that
+  // has since been replaced.
   const std::string* own = audit_.digest_at(verdict.index);
   if (own != nullptr && *own != *truth) {
     mark_diverged(fmt::format("Audit: this node's data has diverged from the majority's at index {} in {}",

@@ -30,7 +30,7 @@ class ConsistencyCheck {
   [[nodiscard]] Audit& audit() { return audit_; }
   // Returns the command that this leader has to log now, if any: the next range to compare, or the collected digests.
   [[nodiscard]] std::optional<Command> next_command(Time now);
-  // These handle the effects of an applied entry.
+  // `report_digest` and `apply_verdict` act on the digests and verdicts that applying an audit entry has produced.
   void report_digest(const StateMachine::Effects::Digest& found, bool is_leader, Time now);
   void apply_verdict(const StateMachine::Effects::Verdict& decided, Time now);
 

@@ -16,7 +16,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kExpiryEntryInterval_us = 50'000;
-constexpr std::uint64_t kCheckInterval_us = 1'000'000;  // for the wall clock offset and for changed defaults
+constexpr std::uint64_t kCheckInterval_us = 1'000'000;  // how often the wall clock offset and defaults are checked
 constexpr std::size_t kExpireSlice = 200;
 constexpr std::size_t kFreeSlice = 2000;
 
@@ -73,7 +73,8 @@ void Group::handle_output(const raft::Output& output) {
   if (!output.committed.empty()) pipeline_.committed(raft()->commit_index(), now_.monotonic_us);
   for (const raft::ReadState& read : output.reads) reads_.confirmed(read.id.value, read.index, read.by_lease);
   if (output.leader_status || !output.lost_reads.empty()) raft_changes_.role = true;
-  // `follow` comes too late for this if Raft steps down at a yield point in the middle of an event loop iteration.
+  // Record the step-down time now. Raft may step down at a yield point in the middle of an event loop iteration, and
+  // `follow` would record the time too late.
   if (output.leader_status && serving_leader_) stepped_down_us_ = now_.monotonic_us;
   if (output.leader_status && output.leader_status->leader.value != 0) ++statistics_.leader_changes;
   if (output.leader_status) peers_.set_leader_status(*output.leader_status);
@@ -124,8 +125,9 @@ std::uint8_t Group::feature_level() const {
       std::min({wanted, std::uint32_t{commands::kNewestLevel}, peers_.features(state_.applied_level())}));
 }
 
-// Every node independently frees, in slices, the keys that have expired by the applied clock and the detached values.
-// When keys are due and no other entry would carry its clock, the leader proposes an entry for that purpose.
+// Runs active expiry. Every node independently frees a slice of the keys that have expired by the applied clock, and a
+// slice of the deleted values. If keys are due but no pending entry would advance the applied clock, the leader
+// proposes an empty entry.
 void Group::expire() {
   more_is_due_ = active_expire_ && state_.store()->expire_due(kExpireSlice) == kExpireSlice;
   if (expiry_is_quiet_ && !state_.replaying() && !more_is_due_) expiry_is_quiet_ = false;
@@ -197,13 +199,14 @@ void Group::saved(const std::optional<Error>& error) {
 // ---- Leadership
 
 bool Group::follow() {
-  if (raft()->leader().value != 0) bootstrapping_ = false;  // the other leader will seed the settings and users
+  // The node that became the leader will log the initial settings and users instead.
+  if (raft()->leader().value != 0) bootstrapping_ = false;
   const bool led = std::exchange(serving_leader_, false);
   if (led) stepped_down_us_ = now_.monotonic_us;
   return led;
 }
 
-// The header of an entry that this leader proposes outside of a batch.
+// Returns the header for an entry that this leader proposes outside of a batch.
 PayloadHeader Group::own_header() {
   PayloadHeader header;
   header.feature_level = feature_level();
@@ -270,7 +273,7 @@ bool Group::leading() const {
   return holds_term() && !halted();
 }
 
-// A halted node sends clients to the leader only if the leader is past the command.
+// A node that is halted before a crashing command redirects clients only to a leader that has applied that command.
 bool Group::leader_can_serve() const {
   return !halted() || poison_.has_passed(raft()->leader().value);
 }
@@ -305,8 +308,9 @@ void Group::audit() {
   if (const auto command = check_.next_command(now_)) log(command->id, command->words);
 }
 
-// Once a second, the leader checks the offset and logs a new one if needed. A node of the first release knows no offset
-// and would compute different expiry times, so none is proposed while such a node is a member.
+// Once a second, the leader checks the offset between the wall clocks and the expiry clock, and logs a new offset if
+// needed. No offset is proposed while a node of the first release is a member, because that node ignores the offset and
+// would compute different expiry times.
 void Group::follow_wall_clocks() {
   // During replay the store may have an older offset than the one that was recovered from the log.
   if (!leading() || state_.replaying() || now_.monotonic_us < wall_clocks_checked_us_ + kCheckInterval_us) return;
@@ -370,7 +374,7 @@ void Group::receive(raft::Envelope envelope) {
     for (const raft::Entry& entry : append->entries) logged_clock_.note(entry);
     poison_.received(*append);
   }
-  // No follower may serve a read while this leader may yet decide to skip a command that the read would see.
+  // A halted leader ignores ReadIndex requests: it may yet decide to skip a command that the follower's read would see.
   if (halted() && std::holds_alternative<raft::ReadIndexRequest>(envelope.message)) return;
   if (planted::is(planted::Bug::kRefusedAfterOverwrite)) refuse_overwritten(envelope);
   feed(raft::Receive{std::move(envelope)});

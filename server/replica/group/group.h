@@ -36,16 +36,16 @@ struct Self {
   std::uint64_t boot = 0;
 };
 
-// The callbacks through which a group reports to this node's client layer. Except for those about snapshots, they are
-// called between two commands, from `Group::apply_committed` or from code that proposes.
+// The callbacks through which a group reports to this node's client layer. All except the snapshot callbacks are called
+// between two commands, from `Group::apply_committed` or from code that proposes entries.
 class GroupClients : public Replies {
  public:
   enum class Outcome : std::uint8_t { kNotExecuted, kUnknown };
 
-  // The next entry to be applied is this batch. `open` is then called for each of its commands.
+  // Called before the entry that holds this node's `batch` is applied. `open` is then called for each of its commands.
   virtual void batch_begins(const Batch& batch) = 0;
   virtual void batch_applied(const Batch& batch) = 0;
-  // The batch will not be applied as this node's own; `outcome` says whether it may still be executed.
+  // Called when this node gives up on one of its proposed batches. `outcome` says whether it may still be executed.
   virtual void batch_lost(const Batch& batch, Outcome outcome) = 0;
   // The first entry of a new term was applied, which removed all blocked clients from the state.
   virtual void term_began() = 0;
@@ -54,7 +54,8 @@ class GroupClients : public Replies {
   virtual void caught_up() = 0;
   // A snapshot has replaced the state. No replies or events were produced for the entries that it covers.
   virtual void state_replaced() = 0;
-  // Returns true if more than the snapshot has to be saved, in which case a call of `Group::saved` follows.
+  // Called when a snapshot has ended. Returns true if an RDB file must be saved too; `Group::saved` is then called
+  // later.
   [[nodiscard]] virtual bool snapshot_taken(const std::optional<Error>& error) = 0;
   virtual void saved(const std::optional<Error>& error) = 0;
   // A piece of an RDB file is ready.
@@ -101,7 +102,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void sample_process() { process_ = host_.process(); }
   // Serves peers and the disk for the given time, without applying any entries.
   void sleep(std::uint64_t microseconds);
-  // These return the time at which the group next has work, and whether it has work now.
+  // `next_step_us` returns the time at which the group next has work. `work_is_left` returns true if it has work now.
   [[nodiscard]] std::uint64_t next_step_us() const;
   [[nodiscard]] bool work_is_left();
   // Returns true if everything that this node proposed has been applied.
@@ -124,9 +125,9 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void mark_bootstrapping() { bootstrapping_ = true; }
   [[nodiscard]] bool bootstrapping() const { return bootstrapping_; }
   void seed_if_bootstrapping();
-  // This node has proposed the cluster's first settings and users, in the last term in which it led.
+  // Returns true if this node proposed the cluster's initial settings and users during its latest term as the leader.
   [[nodiscard]] bool seeded() const { return seeding_; }
-  // Marks this node as removed from the cluster. From now on it only reports that fact.
+  // Marks this node as removed from the cluster. From now on the node only tells clients that it was removed.
   void leave() { removed_ = true; }
   [[nodiscard]] bool removed() const { return removed_; }
   [[nodiscard]] bool raft_leads() const;
@@ -146,9 +147,9 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // Records how long a command took to apply, which determines how many commands of its kind fit into an entry.
   void command_took(commands::CommandId id, std::uint64_t ns) { pipeline_.applied(id, ns); }
   [[nodiscard]] std::uint64_t open_batch() const { return pipeline_.open_number(); }
-  // Requests an entry that is needed only for its clock, because this client's read waits for it.
+  // Requests an entry, even an empty one, that advances the log's clock, because the read of `reader` waits for that.
   std::uint64_t want_entry(SessionId reader) { return pipeline_.want_entry(reader); }
-  // This node's batches up to the returned number are applied or lost.
+  // Returns the batch number up to which all of this node's batches are applied or lost.
   [[nodiscard]] std::uint64_t resolved_batch() const { return resolved_batch_; }
   [[nodiscard]] bool room_for(std::size_t size) const;
   [[nodiscard]] bool may_close() const override;
@@ -165,11 +166,11 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // held back.
   void acknowledge();
   [[nodiscard]] bool applying() const override { return applying_; }
-  // Gets this node past a command that crashes it. Call it once per event loop iteration.
+  // Advances the recovery from a committed command that crashes this node. Call it once per event loop iteration.
   void recover_from_poison();
   [[nodiscard]] PoisonRecovery& poison() { return poison_; }
   [[nodiscard]] const PoisonRecovery& poison() const { return poison_; }
-  // This node applies nothing further and serves no data, because the next entry crashes it.
+  // Returns true if this node has stopped applying entries and serving data, because the next entry crashes it.
   [[nodiscard]] bool halted() const { return poison_.halted(); }
   // Returns true while a Raft step is in progress.
   [[nodiscard]] bool feeding() const { return feeding_; }
@@ -184,7 +185,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // Makes the replicated settings in the state take effect on this node.
   void adopt_settings();
 
-  // maxmemory. MemoryLimiter describes these functions.
+  // The following functions enforce maxmemory. They forward to MemoryLimiter, which documents them.
   using Admission = MemoryLimiter::Admission;
   void adopt_memory_settings() { memory_.adopt_settings(); }
   void make_room(std::uint64_t wanted = 0) { memory_.make_room(wanted); }

@@ -14,14 +14,15 @@ namespace redraft::replica {
 // A node's report to its peers on commands that crash it. Each report replaces the sender's previous one.
 struct HaltReport {
   std::uint64_t term = 0;  // the sender's current term
-  CommandPlace halted_at;  // index 0: the sender is not halted before a command that crashes it
+  CommandPlace halted_at;  // the command that crashes the sender; index 0 if the sender is not halted
   bool may_have_completed = false;
-  bool operator_confirmed = false;  // an operator has asked the sender to skip that command
-  std::uint64_t recipients = 0;     // ApplyRecord::recipients of that entry
-  // Committed decisions. They spare a node that catches up from crashing before it reaches them in the log.
+  bool operator_confirmed = false;  // an operator has asked the sender to skip the command at `halted_at`
+  std::uint64_t recipients = 0;     // bit mask of the nodes to which the sender may have sent the command's entry
+  // The committed decisions to skip commands. With them, a node that is catching up skips a crashing command even
+  // though it has not yet received the decision's entry.
   std::vector<SkipDecision> decisions;
 
-  // Little-endian numbers of eight bytes: the five fields above, then three for each decision.
+  // Encodes the report as 64-bit little-endian numbers: five for the fixed fields, then three for each decision.
   [[nodiscard]] std::string encode() const {
     std::string bytes;
     const std::uint64_t flags = (may_have_completed ? 1U : 0U) | (operator_confirmed ? 2U : 0U);

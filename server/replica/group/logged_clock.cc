@@ -9,7 +9,8 @@
 namespace redraft::replica {
 namespace {
 
-// The offset is always logged in an entry of its own, so that startup can find it without decoding every command.
+// Returns the wall clock offset that the entry sets, if any. The offset is always logged in an entry of its own, so
+// only the first command has to be decoded.
 std::optional<std::int64_t> wall_offset_in(const Payload& payload) {
   CommandReader reader(payload.commands);
   CommandHeader header;

@@ -8,10 +8,10 @@ namespace {
 
 // Wall clocks count as agreeing if they are this close, as those on one network normally are.
 constexpr std::int64_t kAgreement_ms = 2'000;
-// The tolerated error of the offset. It exceeds the apparent jump when another of the agreeing clocks becomes the
-// earliest.
+// The wall clock offset may be wrong by this much before it is corrected. The value exceeds kAgreement_ms, by which the
+// agreed wall time can jump when a different node's clock becomes the earliest.
 constexpr std::int64_t kOffsetMax_ms = 3'000;
-// A disagreement must last this long, so that a wall clock that is briefly wrong changes nothing.
+// The wall clocks must disagree with the logged offset for this long, so that a brief clock error changes nothing.
 constexpr std::uint64_t kBelievedAfter_us = 4'000'000;
 
 std::int64_t offset_ms(std::uint64_t wall_ms, Time now) {
@@ -20,8 +20,8 @@ std::int64_t offset_ms(std::uint64_t wall_ms, Time now) {
 
 }  // namespace
 
-// Subtract the maximum drift three times: for the leader's monotonic clock, its slewing, and this node's monotonic
-// clock.
+// To keep the estimate from running ahead of the leader's clock, subtract the maximum drift three times: for the
+// leader's monotonic clock, for the leader's slewing, and for this node's monotonic clock.
 std::uint64_t LogicalClock::known_us(Time now) const {
   if (clock_us_ == 0) return 0;
   const std::uint64_t age_us = now.monotonic_us - std::min(monotonic_us_, now.monotonic_us);
@@ -74,8 +74,8 @@ std::uint64_t LogicalClock::read_ms(Time now) {
   clock_us_ += elapsed_us;
   const std::int64_t lag_us =
       (static_cast<std::int64_t>(now.wall_ms) - wall_offset_ms_) * 1000 - static_cast<std::int64_t>(clock_us_);
-  // Compute how much of the elapsed time may be added or dropped. The remainder carries over to the next short
-  // interval.
+  // Compute the largest correction that slewing may apply for the elapsed time. Fractions of a microsecond carry over
+  // to the next call.
   slew_ppm_us_ += elapsed_us * drift_max_ppm_;
   const auto slew_max_us = static_cast<std::int64_t>(slew_ppm_us_ / 1'000'000);
   slew_ppm_us_ %= 1'000'000;

@@ -24,7 +24,7 @@ class LogicalClock {
   // Records the leader's clock, or a peer's estimate of it, from a status message that has just arrived. The highest
   // value wins, because a delayed message shows less than the actual clock.
   void heard(std::uint64_t clock_ms, Time now);
-  // Returns this process's estimate of the leader's clock, which is never ahead of it, or 0 if it has none.
+  // Returns this process's estimate of the leader's clock, or 0 if there is none. The estimate is never too high.
   [[nodiscard]] std::uint64_t known_ms(Time now) const { return known_us(now) / 1000; }
 
   // Records a peer's wall clock. `now` is the time at which the value arrived.
@@ -56,10 +56,10 @@ class LogicalClock {
   std::uint64_t monotonic_us_ = 0;  // the monotonic time at which clock_us_ was correct
   std::uint64_t slew_ppm_us_ = 0;   // slew allowance left over, in millionths of a microsecond
   std::int64_t wall_offset_ms_ = 0;
-  // Since when a majority's wall clocks have disagreed with the offset; 0 if they agree.
+  // The time at which a majority's wall clocks began to disagree with `wall_offset_ms_`; 0 if they agree.
   std::uint64_t off_since_us_ = 0;
-  // Each peer's wall clock minus this node's monotonic clock, in milliseconds. These offsets stay comparable as they
-  // age.
+  // Each peer's wall clock minus this node's monotonic clock, in milliseconds. Storing differences keeps values that
+  // arrived at different times comparable.
   std::map<std::uint64_t, std::int64_t> peer_offsets_ms_;
 };
 

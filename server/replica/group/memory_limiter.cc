@@ -14,8 +14,8 @@ constexpr int kFreeSlicesMax = 8;
 // An upper bound on the memory that empty databases use. A limit below it leaves no space for any key.
 constexpr std::uint64_t kEmptyBytes = 1024;
 
-// How far the data and the writes in flight may exceed the limit before further writes wait. It is half of the margin,
-// since the size of writes in flight is an estimate.
+// Returns how far the data and the writes in flight may exceed maxmemory before further writes wait. This is only half
+// of MemoryLimit::margin, because the size of the writes in flight is an estimate.
 std::uint64_t slack_of(const commands::MemoryLimit& limit) {
   return limit.bytes / 8;
 }
@@ -41,7 +41,8 @@ void MemoryLimiter::reset_budget() {
 void MemoryLimiter::make_room(std::uint64_t wanted) {
   store::Store& store = *state_.store();
   if (!eviction_.limits()) return;
-  if (!group_.applying() && group_.settled()) {  // batches that were lost are never reported as applied
+  // Nothing is in flight, so clear what lost batches have left behind: they are never reported as applied.
+  if (!group_.applying() && group_.settled()) {
     reservations_.release_all();
     if (eviction_.under_way()) eviction_.forget();
   }
@@ -57,10 +58,10 @@ void MemoryLimiter::make_room(std::uint64_t wanted) {
   } while (!slice.over());
 }
 
-// It is not known in advance whether a script needs memory. While memory is full, each script is therefore first tried
-// as a read, and its first write is refused if that write needs memory. A script that reaches another kind of write is
-// logged, and then only the memory budget bounds it. For scripts in a transaction, the transaction's entry carries a
-// flag that memory is full.
+// Returns true if memory is full. Whether a script needs memory is not known in advance, so while memory is full each
+// script is first tried as a read, and its first write is refused if that write needs memory. A script whose first
+// write needs none is logged, and then only the memory budget bounds it. For scripts in a transaction, the
+// transaction's entry carries a flag that memory is full.
 bool MemoryLimiter::lacks_memory() const {
   const store::Store& store = *state_.store();
   if (!eviction_.limits() || !group_.leading() || store.garbage() != 0 || eviction_.under_way()) return false;
@@ -85,8 +86,8 @@ MemoryLimiter::Admission MemoryLimiter::admit(std::uint64_t bytes, std::uint64_t
   return bytes <= limit.headroom(store.used_memory()) ? Admission::kPropose : Admission::kRefuse;
 }
 
-// Memory that eviction can free counts as free, up to the limit: a full cache must be able to run SUNIONSTORE. A new
-// ceiling is logged only when it differs noticeably from the last one.
+// Logs a new ceiling for the memory budget, if it differs noticeably from the last one. Memory that eviction can free
+// counts as available, up to maxmemory, because a full cache must be able to run SUNIONSTORE.
 void MemoryLimiter::grant(std::uint64_t uncharged) {
   if (!has_limit() || !group_.leading() || group_.feature_level() < commands::kThirdLevel) return;
   const store::Store& store = *state_.store();

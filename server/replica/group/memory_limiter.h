@@ -13,9 +13,9 @@
 
 namespace redraft::replica {
 
-// Enforces maxmemory on the leader, using the leader's own count of the data set's size. The leader evicts keys, delays
-// or refuses writes before proposing them, and grants the budget that open-ended writes are charged at apply
-// (redis-semantics, "Memory").
+// Enforces maxmemory on the leader, using the leader's own measure of the data set's size. The leader evicts keys, and
+// delays or refuses writes before proposing them. For open-ended writes, whose size is not known in advance, it grants
+// a memory budget that they are charged against when applied (redis-semantics, "Memory").
 class MemoryLimiter {
  public:
   enum class Admission : std::uint8_t { kPropose, kWait, kRefuse };
@@ -45,11 +45,13 @@ class MemoryLimiter {
 
   void make_room(std::uint64_t wanted);
   [[nodiscard]] bool lacks_memory() const;
-  // Whether a write fits beside those in flight. `unproposed`: the bytes of admitted writes that are in no batch yet.
+  // Returns true if a write fits in memory together with the writes in flight. `unproposed` is the size in bytes of the
+  // admitted writes that are not in a batch yet.
   [[nodiscard]] bool has_memory_for(const commands::MemoryDemand& demand, std::uint64_t unproposed) const;
-  // Evicts for a write of `bytes` that does not fit, and decides what happens to the write.
+  // Evicts keys to make space for a write of `bytes`, and decides whether the write is proposed, waits or is refused.
   [[nodiscard]] Admission admit(std::uint64_t bytes, std::uint64_t unproposed);
-  // Call it before an open-ended write is logged. `uncharged`: the bytes of ordinary writes in the same transaction.
+  // Updates the memory budget before a write of unknown size is logged. `uncharged` is the size in bytes of the
+  // ordinary writes in the same transaction.
   void grant(std::uint64_t uncharged);
   void reserve(std::uint64_t batch, const commands::MemoryDemand& demand) { reservations_.add(batch, demand); }
 
@@ -59,7 +61,7 @@ class MemoryLimiter {
   }
   void evictions_applied(std::uint64_t bytes) { eviction_.applied(bytes); }
   void term_began() { eviction_.forget(); }
-  // Forgets the reservations and the last grant, which are void under a new limit or a new leadership.
+  // Forgets the memory reservations and the last granted budget. Call it when maxmemory or the leader changes.
   void reset_budget();
 
  private:

@@ -58,7 +58,8 @@ void PoisonRecovery::sent(raft::NodeId to, const raft::AppendEntries& append) {
 
 bool PoisonRecovery::admits(const raft::Entry& entry) {
   if (const std::optional<SkipDecision> decision = SkipDecision::in_entry(entry)) {
-    // This node had survived the command before it learned of the decision. A sole member has no other state to take.
+    // If this node ran the command successfully before it learned of the decision to skip it, its state has diverged.
+    // The only member of a cluster keeps its state, because there is no peer to fetch another from.
     const bool diverged = !state_.skipped().contains(decision->place) && raft().configuration().members().size() > 1;
     diverged_at_ = diverged ? entry.index.value : 0;
     update_halt();
@@ -94,8 +95,8 @@ const raft::Entry* PoisonRecovery::halted_entry() const {
   return !backlog.empty() && backlog.front().index.value == halted_at_.index ? &backlog.front() : nullptr;
 }
 
-// The crash is obsolete once the state includes its entry. The log can also lack the command, if entries were lost
-// (appendfsync, --recover).
+// Forgets the recorded crash if the state already includes the command's entry, or if the log no longer has the command
+// because entries were lost (appendfsync, --recover).
 void PoisonRecovery::forget_obsolete_crash() {
   const CommandPlace place = record().crash().place;
   const bool applied = place.index <= state_.applied().value;
@@ -130,7 +131,7 @@ std::vector<std::uint64_t> PoisonRecovery::members_past_halt(std::uint32_t level
 
 HaltWait PoisonRecovery::assess(std::uint32_t allowed_level) {
   all_members_agree_ = false;
-  // The operator may overrule a member that is down, but not one that is known to run an older release.
+  // An operator may force a skip while a member is down, but not while a member is known to run an older release.
   operator_may_skip_ = std::min(allowed_level, peers_.features(commands::kThirdLevel)) >= commands::kThirdLevel;
   if (!halted()) return HaltWait::kNothing;
   if (!members_past_halt(commands::kThirdLevel).empty() || diverged_at_ != 0) return HaltWait::kSnapshot;
@@ -141,9 +142,10 @@ HaltWait PoisonRecovery::assess(std::uint32_t allowed_level) {
   return wait;
 }
 
-// The command was never answered, and no read has seen it, if no member has ever completed it. A member shows that by a
-// report of this term: while a halted node leads, the member can neither lead nor get a ReadIndex. A member need not
-// report if none of the reporting members has sent it the entry.
+// Decides from the members' halt reports whether the crashing command can be skipped automatically. That is safe if no
+// member has ever completed the command, because then no client got its reply and no read has seen it. Only reports of
+// the current term count: while a halted node leads, the reporting member can neither lead nor get a ReadIndex. A
+// member need not report if none of the reporting members has sent it the entry.
 HaltWait PoisonRecovery::assess_reports(const raft::Entry& entry) {
   const HaltReport own = own_report();
   bool may_have_completed = own.may_have_completed;
@@ -177,7 +179,7 @@ std::optional<SkipDecision> PoisonRecovery::decide() const {
   if (all_members_agree_) return SkipDecision{halted_at_, false};
   if (confirmed_ == halted_at_) return SkipDecision{halted_at_, true};
   for (const auto& [node, report] : reports_) {
-    // The operator may have asked a member that dies in another command of the log than this leader does.
+    // The operator may have confirmed the skip on a member that is halted at a different command than this leader.
     const bool current = report.term == raft().term().value && peers_.view(node).up;
     if (current && report.operator_confirmed && report.halted_at.index >= halted_at_.index &&
         !decisions_.is_committed(report.halted_at) && !decisions_.is_pending(raft(), report.halted_at.index)) {
@@ -187,7 +189,8 @@ std::optional<SkipDecision> PoisonRecovery::decide() const {
   return std::nullopt;
 }
 
-// Asks the members in turn, in case one of them cannot send a snapshot. A halted leader lets one of them take over.
+// Picks a member that is past the crashing command to fetch a snapshot from, rotating in case one cannot send it. A
+// halted leader also transfers leadership to that member.
 void PoisonRecovery::plan_fetch(Time now, Actions& actions) {
   const std::vector<std::uint64_t> nodes = members_past_halt(commands::kFirstLevel);
   if (nodes.empty() || now.monotonic_us < fetch_again_us_) return;
@@ -243,7 +246,7 @@ void PoisonRecovery::send_reports(Time now) {
   }
 }
 
-// A new link begins with a report, which replaces whatever an earlier process of this node has said.
+// Sends this node's halt report on a new link, to replace any report that an earlier process of this node has sent.
 void PoisonRecovery::report_to(std::uint64_t node) {
   peers_.send_halt_report(node, own_report().encode());
 }

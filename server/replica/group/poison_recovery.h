@@ -25,11 +25,12 @@ namespace redraft::replica {
 // has committed a decision to skip the command. This class decides; the group carries out the `Actions`.
 class PoisonRecovery {
  public:
-  // All of them outlive this.
+  // All four arguments must outlive this object.
   PoisonRecovery(Host& host, Peers& peers, StateMachine& state, ReplicatedLog& log)
       : host_(host), peers_(peers), state_(state), log_(log) {}
 
-  // Call it once the state is loaded, before Raft starts.
+  // Reports the previous process's crash, if any, and halts after repeated crashes. Call it once the state is loaded,
+  // before Raft starts.
   void start(const raft::Restored& restored);
 
   // ---- What Raft receives and sends
@@ -38,7 +39,7 @@ class PoisonRecovery {
   void sent(raft::NodeId to, const raft::AppendEntries& append);
 
   // ---- Applying
-  // Whether the next committed entry may be applied now, and which of its commands must be skipped.
+  // `admits` returns true if the next committed entry may be applied now. `skips_in` lists its commands to skip.
   [[nodiscard]] bool admits(const raft::Entry& entry);
   [[nodiscard]] std::vector<SkipDecision> skips_in(const raft::Entry& entry) const {
     return decisions_.empty() ? std::vector<SkipDecision>()
@@ -52,19 +53,20 @@ class PoisonRecovery {
   void report_from(std::uint64_t node, std::string_view bytes);
 
   struct Actions {
-    std::optional<SkipDecision> propose;  // as the leader
+    std::optional<SkipDecision> propose;  // the leader must propose this decision to skip a command
     std::uint64_t fetch_from = 0;         // ask this member for a snapshot that includes `halted_at().index`
     std::uint64_t transfer_to = 0;        // transfer the leadership to this member
   };
-  // Call it once in each turn. `allowed_level` is the highest feature level that the settings allow.
+  // Returns what the group must do next. Call it once per event loop iteration. `allowed_level` is the highest feature
+  // level that the settings allow.
   [[nodiscard]] Actions turn(Time now, std::uint32_t allowed_level);
 
   [[nodiscard]] bool halted() const { return halted_at_.index != 0; }
   [[nodiscard]] CommandPlace halted_at() const { return halted_at_; }
-  // Whether that member is reachable and has applied the entry before which this node is halted.
+  // Returns true if `node` is reachable and has applied the entry before which this node is halted.
   [[nodiscard]] bool has_passed(std::uint64_t node) const;
   [[nodiscard]] local::PoisonView view() const;
-  // A sentence for the operator about the halt. It contains no keys or values.
+  // Returns a sentence that tells the operator why this node is halted. It contains no keys or values.
   [[nodiscard]] std::string explain() const;
 
   // ---- The operator (CLUSTER POISON)
@@ -97,19 +99,19 @@ class PoisonRecovery {
   StateMachine& state_;
   ReplicatedLog& log_;
   SkipDecisions decisions_;
-  std::map<std::uint64_t, HaltReport> reports_;  // the newest one of each peer
+  std::map<std::uint64_t, HaltReport> reports_;  // each peer's newest report, by node id
 
-  CommandPlace halted_at_;  // index 0: not halted
-  // Not 0: the entry at this index decides to skip a command that this node's state includes.
+  CommandPlace halted_at_;  // the command before which this node is halted; index 0 if it is not halted
+  // The index of an entry that decides to skip a command that this node has already applied; 0 if there is none.
   std::uint64_t diverged_at_ = 0;
-  bool entry_checked_ = false;  // the entry at `halted_at_` is known to have such a command
+  bool entry_checked_ = false;  // the halted entry was checked for a command at the position of the crash
   local::HaltWait waits_for_ = local::HaltWait::kNothing;
-  std::uint64_t awaited_member_ = 0;  // with HaltWait::kMembers
-  bool all_members_agree_ = false;    // no member has completed the command, or can have
-  bool operator_may_skip_ = false;    // the feature level allows it
-  CommandPlace confirmed_;            // by the operator, at this node
-  std::string reported_;              // what the peers were told last
-  bool was_busy_ = false;             // the last turn had a crash or a decision to look after
+  std::uint64_t awaited_member_ = 0;  // the member that HaltWait::kMembers waits for
+  bool all_members_agree_ = false;    // the reports show that no member can have completed the crashing command
+  bool operator_may_skip_ = false;    // the cluster's feature level allows skipping a command
+  CommandPlace confirmed_;            // the command that an operator has asked this node to skip
+  std::string reported_;              // the encoded halt report that was last sent to the peers
+  bool was_busy_ = false;             // the previous `turn` call had a crash or a skip decision to handle
   std::uint64_t report_again_us_ = 0;
   std::uint64_t fetch_again_us_ = 0;
   std::uint64_t fetches_ = 0;

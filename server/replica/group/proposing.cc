@@ -22,7 +22,7 @@ std::uint64_t Group::log(const CommandHeader& header, Arguments arguments, Sessi
     return pipeline_.add(writer, header, arguments);
   }
   // An internal command has no client to apply backpressure to, so all of its fragments are added at once. The batch
-  // number identifies it, because no two such commands begin in the same batch.
+  // number identifies the command, because no two fragmented internal commands begin in the same batch.
   const std::uint64_t connection = ConnectionId{static_cast<std::uint32_t>(self_.boot), 0}.in_log();
   Pieces pieces(host_, connection, pipeline_.open_number(), header, arguments);
   std::uint64_t batch = 0;
@@ -43,8 +43,9 @@ bool Group::snapshot_iteration_lags() const {
   return state_.store() != nullptr && state_.store()->walked_ahead() > kCopyOnWriteMax;
 }
 
-// The first write is admitted regardless of its size (pitfall B8). Uncommitted entries of earlier leaders count too, so
-// within this bound Raft never refuses a batch because of its own limit.
+// Returns true if a write of `size` bytes fits within the limit on uncommitted bytes. With nothing uncommitted, a write
+// of any size is admitted (pitfall B8). Uncommitted entries of earlier leaders count too, so Raft never refuses an
+// admitted batch because of its own limit.
 bool Group::room_for(std::size_t size) const {
   if (snapshot_iteration_lags()) return false;
   const std::size_t raft_bytes = raft() == nullptr ? 0 : raft()->uncommitted_bytes();
@@ -59,7 +60,8 @@ bool Group::may_close() const {
   return leading() && raft()->transfer_target().value == 0;
 }
 
-// Raft always has capacity for client writes, which room_for bounds. Internal commands bypass that bound and wait here.
+// Returns true if Raft's limit on uncommitted bytes allows the next batch. Client writes always fit, because room_for
+// bounds them. Internal commands bypass room_for and may have to wait.
 bool Group::raft_has_room() const {
   const std::size_t uncommitted = raft()->uncommitted_bytes();
   return uncommitted == 0 || uncommitted + pipeline_.next_bytes() <= raft()->config().uncommitted_bytes_max;
@@ -75,8 +77,8 @@ void Group::close_batches() {
 }
 
 void Group::close_batch() {
-  // Refresh the time. If this process was paused within the iteration, the TTLs of commands read since must count from
-  // now.
+  // Refresh the time: if this process was paused during the event loop iteration, the TTLs of the commands that it read
+  // after the pause must not count from before the pause.
   now_.monotonic_us = std::max(now_.monotonic_us, host_.monotonic_us());
   PayloadHeader header;
   header.feature_level = feature_level();
@@ -126,9 +128,9 @@ bool Group::begin_read_round(bool hold) {
   return true;
 }
 
-// Returns true if the batches collected while this node was the leader should be refused now. Their clients are
-// redirected to the new leader, so the batches wait for one to be known, for as long as new commands would. After a
-// leadership transfer that takes only a moment.
+// Returns true if the batches that this node collected while it was the leader should be refused now. Their clients are
+// to be redirected, so the batches wait until a new leader is known, for at most leaderless-wait. After a leadership
+// transfer, the new leader is known almost at once.
 bool Group::batches_are_refused() const {
   if (raft_leads() || pipeline_.empty()) return false;
   const bool may_follow = raft() != nullptr && !removed_ && !diverged();
@@ -158,8 +160,8 @@ void Group::lose_batch(Batch batch, Outcome outcome) {
 // such an entry commits after all, it is applied like an entry from another node.
 void Group::time_out_batches() {
   log_.watch_progress(leading(), now_);
-  // The same applies to a leader whose disk is full: it still serves reads, but cannot tell when its proposals will
-  // commit.
+  // A leader that takes no writes (its disk is full, for example) also times out its batches: it still serves reads,
+  // but cannot tell when its proposals will commit.
   if (leading() && log_.takes_writes()) return;
   const std::uint64_t since_us = leading() ? log_.refusing_writes_since_us() : stepped_down_us_;
   if (now_.monotonic_us < since_us + kDoubtAfter_us) return;

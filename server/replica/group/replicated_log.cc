@@ -18,7 +18,7 @@ constexpr std::uint64_t kTick_us = 10'000;
 constexpr std::uint64_t kSpreadInterval_us = 2'000;
 constexpr std::size_t kHeldBackMax = std::size_t{64} << 10;
 constexpr std::uint32_t kHeldBackSpreadsMax = 5;
-constexpr std::uint64_t kRepairTimeouts = 10;  // election timeouts without any leader
+constexpr std::uint64_t kRepairTimeouts = 10;  // a repair is abandoned after this many leaderless election timeouts
 constexpr std::uint64_t kStalledAfter_us = 2'000'000;
 
 // A keepalive has round 0 (raft/keepalive.h). A follower whose disk hangs echoes the rounds of heartbeats instead.
@@ -217,7 +217,8 @@ void ReplicatedLog::report_repaired() const {
                                             kRepairTimeouts));
 }
 
-// The links are up, or this node would not be the leader. So if nothing commits, a majority's disks are full or stuck.
+// Detects that this leader's proposals have stopped committing. A leader can reach a majority, so the cause must be
+// that the disks of a majority are full or stuck.
 void ReplicatedLog::watch_progress(bool leads, Time now) {
   const bool waiting = leads && raft_->commit_index() < raft_->last_index();
   if (!waiting) {
@@ -225,7 +226,8 @@ void ReplicatedLog::watch_progress(bool leads, Time now) {
     stalled_ = false;
     return;
   }
-  // As for the leader's own disk, a large write gets more time, and what is proposed while it hangs does not count.
+  // Allow more time for a large write, as Raft does for the leader's own disk. Bytes that are proposed after the stall
+  // has begun do not extend the time.
   const raft::Config& config = raft_->config();
   if (now.monotonic_us <= progress_us_ + config.heartbeat_ticks * kTick_us) awaited_bytes_ = raft_->uncommitted_bytes();
   const std::uint64_t allowance_us = awaited_bytes_ / config.disk_bytes_per_tick_min * kTick_us;
@@ -250,7 +252,8 @@ bool ReplicatedLog::take_spread(Time now) {
   return true;
 }
 
-// The delay is long enough for one or two syncs, and short compared with the cost of an outage (raft/thrift.cc).
+// Schedules the `Spread` step, which sends the entries that thrifty replication has held back. The delay is long enough
+// for one or two syncs, and short compared with the cost of an outage (raft/thrift.cc).
 void ReplicatedLog::plan_spread(Time now) {
   const raft::LogIndex from = raft_ != nullptr ? raft_->held_back_from() : raft::LogIndex{};
   if (from == held_back_from_ && (from.value == 0 || spread_at_us_ != 0)) return;

@@ -58,7 +58,7 @@ class ReplicatedLog {
   // Writes are refused from the first sign of a full disk until there is space for the disk reserve again. Earlier
   // proposals continue, using the reserve, and a snapshot compacts the log (storage-faults row 7).
   [[nodiscard]] bool disk_full() const { return disk_full_; }
-  // How long the oldest entry that is not durable yet has waited for this node's disk; 0 if there is none.
+  // Returns how long the oldest unsynced entry has waited for this node's disk, or 0 if all entries are durable.
   [[nodiscard]] std::uint64_t sync_wait_us(Time now) const {
     return syncing_.empty() ? 0 : now.monotonic_us - syncing_.front().since_us;
   }
@@ -74,14 +74,14 @@ class ReplicatedLog {
   // ---- Time
   // Returns the number of `Tick` steps that are due.
   [[nodiscard]] std::uint64_t take_ticks(Time now);
-  // Returns true if a `Spread` step is due.
+  // Returns true if a `Spread` step is due, which sends the entries that thrifty replication has held back.
   [[nodiscard]] bool take_spread(Time now);
   // Schedules the next `Spread` step. Call it once per event loop iteration, after the last step.
   void plan_spread(Time now);
   [[nodiscard]] std::uint64_t next_step_us() const;
   // Sends the acknowledgement that flow control held back, if this follower has caught up.
   void release_held_ack();
-  // While applying waits for a decision in the log, the follower acknowledges entries however large its backlog is.
+  // Turns off flow control for apply lag while this follower cannot apply until a skip decision arrives in the log.
   void set_awaits_decision(bool awaits) { awaits_decision_ = awaits; }
 
   [[nodiscard]] raft::NodeId last_leader() const { return last_leader_; }

@@ -10,7 +10,7 @@ void Reservations::reset(std::uint64_t first_guess) {
 }
 
 std::uint64_t Reservations::expected_bytes(const commands::MemoryDemand& demand) const {
-  constexpr std::uint64_t kGuessMax = std::uint64_t{1} << 56;  // more than any limit; sums do not overflow
+  constexpr std::uint64_t kGuessMax = std::uint64_t{1} << 56;  // exceeds any maxmemory, yet sums of it do not overflow
   std::uint64_t recent = 0;
   if (__builtin_mul_overflow(demand.open_ended, open_ended_bytes_, &recent)) recent = kGuessMax;
   return demand.bytes + std::max(demand.open_ended_bytes, std::min(recent, kGuessMax));
@@ -31,7 +31,7 @@ void Reservations::applied(std::uint64_t batch, std::int64_t charged) {
     expected_bytes_ -= oldest.expected_bytes;
     uncharged_bytes_ -= oldest.demand.bytes;
     if (oldest.batch != batch || oldest.demand.open_ended == 0) continue;
-    // The guess rises at once and falls by half with each batch.
+    // The estimated size of an open-ended write rises at once, but falls by at most half with each batch.
     const auto added = static_cast<std::uint64_t>(std::max<std::int64_t>(charged, 0));
     open_ended_bytes_ = std::max(added / oldest.demand.open_ended, open_ended_bytes_ / 2);
   }

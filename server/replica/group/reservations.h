@@ -7,22 +7,24 @@
 
 namespace redraft::replica {
 
-// The memory that the leader expects its proposed but unapplied writes to take. Without it, everything in flight would
-// pass the maxmemory check against the same old measurement. Node-local: it decides only when a write is proposed.
+// Tracks the memory that the leader expects its proposed but unapplied writes to use. Without reservations, all writes
+// in flight would pass the maxmemory check against the same old measurement. Reservations are not replicated: they
+// decide only when a write is proposed.
 class Reservations {
  public:
-  // Forgets all reservations. Until some have been applied, each open-ended write is expected to add `first_guess`.
+  // Forgets all reservations. A write of unknown size is expected to add `first_guess` bytes until some are measured.
   void reset(std::uint64_t first_guess);
 
   [[nodiscard]] std::uint64_t expected_bytes(const commands::MemoryDemand& demand) const;
-  // Batch numbers do not decrease.
+  // Reserves memory for a write in `batch`. Batch numbers must not decrease from one call to the next.
   void add(std::uint64_t batch, const commands::MemoryDemand& demand);
-  // The batch was applied, and its open-ended writes were charged `charged` bytes in all. Releases older batches too.
+  // Releases the reservations of the applied `batch` and of older batches. `charged` is the total number of bytes that
+  // the batch's open-ended writes were charged.
   void applied(std::uint64_t batch, std::int64_t charged);
   void release_all();
 
   [[nodiscard]] std::uint64_t expected_bytes() const { return expected_bytes_; }
-  // The part that is for ordinary writes, which are not charged at apply.
+  // Returns the bytes reserved for ordinary writes, which are not charged to the memory budget when they are applied.
   [[nodiscard]] std::uint64_t uncharged_bytes() const { return uncharged_bytes_; }
 
  private:
@@ -35,7 +37,7 @@ class Reservations {
   std::deque<Reserved> batches_;  // the oldest first
   std::uint64_t expected_bytes_ = 0;
   std::uint64_t uncharged_bytes_ = 0;
-  std::uint64_t open_ended_bytes_ = 0;  // what one open-ended write has added recently
+  std::uint64_t open_ended_bytes_ = 0;  // estimated bytes that one open-ended write adds, from recent batches
 };
 
 }  // namespace redraft::replica

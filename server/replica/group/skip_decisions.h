@@ -13,15 +13,16 @@ namespace redraft::replica {
 // command, so the node collects decisions when it receives entries, long before it applies them.
 class SkipDecisions {
  public:
-  // The entry was restored, received or proposed. It need not be committed, or even accepted into the log.
+  // Notes the skip decision in a restored, received or proposed entry, if it has one. The entry need not be committed,
+  // or even accepted into the log.
   void entry_seen(const raft::Entry& entry);
-  // A peer knows this decision to be committed.
+  // Adds a decision that is known to be committed, for example from a peer's report.
   void add_committed(const SkipDecision& decision) { committed_.emplace(decision.place, decision); }
-  // Learns which of the entries are committed by now, and forgets decisions about entries that are applied.
+  // Checks which proposed decisions have been committed by now, and forgets the decisions about applied entries.
   void update(const raft::Raft& raft, raft::LogIndex applied);
 
   [[nodiscard]] bool empty() const { return proposed_.empty() && committed_.empty(); }
-  // The log has an uncommitted decision about a command in this entry, so the entry must not be applied yet.
+  // Returns true if the log has an uncommitted decision about a command in entry `index`, which must then wait.
   [[nodiscard]] bool is_pending(const raft::Raft& raft, std::uint64_t index) const;
   [[nodiscard]] bool is_committed(CommandPlace place) const { return committed_.contains(place); }
   // Returns the committed decisions about entries `first` to `last`, in log order.

@@ -21,7 +21,7 @@ class AddressBook {
   AddressBook(Host& host, const Settings& settings, LinkTable& table, const AdvertisedAddress& own)
       : host_(host), settings_(settings), table_(table), own_(own) {}
 
-  // Sets the members, of which `self` is this node.
+  // Sets the members to dial. `self` is this node's id, which is left out.
   void set_members(std::span<const PeerAddress> members, std::uint64_t self);
   // Returns the members other than this node.
   [[nodiscard]] const std::vector<PeerAddress>& members() const { return members_; }
@@ -37,16 +37,16 @@ class AddressBook {
   // The node was not reached at its current address, so the next `tick` tries another one.
   void dial_failed(std::uint64_t node) { failed_.insert(node); }
   void refused_by(std::uint64_t node);
-  // Call it once a second.
+  // Tries the next address of each unreachable member, and counts down the backoffs. Call it once a second.
   void tick();
 
-  // Call it when the control link to `node` is ready.
+  // Tells `node` and the other members each other's addresses. Call it when the control link to `node` is ready.
   void share_addresses(std::uint64_t node);
   void receive_address(std::string_view body);
 
  private:
   struct Backoff {
-    std::uint32_t refusals = 0;  // since a link to the node last stayed up
+    std::uint32_t refusals = 0;  // how often the node has refused this one since a link to it last stayed up
     std::uint32_t seconds_left = 0;
   };
 
@@ -61,10 +61,10 @@ class AddressBook {
   LinkTable& table_;
   const AdvertisedAddress& own_;
   std::vector<PeerAddress> members_;
-  // The maps are by node id or contact number.
+  // The following maps are keyed by node id, except that `contacts_` is keyed by contact number.
   std::map<std::uint64_t, PeerAddress> adopted_;  // advertised addresses that the configuration does not record
   std::map<std::uint64_t, PeerAddress> shared_;   // addresses at which other members reach the node
-  std::map<std::uint64_t, PeerAddress> dialled_;  // the candidate that is being tried
+  std::map<std::uint64_t, PeerAddress> dialled_;  // the address that is currently dialled for each node
   std::map<std::uint64_t, MemberAddress> contacts_;
   std::map<std::uint64_t, Backoff> backoffs_;
   std::set<std::uint64_t> failed_;

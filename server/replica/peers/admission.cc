@@ -11,7 +11,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::size_t kCopiesMax = 16;
-// The frames that a process sent before it exited have arrived after this time.
+// All frames that a process sent before it exited are assumed to arrive within this time.
 constexpr std::uint64_t kFramesInFlight_us = 200'000;
 
 }  // namespace
@@ -66,8 +66,9 @@ const PeerLink* Admission::duplicate_of(const PeerLink& link) const {
   return nullptr;
 }
 
-// The process that connected first stays as long as its link is open. It is sent a warning, which breaks the link if
-// that process is gone. A node whose machine crashed is therefore admitted at its second attempt.
+// If two processes claim to be the same member, the one that connected first is kept as long as its link is open. The
+// first process is sent a warning, which breaks its link if it no longer exists. A node that restarts after a machine
+// crash is therefore admitted at its second attempt.
 std::string Admission::check_duplicate(const PeerLink& link) {
   const Peer* known = table_.peer(link.peer.node.value);
   if (known == nullptr || known->incarnation != link.peer.incarnation) return {};

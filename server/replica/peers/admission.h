@@ -35,7 +35,7 @@ class Admission {
   }
   [[nodiscard]] const raft::Configuration& configuration() const { return configuration_; }
 
-  // The checks that need no authentication. Returns an empty string if they pass.
+  // Runs the handshake checks that need no authentication. Returns the reason for refusing, or an empty string.
   [[nodiscard]] std::string check_handshake(const raft::Handshake& peer) const;
   // Checks an authenticated peer against the Raft configuration.
   [[nodiscard]] std::optional<Rejection> check_membership(const raft::Handshake& peer) const;
@@ -46,8 +46,8 @@ class Admission {
  private:
   // A process that was refused because another process is running as the same member.
   struct Copy {
-    std::uint64_t refused_us = 0;  // the first time
-    bool confirmed = false;        // the other process has sent a frame since, so both were running
+    std::uint64_t refused_us = 0;  // when the process was first refused
+    bool confirmed = false;        // the admitted process sent a frame after the refusal, so both were running
   };
 
   [[nodiscard]] const PeerLink* duplicate_of(const PeerLink& link) const;

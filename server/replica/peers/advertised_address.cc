@@ -33,9 +33,9 @@ bool AdvertisedAddress::is_fixed() const {
   return !settings_.values().announce_ip.empty() || is_hostname(configured_.host);
 }
 
-// If this node reaches other members but none connects to it, the configured address is no longer its own or is not
-// reachable. The node then alternates between advertising its listening address and the configured one until a member
-// connects, because behind NAT the configured address is the right one.
+// If this node reaches other members but none connects to it, its configured address is outdated or unreachable. The
+// node then advertises its listening address and the configured address alternately until a member connects. It keeps
+// trying the configured address because that is the right one behind NAT.
 bool AdvertisedAddress::switch_if_unreachable(const LinkTable& table, Time now) {
   bool reaches_a_member = false;
   for (const auto& [id, link] : table.links) {

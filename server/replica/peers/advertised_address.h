@@ -22,9 +22,11 @@ class AdvertisedAddress {
     return address.host == current_.host && address.peer_port == current_.peer_port;
   }
 
-  // `guessed` means that no setting names the host. An address learned at run time is kept until `address` changes.
+  // Sets the configured address. `guessed` means that no setting names the host. An address learned at run time is kept
+  // until `address` changes.
   void configure(const MemberAddress& address, bool guessed);
-  // Learns from the local end of a new link. `self` is this node's entry in the Raft configuration, or null.
+  // Updates the advertised address from the local address of a new link. `self` is this node's entry in the Raft
+  // configuration, or null.
   void link_opened(LinkId link, const raft::Member* self);
   // A member has reached this node at `host` with CLUSTER MEET.
   void invited_at(std::string_view host) {

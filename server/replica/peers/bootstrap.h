@@ -42,11 +42,11 @@ class Bootstrap {
 
   // Returns a cluster with a new random id if this node can bootstrap one now.
   [[nodiscard]] std::optional<NewCluster> try_create();
-  // Returns the first configuration again, if this node bootstrapped the cluster and no member has ever had an entry.
+  // Rebuilds the first Raft configuration, if this node bootstrapped the cluster and no member has ever had an entry.
   [[nodiscard]] std::optional<raft::Configuration> lost_configuration() const;
   // Describes the members that the bootstrap waits for. The result is empty if it waits for none.
   [[nodiscard]] std::string missing() const;
-  // Logs `missing` every five seconds.
+  // Logs every five seconds which members the bootstrap is still waiting for.
   void warn_if_waiting(Time now);
 
  private:

@@ -20,7 +20,8 @@ class LinkErrors {
  public:
   explicit LinkErrors(Host& host) : host_(host) {}
 
-  // This node is closing `link`. `joining`: this node has no id yet. `has_cluster`: it is a member of a cluster.
+  // Logs why this node is closing `link`. `joining` means that this node has no id yet, and `has_cluster` that it is a
+  // member of a cluster.
   void refused(const PeerLink& link, const std::string& reason, bool joining, bool has_cluster);
   // A connection attempt has failed. `address` may be null.
   void unreachable(std::uint64_t node, const PeerAddress* address, const std::string& reason);
@@ -36,7 +37,7 @@ class LinkErrors {
   };
 
   Host& host_;
-  std::map<std::uint64_t, Errors> errors_;  // by node, since it was last reached
+  std::map<std::uint64_t, Errors> errors_;  // each node's errors since it was last reached, by node id
   std::set<std::string> logged_refusals_;
 };
 

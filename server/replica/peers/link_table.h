@@ -13,14 +13,15 @@
 
 namespace redraft::replica {
 
-// A contact is a node of which only the address is known. It is dialled under a number from here on, not a node id.
+// A contact is a node of which only the address is known. Contacts are dialled under numbers that start at this value,
+// in place of node ids.
 inline constexpr std::uint64_t kContactBase = std::uint64_t{1} << 63U;
 
 // The code with which an authenticated peer is told why its link is closed.
 enum class Refusal : std::uint8_t {
   kOther = 0,
-  kRemoved = 1,   // its removal from the cluster is committed
-  kNoMember = 2,  // its data directory is not that of a member, so it may join as a new one
+  kRemoved = 1,   // the peer's removal from the cluster is committed
+  kNoMember = 2,  // the peer's data directory belongs to no member, so the peer may join as a new member
 };
 
 // One connection to another node.
@@ -41,28 +42,28 @@ struct PeerLink {
 
 // What this process knows about another node from its handshakes and status frames.
 struct Peer {
-  std::optional<LinkId> control;  // a node sends only on the two links that it has dialled
+  std::optional<LinkId> control;  // the outgoing control link; a node sends only on links that it has dialled
   std::optional<LinkId> bulk;
-  bool was_ready = false;  // reported by peer_ready, and not yet by peer_refused
+  bool was_ready = false;  // Listener::peer_ready was called for this peer, and peer_refused has not been since
   std::uint64_t since_ms = 0;
   PeerStatus status;
   std::uint64_t status_us = 0;  // when `status` arrived
   std::uint64_t round_trip_us = 0;
   raft::Incarnation incarnation;  // 0 before the first handshake
-  std::uint64_t boot = 0;         // the highest boot number seen of that incarnation
-  std::uint32_t features = 0;     // the highest feature level that it supports
+  std::uint64_t boot = 0;         // the highest boot number seen with `incarnation`
+  std::uint32_t features = 0;     // the highest feature level that the peer supports
   std::string cluster_id;
   std::string address;
   std::string hostname;
-  std::string seen_at;  // the host from which it last connected
+  std::string seen_at;  // the host from which the peer last connected
 };
 
-// The open links and the known peers. Peers maintains both tables, and its parts look things up in them.
+// The tables of open links and known peers. The class Peers maintains both, and its helper classes read them.
 class LinkTable {
  public:
   explicit LinkTable(Host& host) : host_(host) {}
 
-  // These return null if there is no such link or peer.
+  // `find` and `peer` return null if there is no such link or peer.
   [[nodiscard]] PeerLink* find(LinkId id);
   [[nodiscard]] const Peer* peer(std::uint64_t node) const;
   // Returns the outgoing link to `node` if its handshake is complete.
@@ -71,7 +72,7 @@ class LinkTable {
   // Returns a copy of the links' ids, for loops that close links.
   [[nodiscard]] std::vector<LinkId> ids() const;
 
-  // These queue a frame that has no separate payload, and return false if there is no link for it.
+  // `send` and `send_to` queue a frame that has no separate payload. They return false if there is no link for it.
   bool send(LinkId link, char kind, std::string_view body);
   bool send_to(std::uint64_t node, char kind, std::string_view body);
 

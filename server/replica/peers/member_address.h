@@ -9,7 +9,7 @@
 
 namespace redraft::replica {
 
-// "host:port@peer-port", Redis Cluster's notation; the host of an IPv6 address has colons of its own.
+// A member's address, written "host:port@peer-port" as in Redis Cluster. An IPv6 host contains colons of its own.
 struct MemberAddress {
   std::string host;
   std::uint16_t port = 0;

@@ -31,15 +31,15 @@ struct JoinAnswer {
   std::string text;
 };
 
-// The request of CLUSTER FORGET, PROMOTE or DEMOTE. All its nodes are changed at once.
+// A request made by CLUSTER FORGET, PROMOTE or DEMOTE. All listed nodes are changed in one configuration change.
 struct ChangeRequest {
   raft::MemberChangeKind kind = raft::MemberChangeKind::kRemove;
   bool force = false;
   std::vector<std::uint64_t> nodes;
 };
 
-// Sends and receives the frames with which nodes join and members are changed, and owns the links to contacts: nodes of
-// which only the address is known. Membership makes the decisions.
+// Sends and receives the frames for joining a cluster and for membership changes. It also owns the links to contacts,
+// which are nodes of which only the address is known. The class Membership makes the decisions.
 class MembershipChannel {
  public:
   // Every peer named in these calls has proven that it knows the cluster secret.
@@ -67,7 +67,7 @@ class MembershipChannel {
   [[nodiscard]] std::uint64_t dial_contact(const MemberAddress& address);
   void drop_contact(std::uint64_t number);
 
-  // These return false if there is no link for the frame.
+  // Each of the following functions sends one frame, and returns false if there is no link for it.
   bool ask_to_join(std::uint64_t number);
   bool invite(std::uint64_t number);
   bool answer_join(LinkId link, const JoinAnswer& answer);
@@ -76,11 +76,11 @@ class MembershipChannel {
 
   // ---- Events that Peers passes on
   void contact_ready(const PeerLink& link);
-  // Does nothing if `number` is not a contact.
+  // Tells the listener that the link to contact `number` has closed. Does nothing if `number` is not a contact.
   void contact_closed(std::uint64_t number, const std::string& reason, bool rejected);
-  // Returns false if `number` is not a contact.
+  // Tells the listener that contact `number` could not be dialled. Returns false if `number` is not a contact.
   bool dial_failed(std::uint64_t number, const std::string& reason);
-  // Returns false if the frame is of another kind. Otherwise the link may have been closed.
+  // Handles a membership frame, which may close `link`. Returns false if `kind` is not a membership frame.
   bool receive(PeerLink& link, char kind, std::string_view body);
 
  private:

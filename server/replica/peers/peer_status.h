@@ -20,11 +20,11 @@ struct PeerStatus {
   std::uint64_t applied_index = 0;
   std::uint64_t clock_ms = 0;  // the logical clock: the leader's own, or another node's estimate of it; 0 if unknown
   std::uint64_t unapplied_bytes = 0;  // size of the entries that are committed but not applied yet
-  // For measuring the round trip: the sender's monotonic clock, and its estimate of the receiver's, which is the value
-  // in the receiver's last status plus the time since that arrived.
+  // `sent_us` and `echo_us` measure the round trip. `sent_us` is the sender's monotonic clock. `echo_us` is the
+  // `sent_us` of the receiver's last status, plus the time since that status arrived.
   std::uint64_t sent_us = 0;
   std::uint64_t echo_us = 0;
-  // For monitoring, so that operators can get these figures from any node.
+  // The resource and traffic figures are for monitoring, so that operators can get them from any node.
   std::uint64_t memory_bytes = 0;
   std::uint64_t disk_bytes = 0;       // size of the data directory
   std::uint64_t disk_free_bytes = 0;  // free space in its file system
@@ -41,8 +41,8 @@ inline constexpr auto kStatusFields =
                    &PeerStatus::unapplied_bytes, &PeerStatus::sent_us, &PeerStatus::echo_us, &PeerStatus::memory_bytes,
                    &PeerStatus::disk_bytes, &PeerStatus::disk_free_bytes, &PeerStatus::commands, &PeerStatus::commits,
                    &PeerStatus::commits_us, &PeerStatus::tls_port, &PeerStatus::blank});
-// The first release has this many fields and ignores a longer status. A node that reads longer ones shows that by the
-// feature level in its handshake, and ignores the fields that it does not know.
+// The first release has this many status fields and ignores a longer status. Later releases, recognized by the feature
+// level in their handshake, accept a longer status and ignore the fields that they do not know.
 inline constexpr std::size_t kFirstStatusFields = 3;
 inline constexpr std::uint32_t kLongStatusFeature = commands::kSecondLevel;
 

@@ -18,7 +18,8 @@
 namespace redraft::replica {
 namespace {
 
-// As long as a connection may have unacknowledged bytes (server/net/peer_network.cc).
+// The handshake timeout. It equals the time for which a connection may have unacknowledged bytes
+// (server/net/peer_network.cc).
 constexpr std::uint64_t kHandshakeMax_us = 2'000'000;
 
 }  // namespace
@@ -37,7 +38,7 @@ void Peers::set_identity(const wal::Identity& identity) {
                        (identity.cluster_id != identity_.cluster_id || identity.node_id != identity_.node_id);
   identity_ = identity;
   if (!another) return;
-  // Every handshake so far said something else: repeat them.
+  // The existing links were set up with the old identity. Close them, so that new handshakes are made.
   for (const LinkId id : table_.ids()) {
     host_.close_link(id);
     link_down(id, false);
@@ -53,7 +54,7 @@ void Peers::set_configuration(const raft::Configuration& configuration, const ra
     if (const auto rejection = admission_.check_membership(link->peer)) {
       refuse(*link, rejection->code, rejection->reason);  // tells a node that it was removed (pitfall D4)
     } else {
-      offer_cluster(*link);  // shook hands before the first configuration was there
+      offer_cluster(*link);  // the peer may have connected before this node had its first configuration
     }
   }
   update_keepalives();
@@ -75,7 +76,7 @@ void Peers::adopt_connected_peers() {
 }
 
 void Peers::link_up(LinkId id, std::uint64_t dialled_node, Lane lane, Time now) {
-  // Still loading: this node does not know yet who it is. The peer dials again.
+  // While this node is loading, it does not know its own identity, so it closes the link. The peer will dial again.
   if (identity_.incarnation == 0) {
     host_.close_link(id);
     return;
@@ -92,7 +93,8 @@ void Peers::link_up(LinkId id, std::uint64_t dialled_node, Lane lane, Time now) 
   if (dialled_node != 0) send_handshake(link, false);
 }
 
-// Found by redraft-sim --first 402144: a power cut in mid-handshake left a link that nobody closed.
+// Closes links whose handshake has timed out. Otherwise a power cut in mid-handshake leaves a link open forever (found
+// by redraft-sim --first 402144).
 void Peers::advance(Time now) {
   std::vector<LinkId> silent;
   for (const auto& [id, link] : table_.links) {
@@ -215,7 +217,8 @@ void Peers::receive_hello(PeerLink& link, std::string_view bytes) {
   link.peer = std::move(*peer);
   link.peer_nonce = link.peer.nonce;
   if (const std::string reason = admission_.check_handshake(link.peer); !reason.empty()) {
-    if (link.dialled_node == 0) send_handshake(link, false);  // who dialled can tell by it what is wrong
+    // Answer before closing, so that the node that dialled can see the mismatch in this node's handshake.
+    if (link.dialled_node == 0) send_handshake(link, false);
     refuse(link, reason);
     return;
   }
@@ -252,7 +255,7 @@ void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
 void Peers::become_ready(PeerLink& link, Time now) {
   if (link.dialled_node >= kContactBase) return channel_.contact_ready(link);
   link.node = link.peer.node.value;
-  if (link.node == 0) return;  // wants to join; it says so by itself
+  if (link.node == 0) return;  // a peer without an id wants to join, and will send a join request
   Peer& peer = table_.peers[link.node];
   if (peer.incarnation != link.peer.incarnation) peer.boot = 0;
   peer.incarnation = link.peer.incarnation;
@@ -321,7 +324,7 @@ void Peers::refuse(PeerLink& link, const std::string& reason, bool timed_out) {
   const LinkId id = link.id;
   const std::uint64_t dialled = link.dialled_node;
   addresses_.dial_failed(dialled);
-  link.dialled_node = 0;  // told once, with the reason
+  link.dialled_node = 0;  // keeps link_down from also reporting the closed contact, without the reason
   host_.close_link(id);
   link_down(id, false);
   channel_.contact_closed(dialled, "it " + reason, !timed_out);
@@ -359,7 +362,7 @@ void Peers::dial_failed(std::uint64_t node, Lane lane, bool refused) {
     return;
   }
   peer->second.was_ready = false;
-  errors_.already_logged(node, reason);  // by the listener
+  errors_.already_logged(node, reason);  // Listener::peer_refused logs the error
   listener_.peer_refused(node);
 }
 
@@ -414,7 +417,8 @@ void Peers::receive_message(PeerLink& link, const SharedBytes& frame) {
   if (!envelope) {
     return refuse(link, fmt::format("sent a message that cannot be decoded: {}", envelope.error().message));
   }
-  // Nobody speaks for another node, group or incarnation (pitfall B13).
+  // A message must come from the node and incarnation that the handshake named, and be addressed to this node
+  // (pitfall B13).
   if (envelope->from.value != link.node || envelope->incarnation != link.peer.incarnation ||
       envelope->to.value != identity_.node_id) {
     return refuse(link, "sent a message whose sender or recipient does not match the handshake");

@@ -34,24 +34,25 @@ namespace redraft::replica {
 // sends any of these before it is authenticated is disconnected (architecture, section 3, "Identity").
 class Peers {
  public:
-  // Who is told. Called from `link_*` only.
+  // Receives the events of the peer links: completed handshakes, lost links and incoming frames.
   class Listener {
    public:
     virtual ~Listener() = default;
     virtual void peer_message(raft::Envelope envelope) = 0;
-    virtual void peer_ready(std::uint64_t node) = 0;    // control lane, handshake done
-    virtual void peer_lost(std::uint64_t node) = 0;     // control lane
-    virtual void peer_refused(std::uint64_t node) = 0;  // lost, and nobody listens at its address any more
+    virtual void peer_ready(std::uint64_t node) = 0;    // the handshake on the control link is complete
+    virtual void peer_lost(std::uint64_t node) = 0;     // the control link has closed
+    virtual void peer_refused(std::uint64_t node) = 0;  // a lost peer's address now refuses connections
     virtual void peer_status(std::uint64_t node, const PeerStatus& status) = 0;
-    // This directory has no cluster yet and belongs to this one from now on: to be made durable, then Raft starts. The
-    // one node that founds it gets the first configuration too; for the others it is empty.
+    // Called when this node, which had no cluster, learns the id of its cluster. The id must be made durable before
+    // Raft starts. `configuration` is the first configuration on the bootstrapping node, and empty on all others.
     virtual void cluster_agreed(const ClusterId& cluster, const raft::Configuration& configuration) = 0;
     virtual void bulk_frame(std::uint64_t from, SharedBytes frame) = 0;
     virtual void transfer_asked(std::uint64_t to_node) = 0;
     virtual void settings_forwarded(SharedBytes command) = 0;
     virtual void audit_reported(std::uint64_t node, std::uint64_t index, std::string digest) = 0;
     virtual void halt_reported(std::uint64_t /*node*/, std::string_view /*report*/) {}
-    // The way to that node's subscribers is open (bulk lane, handshake done), and a frame of its publishers (relay.h).
+    // `relay_ready` is called when the bulk link to `node` is ready to carry published messages. `relay_frame` delivers
+    // a frame of messages that were published on node `from` (relay.h).
     virtual void relay_ready(std::uint64_t node) = 0;
     virtual void relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame) = 0;
   };
@@ -59,21 +60,24 @@ class Peers {
   Peers(Host& host, const Settings& settings, Listener& listener);
   ~Peers();
 
-  // From the data directory, before any link comes up; again when the directory has joined a cluster.
+  // Sets this node's identity from the data directory. Call it before any link comes up, and again after joining a
+  // cluster.
   void set_identity(const wal::Identity& identity);
-  // Where this node can be reached, for handshakes. `guessed`: nothing names the host, so a link's own end may.
+  // Sets the address that this node advertises in handshakes. `guessed` means that no setting names the host, so the
+  // local address of a link may replace it.
   void set_own_address(const MemberAddress& address, bool guessed) { own_address_.configure(address, guessed); }
   [[nodiscard]] const MemberAddress& own_address() const { return own_address_.get(); }
-  // Tells all peers where this node is and how it is called: one of the two has changed.
+  // Sends this node's address and hostname to all peers. Call it when either has changed.
   void announce();
-  // Members to keep links to; called with each new configuration. For a directory without cluster, the initial members.
+  // Sets the members to keep links to. Call it with each new configuration, or with the initial members if this node
+  // has no cluster yet.
   void set_members(std::span<const PeerAddress> members) { addresses_.set_members(members, identity_.node_id); }
   // Dials every peer that has connected to this node and that the members do not list at the address it announces.
   void adopt_connected_peers();
-  // Once Raft runs: which incarnations are its members, so that fresh ones among them are told the cluster's id.
-  // `committed` is the newest that is known committed: who is missing there has been removed.
+  // Sets the Raft configuration against which peers are checked. Members that have no cluster yet are sent the cluster
+  // id. `committed` is the newest configuration known to be committed, which shows who has been removed.
   void set_configuration(const raft::Configuration& configuration, const raft::Configuration& committed);
-  // Role, term or leader have changed, and with them the keepalives that the host may send.
+  // Updates the keepalives that the host may send. Call it when this node's role, the term or the leader changes.
   void set_leader_status(const raft::LeaderStatus& status);
 
   void link_up(LinkId link, std::uint64_t dialled_node, Lane lane, Time now);
@@ -81,23 +85,23 @@ class Peers {
   void link_down(LinkId link, bool garbled);
   void dial_failed(std::uint64_t node, Lane lane, bool refused);
 
-  // Queue a frame; false when there is no link that has shaken hands.
+  // The `send` functions queue a frame. They return false if no link to the node has completed its handshake.
   bool send(const raft::Envelope& envelope);
   bool send_bulk(std::uint64_t to, std::string header, SharedBytes bytes);
   bool send_relay(std::uint64_t to, const std::string& header, const SharedBytes& bytes);
   void send_status(const PeerStatus& status);
   bool send_status_to(std::uint64_t node, const PeerStatus& status);
-  // Links whose peer has not proven itself in time go: its machine may have lost the connection, and nothing is sent
-  // that would tell. At least once a second.
+  // Closes the links whose peer has not authenticated in time: the peer's machine may have lost the connection, and no
+  // traffic would reveal that. Call it at least once a second.
   void advance(Time now);
-  // Asks the leader to hand leadership to a node.
+  // Asks the leader to transfer leadership to `to_node`.
   bool ask_transfer(std::uint64_t leader, std::uint64_t to_node);
 
-  // A follower's CONFIG SET of cluster-wide settings, encoded like a command of an entry.
+  // Forwards a follower's CONFIG SET of cluster-wide settings to the leader. `command` is encoded as in a log entry.
   bool forward(std::uint64_t leader, const std::string& command);
-  // What this node has in the range that the audit entry `index` named.
+  // Sends the leader this node's digest of the data that the audit entry at `index` asks to compare.
   bool report_audit(std::uint64_t leader, std::uint64_t index, std::string_view digest);
-  // Sends nothing to a node whose release does not know the frame.
+  // Sends a HaltReport to `node`, unless that node's release is too old to know the frame.
   void send_halt_report(std::uint64_t node, std::string_view report);
 
   [[nodiscard]] MembershipChannel& membership_channel() { return channel_; }
@@ -109,31 +113,31 @@ class Peers {
   };
   [[nodiscard]] std::optional<Announcement> announced(std::uint64_t node) const;
 
-  // The highest level of features that every member has said it knows (commands/feature_level.h); `unheard` is taken
-  // for those that have not spoken since this node's start.
+  // Returns the highest feature level that all members support (commands/feature_level.h). A member that has sent no
+  // handshake since this node started is assumed to support the level `unheard`.
   [[nodiscard]] std::uint32_t features(std::uint32_t unheard) const;
 
   struct View {
     bool up = false;
     std::uint64_t since_ms = 0;
     std::uint64_t unsent_bytes = 0;
-    PeerStatus status;                // the last one; zeros before the first
-    std::uint64_t round_trip_us = 0;  // from one turn of the loop to another
-    std::uint32_t features = 0;       // the highest level that it knows; 0 before its first handshake
+    PeerStatus status;                // the peer's newest status; all zeros until one arrives
+    std::uint64_t round_trip_us = 0;  // includes the delay in both nodes' event loops
+    std::uint32_t features = 0;       // the peer's highest feature level; 0 before its first handshake
     std::uint64_t status_us = 0;      // when `status` arrived
   };
   [[nodiscard]] View view(std::uint64_t node) const;
-  // Where clients reach that node by TLS; 0: nowhere, or it has not said.
+  // Returns the port at which clients reach `node` by TLS, or 0 if it has none or has not reported it yet.
   [[nodiscard]] std::uint16_t tls_port_of(std::uint64_t node) const;
-  // Bulk bytes on the way to a peer: its budget.
+  // Returns the number of unsent bytes on the bulk link to `node`, by which senders limit how much they queue.
   [[nodiscard]] std::size_t unsent_bulk(std::uint64_t node) const;
   [[nodiscard]] bool has_cluster() const;
-  // The first configuration once more, if this node founded the cluster, none of the initial members has ever had an
-  // entry.
+  // Rebuilds the first Raft configuration, if this node bootstrapped the cluster and no member has ever had an entry.
   [[nodiscard]] std::optional<raft::Configuration> lost_configuration() const {
     return bootstrap_.lost_configuration();
   }
-  // Which members a new cluster waits for, and why; empty once it is formed, and where there is nothing to tell.
+  // Describes which members the bootstrap of a new cluster waits for, and why. The result is empty if it waits for
+  // none.
   [[nodiscard]] std::string missing() const { return bootstrap_.missing(); }
 
  private:

@@ -55,8 +55,8 @@ std::vector<AclProblem> check_acl_rules(std::string_view rules) {
   return problems;
 }
 
-// A rule that names an unknown command is quoted in full, since it holds no secret. Of the other problems only the
-// first is reported, because it may have caused the rest.
+// Formats the problems of one ACL line. A rule that names an unknown command is quoted in full, since it holds no
+// secret. Only the first of the other problems is reported, because it may have caused the rest.
 std::string describe_problems(const std::vector<AclProblem>& problems, const std::string& place) {
   std::string text;
   bool told = false;

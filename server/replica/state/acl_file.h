@@ -18,8 +18,8 @@ struct AclLine {
 // Comment lines are skipped, whereas Redis refuses them.
 [[nodiscard]] Result<std::vector<AclLine>> parse_acl_file(std::string_view text, const std::string& path);
 
-// These convert rules to the form that may be stored and logged. No password may enter the log, so the node that
-// receives the command replaces ">" and "<" rules with their hashes.
+// `hashed_rule` and `hashed_rules` convert ACL rules to the form that may be stored and logged. No password may enter
+// the Raft log, so the node that receives the command replaces the passwords in ">" and "<" rules with their hashes.
 [[nodiscard]] std::string hashed_rule(std::string_view rule);
 [[nodiscard]] std::string hashed_rules(std::string_view rules);
 

@@ -16,9 +16,9 @@ namespace redraft::replica {
 struct AuditRange {
   enum class Kind : std::uint8_t { kKeys, kPart, kRest };
   Kind kind = Kind::kRest;
-  store::AuditPlace from;  // for kKeys
+  store::AuditPlace from;  // `from` and `end` are the bounds of a kKeys range
   store::AuditPlace end;
-  std::uint32_t db = 0;  // for kPart
+  std::uint32_t db = 0;  // `db`, `name`, `first` and `count` describe a kPart range
   std::string name;
   std::uint64_t first = 0;
   std::uint64_t count = 0;

@@ -15,7 +15,7 @@ namespace {
 constexpr std::string_view kPasswordLine = "requirepass";
 constexpr std::string_view kDefaultUserLine = "user default";
 
-// The command that sets a directive, or the reason why there is none.
+// Returns advice for the operator: the command that sets the directive, or the reason why no command can.
 std::string how_to_set(const Directive& directive, const std::string& value) {
   if (directive.name == "databases") return "The number of databases is fixed when a cluster is created";
   if (directive.name == "replicaof") return "To apply it, run REPLICAOF " + (value.empty() ? "NO ONE" : value);
@@ -98,7 +98,7 @@ class ConfigPlanner {
     const std::string present = store_.setting(directive.name).value_or(std::string(directive.text));
     const bool given = lines_.contains(directive.name);
     if (wanted == present || (!given && !changed(directive.name))) return;
-    // Removing a line takes back that line's value, but not one that CONFIG SET has given since.
+    // Removing a line from the configuration resets the setting to its default, unless CONFIG SET has since changed it.
     const bool applies = changed(directive.name) && (given || previous_->has(directive.name, present));
     if (applies && !directive.is(Directive::kImmutable)) {
       explain(directive.name, "setting it to " + wanted);
@@ -107,7 +107,8 @@ class ConfigPlanner {
     warn(directive.name, "the cluster has " + (present.empty() ? "none" : present), how_to_set(directive, wanted));
   }
 
-  // Returns true if requirepass is set, which replaces the passwords of the default user.
+  // Plans the change for the requirepass line. Returns true if the plan sets requirepass, which replaces the passwords
+  // of the default user.
   bool plan_password() {
     const commands::AclUser& user = users_.default_user();
     const bool has_line = lines_.contains(kDefaultUserLine);
@@ -143,7 +144,8 @@ class ConfigPlanner {
 
   void plan_default_user(bool password_is_set) {
     if (!lines_.contains(kDefaultUserLine) && !changed(kDefaultUserLine)) return;
-    if (password_is_set) return change_user(default_user_change());  // the line may have further passwords
+    // Setting requirepass replaces all passwords, so apply the `user default` line again: it may have further ones.
+    if (password_is_set) return change_user(default_user_change());
     if (in_force("default")) return;
     if (!plan_.wants_password && !users_.open_to_strangers()) {
       return warn(kDefaultUserLine, "a restart never removes the cluster's password",
@@ -186,8 +188,8 @@ class ConfigPlanner {
   const store::Store& store_;
   const commands::AclUsers& users_;
   const std::string password_;
-  commands::AclUsers wanted_;  // the users as the lines define them
-  bool locks_ = false;         // the cluster is open, and the lines require a password
+  commands::AclUsers wanted_;  // the users as this node's configuration defines them
+  bool locks_ = false;         // the cluster needs no password now, but this node's configuration requires one
   UserChange settings_{.settings = true, .words = {}};
   ConfigPlan plan_;
 };

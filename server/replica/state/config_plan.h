@@ -14,15 +14,16 @@ namespace redraft::replica {
 // cluster setting").
 struct ConfigPlan {
   std::vector<UserChange> changes;  // to be logged in this order
-  bool changes_users = false;       // one of them affects who may log in, or their rights
+  bool changes_users = false;       // one of the changes affects who may log in, or a user's permissions
   bool wants_password = false;      // the configuration keeps unauthenticated clients out
-  // Lines for the server log: why each change is made, and which lines stay without effect.
+  // Messages for the server log. `reasons` say why each change is made, and `warnings` name the configuration lines
+  // that have no effect.
   std::vector<std::string> reasons;
   std::vector<std::string> warnings;
 };
 
-// Merges three versions: the node's lines now, its lines at its previous start (null if unknown), and the cluster's
-// settings and users.
+// Plans the changes by a three-way merge of the node's configuration now (`lines`), its configuration at the previous
+// start (`previous`, null if unknown), and the cluster's current settings and users.
 [[nodiscard]] ConfigPlan plan_config(const ConfigLines& lines, const ConfigRecord* previous, const store::Store& store,
                                      const commands::AclUsers& users);
 

@@ -12,17 +12,17 @@
 
 namespace redraft::replica {
 
-// The lines of a node's configuration that name replicated state: a directive and its canonical value, or "user NAME"
-// and its rules with hashed passwords. A directive that the configuration does not name has no entry.
+// The cluster-wide settings and users in a node's own configuration. The map takes a directive's name to its canonical
+// value, and "user NAME" to that user's rules with hashed passwords. Directives that are not configured are absent.
 using ConfigLines = std::map<std::string, std::string, std::less<>>;
 inline constexpr std::string_view kUserLinePrefix = "user ";
 
 [[nodiscard]] ConfigLines user_lines(std::span<const local::AclLine> acl_file);
-// Call it after read_own_users, which reads the ACL file.
+// Returns the cluster-wide settings and users in `settings`. Call it after read_own_users has read the ACL file.
 [[nodiscard]] ConfigLines replicated_lines(const Settings& settings);
 
-// A digest of each line, which a node keeps in its data directory to find the lines that change between two starts.
-// The format is in docs/internals/wal-format.md.
+// Holds a digest of each cluster-wide configuration line. A node keeps the record in its data directory to detect which
+// lines change between two starts. The format is in docs/internals/wal-format.md.
 class ConfigRecord {
  public:
   using Digests = std::map<std::string, std::string, std::less<>>;
@@ -34,7 +34,7 @@ class ConfigRecord {
 
   [[nodiscard]] const Digests& digests() const { return digests_; }
   [[nodiscard]] bool has(std::string_view name, std::string_view value) const;
-  // Whether the line `name` has been added, edited or removed in `lines`.
+  // Returns true if the line `name` was added, edited or removed in `lines`, compared with this record.
   [[nodiscard]] bool differs(std::string_view name, const ConfigLines& lines) const;
   friend bool operator==(const ConfigRecord&, const ConfigRecord&) = default;
 

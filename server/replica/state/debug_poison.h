@@ -11,13 +11,13 @@
 
 namespace redraft::replica {
 
-// DEBUG POISON ABORT|SEGV|KILL [SPARE node-id] [ON-REPLAY]: a command that ends every node that applies it.
+// The arguments of DEBUG POISON ABORT|SEGV|KILL [SPARE node-id] [ON-REPLAY], which crashes every node that applies it.
 struct DebugPoison {
   CrashKind kind = CrashKind::kAbort;
-  std::uint64_t spared_node = 0;  // this node survives it
-  bool on_replay = false;         // nodes survive it when it is new, and die when they replay it after a restart
+  std::uint64_t spared_node = 0;  // the id of a node that does not crash
+  bool on_replay = false;         // nodes crash only when they replay the command after a restart
 
-  // `arguments` begin with DEBUG and POISON. Returns nothing for a syntax error.
+  // Parses `arguments`, which begin with DEBUG and POISON. Returns nothing for a syntax error.
   [[nodiscard]] static std::optional<DebugPoison> parse(std::span<const std::string_view> arguments) {
     const auto is = [&](std::size_t i, std::string_view word) {
       return i < arguments.size() && commands::equals_ignoring_case(arguments[i], word);

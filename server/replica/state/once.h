@@ -11,9 +11,10 @@
 
 namespace redraft::replica {
 
-// The idempotency key of a command (CLIENT ONCE). The command is logged under the number of CLIENT ONCE, so that a
-// release without ids stops instead of running it. Its first detail is the client's RESP version, because all nodes
-// keep the same reply. The second detail is its own number, and the id is its last argument.
+// The idempotency key of a command (CLIENT ONCE). Such a command is logged under the CommandId of CLIENT ONCE, so that
+// a release without idempotency keys stops instead of running it. In its header, `details[0]` is the client's RESP
+// version, because all nodes must store the same reply, and `details[1]` is the real CommandId. The key is appended as
+// the last argument.
 struct Once {
   std::string_view id;  // empty if the command has no id
   bool resp3 = false;

@@ -61,7 +61,7 @@ Status read_own_users(Values& values) {
 
 bool ends_with_nopass(std::string_view rules) {
   commands::AclUser user;
-  // A word of a selector is no rule by itself, and says nothing about passwords.
+  // Ignore errors: the words of a selector fail when applied one by one, but they never affect passwords.
   for (const std::string& rule : rule_words(rules)) static_cast<void>(user.apply(rule, false));
   return user.no_password;
 }

@@ -29,7 +29,7 @@ struct Applied {
   std::span<const std::string_view> arguments;
   std::uint64_t seed = 0;
   std::uint64_t clock_ms = 0;
-  std::uint8_t level = 1;  // commands/feature_level.h
+  std::uint8_t level = 1;  // the entry's feature level (commands/feature_level.h)
   Once once = {};
 
   [[nodiscard]] Caller caller() const { return {node, header.connection, header.number}; }

@@ -28,7 +28,7 @@ std::uint64_t fingerprint_of(const CommandHeader& header, SkippedCommands::Argum
     CommandHeader first;
     const bool from_source = CommandReader(arguments[2]).next(first, first_queued) &&
                              first.id == CommandId::kClusterReplicated && first_queued.size() > 2;
-    // A batch of REPLICAOF is sent again from the same offset, but it may end elsewhere.
+    // Identify a REPLICAOF batch by its starting offset alone: a retry starts at the same offset but may end elsewhere.
     arguments = from_source ? std::span(first_queued).subspan(2, 1) : arguments.subspan(2, 1);
   } else if (!arguments.empty()) {
     arguments = arguments.subspan(1);
@@ -103,7 +103,7 @@ void SkippedCommands::add(store::Store& store, const SkipDecision& decision, con
                           Arguments arguments) {
   ++total_;
   recent_.push_back({decision, header.id, fingerprint_of(header, arguments)});
-  // A command stays in the list until its decision is applied, since `contains` is asked then.
+  // A skipped command stays in the list until its decision's entry is applied, because `contains` must find it then.
   while (recent_.size() > kSkippedKept && recent_.front().decided_ms != 0) recent_.erase(recent_.begin());
   save(store);
 }
@@ -115,8 +115,9 @@ void SkippedCommands::confirm(store::Store& store, CommandPlace place, std::uint
   save(store);
 }
 
-// Retries are often in the log already, between the command and the decision. After an automatic decision no node has
-// applied them, so they are refused too. After an operator's decision they may have been answered, so they run.
+// Returns the time until which retries of a skipped command are refused. The log often holds retries between the
+// command and the decision to skip it. If the decision was automatic, no node has applied those retries, so they are
+// refused. If an operator decided, clients may have received replies to those retries, so they run.
 std::uint64_t SkippedCommands::refused_until_ms(const Skipped& skipped) const {
   if (skipped.decision.place.index <= allowed_through_) return 0;
   if (skipped.decided_ms != 0) return skipped.decided_ms + kRefusedFor_ms;

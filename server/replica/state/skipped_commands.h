@@ -19,16 +19,16 @@ namespace redraft::replica {
 // its own, later in the log than the command (docs/internals/decisions/0021-poison-commands.md).
 struct SkipDecision {
   CommandPlace place;
-  bool by_operator = false;  // the command may have been answered
+  bool by_operator = false;  // an operator decided, so a client may have received the command's reply
 
   // Returns the payload of the entry that holds this decision.
   [[nodiscard]] SharedBytes to_payload(const PayloadHeader& header) const;
-  // Returns the decision that the entry holds. For any other entry this looks at one byte.
+  // Returns the decision that the entry holds, if any. Other entries are recognized cheaply, by a single byte.
   [[nodiscard]] static std::optional<SkipDecision> in_entry(const raft::Entry& entry);
   [[nodiscard]] static std::optional<SkipDecision> from_arguments(std::span<const std::string_view> arguments);
 };
 
-// The replicated list of the commands that were skipped last. It refuses identical commands for an hour, so that a
+// The replicated list of the most recently skipped commands. Identical commands are refused for an hour, so that a
 // client's retries do not crash the cluster again. The list is stored as a setting, which puts it into snapshots.
 class SkippedCommands {
  public:
@@ -47,14 +47,14 @@ class SkippedCommands {
 
   // Reads the list from the store. Call it whenever the store or its settings were changed from outside.
   void load(const store::Store& store);
-  // The command was skipped.
+  // Adds a command that has just been skipped to the list, and saves the list in `store`.
   void add(store::Store& store, const SkipDecision& decision, const CommandHeader& header, Arguments arguments);
-  // The entry that holds the decision was applied.
+  // Records that the entry with the decision to skip the command at `place` was applied at `clock_ms`.
   void confirm(store::Store& store, CommandPlace place, std::uint64_t clock_ms);
 
   // A quick test for the hot path: false means that `refusal` finds nothing.
   [[nodiscard]] bool may_refuse(std::uint64_t clock_ms) const { return clock_ms < refuses_until_ms_; }
-  // Returns the skipped command that this one repeats, or null if this one may run.
+  // Returns the skipped command of which the given command is a retry, or null if the given command may run.
   [[nodiscard]] const Skipped* refusal(const CommandHeader& header, Arguments arguments, std::uint64_t clock_ms) const;
   [[nodiscard]] std::uint64_t count_refused(std::uint64_t clock_ms) const;
 
@@ -69,7 +69,7 @@ class SkippedCommands {
   std::vector<Skipped> recent_;
   std::uint64_t total_ = 0;
   std::uint64_t allowed_through_ = 0;
-  std::uint64_t refuses_until_ms_ = 0;  // the latest of all `refused_until_ms`
+  std::uint64_t refuses_until_ms_ = 0;  // no command is refused after this time
 };
 
 }  // namespace redraft::replica

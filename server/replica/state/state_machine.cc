@@ -281,7 +281,7 @@ void StateMachine::add_fragment(commands::Context& context, const Applied& comma
 
 // ---- Commands that crash nodes (docs/internals/decisions/0021-poison-commands.md)
 
-// The command may have exhausted the memory, so a large one is moved and never copied.
+// Skips a command that crashes nodes. The crash may have been for lack of memory, so a large command is not copied.
 void StateMachine::skip(const Applied& command, const SkipDecision& decision, resp::Writer& reply, Ran& ran) {
   std::string encoded = fragments_.take(command.caller());
   const std::uint64_t offset = command.header.details[1];
@@ -443,7 +443,7 @@ void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran
     case store::IdempotencyTable::Use::kNever:
       break;
   }
-  // The client has given up on the attempt that is still blocked, so this attempt takes its place.
+  // If an earlier attempt with this id is still blocked, the client has given up on it. This attempt takes its place.
   if (const std::optional<store::WaiterId> waiter = answers.waiter_of(*id)) {
     Random random(command.seed);
     commands::Context context = this->context(reply, random);
@@ -486,7 +486,8 @@ bool StateMachine::follow(commands::Context& context, std::string_view source) {
     replies_.change_applied(context, context.reply.out());
     return false;
   }
-  store_->flush_all();  // nodes differ in which expired keys they have freed, and from now on none expires
+  // Drop any expired keys that remain: nodes differ in which they have freed, and no key expires during REPLICAOF.
+  store_->flush_all();
   return true;
 }
 

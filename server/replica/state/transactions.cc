@@ -35,8 +35,8 @@ std::uint32_t select_queued(const store::Store& store, std::span<const std::stri
   return static_cast<std::uint32_t>(*wanted);
 }
 
-// Replaces the reply of the last queued command, from `begin` on, with an error if the transaction's reply, from
-// `first` on, has grown too large. The command has run on every node, whatever the size of this node's reply.
+// Replaces the last queued command's reply, which starts at offset `begin`, with an error if the transaction's whole
+// reply, which starts at offset `first`, has grown too large. The command itself has still run on every node.
 void bound_reply(commands::Context& context, std::size_t first, std::size_t begin) {
   std::string& reply = context.reply.out();
   const std::uint64_t bytes_max = commands::transient_max(context);
@@ -88,8 +88,8 @@ void StateMachine::run_transaction(commands::Context& context) {
     context.reply.null_array();
     return;
   }
-  // A batch applies only at its starting position, so it takes effect once, regardless of which node sent it and how
-  // often.
+  // A REPLICAOF batch is applied only if the cluster is at the batch's starting position in the source's stream. It
+  // therefore takes effect once, regardless of which node proposed it and how often.
   const std::optional<SourceBatch> batch = batch_of(context.arguments[2]);
   const bool fits = !batch || (store_->follows() && batch->db < store_->database_count() &&
                                store_->setting(store::Store::kSourcePosition).value_or("") == batch->from);
@@ -107,7 +107,7 @@ void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
   CommandReader reader(context.arguments[2]);
   CommandHeader header;
   std::vector<std::string_view> arguments;
-  // Count the commands before running them. Inserting the count before large replies afterwards would move all of them.
+  // Count the commands first, because inserting the array header afterwards would have to move all the replies.
   std::size_t count = 0;
   store::Steps steps(breather_);
   for (; reader.next(header, arguments); ++count) steps.step();

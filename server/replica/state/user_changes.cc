@@ -13,7 +13,8 @@ namespace {
 
 constexpr std::string_view kChannelsSetting = "acl-pubsub-default";
 
-// The first argument of both commands is the node whose client requested the change, and is skipped.
+// Adds a kSetSetting or kChangeUsers command to `changes` if it affects logins or SELECT. The command's first argument,
+// the node whose client requested the change, is skipped.
 void add_change(const CommandHeader& header, std::span<const std::string_view> arguments,
                 std::vector<UserChange>& changes) {
   const bool settings = header.id == commands::CommandId::kSetSetting;
@@ -29,7 +30,7 @@ void add_change(const CommandHeader& header, std::span<const std::string_view> a
   if (!change.words.empty()) changes.push_back(std::move(change));
 }
 
-// Assumes that the transaction runs; whether WATCH will abort it is not known here.
+// Adds the changes queued in a transaction. It assumes that the transaction runs, although WATCH may yet abort it.
 void add_queued_changes(std::string_view queued, std::vector<UserChange>& changes) {
   CommandReader reader(queued);
   CommandHeader header;
@@ -49,7 +50,7 @@ void copy_users(const store::Store& store, store::Store& copy) {
   for (const auto& [name, user] : store.users()) names.emplace(user.id, name);
   for (std::uint32_t id = 1; id < store.next_user(); ++id) {
     const auto found = names.find(id);
-    // " " is not a valid name.
+    // Use up the id of a deleted user with a placeholder named " ", which no real user can be called.
     const std::string_view name = found == names.end() ? std::string_view(" ") : found->second;
     copy.set_user(name, found == names.end() ? std::string_view() : store.users().find(name)->second.rules);
     if (found == names.end()) copy.remove_user(name);
