@@ -12,8 +12,6 @@
 #include <string>
 #include <utility>
 
-#include "server/net/clients/clients.h"
-
 namespace redraft::net {
 namespace {
 
@@ -44,7 +42,7 @@ struct Client::Write {
   [[nodiscard]] std::size_t left() const { return bytes.size() - written; }
 };
 
-Client::Client(Clients& clients, UniqueStream socket, replica::Session& session, std::uint64_t number,
+Client::Client(ClientOwner& clients, UniqueStream socket, replica::Session& session, std::uint64_t number,
                std::unique_ptr<tls::Codec> tls)
     : clients_(clients),
       socket_(std::move(socket)),

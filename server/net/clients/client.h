@@ -4,12 +4,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string_view>
 
 #include "server/net/clients/client_sink.h"
 #include "server/net/handle.h"
 #include "server/net/io/socket.h"
 #include "server/net/io/thread.h"
+#include "server/net/io/threads.h"
 #include "server/net/passed_client.h"
 #include "server/net/tls/codec.h"
 #include "server/replica/session.h"
@@ -17,7 +19,28 @@
 
 namespace redraft::net {
 
-class Clients;
+class Client;
+
+// The calls from a Client to the collection that owns it. `Clients` implements them.
+class ClientOwner {
+ public:
+  virtual ~ClientOwner() = default;
+  [[nodiscard]] virtual ClientSink& sink() = 0;
+  // Returns the shared buffer into which TLS ciphertext is read. The caller must decrypt the data at once.
+  [[nodiscard]] virtual std::span<char> sealed_input() = 0;
+  virtual void output_ready(Client& client) = 0;
+  virtual void count_unsent(Client& client) = 0;
+  [[nodiscard]] virtual io::Threads& threads() = 0;
+  // Enforces the input limits after a client has sent data. Closes the client if it exceeds client-query-buffer-limit.
+  // Pauses reading if too much input follows a request that has to wait, so that TCP makes the client wait
+  // (architecture, "Backpressure"). While all clients together exceed client-memory-max, clients with long incomplete
+  // requests are read one at a time.
+  virtual void check_input(Client& client) = 0;
+  // Closes a client after an error that affects only that client, and logs the reason.
+  virtual void give_up(Client& client, std::string_view why) = 0;
+  // Returns whether a client may keep an emptied output buffer of this capacity until the next `sweep`.
+  [[nodiscard]] virtual bool may_keep_output(Client& client, std::size_t capacity) = 0;
+};
 
 // One client connection: the socket of one replica::Session. It reads directly into the session's input buffer, and
 // writes the session's output once per event loop iteration. `Clients` owns it and decides when to close it.
@@ -25,7 +48,7 @@ class Client {
  public:
   // Starts reading from the socket. `clients` must outlive this object. `tls` is null for a plaintext connection;
   // otherwise its handshake must be complete.
-  Client(Clients& clients, UniqueStream socket, replica::Session& session, std::uint64_t number,
+  Client(ClientOwner& clients, UniqueStream socket, replica::Session& session, std::uint64_t number,
          std::unique_ptr<tls::Codec> tls);
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
@@ -128,7 +151,7 @@ class Client {
   [[nodiscard]] bool seal(Write& write);
   void take_back(std::string& bytes);
 
-  Clients& clients_;
+  ClientOwner& clients_;
   UniqueStream socket_;
   std::unique_ptr<io::Socket> io_socket_;  // set while an I/O thread reads and writes `socket_`
   replica::Session& session_;

@@ -24,7 +24,7 @@ namespace redraft::net {
 
 // Owns all client connections, decides which to admit and which to close, and tracks the clients that have replies to
 // write in this event loop iteration. Use it only on the main loop's thread.
-class Clients {
+class Clients final : public ClientOwner {
  public:
   // Both arguments must outlive this object. Settings are read at each use, so CONFIG SET takes effect at once.
   Clients(ClientSink& sink, const replica::Values& settings) : sink_(sink), settings_(settings) {}
@@ -90,26 +90,19 @@ class Clients {
   // Returns the reply bytes that the kernel has not accepted yet, summed over all clients.
   [[nodiscard]] std::size_t unsent_bytes() const { return unsent_bytes_; }
 
-  // The following methods are called by `Client`.
-  [[nodiscard]] ClientSink& sink() { return sink_; }
-  // Returns the shared buffer into which TLS ciphertext is read. The caller must decrypt the data at once.
-  [[nodiscard]] std::span<char> sealed_input() { return sealed_input_; }
-  void output_ready(Client& client);
-  void count_unsent(Client& client);
-  [[nodiscard]] io::Threads& threads() { return io_.threads(); }
-  // Enforces the input limits after a client has sent data. Closes the client if it exceeds client-query-buffer-limit.
-  // Pauses reading if too much input follows a request that has to wait, so that TCP makes the client wait
-  // (architecture, "Backpressure"). While all clients together exceed client-memory-max, clients with long incomplete
-  // requests are read one at a time.
-  void check_input(Client& client);
-  // Closes a client immediately and discards its unsent replies.
-  void drop(Client& client);
-  // Closes a client after an error that affects only that client, and logs the reason.
-  void give_up(Client& client, std::string_view why);
-  // Returns whether a client may keep an emptied output buffer of this capacity until the next `sweep`.
-  [[nodiscard]] bool may_keep_output(Client& client, std::size_t capacity);
+  // ClientOwner
+  [[nodiscard]] ClientSink& sink() override { return sink_; }
+  [[nodiscard]] std::span<char> sealed_input() override { return sealed_input_; }
+  void output_ready(Client& client) override;
+  void count_unsent(Client& client) override;
+  [[nodiscard]] io::Threads& threads() override { return io_.threads(); }
+  void check_input(Client& client) override;
+  void give_up(Client& client, std::string_view why) override;
+  [[nodiscard]] bool may_keep_output(Client& client, std::size_t capacity) override;
 
  private:
+  // Closes a client immediately and discards its unsent replies.
+  void drop(Client& client);
   [[nodiscard]] Client* find(const replica::Session& session);
   [[nodiscard]] replica::ClientAddress address_of(const UniqueStream& socket, const std::string& unix_path) const;
   Client* admit(UniqueStream socket, replica::ClientAddress address, std::unique_ptr<tls::Codec> tls);
