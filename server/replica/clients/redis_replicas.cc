@@ -321,7 +321,8 @@ void RedisReplicas::trim_backlog() {
   if (read) left_us_ = 0;
   const std::uint64_t kept = std::min(backlog_.end(), number("repl-backlog-size"));
   backlog_.drop_before(std::min(needed, backlog_.end() - kept));
-  const bool over = left_us_ == 0 || (now_.monotonic_us - left_us_) / kSecond_us >= number("repl-backlog-ttl");
+  const std::uint64_t ttl_s = number("repl-backlog-ttl");  // 0: the backlog is kept forever
+  const bool over = left_us_ == 0 || (ttl_s != 0 && (now_.monotonic_us - left_us_) / kSecond_us >= ttl_s);
   if (read || !over) return;
   effects_.end();
   backlog_ = {};

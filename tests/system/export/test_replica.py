@@ -219,6 +219,11 @@ class Replica(unittest.TestCase):
         self.assertIn("Successful partial resynchronization", log)
         self.assertEqual(log.count("Full resync from master"), full)
 
+    def test_a_backlog_ttl_of_0_keeps_the_backlog(self):
+        self.node.ask("CONFIG", "SET", "repl-backlog-ttl", 0)
+        self.addCleanup(self.node.ask, "CONFIG", "SET", "repl-backlog-ttl", 3600)
+        self.test_replication_continues_after_a_lost_connection()
+
     def test_a_replica_that_does_not_read_is_disconnected(self):
         limit = ["--client-output-buffer-limit", "replica", "2mb", "0", "0"]
         with Cluster(1, options=limit) as cluster, cluster.connect() as node:
