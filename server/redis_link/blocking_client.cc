@@ -104,7 +104,10 @@ Status BlockingClient::wait_readable() {
 
 Status BlockingClient::tls_handshake(const std::string& host) {
   ciphertext_.resize(kReadSize);
-  codec_ = std::make_unique<net::tls::Codec>(tls_->connect(host));
+  net::tls::UniqueSsl ssl = tls_->connect(host);
+  if (ssl == nullptr)
+    return fail(fmt::format("cannot start a TLS connection to {}: invalid host name, or out of memory", server_));
+  codec_ = std::make_unique<net::tls::Codec>(std::move(ssl));
   for (;;) {
     codec_->handshake();
     codec_->keep_input();
