@@ -125,15 +125,15 @@ Status Importer::check_room(std::uint64_t bytes) {
   return Done{};
 }
 
-// Returns the number of keys that the node has evicted since the first call that reached it. A user who may not run
-// INFO gets 0.
+// Returns the number of keys that were evicted since the first call. Every node counts the same evictions, so the
+// first node's count also serves after a change of leader. A node with a lower count has started later, and all of its
+// evictions may belong to the import. A user who may not run INFO gets 0.
 Result<std::uint64_t> Importer::count_evictions() {
-  const Result<resp::Reply> reply = client_.call({"INFO", "server", "stats"});
+  const Result<resp::Reply> reply = client_.call({"INFO", "stats"});
   if (!reply) return reply.error();
   const std::uint64_t evicted = resp::parse_uint64(redis_link::info_field(reply->text, "evicted_keys")).value_or(0);
-  const std::uint64_t before =
-      evicted_before_.emplace(redis_link::info_field(reply->text, "run_id"), evicted).first->second;
-  return evicted - std::min(before, evicted);
+  if (!evicted_before_) evicted_before_ = evicted;
+  return evicted >= *evicted_before_ ? evicted - *evicted_before_ : evicted;
 }
 
 // Fails if the server has evicted keys during the import. Under an eviction policy every RESTORE succeeds, but may

@@ -3,7 +3,6 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -76,10 +75,9 @@ class Importer {
   std::chrono::steady_clock::time_point last_shown_;
   std::string trouble_;  // why the last attempt failed; a repeated error is not printed again
   std::uint64_t sent_bytes_ = 0;
-  std::uint64_t shown_bytes_ = 0;  // the value of `sent_bytes_` when the progress was last printed
-  // Each node's evicted_keys at the first contact, keyed by the node's run_id.
-  std::map<std::string, std::uint64_t> evicted_before_;
-  std::uint64_t added_ = 0;  // the total number of requests that were queued
+  std::uint64_t shown_bytes_ = 0;                // the value of `sent_bytes_` when the progress was last printed
+  std::optional<std::uint64_t> evicted_before_;  // evicted_keys when the import began
+  std::uint64_t added_ = 0;                      // the total number of requests that were queued
   std::uint64_t keys_ = 0;
   std::uint64_t libraries_ = 0;
   std::uint64_t failed_ = 0;

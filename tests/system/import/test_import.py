@@ -2,6 +2,7 @@
 none."""
 
 import gzip
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -386,6 +387,28 @@ class Import(unittest.TestCase):
             self.assertEqual(status, 0, error)
             with cluster.connect() as leader:
                 self.assertEqual(leader.ask("GET", "k"), b"v")
+
+    def test_evictions_before_a_leader_change_are_a_failure(self):
+        options = ["--maxmemory", "1mb", "--maxmemory-policy", "allkeys-random"]
+        with Cluster(3, options=options) as cluster, cluster.connect() as leader, tempfile.NamedTemporaryFile() as file:
+            file.write(dump(string(b"k", b"v")))
+            file.flush()
+            leader.ask("CLIENT", "PAUSE", 60000, "WRITE")
+            words = [SERVER, "--import", file.name, f"127.0.0.1:{cluster.wait_leader().port}"]
+            with subprocess.Popen(words, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True) as importer:
+                wait_for(lambda: leader.info("clients")["blocked_clients"] == "1", "paused import")
+                importer.send_signal(signal.SIGSTOP)
+                try:
+                    leader.ask("CLIENT", "KILL", "TYPE", "normal")
+                    leader.ask("CLIENT", "UNPAUSE")
+                    for number in range(40):
+                        leader.ask("SET", number, bytes(50000))
+                    leader.ask("CONFIG", "SET", "maxmemory", 0)
+                    cluster.hand_over()
+                finally:
+                    importer.send_signal(signal.SIGCONT)
+                self.assertIn("keys during the import, so some may be missing", importer.communicate(timeout=90)[1])
+                self.assertEqual(importer.returncode, 1)
 
 
 if __name__ == "__main__":
