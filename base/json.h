@@ -6,7 +6,7 @@
 
 namespace redraft {
 
-// A streaming JSON writer. Strings may contain arbitrary bytes (plain_text.h).
+// A streaming JSON writer. Strings may contain arbitrary bytes, which are escaped as in plain_text.h.
 class Json {
  public:
   // Writes the name of an object's next member.

@@ -6,9 +6,10 @@ namespace redraft {
 
 // Decides what a failed `operator new` does on this thread while the object lives.
 //
-// By default it throws std::bad_alloc, so that a request that is too large fails alone. Code that changes replicated
-// state must not see that exception: whatever catches it (Lua's pcall catches everything) would continue with a change
-// half made, on this node only. There the process aborts, and rebuilds its state from the log when it restarts.
+// By default a failed allocation throws std::bad_alloc, so that only the request that is too large fails. Code that
+// changes replicated state must not see that exception: whatever catches it (Lua's pcall catches everything) would
+// continue with a change half made, on this node only. In such code the process aborts instead, and rebuilds its state
+// from the log when it restarts.
 class OnOutOfMemory {
  public:
   enum Action : bool { kThrow = false, kAbort = true };

@@ -23,7 +23,8 @@ class Random {
 
   [[nodiscard]] std::uint64_t next() { return mix(state_ += 0x9e3779b97f4a7c15u); }
 
-  // Uniform in [0, bound), and 0 for bound 0, by Lemire's multiplication; its bias is at most bound / 2^64.
+  // Returns a uniform number in [0, bound), or 0 if `bound` is 0. Uses Lemire's multiplication, whose bias is at most
+  // bound / 2^64.
   template <std::integral Number>
   [[nodiscard]] Number below(Number bound) {
     return static_cast<Number>((static_cast<Wide>(next()) * bound) >> 64);

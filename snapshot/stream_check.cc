@@ -43,7 +43,7 @@ Status StreamCheck::finish() const {
 Result<std::size_t> StreamCheck::check_unit(std::string_view bytes) {
   if (ended_) return corrupt("unexpected data after the end of the snapshot");
   if (checked_ == 0) return check_header(bytes);
-  // A footer is longer than a chunk's header.
+  // Wait for as many bytes as a chunk header has. This cannot miss the footer, which is longer.
   if (bytes.size() < kChunkHeaderSize) return std::size_t{0};
   return decode_chunk_header(bytes.substr(0, kChunkHeaderSize)) ? check_chunk(bytes) : check_footer(bytes);
 }

@@ -15,8 +15,8 @@ namespace redraft::wal {
 
 struct RecordHeader;
 
-// A segment file up to the offset at which its records ended at some moment. It is either a file of the log itself or a
-// copy in an archive; a copy ends at that offset and has the offset in its name.
+// A prefix of a segment file, up to the offset at which the segment's records ended at some moment. The file belongs
+// either to the log itself or to an archive. An archived copy ends at that offset and has the offset in its name.
 struct Piece {
   std::uint64_t segment = 0;
   std::uint64_t end = 0;
@@ -49,8 +49,9 @@ class PieceReader {
   std::uint32_t chain_crc_ = 0;
 };
 
-// Passes the caller's records between `offset` and the end of a live log's `piece` to `visitor`, until it returns
-// false. Skips what is corrupt, unreadable or already deleted: the visitor sees that by a jump in the sequence numbers.
+// Passes the records of type kCaller in a live log's `piece`, from `offset` on, to `visitor` until it returns false.
+// Records that are corrupt, unreadable or already deleted are skipped, which the visitor sees as a jump in the sequence
+// numbers.
 [[nodiscard]] Status read_intact_records(FileSystem& files, const Piece& piece, std::uint64_t offset,
                                          const PieceReader::Visitor& visitor);
 

@@ -23,7 +23,7 @@ enum class Form : std::uint8_t {
   kFloat,          // send the sum as text, because a replica might round it differently
   kFields,         // send the new values of the named fields
   kDeletedFields,  // send HDEL of those named fields that no longer exist
-  kHyperLogLog,    // as kSame, if the replica will choose the same encoding
+  kHyperLogLog,    // send unchanged if the replica will choose the same HyperLogLog encoding
   kEntry,
   kTrimmed,
   kRead,
@@ -171,7 +171,7 @@ void Effects::end() {
 }
 
 void Effects::ran(Context& context, std::size_t reply_begin) {
-  if (!watching()) return;  // the command itself has called `end`
+  if (!watching()) return;  // the command has stopped the replication stream by calling `end`
   const std::string_view reply = std::string_view(context.reply.out()).substr(reply_begin);
   // An XREADGROUP that blocks has already created its consumer.
   if (context.blocked && context.command->id == CommandId::kXreadgroup) put_read(context, {});
@@ -192,7 +192,8 @@ void Effects::put_handler_effects() {
 bool Effects::put_command(Context& context, std::string_view reply) {
   Form form = form_of(*context.command);
   if (form == Form::kHyperLogLog) {
-    // GET shows the encoding, which depends on this setting. A replica is assumed to have Redis's default.
+    // GET exposes a HyperLogLog's encoding, which depends on hll-sparse-max-bytes. A replica is assumed to have Redis's
+    // default for that setting.
     constexpr std::uint64_t kRedisDefault = 3000;
     const bool is_default = context.store.setting_number("hll-sparse-max-bytes", kRedisDefault) == kRedisDefault;
     form = is_default ? Form::kSame : Form::kValues;

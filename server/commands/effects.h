@@ -37,8 +37,8 @@ class Effects final : public store::Observer {
   void forget_store() { store_ = nullptr; }
   [[nodiscard]] bool watching() const { return store_ != nullptr; }
 
-  // Lets a handler record one part of its effect as a command that Redis 7 knows. It is meant for commands that Redis 7
-  // does not know or may run differently.
+  // Lets a command handler record one part of its effect as a command that Redis 7 knows. Handlers use this if Redis 7
+  // does not know their own command or may run it differently.
   void add_effect(std::uint32_t db, std::initializer_list<std::string_view> words) {
     handler_effects_.emplace_back(db, OwnedWords(words.begin(), words.end()));
   }
@@ -72,19 +72,19 @@ class Effects final : public store::Observer {
   void put_handler_effects();
   void put_value(const Key& key);
   void put_expiry(const Key& key);
-  // Translates the command according to its form. Returns false if the keys' new values must be sent instead.
+  // Translates the running command for the replica. Returns false if the keys' new values must be sent instead.
   [[nodiscard]] bool put_command(Context& context, std::string_view reply);
   void put_same(const Context& context, std::string_view name, std::size_t count);
   void put_popped(const Context& context, const resp::Reply& reply);
   void put_popped_many(const Context& context, const resp::Reply& reply);
 
-  // effects_fields.cc
+  // The following functions are defined in effects_fields.cc.
   void put_fields(const Context& context);
   void put_deleted_fields(const Context& context);
   void put_field(const Context& context, const store::Hash* hash, std::string_view field);
   [[nodiscard]] const store::Hash* hash_at(const Context& context) const;
 
-  // effects_streams.cc
+  // The following functions are defined in effects_streams.cc.
   void put_entry(Context& context, const resp::Reply& reply);
   void put_length(const Context& context);
   void put_read(const Context& context, const resp::Reply& reply);

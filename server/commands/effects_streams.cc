@@ -42,14 +42,16 @@ void Effects::put_entry(Context& context, const resp::Reply& reply) {
   if (options->trim) put_length(context);
 }
 
-// Entries deleted from the middle of the stream are sent first, one by one. The XTRIM then has nothing left to remove.
+// Sends an XTRIM to the stream's current length. If the command deleted entries from the middle of the stream, those
+// deletions are sent first, one by one, and the XTRIM has nothing left to remove.
 void Effects::put_length(const Context& context) {
   put_handler_effects();
   const store::Stream* const stream = find_whole_stream(*store_, context.db, context.argument(1));
   if (stream != nullptr) put(context.db, {"XTRIM", context.argument(1), "MAXLEN", "=", std::to_string(stream->size())});
 }
 
-// A stream may be named twice, and then has two parts in the reply.
+// Sends the effects of XREADGROUP. The command may name a stream twice, and its reply then has two parts for that
+// stream.
 void Effects::put_read(const Context& context, const resp::Reply& reply) {
   const GroupAndConsumer reader = xreadgroup_reader(context.arguments);
   std::vector<std::uint32_t> positions;

@@ -25,8 +25,8 @@ enum FeatureLevel : std::uint8_t {
   // OBJECT FREQ fail.
   // FUNCTION RESTORE keeps a function that moves between two libraries.
   // CLIENT ONCE ids from a fast clock do not push out current ids (store::IdempotencyTable::Policy).
-  // Commands from the source of REPLICAOF are not judged like a client's (Context::from_source), and those that fail
-  // are counted (replicated.h).
+  // Commands from the source of REPLICAOF are exempt from some checks that apply to clients (Context::from_source), and
+  // the source's commands that fail are counted (replicated.h).
   // A cluster's first entry also lowers a node's number of databases to the cluster's.
   kThirdLevel = 3,
 };

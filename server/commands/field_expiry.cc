@@ -13,7 +13,8 @@
 namespace redraft::commands {
 
 std::optional<std::int64_t> field_expiry_argument(Context& context, std::size_t i, TimeKind kind) {
-  // Redis keeps two of 48 bits free, and Valkey does not. All 48 are accepted from a source, as they are in its dump.
+  // Redis limits a field's expiry time to 46 bits, and Valkey allows 48. Commands from the source of REPLICAOF may use
+  // all 48 bits, as its RDB file may.
   const std::int64_t latest = (std::int64_t{1} << (context.from_source ? 48 : 46)) - 1;
   const std::optional<std::int64_t> argument = integer_argument(context, i);
   if (!argument) return std::nullopt;
@@ -85,8 +86,8 @@ bool add_condition(const Context& context, std::size_t i, ExpiryConditions& cond
   return false;
 }
 
-// Reads the conditions and returns the fields. A client may give one condition, before FIELDS. Valkey also sends
-// several, and Redis 8 sends one after the fields.
+// Parses the NX, XX, GT and LT conditions and returns the fields. A client may give one condition, before FIELDS. As
+// the source of REPLICAOF, Valkey may send several conditions, and Redis 8 sends one after the fields.
 std::optional<std::span<const std::string_view>> conditions_and_fields(Context& context, ExpiryConditions& conditions) {
   constexpr std::string_view kBadNumber = "ERR Parameter `numFields` should be greater than 0";
   if (!context.from_source) return fields_argument(context, add_condition(context, 3, conditions) ? 4 : 3, kBadNumber);

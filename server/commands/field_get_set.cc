@@ -39,7 +39,8 @@ struct SetFieldsOptions {
   std::span<const std::string_view> pairs;
 };
 
-// Reads FIELDS, the count and that many pairs, and leaves `i` at the last value. Redis 8 sends options after the pairs.
+// Parses FIELDS, the count and that many field-value pairs, and leaves `i` at the last value. Only the source of
+// REPLICAOF may send options after the pairs, as Redis 8 does.
 bool parse_pairs(Context& context, std::size_t& i, SetFieldsOptions& options) {
   if (i + 3 >= context.argument_count()) {
     answer_wrong_arity(context);

@@ -72,7 +72,7 @@ struct Integers {
 
   static std::optional<Number> parse(std::string_view text) { return resp::parse_int64(text); }
   static std::optional<Number> stored(StringText& text) { return text.integer(); }
-  // These return false on overflow.
+  // The arithmetic functions return false on overflow.
   static bool add(Number a, Number b, Number& sum) { return !__builtin_add_overflow(a, b, &sum); }
   static bool subtract(Number a, Number b, Number& rest) { return !__builtin_sub_overflow(a, b, &rest); }
   static std::string to_text(Number number) { return std::to_string(number); }

@@ -12,10 +12,10 @@
 namespace redraft::commands {
 namespace {
 
-// Entries of feature level 3 depend on these numbers: changing one needs a new level.
+// The result of applying an entry of feature level 3 depends on these constants, so changing one needs a new level.
 constexpr std::uint64_t kMarginMin = std::uint64_t{1} << 20;
 constexpr std::uint64_t kTransientMin = std::uint64_t{64} << 20;
-// No machine has more, and sums of such numbers do not overflow.
+// maxmemory is capped at this value. No machine has more memory, and sums of sizes below the cap do not overflow.
 constexpr std::uint64_t kLimitMax = std::uint64_t{1} << 56;
 
 }  // namespace

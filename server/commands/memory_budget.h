@@ -12,7 +12,8 @@ namespace redraft::commands {
 struct MemoryLimit {
   std::uint64_t bytes = 0;  // 0: no limit
 
-  // The cluster's limit. There is none while the data come from another server (replica-ignore-maxmemory).
+  // Returns the cluster's maxmemory. There is no limit while the cluster replicates from another server, as with
+  // Redis's replica-ignore-maxmemory.
   [[nodiscard]] static MemoryLimit of(const store::Store& store);
 
   // How far a single command, transaction or script may take the data past the limit.
@@ -22,20 +23,21 @@ struct MemoryLimit {
   [[nodiscard]] std::uint64_t headroom(std::uint64_t used) const {
     return margin() + (used < bytes ? bytes - used : 0);
   }
-  // The bound on a reply or on working memory that is not bounded by the size of the data.
+  // Returns the maximum size of a reply or of working memory, for commands that can need more than the size of the
+  // data.
   [[nodiscard]] std::uint64_t transient_max() const;
 };
 
 // How many bytes commands may still add at apply. This is replicated state, so every node refuses the same command.
 //
-// A node's own memory count cannot decide that: it depends on when the node freed expired and deleted values. So
-// commands are charged their nominal size (memory_claims.h), which depends on the live data only, and the leader logs
-// the ceiling that the sum of all charges may reach. Commands that were in flight when the leader measured its memory
-// are charged against the same ceiling.
+// A node's measured memory use cannot decide which command is refused, because it depends on when that node freed
+// expired and deleted values. So commands are charged their nominal size (memory_claims.h), which depends on the live
+// data only, and the leader logs the ceiling that the sum of all charges may reach. Commands that were in flight when
+// the leader measured its memory are charged against the same ceiling.
 class MemoryBudget {
  public:
-  // Reads the limit and the budget from the store. A budget that was saved for another limit starts again as if the
-  // data set were empty, until the leader's next grant.
+  // Reads maxmemory and the budget from the store. If maxmemory has changed since the budget was saved, the budget is
+  // reset as if the data set were empty, until the leader logs a new ceiling.
   void load(const store::Store& store);
   // Writes the budget into the store, for snapshots. Must be called after each entry, and before `load`.
   void save(store::Store& store) {
@@ -46,11 +48,11 @@ class MemoryBudget {
   [[nodiscard]] std::int64_t charged() const { return charged_; }
   [[nodiscard]] std::int64_t remaining() const { return ceiling_ > charged_ ? ceiling_ - charged_ : 0; }
 
-  // Negative bytes are a refund.
+  // Charges `bytes` to the budget. A negative value is a refund.
   void charge(std::int64_t bytes);
-  // The entry command kGrantMemory. A grant that the leader computed for another limit is ignored.
+  // Sets the ceiling from a logged kGrantMemory command, unless the leader computed it for a different maxmemory.
   void grant(std::uint64_t for_limit, std::int64_t ceiling);
-  // The ceiling that allows `bytes` more than have been charged so far.
+  // Returns the ceiling at which commands may add `bytes` to what has been charged so far.
   [[nodiscard]] std::int64_t ceiling_for(std::uint64_t bytes) const;
 
  private:

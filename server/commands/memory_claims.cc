@@ -22,7 +22,7 @@ std::uint64_t nominal_element_bytes(const store::Object& value) {
   return value.type() == store::Type::kList ? kNominalListElementBytes : kNominalElementBytes;
 }
 
-// Without the consumers' names.
+// Returns the nominal size of a stream's consumer groups, excluding the names of groups and consumers.
 std::uint64_t nominal_groups_size(const store::Stream& stream, Breaths& breaths) {
   std::uint64_t bytes = 0;
   for (const auto& [name, group] : stream.groups()) {
@@ -45,8 +45,8 @@ void add_stream_texts(const store::Stream& stream, Add add) {
   }
 }
 
-// Deleted and overwritten values are normally freed between two entries, but one script can leave gigabytes of them.
-// When they are freed is this node's own business: no charge depends on it.
+// Frees deleted and overwritten values during a command. They are normally freed between two entries, but one script
+// can leave gigabytes of them. Nodes may free them at different times, because no charge to the budget depends on it.
 void free_garbage(Context& context, std::uint64_t added) {
   constexpr std::size_t kElementsPerSlice = 4096;
   // A large write first frees about as much as it adds, so that a script that overwrites a value reuses its memory.
@@ -172,14 +172,16 @@ bool claim_string_growth(Context& context, std::string_view key, std::uint64_t s
   return after <= before || claim_memory(context, after, before);
 }
 
-// A write is charged the change of its keys' outline. A write that may add to a collection is charged its arguments as
-// well, and only deleting the whole key refunds those: the store does not count the bytes of live elements.
+// Runs a script's command and charges the memory budget. A write is charged the change in the size of its keys, not
+// counting the bytes of their elements (see Outline). A write that may add to a collection is also charged the bytes of
+// its arguments. Only deleting the whole key refunds those bytes, because the store does not count them per element.
 void execute_charged(Context& context) {
   const Command& command = *context.command;
   if (!command.is(kWrite) || !is_charged(context)) return execute(context);
   MemoryDemand demand = memory_demand(command, context.arguments);
   if (demand.open_ended != 0) return execute(context);
-  // Redis allows it without free memory, but a loop over many groups multiplies a stream's pending entries.
+  // Redis allows XREADGROUP when memory is full. It is charged here, because a script that loops over many groups can
+  // multiply a stream's pending entries.
   if (command.id == CommandId::kXreadgroup) demand.bytes = kNominalPendingBytes;
   if (command.name == "del" || command.name == "unlink") return execute_deletion(context);
   if (demand.any()) {

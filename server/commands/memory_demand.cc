@@ -13,8 +13,8 @@ namespace {
 
 enum class Growth : std::uint8_t {
   kByArguments,
-  kOverwrites,  // by its arguments, in place of the strings that its keys held
-  kOpenEnded,   // its handler calls claim_memory, or it is a script
+  kOverwrites,  // the command stores its arguments, which replace the strings that its keys held
+  kOpenEnded,   // the command can add any amount: it is a script, or its handler calls claim_memory
 };
 
 Growth growth_of(const Command& command) {

@@ -14,8 +14,8 @@ class Store;
 
 namespace redraft::commands {
 
-// The nominal size of a key and of a collection's element, without their bytes. Entries of feature level 3 depend on
-// these numbers: changing one needs a new level.
+// The fixed overhead that is charged for a key and for a collection's element, in addition to their bytes. The result
+// of applying an entry of feature level 3 depends on these constants, so changing one needs a new level.
 inline constexpr std::uint64_t kNominalKeyBytes = 32;
 inline constexpr std::uint64_t kNominalElementBytes = 24;
 inline constexpr std::uint64_t kNominalListElementBytes = 4;
@@ -23,7 +23,7 @@ inline constexpr std::uint64_t kNominalListElementBytes = 4;
 // An estimate of a write's memory, made before it runs. Most writes store their arguments, so the leader checks them
 // before it logs them. An open-ended write (a script, SETBIT, COPY, ...) can add any amount, and is checked at apply.
 struct MemoryDemand {
-  std::uint64_t bytes = 0;             // the most that the ordinary writes add
+  std::uint64_t bytes = 0;             // the most that the writes which are not open-ended can add
   std::uint64_t open_ended_bytes = 0;  // the size of the open-ended writes' arguments: a guess of what they add
   std::uint64_t open_ended = 0;        // how many open-ended writes there are
 
@@ -41,7 +41,7 @@ struct MemoryDemand {
 [[nodiscard]] std::uint64_t overwritten_bytes(store::Store& store, std::uint32_t db, const Command& command,
                                               std::span<const std::string_view> arguments);
 
-// The command's keys, each once.
+// Returns the command's keys without duplicates.
 [[nodiscard]] std::vector<std::string_view> distinct_keys(const Command& command,
                                                           std::span<const std::string_view> arguments);
 

@@ -12,8 +12,8 @@ struct LocalContext;
 
 namespace redraft::commands {
 
-// A handler in server/replica/local. It sees the node that the client is connected to, but no data. A Record only
-// stores the pointer; that layer calls it.
+// A command handler in server/replica/local. It can access the node that the client is connected to, but not the data.
+// A Record only stores the pointer; the code in server/replica/local calls it.
 using LocalHandler = void (*)(replica::local::LocalContext&);
 
 // A command's handler. Its type determines where the command runs: a Handler on the leader, a LocalHandler on the node
@@ -29,15 +29,16 @@ struct AnyHandler {
   LocalHandler on_node = nullptr;
   bool is_container = false;
 };
-// For PUBLISH: any node accepts the command, and the message reaches the clients of all nodes.
+// Declares the handler of a command like PUBLISH, which any node accepts and whose message reaches the clients of all
+// nodes.
 constexpr AnyHandler forwarded(LocalHandler handler) {
   return {Where::kForward, handler, false};
 }
-// For MULTI and similar commands, which the session handles itself.
+// Declares a command like MULTI, which has no handler because the session runs it itself.
 constexpr AnyHandler in_session(Where where) {
   return {where, nullptr, false};
 }
-// For a container command, which can only be called through its subcommands.
+// The handler value of a container command, which can only be called through its subcommands.
 inline constexpr AnyHandler kSubcommands{Where::kLocal, nullptr, true};
 
 // The complete description of a command. COMMAND, ACL, arity errors, redirects, docs/reference/commands.md and dispatch

@@ -23,7 +23,8 @@
 namespace redraft::commands {
 namespace {
 
-// Internal settings, which are not directives. The second is empty unless a dump is being loaded.
+// Internal settings (not directives) that count the keys and commands of the source that could not be replicated.
+// kLeftOutOfDump is empty unless the RDB file of a full resync is being loaded.
 constexpr std::string_view kLeftOutOfData = "replicaof-left-out";
 constexpr std::string_view kLeftOutOfDump = "replicaof-left-out-of-dump";
 
@@ -48,7 +49,7 @@ void end_dump(Context& context) {
     set_left_out(context.store, kLeftOutOfData, count);
     set_left_out(context.store, kLeftOutOfDump, {});
   }
-  if (Effects* const effects = context.surroundings.effects()) effects->end();  // no command describes the change
+  if (Effects* const effects = context.surroundings.effects()) effects->end();  // no command can describe the new data
 }
 
 }  // namespace

@@ -21,7 +21,7 @@ bool is_in_lex_order(Context& context, const store::SortedSet& set) {
   return ordered;
 }
 
-// Redis gives up at once if the first member is after the range or the last one is before it.
+// Returns false if the first member is after the range or the last member is before it. Redis then picks no members.
 bool ends_enclose_range(const store::SortedSet& set, const TextRange& range) {
   bool enclose = true;
   set.visit(0, 1, false, [&](std::string_view first, double /*score*/) { return enclose = !range.is_after(first); });
@@ -30,8 +30,8 @@ bool ends_enclose_range(const store::SortedSet& set, const TextRange& range) {
   return enclose;
 }
 
-// Redis scans a listpack up to the near bound, skips the offset unseen, and takes members until one is past the far
-// bound.
+// Picks members as Redis does in a listpack: scans to the start of the range, skips `offset` members without comparing
+// them, and takes members until one is past the end of the range.
 Ranks scan_like_a_listpack(Context& context, const store::SortedSet& set, const LexQuery& query) {
   std::uint64_t passed = 0;
   std::uint64_t taken = 0;

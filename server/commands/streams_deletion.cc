@@ -41,7 +41,8 @@ class Deletion {
 
   Outcome remove(StreamId id, References references) {
     if (references == References::kAcknowledged && stream_.contains(id)) {
-      // Without a group, no one has acknowledged the entry. Redis 8.8 deletes it nevertheless.
+      // If the stream has no consumer group, nobody has acknowledged the entry, so it is kept. Redis 8.8 deletes such
+      // an entry, so a command from the source of REPLICAOF deletes it too.
       if ((stream_.groups().empty() && !context_.from_source) || is_needed(stream_, id)) return kReferenced;
     }
     if (references == References::kDelete) {
@@ -181,7 +182,7 @@ std::uint64_t trim_stream(Context& context, std::string_view key, Stream& stream
       deletion.erase(id);
       breaths.step();
     }
-    // Redis does not count trimmed entries as deleted.
+    // Redis does not raise max-deleted-entry-id when it trims, so restore that id for the source of REPLICAOF.
     if (context.from_source) stream.set_ids(stream.last_id(), stream.entries_added(), max_deleted_id);
     return deletion.deleted();
   }

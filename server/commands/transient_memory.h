@@ -11,11 +11,11 @@
 namespace redraft::commands {
 
 // Bounds for memory that a command needs only while it runs. Most replies are no larger than the data they show, and
-// need no bound. These are for commands that can name one value many times, such as MGET or SORT with GET.
+// need no bound. The bounds are for commands that can name one value many times, such as MGET or SORT with GET.
 
 inline constexpr std::string_view kOverTransientMax =
     "OOM the reply or the working memory of this command is too large for 'maxmemory'.";
-// Not -OOM, which clients take to mean that nothing has changed.
+// This error is not -OOM, because clients take -OOM to mean that nothing has changed.
 inline constexpr std::string_view kReplyDropped =
     "ERR The command was executed, but its reply is too large for 'maxmemory'.";
 
@@ -27,12 +27,12 @@ inline constexpr std::uint64_t kNoTransientMax = std::numeric_limits<std::uint64
   return limited ? context.budget->limit().transient_max() : kNoTransientMax;
 }
 
-// Counts the copies that a command makes before it changes or answers anything.
+// Counts the bytes that a command copies before it changes data or replies, and enforces a limit on them.
 class WorkingMemory {
  public:
   explicit WorkingMemory(Context& context) : context_(context), bytes_max_(transient_max(context)) {}
 
-  // False once the bound is exceeded. The first such call answers the error.
+  // Counts `bytes` and returns false once the limit is exceeded. The first call that fails replies with an error.
   [[nodiscard]] bool add(std::uint64_t bytes) {
     if (exceeded()) return false;
     bytes_ += bytes;
@@ -58,15 +58,16 @@ class ReplyBound {
         begin_(context.reply.out().size()),
         bytes_max_(transient_max(context)) {}
 
-  // Call it before each element. Once it has returned false, each call discards what was written.
+  // Returns false, and discards the reply written so far, once the reply has grown too large. Call it before writing
+  // each element.
   bool check() {
     dropped_ = dropped_ || reply_.out().size() - begin_ > bytes_max_;
     if (dropped_) reply_.rollback(start_);
     return !dropped_;
   }
-  // For a read, which stops when `check` returns false: answers the error.
+  // Replies with the error for a reply that is too large. A read calls this and stops when `check` returns false.
   void refuse() { reply_.error(kOverTransientMax); }
-  // For a write, at its end: answers an error and returns true if the reply was discarded.
+  // If the reply was discarded, replies with an error and returns true. A write calls this after all its changes.
   bool replace_if_dropped() {
     if (!dropped_) return false;
     reply_.rollback(start_);

@@ -125,7 +125,8 @@ std::size_t ExpiringFields::expired() const {
   const ExpiryClock& clock = shared_.clock;
   if (order_.size() == 0 || deadline_of(*order_.at(0)) > clock.passed_until()) return 0;
   const std::size_t count = order_.count_until(clock.passed_until());
-  // Check the last expired field for the side effect: it sets needs_entry if the applied clock has not passed it yet.
+  // has_passed is called for its side effect: it sets needs_entry if the last expired field has expired only by the
+  // leader's time, and not yet by the applied clock.
   static_cast<void>(clock.has_passed(deadline_of(*order_.at(count - 1))));
   return count;
 }

@@ -108,7 +108,7 @@ class ExpiringFields {
   std::uint64_t restored_size = 0;  // the number of fields expected once a restore from a snapshot is complete
 
   // ---- Snapshot iteration. The fields are encoded whole, or leaf by leaf as parts of the hash that begin with kPart.
-  static constexpr char kPart = 127;  // greater than the depth of any leaf, so it cannot be mistaken for one
+  static constexpr char kPart = 127;  // greater than any leaf's depth, so it cannot be mistaken for a depth
   void encode(std::string& to) const;
   [[nodiscard]] Status decode(std::string_view& from);
   void begin_walk() { in_walk_ = false; }

@@ -67,7 +67,7 @@ IdempotencyTable::Use IdempotencyTable::look_up(const Id& id, std::uint64_t now_
   }
   if (id.made_ms < forgotten_ms_ || id.made_ms + kKept_ms < now_ms) return Use::kForgotten;
   if (id.made_ms > now_ms + kAhead_ms) return Use::kTooNew;
-  // A future id cannot be forgotten early, so it is refused when there is no room for it.
+  // Ids with a time in the future cannot be dropped early, so a new one is refused once kIdsMax of them are stored.
   const bool limited = policy == Policy::kSeparateLimits && id.made_ms / 1000 >= first_future_second(now_ms);
   return limited && future_usage(now_ms).ids >= kIdsMax ? Use::kTooNew : Use::kNever;
 }
@@ -85,7 +85,8 @@ IdempotencyTable::Usage IdempotencyTable::future_usage(std::uint64_t now_ms) con
   return usage;
 }
 
-// The more ids arrive per second, the fewer seconds are kept, so this search costs at most kIdsMax lookups per second.
+// Does one lookup for each stored second. The more ids arrive per second, the fewer seconds are stored, so all searches
+// together cost at most kIdsMax lookups per second.
 std::optional<IdempotencyTable::Id> IdempotencyTable::find(std::uint64_t hash, std::uint64_t since_ms) const {
   for (auto second = seconds_.rbegin(); second != seconds_.rend() && second->first >= since_ms / 1000; ++second) {
     if (second->second.places.contains(hash)) return Id{second->first * 1000, hash};
@@ -220,7 +221,8 @@ bool IdempotencyTable::restore_second(std::uint64_t second, std::string_view val
   made.ids = ids;
   made.replies = value;
   made.without_reply = without_reply;
-  made.dropped = without_reply == 0 ? 0 : 1;  // any nonzero value puts offset 0 before the kept replies
+  // Ids without a reply get offset 0. Any nonzero `dropped` makes that offset lie before the replies that are kept.
+  made.dropped = without_reply == 0 ? 0 : 1;
   for (std::size_t i = 0; i < made.count(); ++i) {
     const auto id = load_little<std::uint64_t>(ids.data() + i * kIdSize);
     if (i < without_reply) {

@@ -16,8 +16,8 @@ namespace redraft::store {
 // is replicated state.
 //
 // An id begins with the time at which its client created it, and ids are dropped in the order of these times, one whole
-// second at once. So an unknown id may have been used if it is older than the newest dropped second, and has never been
-// used otherwise, regardless of the clients' clocks. Times are wall-clock time in milliseconds.
+// second at once. So an id that is not in the table may have been used only if its time is within or before the newest
+// dropped second. This holds regardless of the clients' clocks. Times are wall-clock time in milliseconds.
 //
 // Snapshots and digests represent the table as settings of the store, which nodes at feature level 1 preserve without
 // interpreting them. Entries at that level must not change the table.
@@ -42,7 +42,7 @@ class IdempotencyTable {
   enum class Policy : std::uint8_t {
     // Feature level 2: all ids share kIdsMax, so ids from a fast clock can push out those that are current.
     kOneLimit,
-    // Future ids have limits of their own, and the ids of the last seconds are always kept.
+    // Ids with a time in the future have separate limits, and the ids of the last few seconds are always kept.
     kSeparateLimits,
   };
   // Returns the status of `id`. Fills in `answer` if the result is kAnswered.

@@ -26,7 +26,7 @@ Status SnapshotKeyReader::survey(std::string_view piece) {
   });
 }
 
-// Checks only the small hashes, which are encoded in the leaf itself, for fields with a TTL.
+// Looks for hash fields with a TTL in a leaf. Only small hashes are checked here, as they are encoded in the leaf.
 Status SnapshotKeyReader::survey_leaf(std::string_view body) {
   std::uint64_t number = 0;
   std::uint64_t count = 0;

@@ -12,9 +12,9 @@
 
 namespace redraft::store {
 
-// Decodes the keys of a snapshot's stream one at a time, for callers that write them out in another format. It never
-// holds the whole keyspace, only the value being read and those parts of other values that copy-on-write put into the
-// stream early. This needs two passes over the stream: `survey` counts the parts of large values, so that `add` can
+// Decodes the keys of a snapshot's stream one at a time, for callers that write them out in another format. The reader
+// never holds the whole keyspace, only the value being read and the parts of other values that copy-on-write put into
+// the stream early. It needs two passes over the stream: `survey` counts the parts of large values, so that `add` can
 // recognize the last part of each.
 class SnapshotKeyReader {
  public:

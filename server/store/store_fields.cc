@@ -23,9 +23,9 @@ void Store::fields_expire(std::uint32_t db, std::string_view name) {
   Key& key = *found.key();
   ExpiringFields& fields = hash_of(key).expiring();
   Deadlines& deadlines = found.database->field_deadlines;
-  if (fields.held() == 0) {  // the last field with a TTL has lost it again
-    // A hash that is in the index keeps its empty set until it is due. For any other hash, drop the set: it has no
-    // expiry time under which it could be listed.
+  if (fields.held() == 0) {  // no field of the hash has a TTL any more
+    // A hash that is in the expiry index keeps its empty ExpiringFields until its time in the index comes. Any other
+    // hash drops them now, because it has no expiry time under which it could be indexed.
     if (!key.fields_expire()) hash_of(key).drop_expiring();
     return;
   }
@@ -44,7 +44,8 @@ std::uint64_t Store::next_change_ms(const Key& key, std::uint64_t clock_ms) {
   return std::min(fields, key.deadline_ms());
 }
 
-// A hash may have far more expired fields than one call may free. It then returns to the front of the index.
+// Frees expired hash fields, with about as much work as freeing `count` keys. A hash that still has expired fields
+// afterwards returns to the front of the expiry index.
 std::size_t Store::expire_fields(std::uint32_t db, std::size_t count) {
   Deadlines& deadlines = databases_[db]->field_deadlines;
   std::size_t freed = 0;

@@ -81,7 +81,7 @@ class BudgetedStore {
   std::uint64_t clock_ms = 1'700'000'000'000;
   std::uint8_t level = kThirdLevel;
   resp::Writer::Protocol protocol = resp::Writer::Protocol::kResp2;
-  std::uint64_t next_random = 0;  // what a later command of the same transaction would draw
+  std::uint64_t next_random = 0;  // the random number that a later command of the same transaction would draw
 
  private:
   std::unique_ptr<store::Store> store_ = std::make_unique<store::Store>(store::Options{});
@@ -90,7 +90,7 @@ class BudgetedStore {
   std::uint64_t index_ = 0;
 };
 
-// One key of each type, each of more than 10 kB.
+// Creates one key of each type, each larger than 10 kB.
 void fill_every_type(BudgetedStore& node) {
   node.apply({"SET", "string", std::string(20'000, 's')});
   for (int i = 0; i < 100; ++i) {
@@ -208,7 +208,8 @@ TEST(MemoryBudget, AScriptThatReusesItsMemoryIsNotRefusedAndLeavesNoGarbage) {
   }
 }
 
-// Otherwise eviction during a snapshot frees nothing, deletes every large value, and writes are then refused.
+// If such a value counted as used memory, eviction during a snapshot would free nothing and delete every large value,
+// and writes would then be refused.
 TEST(MemoryBudget, ADeletedValueThatASnapshotStillNeedsIsNotCounted) {
   BudgetedStore node;
   fill_every_type(node);
@@ -267,7 +268,8 @@ TEST(MemoryBudget, RepliesAndWorkingMemoryThatRepeatAValueAreBounded) {
   EXPECT_TRUE(node.apply({"XPENDING", "stream", "g", "-", "+", "1"}).ends_with(":25\r\n")) << "all were delivered";
 }
 
-// The leader answers in its client's protocol and followers in RESP2, so they reach the bound at different draws.
+// The leader replies in its client's protocol and followers reply in RESP2, so their replies reach the size limit after
+// different numbers of random draws.
 TEST(MemoryBudget, ARandomChoiceThatIsTooLargeLeavesTheSameRandomnessInBothProtocols) {
   std::vector<std::uint64_t> draws;
   for (const auto protocol : {resp::Writer::Protocol::kResp2, resp::Writer::Protocol::kResp3}) {
@@ -275,7 +277,7 @@ TEST(MemoryBudget, ARandomChoiceThatIsTooLargeLeavesTheSameRandomnessInBothProto
     node.protocol = protocol;
     node.store().set_setting("proto-max-bulk-len", "100000");
     node.apply({"HSET", "hash", "field", "value"});
-    for (const std::string count : {"-8000", "-10000"}) {  // RESP2 refuses the second before it draws
+    for (const std::string count : {"-8000", "-10000"}) {  // RESP2 refuses -10000 before any random draw
       EXPECT_EQ(node.apply({"HRANDFIELD", "hash", count, "WITHVALUES"}).front(), '-');
       draws.push_back(node.next_random);
     }

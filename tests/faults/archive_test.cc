@@ -21,7 +21,7 @@ RestoreTarget to_time(std::uint64_t time_ms) {
   return {.index = {}, .time_ms = time_ms};
 }
 
-// Entries 1 to 169 with two snapshots. Later leaders replace two entries.
+// Writes entries 1 to 169 and takes two snapshots. Two of the entries are overwritten by leaders of later terms.
 void live(Node& node) {
   node.write(1, 30, 1);
   node.take_snapshot();
@@ -46,7 +46,8 @@ Result<RestoredPoint> restore_into(FileSystem& files, const RestoreTarget& targe
   return id ? moment : id.error();
 }
 
-// Returns the restored index. The directory must have the node's entries, or no identity after an error.
+// Restores the archive into a new directory and returns the restored index. Checks that the directory has the node's
+// entries or, if the restore failed, no identity file.
 Result<std::uint64_t> restore(FileSystem& files, const RestoreTarget& target, const Node& node) {
   FaultFileSystem disk;
   const Result<RestoredPoint> moment = restore_into(files, target, disk);
@@ -75,7 +76,8 @@ std::string indexes_of(const std::vector<RestorableRange>& ranges) {
   return text;
 }
 
-// The status, --check and a restore agree that all is well. Returns the ranges, like "1-40 90-120".
+// Checks that the archiver's status, --check and a restore all find the archive healthy. Returns the restorable index
+// ranges, like "1-40 90-120".
 std::string expect_healthy(FileSystem& files, const Node& node) {
   EXPECT_EQ(node.view().error, "");
   EXPECT_FALSE(node.view().starting);
@@ -333,7 +335,8 @@ TEST(Archive, KeepsItsTimelineWhenACopyOfTheDirectoryCatchesUpWithTheSameEntries
   EXPECT_EQ(node.view().timeline, 1U);
 }
 
-// The node writes other entries under the same indexes and term: fewer than before, as many, or more.
+// After starting from a copy of its directory, the node writes different entries with the same indexes and term. The
+// test covers fewer entries than before, as many, and more.
 TEST(Archive, BeginsANewTimelineWhenACopyOfTheDirectoryDiverges) {
   for (const std::uint64_t last : {20, 30, 60, 90}) {
     SCOPED_TRACE(last);
@@ -357,7 +360,8 @@ TEST(Archive, BeginsANewTimelineWhenACopyOfTheDirectoryDiverges) {
   }
 }
 
-// Without appendfsync always, a leader can overrule entries that this node has seen committed. Its log keeps both.
+// Without appendfsync always, a leader can overwrite entries that this node has seen committed. The node's log files
+// then contain both versions of those entries.
 TEST(Archive, BeginsOneNewTimelineWhenCommittedEntriesAreOverruled) {
   FaultFileSystem files;
   Node node(files);
@@ -478,7 +482,8 @@ TEST(Archive, AnInterruptedRestoreCannotBeStarted) {
   }
 }
 
-// Storage-faults row 7 comes first: past the backlog, the log deletes segments that are not archived.
+// Avoiding a full disk (storage-faults row 7) has priority over archiving: once the backlog limit is exceeded, log
+// segments are deleted even if they are not archived.
 TEST(Archive, DelaysLogCompactionUpToTheBacklogLimit) {
   FaultFileSystem files;
   Node node(files, {.backlog = 80 << 10});

@@ -77,14 +77,14 @@ class ArchivingNode {
     execute(*storage_, std::move(request));
   }
 
-  // One pass of the archiver, with everything committed.
+  // Runs one pass of the archiver, treating all entries as committed.
   void step(std::uint64_t clock_ms = 0) {
     now_us_ += 3 * kSecond_us;
     request_ = feed_->node_progress(now_us_, clock_ms, last_, {last_, clock_ms, now_us_});
     archiver_->step(now_us_);
   }
   void step_without_quorum() { archiver_->step(now_us_ += 3 * kSecond_us); }
-  // Several passes, with the snapshots that the archiver asks for.
+  // Runs several passes of the archiver, and takes the snapshots that it asks for.
   void archive() {
     for (int i = 0; i < 5; ++i) {
       step();
@@ -118,7 +118,7 @@ class ArchivingNode {
   std::string said_;
   ArchiveFeed::EntryId last_;
   std::optional<ArchiveFeed::SnapshotRequest> request_;
-  std::map<std::uint64_t, raft::Entry> entries_;  // the last one written at each index
+  std::map<std::uint64_t, raft::Entry> entries_;  // the entry that was written last at each index
 };
 
 }  // namespace redraft::replica

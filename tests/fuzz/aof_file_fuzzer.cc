@@ -1,5 +1,5 @@
-// A whole append-only file of any bytes, with or without an RDB preamble, as --import reads it: it is refused, or its
-// commands run and a node accepts the resulting keys.
+// Fuzzes --import with arbitrary bytes as an append-only file, with or without an RDB preamble. Either the file is
+// refused, or its commands run and a node accepts the resulting keys.
 
 #include <cstddef>
 #include <cstdint>

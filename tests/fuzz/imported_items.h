@@ -21,7 +21,7 @@ inline std::unique_ptr<AppendOnlyFile> make_small_importer() {
 }
 
 // Reads all that `file` would send to a cluster, and checks that a second importer accepts each key and library. The
-// second one runs the same RESTORE and FUNCTION LOAD as a node does.
+// second importer stands in for a node, because it runs the same RESTORE and FUNCTION LOAD code.
 inline void check_imported_items(AppendOnlyFile& file) {
   file.finish_replay();
   std::string requests;

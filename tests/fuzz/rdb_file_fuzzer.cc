@@ -1,5 +1,6 @@
-// A whole RDB file of any bytes, as --import and REPLICAOF read it: it is refused, or each of its items is loaded or
-// left out. The seeds have the checksum 0, which turns the check off, so that mutations reach the values.
+// Fuzzes the RDB reader of --import and REPLICAOF with arbitrary bytes. Either the file is refused, or each of its
+// items is loaded or left out. The seed files have the checksum 0, which turns verification off, so that mutated input
+// reaches the code that decodes values.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,5 +1,6 @@
-// The proxy's reply scanner on any bytes. It must find the same ends of replies however the stream is cut, and for
-// well-formed replies the same ends as the reply reader, which builds a tree and shares no code with it.
+// Fuzzes the proxy's reply scanner. It must find the same reply boundaries however the stream is split into pieces. For
+// well-formed replies it must also agree with the reply reader, which builds a tree and shares no code with the
+// scanner.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,6 +1,9 @@
-// Scripts and libraries on guarded machines; ScriptChecker has the properties. The first byte selects the memory
-// budget. The second tells what the rest is: the choices of the grammar for a script ('g') or a library ('G'), or the
-// source of a library ('L') or of a script (any other).
+// Fuzzes Lua scripts and function libraries. ScriptChecker runs each input on two Lua interpreters whose heaps detect
+// corruption, and aborts unless both give the same well-formed reply.
+//
+// The first input byte selects the memory budget. The second byte says how the remaining bytes are used: with 'g' they
+// drive the generator of random scripts, and with 'G' that of random libraries. With 'L' they are the source code of a
+// library, and with any other value the source code of a script.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,5 +1,5 @@
-// The fuzzer's input makes the command generator's choices. Every property of tests/generator/episode.h must hold.
-// REDRAFT_TRACE=1 prints the commands of an input.
+// Fuzzes the state machine with generated commands: the input bytes replace the command generator's random numbers.
+// Every property listed in tests/generator/episode.h must hold. REDRAFT_TRACE=1 prints the commands of an input.
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>

@@ -147,7 +147,8 @@ void CheckedNode::close(const replica::Applied& command, const replica::Ran& ran
   if (on_reply_ && !(expects_reply ? is_one_reply(reply_) : reply_.empty())) {
     record_violation("a command writes exactly one reply, or none if it blocks", command.arguments);
   }
-  // A transaction's replies were recorded one by one. A repeated idempotent command may return those of a transaction.
+  // Do not record a transaction's array of replies, because its commands' replies were already recorded one by one. The
+  // stored reply to a retried idempotent command is skipped too, because it may be such an array.
   const bool is_transaction = command.header.id == commands::CommandId::kTransaction;
   const commands::Command* const known = commands::find_command(command.header.id);
   if ((!is_transaction || !reply_.starts_with('*') || reply_ == "*-1\r\n") && ran.earlier_index == 0) {
@@ -178,7 +179,8 @@ resp::Writer* CheckedNode::waiting_client(const commands::Origin& origin) {
 }
 
 void CheckedNode::notify(commands::Event, std::string_view name, std::string_view key, std::uint32_t) {
-  // A hash that loses its last live field but still holds expired ones is reported through `on_fields_expired`.
+  // Ignore "del" events, which can differ between nodes: a hash that loses its last live field while it still holds
+  // expired fields is reported through `on_fields_expired` instead.
   if (name == "del") return;
   events_.append(name).append(" ").append(key).append("\r\n");
 }

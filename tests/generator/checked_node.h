@@ -26,7 +26,7 @@ struct Read {
   std::uint64_t clock_ms = 0;
   std::uint64_t seed = 0;
   bool resp3 = false;
-  commands::Migration* migration = nullptr;  // where MIGRATE leaves what it would send
+  commands::Migration* migration = nullptr;  // receives the keys that MIGRATE would send
 };
 
 // The production StateMachine without Raft, disk or sockets. It records every reply, and can check the store's
@@ -36,25 +36,25 @@ class CheckedNode final : replica::Replies, commands::ScriptHost::Watcher, store
   using Arguments = std::span<const std::string_view>;
   enum class Checks : std::uint8_t { kNone, kAfterEveryCommand };
 
-  // `store` holds the state after entry `applied`. The node treats entries up to `log_end` as found in its log at
-  // start.
+  // `store` holds the state after entry `applied`. The node treats the entries up to `log_end` as if they had already
+  // been in its log when it started.
   CheckedNode(std::unique_ptr<store::Store> store, std::uint64_t applied, std::uint64_t log_end, Checks checks);
 
   void set_checks(Checks checks) { checks_ = checks; }
   void apply(const raft::Entry& entry);
   void read(const Read& read);
-  // Active expiry of up to `count` keys.
+  // Runs active expiry on up to `count` keys.
   void expire(std::size_t count);
   // Checks every value, whether it has changed or not.
   void check_all();
   // Sends the replication stream for Redis replicas to `send` from now on.
   void replicate(commands::Effects::Send send);
-  // `call` gets the reply to each command. A node that has one also checks the syntax of its replies.
+  // Passes the reply of each command to `call`. Setting this callback also turns on a syntax check of the replies.
   void on_reply(std::function<void(const commands::Command&, std::string_view)> call) { on_reply_ = std::move(call); }
 
   [[nodiscard]] store::Store& store() { return *state_.store(); }
   [[nodiscard]] std::string digest() { return store().digest(breather_); }
-  // The replies and keyspace events of the last entry or read that must be the same on every node.
+  // Returns the replies and keyspace events of the last entry or read, leaving out those that may differ between nodes.
   [[nodiscard]] const std::string& transcript() const { return transcript_; }
   // The whole reply to the last command.
   [[nodiscard]] const std::string& reply() const { return reply_; }
@@ -105,13 +105,14 @@ class CheckedNode final : replica::Replies, commands::ScriptHost::Watcher, store
   std::string reply_;
   resp::Writer reply_writer_{reply_, resp::Writer::Protocol::kResp2};
   std::string transcript_;
-  std::string events_;  // kept apart until the entry ends, because one may be raised in the middle of a reply
+  // Keyspace events are buffered here until the entry ends, because an event may be raised in the middle of a reply.
+  std::string events_;
   resp::Writer blocked_client_writer_{transcript_, resp::Writer::Protocol::kResp2};
   std::string violation_;
   std::vector<std::string_view> arguments_;
   std::vector<std::uint32_t> key_positions_;
   bool reading_ = false;
-  bool saw_node_local_reply_ = false;  // in the current read
+  bool saw_node_local_reply_ = false;  // the current read gave a reply that may differ between nodes
 };
 
 // Connections with an odd number speak RESP3.

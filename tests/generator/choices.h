@@ -14,10 +14,10 @@ namespace redraft::generator {
 class Choices {
  public:
   explicit Choices(std::uint64_t seed) : random_(seed) {}
-  // `bytes` must outlive this. When they are used up, a fixed pseudo-random sequence follows.
+  // `bytes` must outlive this object. When the bytes are used up, the choices come from a fixed pseudo-random sequence.
   explicit Choices(std::span<const std::uint8_t> bytes) : random_(0), bytes_(bytes), from_bytes_(true) {}
 
-  // Never true for a seed.
+  // Returns whether the fuzzer's input is used up. Always false if the choices come from a seed.
   [[nodiscard]] bool exhausted() const { return from_bytes_ && bytes_.empty(); }
 
   // Returns a number in [0, bound). Consumes only as many input bytes as the bound needs.
@@ -30,11 +30,12 @@ class Choices {
     }
     return number % bound;
   }
-  // Both ends are included.
+  // Returns a number from `low` to `high`, both included.
   [[nodiscard]] std::int64_t between(std::int64_t low, std::int64_t high) {
     return low + static_cast<std::int64_t>(below(static_cast<std::uint64_t>(high - low) + 1));
   }
-  // A zero byte gives false, so that the fuzzer's favourite byte selects the common case.
+  // Returns true with probability 1/count. A zero byte gives false, so that the most frequent byte in a fuzzer's input
+  // selects the common case.
   [[nodiscard]] bool one_in(std::uint64_t count) { return below(count) == count - 1; }
 
   template <class Range>

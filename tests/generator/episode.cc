@@ -27,7 +27,7 @@ std::unique_ptr<CheckedNode> make_empty_node(std::uint64_t log_end, CheckedNode:
 }
 
 bool goes_through_log(const commands::Command& command) {
-  if (command.handler == commands::migrate) return false;  // it reads the keys first
+  if (command.handler == commands::migrate) return false;  // MIGRATE starts as a read of its keys
   return command.is(commands::kWrite) || commands::changes_scripts(command) ||
          (commands::is_script_call(command) && !command.is(commands::kReadonly));
 }
@@ -72,7 +72,7 @@ class Episode {
         compare_with_redis();
         next_redis_check += kCommandsPerRedisCheck;
       } else if (options_.trace && nothing_is_due()) {
-        compare_with_redis();  // stops a trace close to the cause
+        compare_with_redis();  // compare often when tracing, so that the trace ends close to the cause of a difference
       }
     }
     while (restorer_) continue_snapshot(store::Store::kWalkSlice);
@@ -83,7 +83,7 @@ class Episode {
   }
 
  private:
-  // One batch of commands, and the background work that follows it.
+  // Runs one batch of commands, and the background work that follows it.
   void step() {
     workload_.advance_clock();
     bool logged = choices_.one_in(16);  // an entry without commands only moves the clock
@@ -94,7 +94,8 @@ class Episode {
     run_background_work();
   }
 
-  // Returns whether the batch has to be applied. A read goes ahead of the open batch, as one from another client does.
+  // Generates one request, and returns true if it added something to the batch that must be applied. A read runs at
+  // once, before the open batch is applied, as a read from another client would.
   bool add_request(bool batch_is_open) {
     const std::uint64_t which = choices_.below(32);
     if (which == 31) return workload_.add_leader_command(idle_->store()), true;
@@ -119,7 +120,7 @@ class Episode {
     idle_->read(read);
     read.migration = &ignored;
     busy_->read(read);
-    // Each node also remembers the scripts that it ran as reads, so a digest may be known on only one of them.
+    // Each node also caches the scripts that it ran as reads, so a script's SHA1 may be known on only one of the nodes.
     const bool uses_script_cache = request.command->name.starts_with("evalsha");
     check_nodes(!uses_script_cache);
   }
@@ -172,7 +173,7 @@ class Episode {
     for (std::size_t i = snapshot_index_; i < log_.size(); ++i) restored->apply(log_[i]);
     require_same_state(*restored, "a snapshot plus the rest of the log");
     ++result_.snapshots;
-    // Sometimes the old node stays, so that its values see several snapshots.
+    // Sometimes keep the old node instead of the restored one, so that the same values go through several snapshots.
     const bool replaces = options_.redis == nullptr && choices_.one_in(2);
     trace(replaces ? "snapshot is restored and replaces the node" : "snapshot is restored");
     if (!replaces) return;
@@ -260,7 +261,7 @@ class Episode {
   std::uint64_t expiry_rarity_;  // active expiry runs after one step in this many
   std::vector<raft::Entry> log_;
 
-  // Both nodes run every command. Only the busy one does background work, and restored snapshots replace it.
+  // Both nodes run every command. Only busy_ does background work and is replaced by nodes restored from its snapshots.
   std::unique_ptr<CheckedNode> idle_ = make_empty_node(0, CheckedNode::Checks::kAfterEveryCommand);
   std::unique_ptr<CheckedNode> busy_ = make_empty_node(0, CheckedNode::Checks::kAfterEveryCommand);
   std::string idle_digest_;

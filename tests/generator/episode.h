@@ -14,18 +14,18 @@ namespace redraft::generator {
 struct EpisodeOptions {
   // The episode ends after this many commands, or when a fuzzer's input is used up.
   std::uint64_t commands = 4000;
-  // Is told every command before it runs. With `trace`, also the replies and the background work.
+  // Called with every command before it runs. If `trace` is set, it also gets the replies and the background work.
   Workload::Listener listener = {};
   bool trace = false;
-  // Is told the reply to every command, including those inside transactions and scripts.
+  // Called with the reply to every command, including commands inside transactions and scripts.
   std::function<void(const commands::Command&, std::string_view)> on_reply = {};
-  // Receives the replication stream, if it is not null.
+  // If set, this Redis server receives the replication stream.
   RedisMirror* redis = nullptr;
 };
 
 struct EpisodeResult {
-  std::uint64_t commands = 0;   // those inside transactions and scripts count individually
-  std::uint64_t snapshots = 0;  // that were restored and compared
+  std::uint64_t commands = 0;   // commands inside transactions and scripts count individually
+  std::uint64_t snapshots = 0;  // the number of snapshots that were restored and compared
   std::string failure;          // empty if every property held
 };
 

@@ -73,7 +73,8 @@ Generator::Generator(Choices& choices, Values& values) : choices_(choices), valu
   }
   bulk_rarity_ = choices_.pick(std::array<std::uint64_t, 4>{0, 0, 200, 30});
 
-  // One choice decides all omissions, so that they take only two bytes of a fuzzer's input.
+  // A single choice seeds the selection of the commands to leave out, so that it uses only two bytes of a fuzzer's
+  // input.
   Random omissions(choices_.below(1 << 16));
   for (const CommandGrammar& syntax : grammar().commands) {
     const bool wanted = syntax.family == Family::kAny || std::ranges::count(families_, syntax.family) > 0;
@@ -86,7 +87,7 @@ Request Generator::next() {
 }
 
 const CommandGrammar& Generator::pick_command(bool in_script) {
-  // Below the third level, a script that reads node-local state makes the nodes diverge.
+  // Below feature level 3, a script that reads node-local state makes the nodes diverge.
   const bool avoid_node_local = in_script && level_ < commands::kThirdLevel;
   for (;;) {
     const CommandGrammar& syntax = *choices_.pick(deck_);
@@ -163,7 +164,8 @@ void Generator::add_value(ValueKind kind, Draft& draft) {
   }
 }
 
-// Keeps the name, and the arity, which the node checks before a command reaches the state machine.
+// Mutates a command's words. The name and a valid arity are preserved, because a node checks both before a command
+// reaches the state machine.
 void Generator::mutate(const CommandGrammar& syntax, Words& words) {
   std::vector<std::string_view> tokens{"UNKNOWN"};
   collect_tokens(syntax.arguments, tokens);

@@ -25,7 +25,7 @@ struct Request {
 // entirely (swarm testing, Groce et al., ISSTA 2012), which reaches states that a uniform mix destroys too early.
 class Generator {
  public:
-  // `choices` and `values` must outlive this.
+  // `choices` and `values` must outlive the generator.
   Generator(Choices& choices, Values& values);
 
   // Commands of a higher feature level are not generated.
@@ -40,8 +40,8 @@ class Generator {
   struct Draft {
     Words words;
     Family family = Family::kAny;
-    std::optional<std::size_t> length_at;  // the word that counts the next list
-    std::size_t last_length = 1;           // of the previous list
+    std::optional<std::size_t> length_at;  // the position of the word that gives the length of the next list
+    std::size_t last_length = 1;           // the length of the previous list
     bool in_script = false;
   };
 
@@ -57,8 +57,8 @@ class Generator {
   Values& values_;
   std::uint8_t level_ = commands::kNewestLevel;
   std::vector<Family> families_;
-  std::vector<const CommandGrammar*> deck_;  // each command as many times as its weight
-  std::uint64_t bulk_rarity_ = 0;            // one list in this many is long; 0: none
+  std::vector<const CommandGrammar*> deck_;  // holds each command as many times as its weight
+  std::uint64_t bulk_rarity_ = 0;            // 1 in bulk_rarity_ lists is long; 0 means that none is
 };
 
 }  // namespace redraft::generator

@@ -1,4 +1,4 @@
-// The generator reaches every command and option, and its checks notice a broken store.
+// Tests that the generator produces every command and option, and that its checks detect a broken store.
 #include "tests/generator/generator.h"
 
 #include <gmock/gmock.h>
@@ -35,7 +35,8 @@ TEST(Grammar, ReportsUnknownAndUndocumentedArguments) {
   EXPECT_THAT(made.commands, IsEmpty());
 }
 
-// Reads the table's notation directly, so that a token which the grammar loses is missed here.
+// Collects the option tokens from the command table's argument notation. It bypasses the grammar, so that the test
+// fails if the grammar drops a token.
 void add_documented_tokens(std::string_view notation, std::set<std::string>& tokens) {
   commands::ArgumentReader reader(notation);
   for (commands::Argument argument; reader.next(argument);) {
@@ -65,11 +66,11 @@ TEST(Generator, ProducesEveryCommandWithEveryDocumentedOption) {
   EXPECT_THAT(unseen, IsEmpty());
 }
 
-// A wrong binding would make a command fail its argument checks every time.
+// If kBindings (grammar.cc) gave an argument the wrong kind of value, its command would fail every time.
 TEST(Generator, MakesEveryCommandSucceedAndReachesEveryEncoding) {
   std::set<std::string_view> never_succeeded;
   for (const CommandGrammar& syntax : grammar().commands) never_succeeded.insert(syntax.command->name);
-  never_succeeded.erase("migrate");  // its reply is that of an internal command
+  never_succeeded.erase("migrate");  // MIGRATE's reply comes from an internal command
   std::set<std::string> encodings{"int",        "embstr",    "raw",       "intset",   "listpack",
                                   "listpackex", "quicklist", "hashtable", "skiplist", "stream"};
   EpisodeOptions options;

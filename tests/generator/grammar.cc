@@ -13,14 +13,14 @@ namespace {
 
 using enum ValueKind;
 
-// Gives the arguments with these names a kind, in the commands whose name starts with `prefix`.
+// Assigns a kind of value to the arguments with these names, in the commands whose name starts with `prefix`.
 struct Binding {
   std::string_view prefix;
   std::string_view names;  // separated by spaces
   ValueKind kind;
 };
 
-// The first match counts. A new argument name in the command table needs a line here.
+// The first binding that matches an argument is used. A new argument name in the command table needs a line here.
 constexpr auto kBindings = std::to_array<Binding>({
     {"bitfield", "offset", kBitfieldOffset},
     {"bitfield", "value", kInteger},
@@ -137,7 +137,7 @@ std::vector<Rule> read_rules(std::string_view command, std::string_view notation
   return rules;
 }
 
-// The number of words that a rule gives with one element in each list and without its optional parts.
+// Returns the number of words that a rule produces if each list has one element and all optional parts are left out.
 std::size_t required_words(const Rule& rule) {
   if (rule.optional) return 0;
   std::size_t words = rule.type == Rule::Type::kValue ? 1 : 0;

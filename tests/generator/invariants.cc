@@ -24,7 +24,8 @@ void require(bool holds, const char* invariant) {
 
 // ---- Tables
 
-// Returns the number of items below `node`, whose hashes start with the `depth` bits of `prefix`.
+// Checks a subtree of a hash table and returns its number of items. The hashes of all items below `node` must start
+// with the `depth` bits of `prefix`.
 template <class Traits, class Visit>
 std::uint64_t check_trie_node(TrieNode node, std::uint32_t depth, std::uint64_t prefix, const Shared& shared,
                               Visit& visit) {
@@ -65,7 +66,7 @@ void check_table(const Collection<Traits, Table>& collection) {
   require(bytes == collection.table_->bytes, "a table counts the bytes of its items");
 }
 
-// `stride` items form one element, and the first of them is its name.
+// Checks a packed collection. Each element consists of `stride` items, the first of which is the element's name.
 void check_packed(const Packed& packed, std::size_t stride) {
   require(packed.bytes() <= Packed::kBytesMax, "a packed block is within its size limit");
   std::vector<std::uint64_t> names;
@@ -284,12 +285,12 @@ void check_value(const Object& object) {
 
 // ---- Keys and indexes
 
-// As Key::fields_listed_ms, which would fill in a missing time and so hide it.
+// Like Key::fields_listed_ms, but does not fill in a missing time, which would hide that it was missing.
 std::uint64_t field_index_time(const Key& key) {
   return key.fields_expire() ? static_cast<const Hash*>(key.object())->expiring().listed_ms_ : 0;
 }
 
-// The checks that take constant time.
+// Runs those checks of a key that take constant time.
 void check_key(const Key& key, const Shared& shared) {
   const Object* const object = key.object();
   require(key.has_deadline() == (key.deadline_ms() != 0), "a key's TTL flag matches its expiry time");
@@ -305,7 +306,7 @@ void check_key(const Key& key, const Shared& shared) {
   require(earliest == 0 || field_index_time(key) <= earliest, "a hash is due no later than its first field");
 }
 
-// `time_of` is 0 for the keys that do not belong in the index.
+// Checks an expiry index. `time_of` returns 0 for the keys that do not belong in the index.
 template <class TimeOf>
 void check_expiry_index(const Deadlines& index, const std::vector<const Key*>& keys, TimeOf time_of) {
   std::size_t count = 0;
@@ -374,7 +375,7 @@ std::string InvariantChecker::run(const Store& store, bool all_values) {
 void InvariantChecker::check_store(const Store& store, bool all_values) {
   std::int64_t memory = 0;
   for (const auto& database : store.databases_) memory += check_database(store, *database, all_values);
-  // Values that wait to be freed, or that a snapshot still needs, are counted too.
+  // The store's memory count includes values that wait to be freed or that a snapshot still needs.
   const bool has_detached = store.garbage() > 0 || !store.walk_objects_.empty() || !store.walk_flushed_.empty();
   require(has_detached ? memory <= store.shared_.memory : memory == store.shared_.memory,
           "the used memory is the sum over all keys and values");

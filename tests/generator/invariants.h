@@ -17,8 +17,8 @@ class InvariantChecker {
   // The next `check` examines the values with this name element by element, in every database.
   void mark_changed(std::string_view name);
 
-  // Both return the first violated invariant, or an empty string. `check` covers all keys and indexes but only the
-  // contents of marked values, and is cheap enough to run after every command.
+  // `check` and `check_all` return the first violated invariant, or an empty string. `check` covers all keys and
+  // indexes but only the contents of values passed to `mark_changed`, and is cheap enough to run after every command.
   [[nodiscard]] std::string check(const store::Store& store) { return run(store, false); }
   [[nodiscard]] std::string check_all(const store::Store& store) { return run(store, true); }
 
@@ -34,7 +34,7 @@ class InvariantChecker {
   // The slots in which keys were seen. Visiting all 16384 after every command would dominate the run time.
   std::vector<std::uint32_t> slots_;
   std::bitset<store::kSlotCount> known_slots_;
-  std::vector<const store::Key*> keys_;  // of the database being checked
+  std::vector<const store::Key*> keys_;  // the keys of the database being checked
   std::string_view current_key_;
 };
 

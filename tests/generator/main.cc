@@ -90,7 +90,8 @@ void print_trace(std::span<const std::string_view> words, bool internal) {
   std::fflush(stdout);
 }
 
-// Written before each seed, so that a signal handler can print it.
+// The message that tells how to repeat the current seed. It is prepared in advance, so that a signal handler can print
+// it.
 std::string repeat_line;
 
 void report_crash(int signal) {

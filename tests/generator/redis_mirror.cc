@@ -40,7 +40,7 @@ void flatten(const resp::Reply& reply, Words& to) {
   for (const resp::Reply& element : reply.elements) flatten(element, to);
 }
 
-// The values of the wanted fields in an XINFO reply.
+// Appends the values of the fields in `names` from an XINFO reply to `to`.
 void keep_fields(const resp::Reply& map, std::initializer_list<std::string_view> names, Words& to) {
   for (std::size_t i = 0; i + 1 < map.elements.size(); i += 2) {
     if (std::ranges::count(names, map.elements[i].text) > 0) flatten(map.elements[i + 1], to);
@@ -82,7 +82,7 @@ resp::Reply read_node(CheckedNode& node, std::uint32_t db, const Words& words) {
   return resp::read_reply(node.reply()).reply;
 }
 
-// The commands that show all of a key.
+// Appends to `reads` the commands that together return everything about a key.
 void add_reads(std::uint32_t db, const std::string& key, CheckedNode& node, std::vector<Words>& reads) {
   const std::string type = read_node(node, db, {"type", key}).text;
   reads.push_back({"type", key});
@@ -134,7 +134,7 @@ Result<std::unique_ptr<RedisMirror>> RedisMirror::start(const std::string& progr
   for (int* const socket : {&mirror->stream_socket_, &mirror->read_socket_}) {
     if (Status connected = mirror->connect_to(path, *socket); !connected) return connected.error();
   }
-  // Nothing is left behind if this process aborts later.
+  // Remove the temporary directory now, so that nothing is left behind if this process aborts later.
   std::filesystem::remove_all(std::exchange(mirror->directory_, {}));
   return mirror;
 }

@@ -27,9 +27,10 @@ class RedisMirror {
 
   // Deletes all data and functions.
   void reset();
-  // Queues a part of the stream, which consists of whole commands.
+  // Queues a part of the replication stream. The part must consist of whole commands.
   void feed(std::string_view stream) { stream_.append(stream); }
-  // Executes what is queued. Returns the first difference in the data, or an empty string.
+  // Runs the queued commands in Redis and compares its data with the node's. Returns the first difference, or an empty
+  // string.
   [[nodiscard]] std::string compare(std::uint32_t databases, CheckedNode& node);
 
  private:
@@ -41,10 +42,10 @@ class RedisMirror {
 
   std::string directory_;
   pid_t process_ = -1;
-  int stream_socket_ = -1;  // keeps the database that the stream selected
+  int stream_socket_ = -1;  // a separate connection, so that reads do not change the stream's selected database
   int read_socket_ = -1;
   std::string stream_;
-  std::string last_error_;  // that Redis answered to the stream
+  std::string last_error_;  // the last error reply that Redis gave to a command of the replication stream
 };
 
 // Appends a command in RESP.

@@ -92,7 +92,7 @@ TEST(StreamSnapshot, IsRestorableAfterXsetidWentBelowADeletedEntry) {
   OneNode one;
   one.run_lines({"xadd x 1 f v", "xadd x 5 f v", "xdel x 5", "xsetid x 9 maxdeletedid 1", "xsetid x 2"});
   one.expect_restorable();
-  // An entry this large starts a new node, below the deleted one.
+  // An entry this large starts a new stream node, with an ID below that of the deleted entry.
   EXPECT_EQ(one.run({"xadd", "x", "3", "f", std::string(5000, 'v')}), "$3\r\n3-0\r\n");
   one.expect_restorable();
 }
@@ -122,7 +122,7 @@ TEST(StreamCounters, MayReachTheLargestInteger) {
 
 // ---- Scripts in the log
 
-// Only one of the nodes has freed the expired keys.
+// A fixture with two nodes that applied the same commands. Only one of them has freed its expired keys.
 class LoggedScript : public testing::Test {
  protected:
   LoggedScript() {

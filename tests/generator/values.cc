@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t kLearnedMax = 32 << 10;
 constexpr std::size_t kPayloadTrailer = 10;  // version and checksum
 
-// The arguments of a script are commands, each preceded by its number of words.
+// Returns a Lua script that runs its arguments as commands. Each command is preceded by its number of words.
 std::string command_loop(std::string_view call) {
   return "local at, replies = 1, {} while at <= #ARGV do local last = math.min(at + math.max(ARGV[at], 1), #ARGV) "
          "replies[#replies + 1] = redis." +
@@ -66,7 +66,8 @@ void Values::learn(const commands::Command& command, std::string_view reply) {
   }
 }
 
-// The third key of each family shares one hash slot with the others and with the keys of DEBUG POPULATE.
+// Picks one of the family's three keys. The third has the hash tag {t}, so it is in the same hash slot as the third key
+// of every other family and the keys of DEBUG POPULATE.
 std::string Values::key(Family family) {
   constexpr std::string_view kLetters = "sbplehzgx";
   static_assert(kLetters.size() == kTypedFamilies);

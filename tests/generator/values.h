@@ -12,24 +12,26 @@
 
 namespace redraft::generator {
 
-// Makes argument values. The pools are small, so that commands meet each other's keys, members and IDs. Values that
-// only the server can produce, such as DUMP payloads, are learned from replies.
+// Makes argument values. The pools of values are small, so that different commands use the same keys, members and IDs.
+// Values that only the server can produce, such as DUMP payloads, are learned from replies.
 class Values {
  public:
-  // `choices` must outlive this. Without `corrupt_payloads`, RESTORE only gets what DUMP has returned.
+  // `choices` must outlive this object. Without `corrupt_payloads`, RESTORE only gets payloads that DUMP has returned.
   Values(Choices& choices, bool corrupt_payloads) : choices_(choices), corrupt_payloads_(corrupt_payloads) {}
 
-  // Absolute times and new stream IDs are close to this time.
+  // Sets the current time. Generated absolute times and new stream IDs are close to it.
   void set_clock(std::uint64_t clock_ms) { clock_ms_ = static_cast<std::int64_t>(clock_ms); }
   void learn(const commands::Command& command, std::string_view reply);
 
-  // Not for kKey, kListLength and kScriptCall, which depend on the rest of the command.
+  // Returns a value of the given kind. `kind` must not be kKey, kListLength or kScriptCall, whose values depend on the
+  // rest of the command.
   [[nodiscard]] std::string make(ValueKind kind);
   [[nodiscard]] std::string key(Family family);
   // A number at the limit of some integer or floating-point type, or text that only resembles a number.
   [[nodiscard]] std::string extreme();
 
-  // Until `end_bulk`, members are numbered consecutively. Long lists then build large values, and hit them again.
+  // Until `end_bulk` is called, generated members are numbered consecutively. Long argument lists then build large
+  // values, and later long lists name the same members again.
   void begin_bulk();
   void end_bulk() { bulk_ = false; }
 

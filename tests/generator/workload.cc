@@ -14,7 +14,8 @@ namespace {
 
 using commands::CommandId;
 
-// The year 2100: a real Redis that receives the replication stream never expires a key by its own clock.
+// The clock starts in the year 2100, so that a real Redis that receives the replication stream never expires a key by
+// its own clock.
 constexpr std::uint64_t kStartMs = 4'102'444'800'000;
 
 constexpr const char* kMaxMemory = "100000000";
@@ -88,7 +89,7 @@ void Workload::add_command(const Request& request, std::uint32_t db) {
   log(request.command->id, db, request.words, Idempotent::kMaybe);
 }
 
-// The request as part of the source's stream. Some batches also carry a step of a full resync.
+// Adds the request as if it came from the source of REPLICAOF. Some batches also carry a step of a full resync.
 void Workload::add_import_batch(const Request& request, std::uint32_t db) {
   std::string queued;
   const auto queue = [&](CommandId id, const Words& words) {
@@ -164,8 +165,8 @@ void Workload::add_settings() {
   }
 }
 
-// The ceiling is often below what commands have been charged, so that they are refused. Without maxmemory, a grant is
-// ignored.
+// Logs a new ceiling for the memory budget. The ceiling is often below the sum already charged, so that later writes
+// are refused. Without maxmemory the nodes ignore it.
 void Workload::add_memory_grant() {
   const std::uint64_t ceiling = requests_ * choices_.pick(std::array<std::uint64_t, 4>{1000, 100, 20, 2});
   log_internal(CommandId::kGrantMemory, 0, {"grant", kMaxMemory, std::to_string(ceiling)});
@@ -174,7 +175,7 @@ void Workload::add_memory_grant() {
 void Workload::add_unblock(const store::Store& store) {
   std::vector<store::WaiterId> blocked;
   store.waiters().for_each([&](const store::Waiter& waiter) { blocked.push_back(waiter.id); });
-  // Several at once, so that blocked clients do not pile up and take every element that is pushed.
+  // Unblock several clients at once, so that blocked clients do not pile up and take every element that is pushed.
   for (const store::WaiterId& id : blocked) {
     if (choices_.one_in(3)) continue;
     log_internal(CommandId::kUnblockWaiter, 0,
@@ -205,7 +206,7 @@ void Workload::add_leader_command(const store::Store& store) {
   if (choices_.one_in(4)) log_internal(CommandId::kPopulate, pick_database(), {"populate", "{t}", "0", "40", "0"});
 }
 
-// Pretends that the target accepted each key, or refused it.
+// Logs the result of a MIGRATE, pretending that the target server accepted or refused each key.
 void Workload::add_migration_result(const commands::Migration& migration, std::uint32_t db) {
   std::vector<std::string> errors(migration.replies_ahead + migration.keys.size());
   for (std::string& error : errors) error = choices_.one_in(8) ? "BUSYKEY Target key name already exists." : "";

@@ -20,11 +20,11 @@ namespace redraft::generator {
 // commands, settings, evictions, timeouts of blocked clients, leader changes and imports from a Redis.
 class Workload {
  public:
-  // Is told each command as a client would send it. `internal` marks what only a leader can put into the log.
+  // Called with each command as a client would send it. `internal` is true for commands that only a leader can log.
   using Listener = std::function<void(std::span<const std::string_view> words, bool internal)>;
   static constexpr std::uint32_t kDatabases = 3;
 
-  // All references must outlive this.
+  // The objects passed by reference must outlive the workload.
   Workload(Choices& choices, Values& values, Generator& generator, Listener listener);
 
   // Leaves out what the replication stream for Redis does not carry: changes of the wall clock's offset, and a full
@@ -36,13 +36,14 @@ class Workload {
   // Tells the listener about a command that runs in `db`.
   void announce(std::uint32_t db, const Words& words);
 
-  // These add to the open batch. `store` is the leader's, with everything applied that came before the batch.
+  // The add_ functions append commands to the open batch. Their `store` is the leader's, with all earlier batches
+  // applied.
   void add_command(const Request& request, std::uint32_t db);
   void add_transaction(const store::Store& store);
   void add_leader_command(const store::Store& store);
   void add_migration_result(const commands::Migration& migration, std::uint32_t db);
   void add_settings();
-  // Closes the batch.
+  // Closes the open batch and returns it as a log entry.
   [[nodiscard]] raft::Entry finish_entry();
 
   [[nodiscard]] std::uint64_t clock_ms() const { return clock_ms_; }
@@ -68,10 +69,10 @@ class Workload {
   std::uint64_t clock_ms_;
   std::uint8_t level_;
   std::uint64_t requests_ = 0;
-  std::uint32_t announced_db_ = kDatabases;  // none yet
+  std::uint32_t announced_db_ = kDatabases;  // kDatabases means that no database was announced yet
   bool unrestricted_ = true;
   bool imports_ = false;         // REPLICAOF is set: writes arrive in batches from a source Redis
-  std::string import_position_;  // in the source's stream
+  std::string import_position_;  // the position in the source's replication stream
   std::string last_idempotency_key_;
 };
 

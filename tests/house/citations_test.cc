@@ -49,7 +49,7 @@ bool is_word(char letter) {
   return std::isalnum(static_cast<unsigned char>(letter)) != 0 || letter == '_';
 }
 
-// Returns the whole words of the form A1 to I99.
+// Returns the pitfall ids in the text: all whole words of the form A1 to I99.
 Names pitfalls_in(std::string_view text) {
   Names found;
   for (std::size_t i = 0; i + 1 < text.size(); ++i) {
@@ -120,7 +120,7 @@ std::vector<std::string> numbers_behind(std::string_view text, std::string_view 
   return numbers;
 }
 
-// Whether a heading begins with what is cited.
+// Returns whether one of the `titles` begins with the cited `name`.
 bool has(const Names& titles, std::string_view name) {
   return std::ranges::any_of(titles, [&](const std::string& title) { return title.starts_with(name); });
 }

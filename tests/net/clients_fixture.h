@@ -62,7 +62,7 @@ class FakeReplica final : public ClientSink {
   std::vector<replica::ClientAddress> addresses;
   std::vector<std::uint64_t> closed;
   std::vector<std::uint64_t> relieved;
-  std::vector<replica::Session*> heard;  // for tests that answer later
+  std::vector<replica::Session*> heard;  // the sessions that got a request, for tests that reply later
   std::size_t written = 0;
   int rejected = 0;
   int over_limit = 0;

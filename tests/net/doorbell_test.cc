@@ -44,8 +44,8 @@ std::int64_t usual_ns(Work work) {
   return times[times.size() / 2];
 }
 
-// Both threads share one CPU, and the ringing thread is preempted at once, so it is still in its system call when the
-// loop runs.
+// Both threads share one CPU. The thread that rings the doorbell is preempted at once, so it is still in its system
+// call when the event loop runs.
 TEST(Doorbell, TheLoopDoesNotSpinWhileTheSenderWaitsForTheCpu) {
   std::thread([] {
     cpu_set_t one{};

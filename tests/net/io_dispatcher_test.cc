@@ -18,7 +18,7 @@ class OffloadingTest : public ClientsTest {
  protected:
   OffloadingTest() : ClientsTest(4) {}
 
-  // Simulates one second in which this many clients repeatedly send a request and get a reply.
+  // Simulates one second in which `active` clients repeatedly send a request and get a reply.
   void run_second_with(std::size_t active) {
     for (int round = 0; round < 20; ++round) {
       for (std::size_t i = 0; i < active; ++i) send_all(fds_[i], "x");
@@ -29,8 +29,8 @@ class OffloadingTest : public ClientsTest {
     }
     clients_.sweep(now_us_ += 1'000'000);
   }
-  // Returns whether the client's socket is on an I/O thread. Only then does a short reply count as unwritten for a
-  // while.
+  // Returns whether the client's socket is on an I/O thread. The main loop writes a short reply at once, so a reply
+  // that is still unwritten after a flush shows that a thread has the socket.
   bool on_io_thread(std::size_t client) {
     replica::Session& session = *replica_.sessions[client];
     turns_until([&] { return clients_.all_written(); });

@@ -1,5 +1,5 @@
-// Tests a ProxiedConnection against fake nodes, of which one is the leader at a time. They keep counters, and implement
-// enough of Redis for a client to notice a command that is lost, duplicated or reordered.
+// Tests a ProxiedConnection against fake nodes, of which one is the leader at a time. The nodes keep counters, and
+// implement enough of Redis for a client to notice a command that is lost, duplicated or reordered.
 
 #include "server/proxy/proxied_connection.h"
 
@@ -114,7 +114,8 @@ class ProxiedConnectionTest : public ::testing::Test {
     bytes.erase(0, piece.size());
     return piece;
   }
-  // Sends reads over a shared connection whenever possible, and breaks that connection now and then.
+  // Multiplexes the client's reads over the proxy's shared connection whenever possible, and breaks that connection now
+  // and then.
   void share(Random& random) {
     if (proxied_.may_share_reads() && (shared_ == nullptr || shared_->over())) {
       shared_ = std::make_unique<SharedReads>(proxied_);
@@ -209,7 +210,7 @@ TEST_F(ProxiedConnectionTest, AWriteWithAnIdIsSentAgainAndRunsOnce) {
   ask({"CLIENT", "ONCE", "1-b"});
   settle();
   ask({"INCR", "x"});
-  node_->take(std::exchange(proxied_.to_leader(), {}));  // it runs, and its reply is lost
+  node_->take(std::exchange(proxied_.to_leader(), {}));  // the command runs, and its reply is lost
   kill_leader();
   settle();
   ask({"INCR", "x"});

@@ -14,12 +14,12 @@ constexpr std::uint32_t kTick_ms = 10;
 constexpr std::uint32_t kElectionTimeout_ms = 1000;
 
 struct Outage {
-  std::uint32_t ms = 0;  // until a new leader has committed an entry
+  std::uint32_t ms = 0;  // the time until a new leader has committed an entry
   std::uint64_t terms = 0;
 };
 
-// Simulates time in steps of one millisecond. A message takes two on average and a disk write four, and each node's
-// ticks have their own phase.
+// Kills the leader and measures the outage, simulating time in steps of 1 ms. A message takes 2 ms on average and a
+// disk write 4 ms, and the nodes' ticks are not aligned.
 Outage after_kill(std::uint64_t members, std::uint64_t seed) {
   Cluster::Options options;
   options.members = Cluster::voters(members);

@@ -42,7 +42,7 @@ TEST(Keepalive, AFollowerWaitsButGrantsNoLeaseAndConfirmsNoRound) {
 TEST(Keepalive, ALeaderKeepsItsQuorumButCommitsNothingAndServesNoRead) {
   Bench bench;
   bench.config.lease_us = bench.config.lease_longest_us = 50000;
-  bench.tick(7);  // waits out the lease that it may have granted before its start
+  bench.tick(7);  // the node first waits out any lease that it may have granted before it started
   bench.lead();
   bench.persist();
   bench.acknowledge(2, 2);

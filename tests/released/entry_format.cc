@@ -1,4 +1,5 @@
-// The payload of an entry that contains a transaction with watched keys and a fragment of a large command.
+// Writes and reads a sample entry payload that contains a transaction with watched keys and a fragment of a large
+// command.
 #include <span>
 #include <vector>
 

@@ -28,7 +28,7 @@ std::string content(const std::string& path) {
   return bytes.str();
 }
 
-// Writes only the files that do not exist yet. A released sample is never rewritten.
+// Writes the sample files of a format that do not exist yet. A released sample is never rewritten.
 void write_missing(const Format& format) {
   if (std::getenv("REDRAFT_REWRITE") == nullptr) return;
   for (int level = commands::kFirstLevel; level <= commands::kNewestLevel; ++level) {

@@ -1,6 +1,6 @@
-// The frames that nodes exchange: handshakes, every Raft message, status, requests, snapshots, and those of a joining
-// node. They are stored in the order in which they were sent, and are read by nodes that have sent the same frames
-// themselves.
+// Writes and reads a sample of the frames that nodes exchange: handshakes, every Raft message, status, requests,
+// snapshots, and the frames of a joining node. The sample stores the frames in the order in which they were sent. To
+// read it, the test delivers them to nodes that have sent the same frames themselves.
 #include <algorithm>
 #include <array>
 #include <deque>

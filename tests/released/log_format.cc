@@ -1,4 +1,4 @@
-// A log segment that contains every kind of record that Raft writes.
+// Writes and reads a sample log segment that contains every kind of record that Raft writes.
 #include <algorithm>
 #include <utility>
 #include <vector>

@@ -1,4 +1,4 @@
-// A snapshot with a value of every type and all the state other than keys.
+// Writes and reads a sample snapshot that contains a value of every type and all the state other than keys.
 #include <tuple>
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-// Tests behaviour that changes on all nodes with an entry's feature level, and what holds that level back.
+// Tests behaviour that depends on an entry's feature level, and the conditions that keep the level from being raised.
 
 #include <gtest/gtest.h>
 

@@ -26,7 +26,7 @@ class LeaderlessTest : public ReplicaTest {
     return node;
   }
   std::uint64_t now_us() { return world_->schedule().now_us(); }
-  // 20 rounds of every kind of command that waits for a leader.
+  // Returns a pipeline with 20 repetitions of every kind of command that waits for a leader.
   static std::vector<Command> mixed_pipeline() {
     std::vector<Command> commands;
     for (int i = 0; i < 20; ++i) {

@@ -1,4 +1,5 @@
-// maxmemory in a simulated cluster: the margin, eviction under load, and both across failovers, restarts and snapshots.
+// Tests maxmemory in a simulated cluster: how far the data may exceed it, and eviction under load. Both are also tested
+// across failovers, restarts and snapshots.
 
 #include <gtest/gtest.h>
 
@@ -27,7 +28,7 @@ class MaxmemoryTest : public ReplicaTest {
     ASSERT_EQ(connect().ask({"CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", policy}), "+OK\r\n");
   }
   std::uint64_t used() { return leader().replica().store()->used_memory(); }
-  // Sends the pipeline and returns its replies. `peak_` is the most that any node held meanwhile.
+  // Sends the pipeline and returns its replies. Records in `peak_` the highest memory use of any node meanwhile.
   std::string pipe(const std::vector<Command>& commands) {
     Talker& client = connect();
     client.say(commands);
@@ -70,7 +71,7 @@ class MaxmemoryTest : public ReplicaTest {
  private:
   Talker& connect() { return clients_.emplace_back(*world_, leader().id()); }
 
-  std::deque<Talker> clients_;  // a node keeps a reference to each
+  std::deque<Talker> clients_;  // a deque, because a node keeps a reference to each client
 };
 
 TEST_F(MaxmemoryTest, OneWriteMayUseTheMarginAndNoMore) {
@@ -139,7 +140,8 @@ TEST_F(MaxmemoryTest, ScriptsStopAtTheSameWriteAfterSnapshotsRestartsAndFailover
   const std::string fill =
       "local v = string.rep('x', 50000) for i = 1, ARGV[2] do redis.call('set', ARGV[1] .. i, v, 'px', 400) end";
   for (int round = 0; round < 6; ++round) {
-    // In odd rounds the leader fails. The node comes back by its own snapshot and log, or by the leader's snapshot.
+    // Kill a follower in even rounds and the leader in odd rounds. The killed node later catches up from its own
+    // snapshot and log, or from the leader's snapshot.
     Node& away = round % 2 == 0 ? world_->node(follower()) : leader();
     away.kill();
     await_leader();

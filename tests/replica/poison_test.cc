@@ -1,6 +1,6 @@
-// Commands that crash the nodes which apply them (docs/operate/poison-commands.md), in simulated clusters whose nodes
-// are restarted after each crash. `redraft-sim --aim poison` adds random faults; tests/faults/test_poison.py has real
-// ones.
+// Tests commands that crash the nodes which apply them (docs/operate/poison-commands.md), in simulated clusters whose
+// nodes are restarted after each crash. `redraft-sim --aim poison` adds random faults, and tests/faults/test_poison.py
+// tests real processes.
 
 #include <gmock/gmock.h>
 
@@ -51,7 +51,7 @@ TEST(ApplyRecord, AllowsOneMoreTryAfterACleanStopButNotAfterAKill) {
 
 TEST(ApplyRecord, DistrustsWhatAProcessWithoutTheRecordMayHaveApplied) {
   ApplyRecord record = record_after_crash(1);
-  record.begin_process(42, 3);  // boot 2 was an older release
+  record.begin_process(42, 3);  // boot 2 ran an older release, which did not update the record
   record.note_term_at_start(5);
   EXPECT_EQ(record.crashes(), 0U);
   EXPECT_TRUE(record.may_have_completed({900, 0}, 5));
@@ -86,7 +86,7 @@ class Poison : public ReplicaTest {
   void await_halt(const std::vector<std::uint64_t>& nodes) {
     ASSERT_TRUE(world_->run_until(kBound_us,
                                   [&] { return std::ranges::all_of(nodes, [&](auto id) { return is_halted(id); }); }));
-    world_->run_for(20'000'000);  // long enough for a decision that must not come
+    world_->run_for(20'000'000);  // long enough for the leader to skip the command, which it must not do
   }
   std::string skip_at(std::uint64_t node) {
     const std::uint64_t index = world_->node(node).apply_record()->crash().place.index;
@@ -124,7 +124,7 @@ TEST_F(Poison, OnlyTheTransactionIsSkippedAndItsRetriesAreRefused) {
   again.say(transaction());
   EXPECT_THAT(again.hear(4), HasSubstr("-POISON The same command crashed the nodes"));
 
-  // The refusal is part of the state, so it outlasts a snapshot and a restart.
+  // The list of refused commands is replicated state, so it survives a snapshot and a restart.
   for (std::uint64_t node = 1; node <= 3; ++node) EXPECT_EQ(ask(node, {"SAVE"}), "+OK\r\n");
   restart_all();
   await_leader();
@@ -192,7 +192,7 @@ TEST_F(Poison, AMemberThatMayHaveAppliedTheCommandIsWaitedFor) {
 
 TEST_F(Poison, AMemberThatAppliedWhatTheOperatorSkippedFetchesTheOthersState) {
   begin(3);
-  world_->observer.memory_rots = true;  // the states differ for a while
+  world_->observer.memory_rots = true;  // tell the checker that the nodes' states may differ for a while
   const std::uint64_t spared = leader().id();
   const std::uint64_t other = follower();
   Talker& client = talker(spared);

@@ -1,5 +1,5 @@
-// Everything that a node wants to log must reach the log (server/replica/group/proposing.cc), however much comes at
-// once.
+// Tests that every command that a node proposes reaches the log (server/replica/group/proposing.cc), even if more is
+// proposed at once than fits in one entry.
 
 #include <gtest/gtest.h>
 
@@ -12,7 +12,7 @@
 namespace redraft::replica {
 namespace {
 
-// Together, the commands that time these clients out are larger than one entry.
+// The internal commands that unblock these clients at their timeout do not all fit in one entry.
 TEST(Proposing, ManyBlockedClientsThatTimeOutAtOnceAreAllAnswered) {
   LoneHost host;
   host.settle();
@@ -48,7 +48,7 @@ TEST(Proposing, ALongInitialUserIsLoggedInFragments) {
   EXPECT_TRUE(host.ask(client, request({"SET", "other", "1"})).starts_with("-NOPERM"));
 }
 
-// A connection's number in the log has 32 bits.
+// The log stores only 32 bits of a connection's id.
 TEST(Proposing, ABlockedClientWithAnIdAbove32BitsIsServed) {
   LoneHost host;
   host.settle();

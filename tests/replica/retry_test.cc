@@ -101,7 +101,7 @@ class RetryTest : public ReplicaTest {
   std::string data() { return ask({"GET", "n"}) + ask({"LLEN", "list"}) + ask({"STRLEN", "text"}); }
 
  private:
-  std::deque<Talker> clients_;  // a node keeps a reference to each
+  std::deque<Talker> clients_;  // a deque, because a node keeps a reference to each client
   std::uint64_t ids_ = 0;
   std::string digest_;
 };

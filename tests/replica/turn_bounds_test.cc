@@ -96,7 +96,7 @@ TEST(TurnBounds, PeersAreServedBetweenSlowLocalCommands) {
   EXPECT_GE(host.pumps - before, 50U) << "of one transaction";
 }
 
-// Each loop over these names yields to Raft once per 256 names.
+// Every loop over a request's arguments must yield to Raft once per 256 arguments.
 TEST(TurnBounds, PeersAreServedWithinARequestWithManyArguments) {
   constexpr std::size_t kParts = 25'600;
   LoneHost host;
@@ -194,7 +194,7 @@ TEST(TurnBounds, PeersAreServedWhileManyClientsAreNotified) {
   EXPECT_GE(pumps("DEL a b c d\r\n"), 4 * kClients / 256) << "keyspace events";
 }
 
-// This pattern makes the matcher start again at each byte of the name.
+// The pattern in this test makes the matcher start again at each byte of the name.
 TEST(TurnBounds, PeersAreServedWhileAPatternIsMatched) {
   LoneHost host;
   host.settle();

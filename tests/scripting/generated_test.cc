@@ -1,4 +1,5 @@
-// Seeded random scripts and libraries on guarded machines. ScriptChecker has the properties.
+// Runs seeded random scripts and libraries through ScriptChecker, which requires the same well-formed reply from two
+// Lua interpreters whose heaps detect corruption.
 // REDRAFT_SEED sets the first seed and REDRAFT_SCRIPT_COUNT the number of scripts.
 
 #include <gtest/gtest.h>
@@ -25,7 +26,7 @@ std::uint64_t number_from_environment(const char* name, std::uint64_t otherwise)
 
 std::uint64_t current_seed = 0;
 
-// ScriptChecker and a corrupt heap end the process with a signal, which would not tell the seed.
+// Prints the current seed if the process dies of a signal, as it does when ScriptChecker fails or the heap is corrupt.
 class SeedReport {
  public:
   SeedReport() : on_abort_(std::signal(SIGABRT, report)), on_fault_(std::signal(SIGSEGV, report)) {}

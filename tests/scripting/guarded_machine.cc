@@ -19,10 +19,11 @@ namespace {
 constexpr std::size_t kCanarySize = 32;
 constexpr char kCanaryByte = 0x7e;
 
-lua_Alloc next_allocator = nullptr;  // for the Lua state that is being made; nullptr leaves it unguarded
-lua_Alloc heap_allocator = nullptr;  // Machine's own
+// The allocator for the Lua state that is being created. If it is nullptr, that state's heap is not checked.
+lua_Alloc next_allocator = nullptr;
+lua_Alloc heap_allocator = nullptr;  // the allocator that Machine itself passed to Lua
 
-// Unpoisons `bytes`, which must not be empty.
+// Returns whether every byte equals `value`, and unpoisons the bytes for ASan. `bytes` must not be empty.
 bool holds_only(std::span<char> bytes, char value) {
   ASAN_UNPOISON_MEMORY_REGION(bytes.data(), bytes.size());
   return bytes[0] == value && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0;

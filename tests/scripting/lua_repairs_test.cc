@@ -1,5 +1,6 @@
-// The known bugs of Lua 5.1.5 and of Redis's scripting, and other ways in which a script could end the process.
-// docs/internals/lua-safety.md lists them. Unless a test needs exact budgets, it runs on guarded machines.
+// Tests the known bugs of Lua 5.1.5 and of Redis's scripting, and other ways in which a script could end the process.
+// docs/internals/lua-safety.md lists them. Unless a test needs exact budgets, it runs on Lua interpreters whose heaps
+// detect corruption (guarded_machine.h).
 
 #include <gtest/gtest.h>
 #include <sys/mman.h>
@@ -69,14 +70,15 @@ TEST_F(LuaRepairs, CollectorRunsWhileAChunkIsLoaded) {
 TEST_F(LuaRepairs, LongBracketsAreBoundedByTheHeap) {
   EXPECT_EQ(reply("local e = ('='):rep(1e5) return loadstring('return [' .. e .. '[a]' .. e .. ']')()"), "$1\r\na\r\n");
   EXPECT_TRUE(fails("return ('='):rep(0x3ffffffe)", "not enough memory", {.memory_bytes = std::uint64_t{512} << 20}));
-  // The lexer keeps both brackets in one block, and its arithmetic overflows only if that has 2 GiB.
+  // Lua's lexer keeps both brackets of a long string in one block, and its arithmetic overflows only if that block has
+  // 2 GiB. The heap refuses such large blocks.
   Heap heap;
   heap.set_limit(SIZE_MAX);
   EXPECT_EQ(heap.resize(nullptr, 0, std::size_t{1} << 30), nullptr);
 }
 
 TEST_F(LuaRepairs, ChunkWithTooManyLines) {
-  // One megabyte of line feeds, mapped again and again.
+  // Build a 2 GiB source text by mapping the same megabyte of line feeds repeatedly.
   constexpr std::size_t kPiece = std::size_t{1} << 20;
   constexpr std::size_t kSize = std::size_t{1} << 31;
   const int file = memfd_create("lines", 0);
@@ -106,7 +108,7 @@ TEST_F(LuaRepairs, ExtremeTableIndexes) {
     local t = {1, 2, 3, [-2^31] = 4, [2^31 - 1] = 5}
     return {t[-2^31], rawget(t, 2^31 - 1), table.concat(t, '', -2^31, -2^31), select('#', ipairs(t)(t, 2^31 - 2))})"),
             "*4\r\n:4\r\n:5\r\n$1\r\n4\r\n:2\r\n");
-  // The search for the length doubles its index until that overflows.
+  // Lua's search for a table's length doubles an index, and this table makes the index overflow.
   EXPECT_EQ(reply(R"(
     local fields = '' for i = 0, 32 do fields = fields .. '[' .. 2^i .. '] = 1,' end
     return #loadstring('return {' .. fields .. '}')())"),
@@ -262,10 +264,10 @@ TEST_F(LuaRepairs, AllocationFailsWhileATableGrows) {
 }
 
 TEST_F(LuaRepairs, AllocationFailsForACoroutineThatIsNotRunning) {
-  // Lua grows the stack of the coroutine for the arguments, and no handler of that coroutine is active.
+  // Lua grows the coroutine's stack for the arguments while that coroutine has no active error handler.
   fail_each_allocation("coroutine.resume(coroutine.create(function() end), unpack({}, 1, 500)) return 1", 500);
   fail_each_allocation("coroutine.wrap(function() end)(unpack({}, 1, 500)) return 1", 500);
-  // The handlers of a coroutine that has resumed another are active, but are not the innermost.
+  // The outer coroutine has resumed another one, so its error handlers are active but are not the innermost.
   fail_each_allocation(R"(
     coroutine.wrap(function()
       local outer = coroutine.running()
@@ -275,7 +277,8 @@ TEST_F(LuaRepairs, AllocationFailsForACoroutineThatIsNotRunning) {
 }
 
 TEST_F(LuaRepairs, AllocationFailsForTheMessageOfACoroutine) {
-  // Lua allocates "C stack overflow" outside the coroutine's handler. It is the last allocation here, or nearly so.
+  // Lua allocates the message "C stack overflow" outside the coroutine's error handler. That is one of the last
+  // allocations of this script.
   const std::string source = R"(
     local co = coroutine.create(function() end)
     local resume = coroutine.wrap(function() return coroutine.resume(co) end)
@@ -307,7 +310,7 @@ TEST_F(LuaRepairs, LogLineOfHundredsOfGigabytes) {
 }
 
 TEST_F(LuaRepairs, NestedSubstitutionsShareTheBudget) {
-  // Each gsub has collected 100 KB outside of the Lua heap when it calls the next.
+  // Each gsub holds 100 KB of output outside the Lua heap when it calls the next, nested gsub.
   const std::string source = R"(
     local piece, depth = ('x'):rep(1e5), 0
     local function replace(c)
@@ -347,8 +350,8 @@ TEST_F(LuaRepairs, LoopsOverCFunctionsEndWithTheBudget) {
 
 // ---- Results of released feature levels
 
-// Addresses, memory use and step counts decide what old log entries do. The values are those of the last release with
-// feature level 2, on a 64-bit machine.
+// The effect of replaying a script from an old log depends on Lua's addresses, memory use and step counts. The expected
+// values are those of the last release with feature level 2, on a 64-bit machine.
 TEST(ReleasedScripts, KeepTheirAddressesMemoryAndSteps) {
   const ScriptResult expected[] = {
       {true, "$42\r\ntable: 0x000097d0function: 0x0000287031614\r\n", "", Ending::kNone, 22},
@@ -374,7 +377,8 @@ TEST(ReleasedScripts, KeepTheirAddressesMemoryAndSteps) {
   }
 }
 
-// The order once depended on the compiler, so nodes built with g++ and with clang could differ.
+// The order in which bit.rol and bit.ror check their arguments once depended on the compiler, so nodes built with g++
+// and with clang could give different errors.
 TEST(ReleasedScripts, RotationsCheckTheirDistanceFirst) {
   Machine machine;
   for (const char* source : {"bit.rol({}, {})", "bit.ror({}, {})"}) {

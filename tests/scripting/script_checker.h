@@ -10,24 +10,25 @@
 
 namespace redraft::scripting {
 
-// All that a run of a script shows to the rest of a node.
+// Everything that the rest of a node can observe of one run of a script.
 struct ScriptResult {
   bool compiled = false;
-  std::string reply;  // or the compiler's error
+  std::string reply;  // the script's reply, or the compiler's error
   std::string calls;  // the arguments of redis.call and the lines of redis.log
   Ending ending = Ending::kNone;
   std::uint64_t steps = 0;
   friend bool operator==(const ScriptResult&, const ScriptResult&) = default;
 };
 
-// Runs a script. Its commands are answered by their name: "err" fails, "12" is refused, "kv" stops the script,
-// "throw" throws std::bad_alloc, "x" returns a reply with every RESP type, and all others return their arguments.
+// Runs a script against a fake server, which answers each command by its name: "err" fails, "12" is refused, "kv" stops
+// the script, "throw" throws std::bad_alloc, "x" returns a reply with every RESP type, and all others return their
+// arguments.
 [[nodiscard]] ScriptResult run_source(Machine& machine, std::string_view source, const Budget& budget = {});
 // Loads a library and calls its function `f`.
 [[nodiscard]] ScriptResult run_library(Machine& machine, std::string_view source, const Budget& budget = {});
 
-// Runs any code on two guarded machines, and aborts unless both give the same result with exactly one well-formed
-// reply.
+// Runs any code on two Lua interpreters whose heaps detect corruption (guarded_machine.h), and aborts unless both give
+// the same result with exactly one well-formed reply.
 class ScriptChecker {
  public:
   ScriptChecker();

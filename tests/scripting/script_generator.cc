@@ -30,11 +30,11 @@ constexpr RuleText kRuleTexts[] = {
      "(@s):rep(@k)|(@s .. @s)|(@s .. (@n))|tostring(@e)|@p|@j|@m|(@s):sub(@n, @n)|string.dump(@f)|"
      "(@s):gsub(@p, @r)|string.format(@o .. @o, @e, @e)|cjson.encode(@e)|cmsgpack.pack(@A)|struct.pack(@u, @A)|"
      "table.concat(@t, @s)"},
-    // A pattern, and a replacement.
+    // 'p' is a Lua pattern, and 'r' is a replacement for gsub.
     {'p', "'.'|''|'x'|'%w+'|'(.-)'|'()'|'^'|'$'|'%b()'|'%f[%a]'|'[^a-c%d]*'|'.?'|'('|')'|'%1'|'['|'%'|'%z'|'(.*)'",
      "(@p .. @p)|(@p .. @p .. @p)|(@p):rep(@k)"},
     {'r', "'y'|'%0%0'|'%1'|'%9'|'%'", "@f|@t|@s"},
-    // A format of string.format, and of struct.
+    // 'o' is a format for string.format, and 'u' is a format for the struct library.
     {'o', "'%s'|'%d'|'%q'|'%c'|'%5.2s'|'%-099.99f'|'%#x'|'%g'|'%'|'%%'|'%100d'"},
     {'u', "'b'|'>I3'|'<i0'|'i32'|'!8d'|'!3'|'f'|'s'|'Bc0'|'c5'|'x'|'T'|'c2147483647'|'i99999999999'",
      "(@u .. @u)|(@u):rep(@k)"},

@@ -11,7 +11,7 @@
 namespace redraft::sim {
 namespace {
 
-// Applies entries for nobody: all replies are dropped.
+// Applies entries to a state machine and discards all replies.
 class SilentApplier final : private replica::Replies {
  public:
   explicit SilentApplier(replica::Recovered& from) {
@@ -98,7 +98,8 @@ class ArchiveCheck {
                                                                             : "--to-time restores another time";
   }
 
-  // Restores into a new directory, loads that as a starting node does, and compares its entries.
+  // Restores the archive into a new directory, loads the directory as a starting node does, and compares its entries
+  // with the committed ones.
   Verdict restore(const replica::RestoreTarget& target) {
     testing::FaultFileSystem disk;
     {
@@ -115,7 +116,7 @@ class ArchiveCheck {
     const raft::Restored& restored = recovered_->restored;
     if (restored.snapshot.index + restored.entries.size() < moment_.index) return "the restored log is too short";
     for (const raft::Entry& entry : restored.entries) {
-      if (entry.index > moment_.index) break;  // decisions to skip commands
+      if (entry.index > moment_.index) break;  // later entries only record decisions to skip poison commands
       const raft::Entry expected = entry_at(entry.index);
       const bool replaced = entry.type == raft::EntryType::kConfiguration;
       if (entry.term != expected.term || (!replaced && entry.payload.view() != expected.payload.view())) {

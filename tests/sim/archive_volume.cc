@@ -27,7 +27,7 @@ void ArchiveVolume::step(std::uint64_t monotonic_us, std::uint64_t schedule_us) 
   if (schedule_us >= hangs_until_us_) archiver_->step(monotonic_us);
 }
 
-// Half of the processes end in the middle of a pass.
+// With probability 1/2, the process dies in the middle of a pass of the archiver.
 void ArchiveVolume::end_process(std::uint64_t monotonic_us, bool power) {
   if (random_.chance(1, 2)) {
     files_.stop_at_change(random_.between(1, 12));
@@ -79,7 +79,7 @@ std::string ArchiveVolume::damage_a_file() {
   return "bit flip in " + path;
 }
 
-// The first call takes the copy, and the next one puts it back.
+// The first call copies the archive's files, and the next call replaces the archive with that outdated copy.
 std::string ArchiveVolume::put_back_a_copy() {
   if (copy_.empty()) {
     for (const std::string& path : files_.paths()) copy_[path] = files_.content(path);

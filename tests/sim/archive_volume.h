@@ -11,14 +11,15 @@
 
 namespace redraft::sim {
 
-// The volume of one machine's archive-dir with its faults, and the production Archiver while a process runs.
+// Simulates the volume that holds one machine's archive-dir, and injects faults into it. While the node's process is
+// up, this class also runs the production Archiver.
 class ArchiveVolume {
  public:
   static constexpr const char* kPath = "/archive";
 
   explicit ArchiveVolume(std::uint64_t seed);
 
-  // A process calls these in this order.
+  // Each simulated process calls the next four functions in the order in which they are declared.
   [[nodiscard]] replica::ArchiveFeed& new_feed();
   void start(FileSystem& node_files, const std::string& snapshots, replica::Archiver::Warn warn);
   void step(std::uint64_t monotonic_us, std::uint64_t schedule_us);
@@ -45,7 +46,7 @@ class ArchiveVolume {
   std::unique_ptr<replica::Archiver> archiver_;
   std::uint64_t hangs_until_us_ = 0;
   std::uint64_t full_until_us_ = 0;
-  std::map<std::string, std::string> copy_;  // of all files at an earlier time
+  std::map<std::string, std::string> copy_;  // a copy of all files from an earlier time
   bool has_flipped_bits_ = false;
 };
 

@@ -10,7 +10,8 @@ namespace redraft::sim {
 namespace {
 
 constexpr std::uint64_t kOperatorInterval_us = 2'000'000;
-// The operator reacts to a command after this time: with a fixed release, or by skipping it.
+// The simulated operator reacts to a poison command after this delay, by installing a fixed release or by skipping the
+// command.
 constexpr std::uint64_t kOperatorDelay_us = 6'000'000;
 constexpr std::uint64_t kRecoveryBound_us = 120'000'000;
 
@@ -56,8 +57,8 @@ void Poisoner::read_counter() {
 }
 
 Poisoner::Poison& Poisoner::poison_at(replica::CommandPlace place) {
-  // The commands of one entry behave alike. Otherwise nodes could halt at different commands of it, and only an
-  // operator gets them out of that.
+  // All poison commands of one entry kill the same nodes. Otherwise nodes could halt at different commands of the
+  // entry, and the cluster would not recover without an operator.
   const auto [found, is_new] = poisons_.try_emplace({place.index, 0});
   Poison& poison = found->second;
   if (!is_new) return poison;
@@ -113,7 +114,7 @@ void Poisoner::act_as_operator() {
 }
 
 void Poisoner::await_recovery() {
-  world_.run_for(kOperatorDelay_us + 3'000'000);  // the last command has arrived, and every bug is fixed
+  world_.run_for(kOperatorDelay_us + 3'000'000);  // wait until the last command has arrived and every bug is fixed
   raft::LogIndex target;
   const auto all_are_past = [&] {
     Node* const leader = world_.leader();
@@ -125,11 +126,11 @@ void Poisoner::await_recovery() {
              return raft != nullptr && raft->applied_index() >= target && node->apply_record()->crashes() == 0;
            });
   };
-  // The second round includes the decisions, which come later in the log than their commands.
+  // Wait twice: the second round covers the decisions to skip commands, which are logged after those commands.
   for (int round = 0; round < 2; ++round) {
     target = {};
     if (!world_.run_until(kRecoveryBound_us, all_are_past)) return world_.break_off("the nodes stay halted or crash");
-    world_.run_for(4'000'000);  // for a node that the operator is restarting
+    world_.run_for(4'000'000);  // wait for any node that the operator is restarting
   }
   recovered_ = true;
 }

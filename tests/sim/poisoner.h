@@ -15,7 +15,8 @@ class World;
 // so the replay of the log notices if a command is skipped after a client has seen its effect.
 class Poisoner {
  public:
-  // `power_fails`: machines reboot in this run, after which nodes cannot prove that a command was never answered.
+  // `power_fails` is true if machines reboot in this run. After a reboot, a node cannot prove that it never completed a
+  // command.
   Poisoner(World& world, Ledger& ledger, std::uint64_t seed, bool power_fails);
 
   void start();
@@ -23,17 +24,17 @@ class Poisoner {
   void poison();
   // Whether the node dies of the DEBUG POISON that it is applying.
   [[nodiscard]] bool kills(Node& node);
-  // Call it after the other faults are healed. Breaks the run off unless all nodes get past all poison commands.
+  // Aborts the run unless all nodes get past all poison commands. Call it after the other faults are healed.
   void await_recovery();
 
  private:
-  // How one command in the log behaves.
+  // Describes which nodes a poison command in the log kills, and when.
   struct Poison {
     enum class Kind : std::uint8_t { kKillsAll, kSparesOne, kKillsOnReplay };
     Kind kind = Kind::kKillsAll;
     std::uint64_t spared = 0;
     std::uint64_t first_seen_us = 0;
-    std::map<std::uint64_t, std::uint64_t> first_life;  // by node: the process that applied it first
+    std::map<std::uint64_t, std::uint64_t> first_life;  // per node, the first process that applied the command
   };
 
   [[nodiscard]] Poison& poison_at(replica::CommandPlace place);

@@ -9,7 +9,7 @@ namespace redraft::sim {
 namespace {
 
 constexpr std::uint64_t kLookEvery_us = 50'000;
-// A node that had no event loop iteration for this long was paused itself.
+// A node that had no event loop iteration for this long counts as paused, and its time limit for progress restarts.
 constexpr std::uint64_t kAway_us = 500'000;
 
 }  // namespace

@@ -10,8 +10,9 @@
 
 namespace redraft::sim {
 
-// A liveness check that detects a follower that no longer receives entries. While its leader stays in office, the two
-// can reach each other and both disks work, the follower's commit index must advance within a bound if it is behind.
+// A liveness check that detects a follower that no longer receives entries. A lagging follower's commit index must
+// advance within a time limit, provided that the leader does not change, the two can reach each other and both disks
+// work.
 class FollowersProgress {
  public:
   FollowersProgress(const Network& network, std::uint64_t bound_us) : network_(network), bound_us_(bound_us) {}
@@ -20,7 +21,7 @@ class FollowersProgress {
   [[nodiscard]] Verdict turn_over(Node& node, std::uint64_t now_us);
 
  private:
-  // The state last observed on a node. A change to any of it restarts the wait.
+  // The state last observed on a node. A change to this state restarts the node's time limit for progress.
   struct Seen {
     std::uint64_t looked_at_us = 0;
     std::uint64_t since_us = 0;

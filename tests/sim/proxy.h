@@ -12,9 +12,9 @@
 
 namespace redraft::sim {
 
-// Simulates the proxy port for one client, with the production ProxiedConnection between that client and the nodes. It
-// times out at random, and sooner than the real proxy. The ledger records what it sends to the nodes; the workloads
-// check the replies that the client gets.
+// Simulates the proxy port for one client, with the production ProxiedConnection between that client and the nodes. The
+// simulated proxy times out at random, and sooner than the real one. The ledger records what the proxy sends to the
+// nodes; the workloads check the replies that the client gets.
 class Proxy final : public ClientEnd {
  public:
   Proxy(ClientEnd& client, std::uint64_t client_id, std::uint64_t seed, Schedule& schedule, Ledger& ledger,

@@ -10,10 +10,10 @@ namespace {
 
 // The tolerated drift is 1/kDriftPart. It covers real drift, slewing, and the drift assumed for a received clock value.
 constexpr std::int64_t kDriftPart = 500;
-// The delay of a report of the leader's clock over the slowest link.
+// The longest time that a message with the leader's clock takes over the slowest link.
 constexpr std::int64_t kBound_us = 1'000'000;
-// The delay of a report that waited for a suspended machine or a cut link, and is the first that a node gets after
-// starting.
+// The longest delay of a message with the leader's clock that was held up by a suspended machine or a cut link. Such a
+// message matters if it is the first that a node gets after starting.
 constexpr std::int64_t kLateBound_us = 31'000'000;
 
 }  // namespace
@@ -50,7 +50,7 @@ Verdict TrueTime::entry(raft::LogIndex index, raft::Term term, std::string_view 
   ahead_us_ = ahead_us;
   last_us_ = now_us;
   last_term_ = term;
-  // The clock may regain what it lost through a delayed report.
+  // The log's clock may regain time that it lost because a message with the leader's clock was delayed.
   if (ahead_us - highest_us_ > kBound_us) return say("has gained", ahead_us - highest_us_);
   highest_us_ = std::max(highest_us_, ahead_us);
   if (most_us_ - ahead_us > kLateBound_us) return say("has lost", most_us_ - ahead_us);

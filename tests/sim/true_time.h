@@ -11,9 +11,9 @@
 
 namespace redraft::sim {
 
-// Checks the log's clock against true time, and thereby every possible TTL. The clock decides expiry, so a key with a
-// relative TTL expires early by as much as the clock has gained on true time since the key was set, and late by as much
-// as it has lost (docs/internals/testing.md, "Deadlines").
+// Checks the log's clock against true time, and thereby every possible TTL (docs/internals/testing.md, "Deadlines").
+// The clock decides expiry: if it gains on true time after a relative TTL was set, the key expires early by that
+// amount, and if it loses time, the key expires late.
 class TrueTime {
  public:
   // `outage_gain_us` is how much the clock may gain when it is set from wall clocks, after an outage of all nodes.
@@ -21,7 +21,8 @@ class TrueTime {
 
   // Records entries when they are first submitted to a disk, which is when their leader proposes them.
   void proposed(const std::vector<raft::Entry>& entries, std::uint64_t now_us);
-  // `knows` is true if this term's leader has received the clock since it started, or has been the leader before.
+  // Records an election. `knows` is true if the new leader has received the log's clock from a leader since it started,
+  // or has been the leader before.
   void elected(raft::Term term, bool knows) { knows_[term.value] = knows; }
   // Checks a committed entry. Call it for every entry that has a clock, in log order.
   [[nodiscard]] Verdict entry(raft::LogIndex index, raft::Term term, std::string_view payload);
@@ -32,8 +33,8 @@ class TrueTime {
   std::map<std::uint64_t, bool> knows_;                                           // by term
   raft::Term last_term_;
   std::uint64_t last_us_ = 0;
-  // The clock minus true time: its value at the last entry, its maximum so far plus what drift may have added since,
-  // and its maximum minus what drift may have taken since.
+  // These three fields track the log's clock minus true time. ahead_us_ is the value at the last entry. highest_us_ is
+  // the maximum so far plus the drift possible since then, and most_us_ is the maximum minus that drift.
   std::int64_t ahead_us_ = 0;
   std::int64_t highest_us_ = 0;
   std::int64_t most_us_ = 0;

@@ -258,7 +258,8 @@ TEST(ExpiringFields, CopyOfAHashWhoseFieldsWerePersistedCanExpireAgain) {
   EXPECT_EQ(store.counts(0).keys, 1u);
 }
 
-// The first snapshot ends in the expiring fields. The second one must start with the other fields again.
+// The first snapshot's iteration of the hash ends in the fields with a TTL. The second snapshot must start again with
+// the fields that have no TTL.
 TEST(ExpiringFields, SecondSnapshotHasAllFieldsAfterTheLastTtlWasRemoved) {
   Store store({.databases = 1, .hash_seed = 1});
   store.begin_entry(1, 1000);

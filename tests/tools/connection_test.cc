@@ -68,7 +68,8 @@ TEST(BlockingClient, AnErrorNamesTheServer) {
   EXPECT_EQ(reply.error().message, "127.0.0.1:" + server.address().port + " closed the connection");
 }
 
-// Bytes that follow a gap would be parsed as the rest of an earlier command, and committed under a wrong offset.
+// After a failed write, later bytes would be parsed as the rest of an earlier command, and committed under a wrong
+// replication offset.
 TEST(Source, BuffersNothingAfterAFailedWrite) {
   FakeServer server(AF_INET);
   Source::Options options;

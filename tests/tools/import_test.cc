@@ -1,4 +1,4 @@
-// Files for --import that its fuzzers have found, or that are of the same kind.
+// Tests --import with files that its fuzzers have found, and with similar files.
 
 #include <gtest/gtest.h>
 
@@ -20,7 +20,8 @@ std::string rdb_with(const std::string& items) {
   return "REDIS0011" + items + std::string("\0\1k\1v\xff", 6) + std::string(8, '\0');
 }
 
-// With the largest number the count of databases wrapped to 0, and the key was stored outside the array of databases.
+// Regression test: the largest database number made the count of databases wrap to 0, and the key was stored outside
+// the array of databases.
 TEST(ImportedRdbFile, RefusesADatabaseNumberThatOverflowsTheCount) {
   const Result<RdbFile> valid = RdbFile::check(rdb_with("\xfe\x05"));
   ASSERT_TRUE(valid.ok());
@@ -39,7 +40,8 @@ TEST(ImportedAppendOnlyFile, CountsEveryDatabaseThatGetsKeys) {
   }
 }
 
-// The keys of all databases beyond the importer's own end up in its last one, so no cluster may accept the file.
+// The importer puts the keys of all databases beyond its maximum into its last database, so it must report more
+// databases than any cluster can have.
 TEST(ImportedAppendOnlyFile, ASelectOfTheLargestNumberNeedsMoreDatabasesThanThereAre) {
   AppendOnlyFile file;
   ASSERT_TRUE(file.replay(encode_request({"SELECT", std::to_string(UINT64_MAX)}), true).ok());
