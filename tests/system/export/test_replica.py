@@ -2,6 +2,7 @@
 
 import os
 import random
+import signal
 import subprocess
 import sys
 import tempfile
@@ -83,6 +84,11 @@ class Replica(unittest.TestCase):
         self.replica.ask("REPLICAOF", "127.0.0.1", node.port)
         self.addCleanup(self.replica.ask, "REPLICAOF", "NO", "ONE")
         wait_for(lambda: self.replica.info("replication")["master_link_status"] == "up", "a replica that is online")
+
+    def kill_link(self):
+        self.node.ask("CLIENT", "KILL", "ID", next(
+            line.split(b"id=")[1].split()[0] for line in self.node.ask("CLIENT", "LIST").splitlines()
+            if b"cmd=psync" in line or b"cmd=replconf" in line))
 
     def wait_for_all(self):
         """Writes a marker and waits until the replica has it. Earlier commands may have left a transaction open or
@@ -210,9 +216,7 @@ class Replica(unittest.TestCase):
         self.node.ask("SET", "before", "1")
         self.wait_for_all()
         full = self.redis.log.read_text(errors="replace").count("Full resync from master")
-        self.node.ask("CLIENT", "KILL", "ID", next(
-            line.split(b"id=")[1].split()[0] for line in self.node.ask("CLIENT", "LIST").splitlines()
-            if b"cmd=psync" in line or b"cmd=replconf" in line))
+        self.kill_link()
         self.node.ask("SET", "after", "2")
         self.expect_equal()
         log = self.redis.log.read_text(errors="replace")
@@ -222,7 +226,18 @@ class Replica(unittest.TestCase):
     def test_a_backlog_ttl_of_0_keeps_the_backlog(self):
         self.node.ask("CONFIG", "SET", "repl-backlog-ttl", 0)
         self.addCleanup(self.node.ask, "CONFIG", "SET", "repl-backlog-ttl", 3600)
-        self.test_replication_continues_after_a_lost_connection()
+        self.follow(self.cluster.wait_leader())
+        self.wait_for_all()
+        full = self.redis.log.read_text(errors="replace").count("Full resync from master")
+        self.redis.signal(signal.SIGSTOP)
+        try:
+            self.kill_link()
+            self.node.ask("SET", "after", "1")
+            self.node.ask("BLPOP", "nothing", 1.2)  # the node checks the backlog's age once a second
+        finally:
+            self.redis.signal(signal.SIGCONT)
+        self.expect_equal()
+        self.assertEqual(self.redis.log.read_text(errors="replace").count("Full resync from master"), full)
 
     def test_a_replica_that_does_not_read_is_disconnected(self):
         limit = ["--client-output-buffer-limit", "replica", "2mb", "0", "0"]
