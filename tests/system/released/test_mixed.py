@@ -77,7 +77,7 @@ class Mixed(unittest.TestCase):
                 for connection in (follower, proxied):
                     connection.send_raw(requests)
                     self.assertIn(b"unknown subcommand", connection.read().value)
-                self.assertIn(b"has not run", follower.read().value)
+                self.assertIn(b"did not run", follower.read().value)
                 self.assertTrue(proxied.at_end())
             with cluster.connect() as leader:
                 self.assertEqual(leader.ask("EXISTS", "n"), 0)

@@ -297,7 +297,7 @@ def canonical(name):
 
 def without_effect():
     manual = (ROOT / "docs/reference/configuration.md").read_text()
-    return re.findall(r"`([\w-]+)`", manual.split("These are accepted and do nothing:")[1].split("\n\n")[0])
+    return re.findall(r"`([\w-]+)`", manual.split("<!-- generated: no effect -->")[1].split("\n\n")[1])
 
 
 class Directives(unittest.TestCase):
