@@ -172,7 +172,7 @@ Fate fate_of(const resp::Reply& reply) {
   if (text.starts_with("INDOUBT")) return Fate::kUnknown;
   for (const std::string_view word :
        {"MOVED ", "CLUSTERDOWN ", "LOADING ", "MASTERDOWN ", "READONLY ", "EXECABORT ", "TRYAGAIN ", "MISCONF ",
-        "ERR EXEC without MULTI", "ERR The id before ", "POISON "}) {
+        "ERR EXEC without MULTI", "ERR The command did not run ", "POISON "}) {
     if (text.starts_with(word)) return Fate::kRefused;
   }
   return Fate::kDone;
