@@ -3,7 +3,7 @@
 import { createRequire } from 'node:module';
 import { readFileSync } from 'node:fs';
 
-const require = createRequire(new URL('../node/package.json', import.meta.url));
+const require = createRequire(new URL('../../../redis-compat/node/package.json', import.meta.url));
 const [library, directory, ...ports] = process.argv.slice(2);
 const tls = {
   ca: readFileSync(`${directory}/ca.crt`),
