@@ -66,6 +66,12 @@ struct ReadIndex {
   std::uint64_t now_us = 0;
 };
 
+// Whether a read round may begin while earlier ones are in flight. That saves up to a round trip per read and costs
+// messages, so it pays only between distant nodes. The caller limits the rate of its ReadIndex inputs.
+struct OverlapReads {
+  bool allowed = false;
+};
+
 // End of the caller's turn: a held read round goes out now, alone if nothing else did.
 struct Flush {};
 
@@ -143,8 +149,8 @@ struct Bootstrap {
 struct VotingRestored {};
 
 using Input = std::variant<Tick, Propose, ChangeMembers, Receive, Persisted, DiskFull, DiskRoom, Applied, ReadIndex,
-                           Flush, Spread, TransferLeadership, Campaign, PeerUnreachable, LinkRefused, LinkRestored,
-                           SnapshotTaken, SnapshotSent, SnapshotFailed, SnapshotReceived, SnapshotReceiveFailed,
-                           LogLoaded, LogUnavailable, Bootstrap, VotingRestored>;
+                           OverlapReads, Flush, Spread, TransferLeadership, Campaign, PeerUnreachable, LinkRefused,
+                           LinkRestored, SnapshotTaken, SnapshotSent, SnapshotFailed, SnapshotReceived,
+                           SnapshotReceiveFailed, LogLoaded, LogUnavailable, Bootstrap, VotingRestored>;
 
 }  // namespace redraft::raft

@@ -244,7 +244,6 @@ void Raft::forget_leadership() {
   timeout_now_sent_ = false;
   round_ = 0;
   round_waits_ = false;
-  reads_round_ = 0;
 }
 
 bool Raft::has_committed_in_term() const {
@@ -268,16 +267,14 @@ void Raft::on(Tick& tick) {
 }
 
 void Raft::tick_follower() {
-  if (forwarded_id_.value != 0 && ++forwarded_elapsed_ >= 2 * config_.heartbeat_ticks) {
+  if (!round_reads_.empty() && ++forwarded_elapsed_ >= 2 * config_.heartbeat_ticks) {
     // The request or its answer was lost. A new id, so that an answer to the old one is not taken for the new one's;
     // the reads of both may share it, since it is asked after all of them arrived (pitfall C2).
     round_reads_.insert(round_reads_.end(), waiting_reads_.begin(), waiting_reads_.end());
     waiting_reads_.swap(round_reads_);
     round_reads_.clear();
-    forwarded_id_ = ReadId{};
-    forward_reads();
   }
-  if (forwarded_id_.value == 0) forward_reads();
+  forward_reads();
   ++election_elapsed_;
   if (early_election_in_ != 0 && --early_election_in_ == 0) {
     // Voters that have not noticed yet ignore this, so it is repeated until they have or a leader speaks.
@@ -494,7 +491,7 @@ void Raft::on(Applied& applied) {
 }
 
 void Raft::on(Flush& /*flush*/) {
-  if (!is_leader() && forwarded_id_.value == 0) forward_reads();
+  if (!is_leader()) forward_reads();
   // and finish_step sends a leader's round
 }
 

@@ -89,6 +89,10 @@ class Raft {
   struct WaitingRead {
     NodeId from;
     ReadId id;
+    // Set when the read's round begins. On a leader, a quorum must acknowledge this round or a later one, and the read
+    // then runs at `index`. On a follower, `round` is the id of the ReadIndexRequest.
+    std::uint64_t round = 0;
+    LogIndex index = {};
   };
 
   // raft.cc
@@ -104,6 +108,7 @@ class Raft {
   void on(DiskRoom& room);
   void on(Applied& applied);
   void on(ReadIndex& read);
+  void on(OverlapReads& overlap);
   void on(Flush& flush);
   void on(Spread& spread);
   void on(TransferLeadership& transfer);
@@ -200,6 +205,8 @@ class Raft {
   void hand_over_at_leaving();
 
   // reads.cc
+  [[nodiscard]] bool may_begin_round() const { return round_reads_.empty() || overlap_reads_; }
+  void begin_reads(std::uint64_t round, LogIndex index);
   void start_round();
   void check_round();
   void flush_round();
@@ -289,15 +296,12 @@ class Raft {
   std::uint64_t round_ = 0;        // newest round that was begun; every append carries it
   bool round_held_ = false;        // this step's input asked to wait for the next one
   bool round_waits_ = false;       // it has not been sent to everybody yet
-  std::uint64_t reads_round_ = 0;  // round_reads_ are answered once a quorum acknowledged this or a later one
-  LogIndex reads_index_;           // at this index
-  std::vector<WaitingRead> round_reads_;
+  bool overlap_reads_ = false;
+  std::vector<WaitingRead> round_reads_;  // the reads whose rounds are in flight, oldest first
   // Leader: for the next round. Follower: not forwarded yet.
   std::vector<WaitingRead> waiting_reads_;
-  // Follower: round_reads_ were forwarded under this id; 0: none are.
   std::uint64_t next_forwarded_id_ = 0;
-  ReadId forwarded_id_;
-  std::uint32_t forwarded_elapsed_ = 0;
+  std::uint32_t forwarded_elapsed_ = 0;  // ticks for which a follower with reads in flight has had no reply
 };
 
 }  // namespace redraft::raft

@@ -1,5 +1,6 @@
 // Linearizable reads without log entries: thesis 6.4 and 6.4.1.
 #include <algorithm>
+#include <iterator>
 #include <limits>
 
 #include "base/check.h"
@@ -19,20 +20,28 @@ void Raft::on(ReadIndex& read) {
     round_held_ = read.hold;
   } else if (leader_.value != 0) {
     waiting_reads_.push_back({NodeId{}, read.id});
-    if (forwarded_id_.value == 0 && !read.hold) forward_reads();
+    if (!read.hold) forward_reads();
   } else {
     out_->lost_reads.push_back(read.id);
   }
 }
 
-// At most one round for reads is in flight; those that come meanwhile share the next. The index is the commit index
-// when the round starts, which is not before any of its reads arrived and not before an entry of this term is
-// committed: before that, the leader does not know what its predecessors committed (pitfalls C1, C6).
+void Raft::on(OverlapReads& overlap) {
+  overlap_reads_ = overlap.allowed;
+}
+
+// Makes the waiting reads part of a round that begins now.
+void Raft::begin_reads(std::uint64_t round, LogIndex index) {
+  for (const WaitingRead& read : waiting_reads_) round_reads_.push_back({read.from, read.id, round, index});
+  waiting_reads_.clear();
+}
+
+// Reads that cannot begin a round now share the next one. The index is the commit index when the round starts, which is
+// not before any of its reads arrived and not before an entry of this term is committed: before that, the leader does
+// not know what its predecessors committed (pitfalls C1, C6).
 void Raft::start_round() {
-  if (!round_reads_.empty() || waiting_reads_.empty() || !has_committed_in_term()) return;
-  round_reads_.swap(waiting_reads_);
-  reads_index_ = commit_index_;
-  reads_round_ = planted::is(planted::Bug::kReadRoundReused) ? round_ : ++round_;
+  if (waiting_reads_.empty() || !may_begin_round() || !has_committed_in_term()) return;
+  begin_reads(planted::is(planted::Bug::kReadRoundReused) ? round_ : ++round_, commit_index_);
   round_waits_ = true;
   check_round();  // the only voter needs nobody's answer
 }
@@ -56,9 +65,12 @@ void Raft::check_round() {
     const Progress* progress = find_progress(id);
     return progress == nullptr ? std::uint64_t{0} : progress->acked_round;
   });
-  if (reached < reads_round_ && !planted::is(planted::Bug::kReadWithoutQuorum)) return;
-  for (const WaitingRead& read : round_reads_) finish_read(read, reads_index_);
-  round_reads_.clear();
+  const auto unconfirmed = std::ranges::find_if(round_reads_, [reached](const WaitingRead& read) {
+    return read.round > reached && !planted::is(planted::Bug::kReadWithoutQuorum);
+  });
+  if (unconfirmed == round_reads_.begin()) return;
+  for (auto read = round_reads_.begin(); read != unconfirmed; ++read) finish_read(*read, read->index);
+  round_reads_.erase(round_reads_.begin(), unconfirmed);
   start_round();
 }
 
@@ -83,17 +95,15 @@ void Raft::lose_reads() {
   }
   round_reads_.clear();
   waiting_reads_.clear();
-  forwarded_id_ = ReadId{};
   round_waits_ = false;
 }
 
 // A follower asks the leader once for all reads that wait, and once more for those that came meanwhile.
 void Raft::forward_reads() {
-  if (waiting_reads_.empty() || leader_.value == 0) return;
-  round_reads_.swap(waiting_reads_);
-  forwarded_id_ = ReadId{++next_forwarded_id_};
-  forwarded_elapsed_ = 0;
-  send(leader_, ReadIndexRequest{hard_state_.term, forwarded_id_});
+  if (waiting_reads_.empty() || !may_begin_round() || leader_.value == 0) return;
+  if (round_reads_.empty()) forwarded_elapsed_ = 0;
+  begin_reads(++next_forwarded_id_, LogIndex{});
+  send(leader_, ReadIndexRequest{hard_state_.term, ReadId{next_forwarded_id_}});
 }
 
 void Raft::receive(const Envelope& envelope, ReadIndexRequest& request) {
@@ -110,17 +120,21 @@ void Raft::receive(const Envelope& envelope, ReadIndexRequest& request) {
   start_round();
 }
 
+// A reply also answers the reads of earlier requests, whose replies may be lost: they arrived before this request was
+// sent. It never answers the reads of a later request (pitfall C2).
 void Raft::receive(const Envelope& envelope, ReadIndexReply& reply) {
-  if (is_leader() || envelope.from != leader_ || forwarded_id_.value == 0 || reply.id != forwarded_id_) return;
-  forwarded_id_ = ReadId{};
-  for (const WaitingRead& read : round_reads_) {
+  if (is_leader() || envelope.from != leader_) return;
+  const auto later = std::ranges::upper_bound(round_reads_, reply.id.value, {}, &WaitingRead::round);
+  if (later == round_reads_.begin() || std::prev(later)->round != reply.id.value) return;
+  for (auto read = round_reads_.begin(); read != later; ++read) {
     if (reply.ok) {
-      out_->reads.push_back({read.id, reply.index, false});
+      out_->reads.push_back({read->id, reply.index, false});
     } else {
-      out_->lost_reads.push_back(read.id);
+      out_->lost_reads.push_back(read->id);
     }
   }
-  round_reads_.clear();
+  round_reads_.erase(round_reads_.begin(), later);
+  forwarded_elapsed_ = 0;
   // The leader has committed up to there, and what we have of its log we have from itself.
   if (reply.ok) set_commit_index(std::min(reply.index, verified_index_));
   forward_reads();

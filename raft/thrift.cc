@@ -85,8 +85,8 @@ void Raft::on(Spread& /*spread*/) {
 
 // A read round is much shorter than a tick unless somebody is away.
 void Raft::hurry_late_round() {
-  const bool late = !round_reads_.empty() && reads_round_ == round_at_tick_;
-  round_at_tick_ = round_reads_.empty() ? 0 : reads_round_;
+  const bool late = !round_reads_.empty() && round_reads_.front().round == round_at_tick_;
+  round_at_tick_ = round_reads_.empty() ? 0 : round_reads_.front().round;
   if (late) ask_everybody();
 }
 

@@ -36,7 +36,7 @@ target_link_libraries(peers PUBLIC settings commands raft wal basics PRIVATE Ope
 add_library(group
   group/applying.cc group/archive_link.cc
   group/audit.cc group/changed_defaults.cc group/command_costs.cc group/consistency_check.cc
-  group/eviction.cc group/reservations.cc
+  group/distance.cc group/eviction.cc group/reservations.cc
   group/group.cc group/logged_clock.cc group/logical_clock.cc group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc
   group/poison_recovery.cc group/skip_decisions.cc
   group/read_rounds.cc group/replicated_log.cc group/snapshot_pace.cc group/snapshots.cc)

@@ -10,6 +10,7 @@
 #include "base/planted.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/group/changed_defaults.h"
+#include "server/replica/group/distance.h"
 #include "server/replica/state/own_users.h"
 
 namespace redraft::replica {
@@ -340,9 +341,18 @@ void Group::update_defaults() {
 
 // ---- The other members
 
+// Adapts the overlap of ReadIndex rounds and of batches to the round-trip time between the nodes.
+void Group::adapt_to_distance() {
+  const std::uint64_t interval_us = overlap_interval_us(quorum_round_trip_us(*raft(), peers_));
+  reads_.set_overlap_interval(interval_us);
+  pipeline_.set_overlap_interval(interval_us);
+  feed(raft::OverlapReads{interval_us != 0});
+}
+
 void Group::peer_status(std::uint64_t node, const PeerStatus& status) {
   clock_.peer_wall(node, status.wall_ms, now_);
   if (!holds_term()) clock_.heard(status.clock_ms, now_);
+  if (raft() != nullptr) adapt_to_distance();
 }
 
 PeerStatus Group::status() {
@@ -425,6 +435,7 @@ void Group::serve_archive() {
 std::uint64_t Group::next_step_us() const {
   std::uint64_t at_us = ~std::uint64_t{0};
   if (raft() != nullptr) at_us = log_.next_step_us();
+  if (reads_.begin_at_us() != 0) at_us = std::min(at_us, reads_.begin_at_us());
   if (may_close() && !pipeline_.empty() && raft_has_room()) at_us = std::min(at_us, pipeline_.close_at_us());
   const bool busy = more_is_due_ || snapshots_.busy() || (state_.store() != nullptr && state_.store()->garbage() != 0);
   return busy ? std::min(at_us, now_.monotonic_us + 1000) : at_us;

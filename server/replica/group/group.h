@@ -241,6 +241,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void handle_output(const raft::Output& output);
   void send(const raft::Envelope& envelope);
   void loaded(DiskDone done);
+  void adapt_to_distance();
 
   void seed_users();
   [[nodiscard]] PayloadHeader own_header();

@@ -33,9 +33,9 @@ bool Pipeline::should_close(std::uint64_t now_us) const {
 }
 
 std::uint64_t Pipeline::close_at_us() const {
-  if (uncommitted_ > 0) return last_close_us_ + kCloseInterval_us;
-  if (wanted_ || open_.payload.count() >= under_way_) return committed_us_;
-  return committed_us_ + std::min(usual_commit_us() / 2, kCloseInterval_us);
+  if (uncommitted_ > 0) return last_close_us_ + close_interval_us_;
+  if (wanted_ || open_.payload.count() >= expected_commands_) return committed_us_;
+  return committed_us_ + std::min(usual_commit_us() / 2, close_interval_us_);
 }
 
 Pipeline::Gathering Pipeline::cut() {
@@ -98,11 +98,11 @@ Batch Pipeline::take_newest() {
 
 void Pipeline::committed(raft::LogIndex commit_index, std::uint64_t now_us) {
   if (commit_index <= commit_index_) return;
-  under_way_ = open_.payload.count();
+  expected_commands_ = open_.payload.count();
   for (; uncommitted_ > 0; --uncommitted_) {
     const Batch& oldest = in_flight_[in_flight_.size() - uncommitted_];
     if (oldest.index > commit_index) break;
-    under_way_ += oldest.writers.size();
+    expected_commands_ += oldest.writers.size();
     commits_us_ += now_us - oldest.proposed_us - usual_commit_us();
   }
   commit_index_ = commit_index;

@@ -13,7 +13,7 @@
 
 namespace redraft::replica {
 
-// One entry that this node proposed, with what only this node knows of it: whose commands it holds, in their order.
+// An entry that this node has proposed, with the clients whose commands it holds. Only this node knows those clients.
 struct Batch {
   std::uint64_t number = 0;
   raft::LogIndex index;
@@ -24,83 +24,83 @@ struct Batch {
   std::vector<SessionId> readers;  // sessions whose reads wait for this entry though they have no command in it
 };
 
-// Group commit that adapts (docs/internals/decisions/0014-group-commit.md). Writes of all sockets gather in one open
-// batch, which closes as one entry:
-// - at once when nothing before it is uncommitted and it holds as many commands as were under way at the last commit:
-//   a lone command, or all of the clients that wait for their replies before they go on;
-// - else when half of a commit's usual time has passed since then, or a millisecond if that is shorter;
-// - when something before it is uncommitted: a millisecond after that was closed;
-// - when an entry is full: then the next batch is open already, and full ones wait in their order until Raft takes
-// them. Under load one append, one frame per follower and one fdatasync carry hundreds.
+// Adaptive group commit (docs/internals/decisions/0014-group-commit.md). The writes of all clients are collected in one
+// open batch, which is closed and becomes one entry:
+// - at once, if all earlier batches are committed and it holds as many commands as were in flight at the last commit;
+// - otherwise half of the usual commit time after that commit, but no later than the close interval;
+// - one close interval after the previous batch, if that is still uncommitted;
+// - when it is full. The next batch then opens, and full batches wait in order until Raft accepts them.
+// Under load, one append, one frame per follower and one fdatasync carry hundreds of commands.
 class Pipeline {
  public:
-  static constexpr std::uint64_t kCloseInterval_us = 1000;
+  static constexpr std::uint64_t kCloseInterval_us = 1000;  // between nodes that are close to each other
   static constexpr std::size_t kSpareMax = 4;
 
-  // False when an entry can never hold it: it must travel as fragments.
+  // Returns false if a command of this size is too large for an entry, and has to be split into fragments.
   [[nodiscard]] static bool fits(std::size_t encoded_size) { return encoded_size + 64 <= kPayloadMax; }
 
-  // Adds a command that fits to the open batch, or to a new one where that has no room, and returns the number the
-  // batch will have. `writer` is kNoSession where no client of this node waits for it.
+  // Replaces the close interval, for nodes that are far apart. 0 restores kCloseInterval_us.
+  void set_overlap_interval(std::uint64_t interval_us) {
+    close_interval_us_ = interval_us != 0 ? interval_us : kCloseInterval_us;
+  }
+
+  // Adds a command to the open batch, opening a new batch if that one is full, and returns the batch's number. The
+  // command must pass `fits`. `writer` is kNoSession if no client of this node waits for the reply.
   std::uint64_t add(SessionId writer, const CommandHeader& header, std::span<const std::string_view> arguments);
-  // So long a command took to apply. A batch holds what is expected to fit into a turn.
+  // Records how long a command took to apply. A batch holds only as much as one event loop iteration can apply.
   void applied(commands::CommandId id, std::uint64_t ns) { costs_.took(id, ns); }
-  // The open batch closes at the next chance even without commands: an entry is wanted for its clock. Returns its
-  // number.
+  // Makes the open batch close soon even if it is empty, because a newer clock has to be logged. Returns its number.
   std::uint64_t want_entry(SessionId reader);
 
   [[nodiscard]] bool should_close(std::uint64_t now_us) const;
-  // When `should_close` becomes true by time alone, if something waits.
+  // Returns the time at which `should_close` becomes true for a pipeline that is not empty.
   [[nodiscard]] std::uint64_t close_at_us() const;
-  // Nothing waits to be closed.
+  // Returns true if no batch waits to be closed.
   [[nodiscard]] bool empty() const { return full_.empty() && open_.payload.empty() && !wanted_; }
   [[nodiscard]] bool any_full() const { return !full_.empty(); }
   [[nodiscard]] std::uint64_t open_number() const { return next_number_ + full_.size(); }
-  // Of everything that is not closed.
+  // Returns the total size of the open batch and of the full batches that wait to be closed.
   [[nodiscard]] std::size_t open_size() const { return full_bytes_ + open_.payload.size(); }
-  // Of the batch that `close` takes.
+  // Returns the size of the batch that `close` would take.
   [[nodiscard]] std::size_t next_bytes() const { return (full_.empty() ? open_ : full_.front()).payload.size(); }
 
-  // Takes the oldest full batch, or else the open one; the caller proposes it and gives it back to `proposed`, or
-  // answers its writers.
+  // Takes the oldest full batch, or else the open one. The caller proposes it and passes it to `proposed`, or answers
+  // its writers.
   [[nodiscard]] Batch close(const PayloadHeader& header, std::uint64_t now_us);
   void proposed(Batch batch);
-  // Takes the vectors of a finished batch for the next one.
+  // Keeps the vectors of a finished batch for reuse.
   void recycle(Batch batch);
 
   // Batches in the log whose outcome is not known, oldest first.
   [[nodiscard]] std::deque<Batch>& in_flight() { return in_flight_; }
   [[nodiscard]] const std::deque<Batch>& in_flight() const { return in_flight_; }
   [[nodiscard]] std::size_t in_flight_bytes() const { return in_flight_bytes_; }
-  // Removes the oldest.
   [[nodiscard]] Batch take_oldest();
-  // Removes the newest.
   [[nodiscard]] Batch take_newest();
-  // What counts for the close rule: batches above the commit index, and how long a commit takes.
+  // Reports a new commit index. The rule for closing depends on the uncommitted batches and on the commit time.
   void committed(raft::LogIndex commit_index, std::uint64_t now_us);
 
  private:
-  // What becomes one entry.
+  // A batch that is not closed yet.
   struct Gathering {
     PayloadWriter payload;
     std::vector<SessionId> writers;
     std::vector<SessionId> readers;
-    std::uint64_t expected_ns = 0;  // to apply it
+    std::uint64_t expected_ns = 0;  // the estimated time to apply the batch
   };
 
   static constexpr std::uint64_t kUsual = 8;
-  // An entry is applied whole, and clients wait meanwhile: small commands do not gather to the largest one, and slow
-  // ones not to more than a turn's worth.
+  // Clients wait while an entry is applied, so a batch of several commands is limited in size and in apply time.
   static constexpr std::size_t kGatheredMax = kPayloadMax / 16;
   static constexpr std::uint64_t kExpectedMax_ns = 5'000'000;
-  // The open batch has room for so many bytes more, which take so long. A lone command may fill an entry.
+  // Returns true if the open batch can take a command of this size and apply time. An empty batch takes any command.
   [[nodiscard]] bool has_room(std::size_t size, std::uint64_t ns) const {
     return open_.payload.empty() ||
            (open_.payload.size() + size <= kGatheredMax && open_.expected_ns + ns <= kExpectedMax_ns);
   }
-  // The open batch; an empty one takes its place.
+  // Returns the open batch and opens an empty one.
   [[nodiscard]] Gathering cut();
-  // From a proposal to its commit, lately.
+  // Returns the moving average of the time from a proposal to its commit.
   [[nodiscard]] std::uint64_t usual_commit_us() const { return commits_us_ / kUsual; }
 
   CommandCosts costs_;
@@ -109,15 +109,16 @@ class Pipeline {
   std::size_t full_bytes_ = 0;
   std::vector<std::vector<SessionId>> spare_;  // emptied vectors, so that no batch allocates
   bool wanted_ = false;
-  std::uint64_t next_number_ = 1;  // of the batch that is closed next
+  std::uint64_t next_number_ = 1;  // the number of the batch that is closed next
   std::uint64_t last_close_us_ = 0;
+  std::uint64_t close_interval_us_ = kCloseInterval_us;
   std::deque<Batch> in_flight_;
   std::size_t in_flight_bytes_ = 0;
-  std::size_t uncommitted_ = 0;  // of them, the newest
+  std::size_t uncommitted_ = 0;  // how many batches at the end of `in_flight_` are uncommitted
   raft::LogIndex commit_index_;
-  std::uint64_t committed_us_ = 0;  // when the commit index moved last
-  std::size_t under_way_ = 0;       // commands committed then, and those that waited already
-  std::uint64_t commits_us_ = 0;    // what the last kUsual took, about
+  std::uint64_t committed_us_ = 0;     // when the commit index moved last
+  std::size_t expected_commands_ = 0;  // the commands that were committed or waiting at that time
+  std::uint64_t commits_us_ = 0;       // kUsual times the average commit time
 };
 
 }  // namespace redraft::replica

@@ -117,7 +117,7 @@ void Group::close_due_batches() {
 
 bool Group::begin_read_round(bool hold) {
   if (raft() == nullptr) return false;
-  const std::uint64_t round = reads_.begin();
+  const std::uint64_t round = reads_.begin(now_.monotonic_us);
   if (round == 0) return false;
   // Read the clock now, after all of the round's requests have arrived, instead of using the time at which the
   // iteration began (pitfall C4).

@@ -3,15 +3,30 @@
 #include <utility>
 
 namespace redraft::replica {
+namespace {
+
+// Bounds the messages that a node sends to a quorum that no longer answers.
+constexpr std::size_t kUnconfirmedMax = 128;
+
+}  // namespace
 
 std::uint64_t ReadRounds::join(SessionId session) {
   if (gathering_.empty() || gathering_.back() != session) gathering_.push_back(session);
   return next_;
 }
 
-std::uint64_t ReadRounds::begin() {
-  if (gathering_.empty() || (!under_way_.empty() && !under_way_.back().confirmed)) return 0;
-  Round& round = under_way_.emplace_back();
+std::uint64_t ReadRounds::begin_at_us() const {
+  constexpr std::uint64_t kNever = ~std::uint64_t{0};
+  if (gathering_.empty()) return kNever;
+  if (unconfirmed_ == 0) return 0;
+  return overlap_interval_us_ != 0 && unconfirmed_ < kUnconfirmedMax ? last_begin_us_ + overlap_interval_us_ : kNever;
+}
+
+std::uint64_t ReadRounds::begin(std::uint64_t now_us) {
+  if (now_us < begin_at_us()) return 0;
+  last_begin_us_ = now_us;
+  ++unconfirmed_;
+  Round& round = in_flight_.emplace_back();
   round.number = next_++;
   round.sessions = std::exchange(gathering_, {});
   if (!spare_.empty()) {
@@ -22,8 +37,9 @@ std::uint64_t ReadRounds::begin() {
 }
 
 void ReadRounds::confirmed(std::uint64_t number, raft::LogIndex index, bool by_lease) {
-  for (Round& round : under_way_) {
-    if (round.number == number) {
+  for (Round& round : in_flight_) {
+    if (round.number == number && !round.confirmed) {
+      --unconfirmed_;
       round.confirmed = true;
       round.by_lease = by_lease;
       round.index = index;
@@ -37,9 +53,9 @@ std::span<const SessionId> ReadRounds::ready(raft::LogIndex applied) {
 }
 
 bool ReadRounds::take_passed(raft::LogIndex applied) {
-  if (under_way_.empty() || !under_way_.front().confirmed || applied < under_way_.front().index) return false;
-  Round round = std::move(under_way_.front());
-  under_way_.pop_front();
+  if (in_flight_.empty() || !in_flight_.front().confirmed || applied < in_flight_.front().index) return false;
+  Round round = std::move(in_flight_.front());
+  in_flight_.pop_front();
   passed_ = round.number;
   if (!round.by_lease) passed_by_quorum_ = round.number;
   passing_.clear();
@@ -50,10 +66,11 @@ bool ReadRounds::take_passed(raft::LogIndex applied) {
 }
 
 std::vector<ReadRounds::Round> ReadRounds::take_all() {
+  unconfirmed_ = 0;
   std::vector<Round> all;
-  while (!under_way_.empty()) {
-    all.push_back(std::move(under_way_.front()));
-    under_way_.pop_front();
+  while (!in_flight_.empty()) {
+    all.push_back(std::move(in_flight_.front()));
+    in_flight_.pop_front();
   }
   if (!gathering_.empty()) {
     Round& last = all.emplace_back();

@@ -10,16 +10,21 @@
 
 namespace redraft::replica {
 
-// Read barriers (ReadIndex, thesis 6.4): all reads that arrive while a round is under way share the next one. A round
-// is passed when Raft has named its index and that index is applied here. Rounds pass in order.
+// Read barriers (ReadIndex, thesis 6.4). Reads that arrive while no round can begin share the next one. A round has
+// passed when Raft has confirmed its index and this node has applied that index. Rounds pass in order.
 class ReadRounds {
  public:
-  // The session has one more read waiting; returns the round that it waits for. All the reads that it sends in a row
-  // list it once.
+  // Lets a round begin this long after the previous one, even if that is unconfirmed. 0: one round at a time.
+  void set_overlap_interval(std::uint64_t interval_us) { overlap_interval_us_ = interval_us; }
+
+  // Adds a read of this session to the next round, and returns the number of that round. Consecutive reads of one
+  // session list it only once.
   std::uint64_t join(SessionId session);
-  // The round to ask Raft for now, or 0: nobody waits, or one is under way.
-  [[nodiscard]] std::uint64_t begin();
-  // Raft answered: everything up to `index` must be applied first. `by_lease`: without asking anybody.
+  // Returns the monotonic time from which `begin` returns a round, or the maximum if that is not a matter of time.
+  [[nodiscard]] std::uint64_t begin_at_us() const;
+  // Returns the number of the round to request from Raft now, or 0 if there is none.
+  [[nodiscard]] std::uint64_t begin(std::uint64_t now_us);
+  // Raft has confirmed the round, which passes once `index` is applied. `by_lease`: no other node was asked.
   void confirmed(std::uint64_t round, raft::LogIndex index, bool by_lease);
 
   struct Round {
@@ -29,24 +34,27 @@ class ReadRounds {
     raft::LogIndex index;
     std::vector<SessionId> sessions;
   };
-  // Sessions whose round is passed at `applied`, the next one first; `served` takes that. Empty: there is none.
+  // Returns the sessions whose round has passed at the index `applied`, in order. `served` removes the first one.
   [[nodiscard]] std::span<const SessionId> ready(raft::LogIndex applied);
   void served() { ++served_; }
-  // Takes everything, confirmed or not, when leadership is lost.
+  // Removes and returns all rounds, confirmed or not. Call it when the leader changes.
   [[nodiscard]] std::vector<Round> take_all();
 
   [[nodiscard]] std::uint64_t passed() const { return passed_; }
-  // Reads of this round and those before it rest on the word of a quorum, later ones that passed on a lease.
+  // The newest passed round that a quorum confirmed. Later passed rounds were confirmed by a lease.
   [[nodiscard]] std::uint64_t passed_by_quorum() const { return passed_by_quorum_; }
-  [[nodiscard]] bool waiting() const { return !gathering_.empty() || !under_way_.empty(); }
+  [[nodiscard]] bool waiting() const { return !gathering_.empty() || !in_flight_.empty(); }
 
  private:
   [[nodiscard]] bool take_passed(raft::LogIndex applied);
 
   std::vector<SessionId> gathering_;
-  std::deque<Round> under_way_;  // at most one unconfirmed
+  std::deque<Round> in_flight_;  // begun and not passed yet
+  std::size_t unconfirmed_ = 0;  // the number of rounds in `in_flight_` that Raft has not confirmed
+  std::uint64_t overlap_interval_us_ = 0;
+  std::uint64_t last_begin_us_ = 0;
   std::vector<SessionId> passing_;
-  std::size_t served_ = 0;  // of them
+  std::size_t served_ = 0;  // the number of sessions in `passing_` that are served
   std::vector<std::vector<SessionId>> spare_;
   std::uint64_t next_ = 1;
   std::uint64_t passed_ = 0;

@@ -10,6 +10,7 @@
 #include "raft/handshake.h"
 #include "server/replica/host.h"
 #include "server/replica/peers/peer_status.h"
+#include "server/replica/peers/round_trips.h"
 
 namespace redraft::replica {
 
@@ -48,7 +49,7 @@ struct Peer {
   std::uint64_t since_ms = 0;
   PeerStatus status;
   std::uint64_t status_us = 0;  // when `status` arrived
-  std::uint64_t round_trip_us = 0;
+  RoundTrips round_trips;
   raft::Incarnation incarnation;  // 0 before the first handshake
   std::uint64_t boot = 0;         // the highest boot number seen with `incarnation`
   std::uint32_t features = 0;     // the highest feature level that the peer supports

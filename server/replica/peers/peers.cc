@@ -206,7 +206,9 @@ void Peers::receive_status(const PeerLink& link, const PeerStatus& status) {
   if (const auto peer = table_.peers.find(link.node); peer != table_.peers.end()) {
     peer->second.status = status;
     peer->second.status_us = link.heard_us;
-    if (status.echo_us != 0) peer->second.round_trip_us = link.heard_us - std::min(status.echo_us, link.heard_us);
+    if (status.echo_us != 0) {
+      peer->second.round_trips.add(link.heard_us - std::min(status.echo_us, link.heard_us), link.heard_us);
+    }
   }
   listener_.peer_status(link.node, status);
 }
@@ -507,7 +509,8 @@ std::uint32_t Peers::features(std::uint32_t unheard) const {
 Peers::View Peers::view(std::uint64_t node) const {
   const auto peer = table_.peers.find(node);
   if (peer == table_.peers.end()) return {};
-  View view{.status = peer->second.status, .round_trip_us = peer->second.round_trip_us};
+  View view{.status = peer->second.status, .round_trip_us = peer->second.round_trips.newest_us()};
+  view.shortest_round_trip_us = peer->second.round_trips.shortest_us();
   view.features = peer->second.features;
   view.status_us = peer->second.status_us;
   if (!peer->second.control) return view;

@@ -121,10 +121,11 @@ class Peers {
     bool up = false;
     std::uint64_t since_ms = 0;
     std::uint64_t unsent_bytes = 0;
-    PeerStatus status;                // the peer's newest status; all zeros until one arrives
-    std::uint64_t round_trip_us = 0;  // includes the delay in both nodes' event loops
-    std::uint32_t features = 0;       // the peer's highest feature level; 0 before its first handshake
-    std::uint64_t status_us = 0;      // when `status` arrived
+    PeerStatus status;                         // the peer's newest status; all zeros until one arrives
+    std::uint64_t round_trip_us = 0;           // includes the delay in both nodes' event loops
+    std::uint64_t shortest_round_trip_us = 0;  // the recent minimum, which estimates the delay of the network alone
+    std::uint32_t features = 0;                // the peer's highest feature level; 0 before its first handshake
+    std::uint64_t status_us = 0;               // when `status` arrived
   };
   [[nodiscard]] View view(std::uint64_t node) const;
   // Returns the port at which clients reach `node` by TLS, or 0 if it has none or has not reported it yet.
