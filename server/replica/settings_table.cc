@@ -39,6 +39,11 @@ void take_number(Values& values, std::string_view text) {
   using Field = std::remove_reference_t<decltype(values.*Member)>;
   values.*Member = static_cast<Field>(number(text));
 }
+template <auto Member, auto IsSet>
+void take_limit(Values& values, std::string_view text) {
+  take_number<Member>(values, text);
+  values.*IsSet = true;
+}
 template <auto Member>
 void take_octal(Values& values, std::string_view text) {
   values.*Member = static_cast<std::uint32_t>(number(text, 8));
@@ -371,8 +376,10 @@ constexpr auto kDirectives = std::to_array<Directive>({
     memory("disk-reserve", kOurs | kAtStart, "16777216", 0, kLongMax, {}, take_number<&Values::disk_reserve>),
     memory("script-memory-max", kOurs | kCluster, "134217728", 1 << 20, 512 << 20),
     integer("script-steps-max", kOurs | kCluster, "300000000", 1000, kLongMax),
-    memory("snapshot-log-bytes", kOurs, "268435456", 1 << 20, kLongMax, {}, take_number<&Values::snapshot_log_bytes>),
-    integer("snapshot-log-entries", kOurs, "1000000", 1, kLongMax, {}, take_number<&Values::snapshot_log_entries>),
+    memory("snapshot-log-bytes", kOurs, "268435456", 1 << 20, kLongMax, {},
+           take_limit<&Values::snapshot_log_bytes, &Values::snapshot_log_bytes_is_set>),
+    integer("snapshot-log-entries", kOurs, "1000000", 1, kLongMax, {},
+            take_limit<&Values::snapshot_log_entries, &Values::snapshot_log_entries_is_set>),
     memory("snapshot-rate", kOurs, "33554432", 0, kLongMax, {}, take_number<&Values::snapshot_rate>),
     memory("snapshot-tail-bytes", kOurs, "67108864", 0, kLongMax, {}, take_number<&Values::snapshot_tail_bytes>),
     integer("audit-interval", kOurs, "600", 0, kUintMax, {}, take_number<&Values::audit_interval_s>),

@@ -84,6 +84,9 @@ struct Values {
   std::uint64_t disk_reserve = 16777216;         // bytes set aside for recovering from a full disk; 0: none
   std::uint64_t snapshot_log_bytes = 268435456;  // take a snapshot after this many bytes of log
   std::uint64_t snapshot_log_entries = 1000000;  // take a snapshot after this many log entries
+  // Whether the two limits above were set. Limits that are left at their defaults grow with the data.
+  bool snapshot_log_bytes_is_set = false;
+  bool snapshot_log_entries_is_set = false;
   std::uint64_t snapshot_rate = 33554432;        // limit in bytes per second for snapshots under load; 0: no limit
   std::uint64_t snapshot_tail_bytes = 67108864;  // log kept before a snapshot, for followers that were down briefly
   std::uint64_t snapshot_tail_entries = 10000;

@@ -102,6 +102,7 @@ replica::Settings World::settings_of(std::uint64_t node) const {
   ensure(settings.set("enable-debug-command", "yes").ok(), "DEBUG can be enabled");
   values.cluster_secret = "of the simulation";
   values.snapshot_log_entries = plan_.snapshot_entries;
+  values.snapshot_log_entries_is_set = true;
   values.snapshot_tail_entries = plan_.tail_entries;
   values.snapshot_rate = plan_.snapshot_rate;
   values.log_segment_size = plan_.segment_size;

@@ -3,6 +3,9 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <vector>
+
+#include "snapshot/snapshot_directory.h"
 
 namespace redraft::replica {
 namespace {
@@ -13,21 +16,31 @@ constexpr std::uint64_t kSegmentMin = 2 * kMiB;
 // The log may use 1/kShare of the file system. The rest is for snapshots, of which there are three while one is being
 // taken, and for other files.
 constexpr std::uint64_t kShare = 3;
+constexpr std::uint64_t kSnapshotsOnDisk = 3;
+
+// Returns 0 if the file cannot be opened.
+std::uint64_t size_of_file(FileSystem& files, const std::string& path) {
+  const auto file = files.open(path, OpenMode::kRead);
+  const auto size = file ? (*file)->size() : Result<std::uint64_t>(file.error());
+  return size ? *size : 0;
+}
 
 // Returns the total size of the files in the directory, or 0 if it does not exist.
 std::uint64_t size_of_files(FileSystem& files, const std::string& directory) {
   std::uint64_t total = 0;
   const auto names = files.list(directory);
   if (!names) return 0;
-  for (const std::string& name : *names) {
-    const auto file = files.open(directory + "/" + name, OpenMode::kRead);
-    const auto size = file ? (*file)->size() : Result<std::uint64_t>(file.error());
-    if (size) total += *size;
-  }
+  for (const std::string& name : *names) total += size_of_file(files, directory + "/" + name);
   return total;
 }
 
 }  // namespace
+
+LogBounds LogBounds::grown_to(std::uint64_t allowed_bytes) const {
+  LogBounds grown = *this;
+  if (grows) grown.bytes = std::max(bytes, allowed_bytes);
+  return grown;
+}
 
 std::uint64_t LogBounds::segment_size_max() const {
   return std::max(bytes / kSegments / kMiB * kMiB, kSegmentMin);
@@ -36,7 +49,21 @@ std::uint64_t LogBounds::segment_size_max() const {
 LogBounds log_bounds(const Values& values) {
   return {.bytes = std::max(values.snapshot_log_bytes + values.snapshot_tail_bytes, kSegments * kSegmentMin),
           .tail_bytes = values.snapshot_tail_bytes,
-          .tail_entries = values.snapshot_tail_entries};
+          .tail_entries = values.snapshot_tail_entries,
+          .grows = !values.snapshot_log_bytes_is_set};
+}
+
+// The log takes at most half of the space that the snapshots leave, because they grow with the data too.
+std::uint64_t log_growth(std::uint64_t snapshot_bytes, std::uint64_t disk_bytes) {
+  const std::uint64_t left = disk_bytes - std::min(disk_bytes, kSnapshotsOnDisk * snapshot_bytes);
+  return std::min(snapshot_bytes / 2 * 5, left / 2);
+}
+
+std::uint64_t log_growth(FileSystem& files, const std::string& directory, std::uint64_t log_bytes) {
+  const Result<std::vector<snapshot::SnapshotFile>> snapshots = snapshot::list_snapshots(files, directory);
+  const Result<std::uint64_t> free = files.free_bytes(directory);
+  if (!snapshots || snapshots->empty() || !free) return 0;
+  return log_growth(size_of_file(files, snapshots->front().path), *free + log_bytes + size_of_files(files, directory));
 }
 
 std::optional<std::string> fit_log_to_disk(Settings& settings, FileSystem& files) {

@@ -20,6 +20,7 @@ Status LogRetention::note_snapshot(FileSystem& files, const std::string& directo
   Result<std::vector<snapshot::SnapshotFile>> snapshots = snapshot::list_snapshots(files, directory);
   if (!snapshots) return snapshots.error();
   snapshot_ = index;
+  if (bounds_.grows) growth_ = log_growth(files, directory, log_->size_on_disk());
   older_snapshot_ = {};
   for (const snapshot::SnapshotFile& file : *snapshots) {
     if (file.index < index.value) older_snapshot_ = std::max(older_snapshot_, raft::LogIndex{file.index});
@@ -41,18 +42,18 @@ wal::Sequence LogRetention::first_to_keep() const {
 
 Status LogRetention::compact(bool free_space) {
   const bool scarce = free_space || reserve_.spent();
-  const std::uint64_t usable = bounds_.bytes - std::min(bounds_.bytes, kSegmentsToCome * segment_size_);
+  const std::uint64_t usable = bounds().bytes - std::min(bounds().bytes, kSegmentsToCome * segment_size_);
   Status done = scarce ? Status(Done{}) : delete_before(first_to_keep(), 0);
   const wal::Sequence needed = places_.first_from(snapshot_ + 1).value_or(log_->next_sequence());
   if (done) done = delete_before(needed, scarce ? 0 : usable);
-  const Status dropped = log_->drop_spares(scarce ? 0 : bounds_.bytes);
+  const Status dropped = log_->drop_spares(scarce ? 0 : bounds().bytes);
   return done ? dropped : done;
 }
 
 // Segments that are not archived yet are kept, until the log exceeds its bound by archive-backlog or the disk is full.
 wal::Sequence LogRetention::first_to_archive(bool free_space) const {
   const bool waits =
-      archive_ != nullptr && !free_space && log_->size_in_use() <= bounds_.bytes + archive_->backlog_max();
+      archive_ != nullptr && !free_space && log_->size_in_use() <= bounds().bytes + archive_->backlog_max();
   return waits ? log_->first_from(archive_->first_needed()) : log_->next_sequence();
 }
 
@@ -83,7 +84,7 @@ Status LogRetention::delete_before(wal::Sequence keep, std::uint64_t size_wanted
 Status LogRetention::keep_within_bounds() {
   if (log_->newest_segment() == bounded_segment_) return Done{};
   bounded_segment_ = log_->newest_segment();
-  if (log_->size_in_use() + kSegmentsToCome * segment_size_ <= bounds_.bytes) return Done{};
+  if (log_->size_in_use() + kSegmentsToCome * segment_size_ <= bounds().bytes) return Done{};
   Status compacted = compact(false);
   if (!compacted && compacted.error().code == ErrorCode::kNoSpace) return Done{};
   return compacted;

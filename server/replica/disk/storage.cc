@@ -20,7 +20,6 @@ std::optional<raft::LogIndex> installed_by(const DiskRequest& request) {
   return request.raft.restart_after->index;
 }
 
-constexpr std::size_t kSpareSegments = 8;  // about as many segments as one snapshot frees
 constexpr std::size_t kAppendMax = std::size_t{1} << 20;
 
 Error damaged(const std::string& what) {
@@ -137,6 +136,7 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   restored.may_vote = mark_->repair() == Repair::kNone;
   recovered->repair = mark_->repair();
   recovered->log_bytes = log_->size_on_disk();
+  recovered->log_growth = retention_.growth();
   return recovered;
 }
 
@@ -169,7 +169,7 @@ Result<LogContents> Storage::open_log(const raft::SnapshotMetadata& snapshot) {
       wal::Log::open(files_, *directory,
                      {.segment_size = options_.segment_size,
                       .salt_seed = options_.seed + identity_.boot,
-                      .recycled_segments_max = kSpareSegments},
+                      .recycled_segments_max = ~std::size_t{0}},  // LogRetention limits them by size
                      [&contents](const wal::RecordView& record) { contents.add(record); });
   if (!log) return log.error();
   log_ = std::move(*log);
@@ -413,6 +413,7 @@ DiskDone Storage::report() {
   DiskDone done;
   done.low_space = reported_low_space_ = reserve_.spent();
   done.log_bytes = log_->size_on_disk();
+  done.log_growth = retention_.growth();
   return done;
 }
 
@@ -432,6 +433,7 @@ Status Storage::finish(const DiskRequest& request, DiskDone& done) {
     done.released_below = request.release_below;
     done.log_bytes = log_->size_on_disk();
   }
+  done.log_growth = retention_.growth();
   return Done{};
 }
 

@@ -21,6 +21,9 @@ constexpr std::uint64_t kResend_us = 500'000;
 constexpr std::uint64_t kReceiveSilence_us = 20'000'000;
 constexpr std::uint64_t kRetryAfterFailure_us = 10'000'000;
 constexpr std::uint64_t kRetryWithRoom_us = 1'000'000;
+// The default limit on entries grows by one for this many bytes of the interval. An entry of any size costs a disk
+// block when it is written, and memory at a restart.
+constexpr std::uint64_t kBytesPerEntry = 1024;
 // A log is too small if the data is so many times as large, and two snapshots begin within so short a time.
 constexpr std::uint64_t kDataPerLogMax = 4;
 constexpr std::uint64_t kOften_us = 300'000'000;
@@ -94,7 +97,7 @@ void Snapshots::turn(Time now, const Load& load) {
   now_ = now;
   submit_bounds();
   if (due() && !taking_ && !receiving_ && now.monotonic_us >= retry_at_us_) {
-    if (bytes_since_ >= bounds_.snapshot_interval()) advise_larger_log();
+    if (bytes_since_ >= interval_bytes()) advise_larger_log();
     Status begun = begin(now);
     ensure(begun.ok(), "a snapshot can begin when none is being taken");
   }
@@ -116,11 +119,24 @@ bool Snapshots::due() const {
   return (wanted_ && entries_since_ != 0) || log_share() >= (index_.value == 0 ? first_share_ : 1);
 }
 
+// Returns the size of the log after which the next snapshot is due. If most of the data was deleted since the last
+// snapshot, the next one is cheap, and it shrinks the log.
+std::uint64_t Snapshots::interval_bytes() const {
+  const std::uint64_t grown = bounds_.grown_to(log_growth_).snapshot_interval();
+  if (grown == bounds_.snapshot_interval()) return grown;
+  return std::clamp<std::uint64_t>(2 * node_.live_store().used_memory(), bounds_.snapshot_interval(), grown);
+}
+
+std::uint64_t Snapshots::interval_entries() const {
+  const Values& values = settings_.values();
+  if (values.snapshot_log_entries_is_set) return values.snapshot_log_entries;
+  return std::max(values.snapshot_log_entries, interval_bytes() / kBytesPerEntry);
+}
+
 // How much of the log that makes the next snapshot due was written since the last one began.
 double Snapshots::log_share() const {
-  const Values& values = settings_.values();
-  return std::max(static_cast<double>(entries_since_) / static_cast<double>(values.snapshot_log_entries),
-                  static_cast<double>(bytes_since_) / static_cast<double>(bounds_.snapshot_interval()));
+  return std::max(static_cast<double>(entries_since_) / static_cast<double>(interval_entries()),
+                  static_cast<double>(bytes_since_) / static_cast<double>(interval_bytes()));
 }
 
 // The log keeps its bound, so much data is written again for every little of it. Only the operator knows whether the
@@ -129,12 +145,12 @@ void Snapshots::advise_larger_log() {
   const std::uint64_t now_us = now_.monotonic_us;
   const bool often = now_us < std::exchange(often_until_us_, now_us + kOften_us);
   const std::uint64_t data = node_.live_store().used_memory();
-  if (!often || data / kDataPerLogMax < bounds_.bytes || now_us < advise_at_us_) return;
+  if (!often || bounds_.grows || data / kDataPerLogMax < bounds_.bytes || now_us < advise_at_us_) return;
   advise_at_us_ = now_us + kAdviceInterval_us;
   host_.log(LogLevel::kWarning,
             fmt::format("Frequent snapshots are slowing down writes: all {} MB of data are saved after every {} MB of "
                         "writes. If the disk has enough space, raise snapshot-log-bytes to about the size of the data",
-                        data >> 20, bounds_.snapshot_interval() >> 20));
+                        data >> 20, interval_bytes() >> 20));
 }
 
 // One slice. Waits while the disk is behind, so that copies do not pile up.
@@ -259,7 +275,7 @@ void Snapshots::raft_wants(const raft::Output& output) {
     sending = {};
     sending.metadata = wanted.snapshot;
   }
-  if (output.snapshot_wanted && !taking_) retry_at_us_ = 0, entries_since_ = settings_.values().snapshot_log_entries;
+  if (output.snapshot_wanted && !taking_) retry_at_us_ = 0, entries_since_ = interval_entries();
   if (output.snapshot_to_receive) {
     receiving_ = Receiving{};
     receiving_->from = output.snapshot_to_receive->from.value;

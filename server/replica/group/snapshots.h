@@ -44,6 +44,7 @@ class Snapshots {
   Snapshots(Host& host, const Settings& settings, Node& node) : host_(host), settings_(settings), node_(node) {}
 
   void start(raft::LogIndex index, std::uint64_t log_bytes);
+  void set_log_growth(std::uint64_t allowed_bytes) { log_growth_ = allowed_bytes; }
   // What else the node does: a snapshot keeps out of its way (SnapshotPace).
   struct Load {
     std::uint64_t served = 0;  // commands of clients, counted anyhow
@@ -120,6 +121,8 @@ class Snapshots {
   void advise_larger_log();
   void walk(const Load& load);
   void submit_gathered();
+  [[nodiscard]] std::uint64_t interval_bytes() const;
+  [[nodiscard]] std::uint64_t interval_entries() const;
   [[nodiscard]] double log_share() const;
   [[nodiscard]] bool due() const;
   void send(std::uint64_t to, Sending& sending);
@@ -138,6 +141,7 @@ class Snapshots {
   Time now_;
   raft::LogIndex index_;  // of the newest durable one
   LogBounds bounds_;      // as the disk's side knows them
+  std::uint64_t log_growth_ = 0;
   std::uint64_t entries_since_ = 0;
   std::uint64_t bytes_since_ = 0;
   std::uint64_t retry_at_us_ = 0;     // after a failure

@@ -176,7 +176,10 @@ void config_rewrite(LocalContext& context) {
   }
   for (const Directive& directive : all_directives()) {
     const std::string& value = *settings.find(directive.name);
-    if (directive.is(Directive::kCluster) || value == directive.text || !written.insert(&directive).second) continue;
+    // These two limits grow with the data unless they are set, so setting one to its default value is a change.
+    const bool is_fixed_limit = directive.name.starts_with("snapshot-log-") && settings.given(directive.name);
+    const bool is_default = value == directive.text && !is_fixed_limit;
+    if (directive.is(Directive::kCluster) || is_default || !written.insert(&directive).second) continue;
     if (!marked) text += std::string(kMarker) + "\n";
     marked = true;
     text += file_line(directive, value) + "\n";
