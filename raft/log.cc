@@ -99,6 +99,11 @@ void Log::shrink_cache(LogIndex index, LogIndex known) {
   }
 }
 
+void Log::drop_cache() {
+  cache_.clear();
+  cached_bytes_ = 0;
+}
+
 const Entry* Log::find(LogIndex index) const {
   if (index > last_index_ || index < first_cached_index()) return nullptr;
   return &cache_[index - first_cached_index()];

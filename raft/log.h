@@ -48,6 +48,9 @@ class Log {
   // node's disk, as far as this one has heard.
   void shrink_cache(LogIndex index, LogIndex known);
 
+  // Removes all entries from memory. Needs them to be applied, or the caller to apply them without being told.
+  void drop_cache();
+
   // Null if not in memory.
   [[nodiscard]] const Entry* find(LogIndex index) const;
   [[nodiscard]] LogIndex first_cached_index() const { return last_index_ + 1 - cache_.size(); }

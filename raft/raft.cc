@@ -45,6 +45,7 @@ void Raft::restore(Restored restored) {
       configurations_.append(entry.index, std::move(configuration).value());
     }
     log_.append(std::move(entry));
+    if (log_.last_index() <= restored.on_disk_index) log_.drop_cache();
   }
 
   durable_index_ = log_.last_index();

@@ -57,6 +57,8 @@ struct Restored {
   LogIndex applied_index;  // what the caller has applied or is going to without being told; <= commit_index
   SnapshotMetadata snapshot;
   std::vector<Entry> entries;  // the log behind the snapshot
+  // The entries up to here lack their payloads, except for configurations, and do not stay in memory. <= applied_index
+  LogIndex on_disk_index;
   // True: the log on disk says nothing of the snapshot, or another thing, so it is started anew behind it (pitfall E1);
   // `entries` is empty.
   bool restart_log = false;

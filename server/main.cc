@@ -32,6 +32,7 @@
 #include "server/replica/disk/storage.h"
 #include "server/replica/disk/write_access.h"
 #include "server/replica/group/audit.h"
+#include "server/replica/group/replicated_log.h"
 #include "server/replica/settings.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/version.h"
@@ -76,6 +77,7 @@ int refuse(const Error& error, ExitStatus status) {
 }
 
 static_assert(static_cast<int>(ExitStatus::kRebuild) == redraft::replica::kRebuildStatus);
+static_assert(static_cast<int>(ExitStatus::kDirectoryUnavailable) == redraft::replica::kUnreadableLogStatus);
 
 void warn_not_loaded(const std::string& path) {
   say::warning(
@@ -227,7 +229,8 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
       .has_peers = settings.values().initial_cluster.size() > 1 || !settings.values().join.empty(),
       .reserve_bytes = settings.values().disk_reserve,
       .archive = archive.get(),
-      .lease_us = settings.values().lease_us()};
+      .lease_us = settings.values().lease_us(),
+      .replay_memory_max = settings.values().client_memory_max};
   auto storage = redraft::replica::Storage::open(*files, settings.values().dir, options);
   if (!storage.ok()) {
     return refuse(redraft::replica::explain_write_access(storage.error(), settings.values().dir),

@@ -21,7 +21,7 @@ add_library(disk
   disk/archive.cc disk/archive_contents.cc disk/archive_feed.cc disk/archive_folder.cc disk/archive_log.cc
   disk/archive_manifest.cc disk/archive_restore.cc disk/archiver.cc disk/commit_filter.cc
   disk/committed_entry_reader.cc disk/directory_report.cc disk/disk_reserve.cc disk/legacy_archive.cc
-  disk/write_access.cc disk/log_bounds.cc disk/log_contents.cc disk/log_retention.cc
+  disk/write_access.cc disk/log_bounds.cc disk/log_contents.cc disk/long_log.cc disk/log_retention.cc
   disk/new_cluster.cc disk/repair_mark.cc disk/skipped_command_file.cc disk/snapshot_dump.cc disk/snapshot_files.cc disk/storage.cc disk/unsynced_mark.cc)
 target_link_libraries(disk PUBLIC state wal snapshot raft basics PRIVATE fmt::fmt)
 

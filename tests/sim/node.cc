@@ -124,7 +124,8 @@ void Node::start() {
                                           .databases = settings_.values().databases,
                                           .has_peers = joins || settings_.values().initial_cluster.size() > 1,
                                           .archive = archive_volume ? &archive_volume->new_feed() : nullptr,
-                                          .lease_us = settings_.values().lease_us()};
+                                          .lease_us = settings_.values().lease_us(),
+                                          .replay_memory_max = settings_.values().log_segment_size / 16};
   Result<std::unique_ptr<replica::Storage>> storage = replica::Storage::open(files_, "/node", options);
   if (!storage) {
     watcher_.cannot_start(*this, storage.error());

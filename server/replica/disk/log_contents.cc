@@ -174,6 +174,7 @@ void LogContents::add_entry(const wal::RecordView& record) {
   places.remember(index, record.sequence);
   if (index <= snapshot_) return;
   commit_index = std::max(commit_index, commit);
+  if (trim_) trim_(*entry);
   entries.push_back(std::move(*entry));
 }
 

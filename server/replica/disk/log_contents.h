@@ -2,8 +2,10 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "raft/configuration.h"
 #include "raft/types.h"
@@ -51,7 +53,9 @@ class EntryPlaces {
 class LogContents {
  public:
   // Entries up to `snapshot` are part of a snapshot that was verified, whose last entry is of `snapshot_term`.
-  LogContents(raft::LogIndex snapshot, raft::Term snapshot_term) : snapshot_(snapshot), snapshot_term_(snapshot_term) {}
+  // `trim` may drop the payload of each entry that is added to `entries`.
+  LogContents(raft::LogIndex snapshot, raft::Term snapshot_term, std::function<void(raft::Entry&)> trim = {})
+      : snapshot_(snapshot), snapshot_term_(snapshot_term), trim_(std::move(trim)) {}
 
   // A record from wal::Log::Visitor, in order.
   void add(const wal::RecordView& record);
@@ -99,6 +103,7 @@ class LogContents {
 
   raft::LogIndex snapshot_;
   raft::Term snapshot_term_;
+  std::function<void(raft::Entry&)> trim_;
   raft::Term term_there_;  // of the log's own entry at snapshot_; 0: the log does not have it
   raft::LogIndex last_;    // of the run of entries that counts; the snapshot's index or one before it at least
   bool anchored_ = false;

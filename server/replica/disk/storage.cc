@@ -9,6 +9,7 @@
 #include "base/crc32c.h"
 #include "base/little_endian.h"
 #include "raft/stored.h"
+#include "server/replica/disk/long_log.h"
 #include "server/replica/disk/snapshot_files.h"
 #include "snapshot/snapshot_directory.h"
 
@@ -131,6 +132,7 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   // After a loss of unsynced writes, distrust the logged commit index: other nodes may have lost those entries too.
   if (mark_->repair() == Repair::kUnsynced) restored.commit_index = restored.snapshot.index;
   places_ = std::move(contents->places);
+  if (Status reloaded = reload_uncommitted(restored, *log_, places_); !reloaded) return reloaded.error();
   retention_.note_hard_state(contents->hard_state_record);
   restored.restart_log = !contents->leads_to_snapshot();
   restored.may_vote = mark_->repair() == Repair::kNone;
@@ -163,7 +165,7 @@ Status Storage::load_snapshot_into(Recovered& recovered, const Progress& progres
 Result<LogContents> Storage::open_log(const raft::SnapshotMetadata& snapshot) {
   Result<std::string> directory = directory_.log_directory();
   if (!directory) return directory.error();
-  LogContents contents(snapshot.index, snapshot.term);
+  LogContents contents(snapshot.index, snapshot.term, PayloadDropper(options_.replay_memory_max));
   options_.segment_size = std::min(options_.segment_size, retention_.bounds().segment_size_max());
   Result<std::unique_ptr<wal::Log>> log =
       wal::Log::open(files_, *directory,
@@ -542,17 +544,9 @@ void Storage::load(const raft::LogRead& read, DiskDone& done) {
   done.load = read;
   std::size_t bytes = 0;
   for (raft::LogIndex index = read.first; index <= read.last; ++index) {
-    const std::optional<wal::Sequence> sequence = places_.find(index);
-    if (!sequence) break;
-    Result<wal::RecordView> record = log_->read(*sequence);
-    if (!record) {
-      done.unreadable = record.error().message;
-      break;
-    }
-    raft::LogIndex commit_index;
-    std::optional<raft::Entry> entry = decode_entry(*record, commit_index);
-    if (!entry || entry->index != index) {
-      done.unreadable = fmt::format("log record {} does not contain entry {}", sequence->value, index.value);
+    Result<raft::Entry> entry = read_entry(*log_, places_, index);
+    if (!entry) {
+      if (entry.error().code != ErrorCode::kNotFound) done.unreadable = entry.error().message;
       break;
     }
     if (!done.loaded.empty() && bytes + entry->payload.size() > read.bytes_max) break;

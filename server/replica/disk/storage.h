@@ -106,6 +106,8 @@ class Storage {
     std::uint64_t reserve_bytes = 0;  // see DiskReserve; 0: none
     ArchiveFeed* archive = nullptr;   // outlives this; null: the log goes to no archive
     std::uint64_t lease_us = 0;       // longest lease this boot promises; later ones wait for it before they vote
+    // `recover` keeps this many bytes of the log in memory. The caller reads the rest from disk (long_log.h).
+    std::uint64_t replay_memory_max = ~std::uint64_t{0};
   };
 
   // Takes the lock, reads or creates the identity, raises the boot number durably.

@@ -26,13 +26,13 @@ void Group::apply_committed() {
     }
     apply(log_.committed().take());
     if (slice.over()) break;
-    if (!log_.committed().empty()) host_.pump();
+    if (log_.committed().ready()) host_.pump();
   }
   applying_ = false;
 }
 
 bool Group::may_apply() {
-  return !log_.committed().empty() && !snapshot_iteration_lags() && poison_.admits(log_.committed().front());
+  return log_.committed().ready() && !snapshot_iteration_lags() && poison_.admits(log_.committed().front());
 }
 
 void Group::recover_from_poison() {
@@ -66,6 +66,7 @@ bool Group::may_fetch(raft::LogIndex index, raft::Term term) const {
 void Group::acknowledge() {
   if (raft() != nullptr && state_.applied() > raft()->applied_index()) feed(raft::Applied{state_.applied()});
   log_.release_held_ack();
+  log_.read_backlog();
 }
 
 void Group::apply(const raft::Entry& entry) {

@@ -153,6 +153,7 @@ void Group::disk_done(DiskDone done) {
     if (log_.disk_full()) snapshots_.want_soon();
     if (raft() != nullptr) feed(raft::DiskRoom{log_.disk_full()});
   }
+  if (done.load && done.load->node.value == 0) return log_.backlog_loaded(std::move(done));
   if (done.load) return loaded(std::move(done));
   if (done.no_space) {
     if (raft() != nullptr) feed(raft::DiskFull{});

@@ -92,7 +92,7 @@ void PoisonRecovery::skipped(StateMachine::Effects::Skipped skipped) {
 // Returns the entry before which this node is halted, once it is committed and everything before it is applied.
 const raft::Entry* PoisonRecovery::halted_entry() const {
   const Backlog& backlog = log_.committed();
-  return !backlog.empty() && backlog.front().index.value == halted_at_.index ? &backlog.front() : nullptr;
+  return backlog.ready() && backlog.front().index.value == halted_at_.index ? &backlog.front() : nullptr;
 }
 
 // Forgets the recorded crash if the state already includes the command's entry, or if the log no longer has the command

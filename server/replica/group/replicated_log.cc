@@ -45,6 +45,7 @@ std::string describe(const raft::LeaderStatus& status) {
 }  // namespace
 
 void ReplicatedLog::restore(raft::Restored restored, bool unsynced, Time now) {
+  committed_.begin_on_disk(restored.snapshot.index + 1, restored.on_disk_index);
   restored_ = std::move(restored);
   unsynced_lost_ = unsynced;
   restored_us_ = now.monotonic_us;
@@ -174,6 +175,20 @@ void ReplicatedLog::send_durable_acks() {
 }
 
 // ---- The disk
+
+void ReplicatedLog::read_backlog() {
+  const std::optional<raft::LogRead> read = raft_ != nullptr ? committed_.next_read() : std::nullopt;
+  if (!read) return;
+  DiskRequest request;
+  request.load = read;
+  host_.submit(std::move(request));
+}
+
+void ReplicatedLog::backlog_loaded(DiskDone done) {
+  if (!done.unreadable) return committed_.loaded(std::move(done.loaded));
+  host_.log(LogLevel::kWarning, fmt::format("Cannot read the Raft log to apply it, exiting: {}", *done.unreadable));
+  host_.stop(kUnreadableLogStatus);
+}
 
 void ReplicatedLog::synced(raft::Ticket ticket, Time now) {
   durable_ = std::max(durable_, ticket);

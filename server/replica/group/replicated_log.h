@@ -16,6 +16,9 @@
 
 namespace redraft::replica {
 
+// The exit status of a node that cannot read its own log.
+inline constexpr int kUnreadableLogStatus = 5;
+
 // Combines Raft, this node's disk, and the messages that must wait until a write is durable. A proposed payload either
 // comes out committed, in order and exactly once, or is known never to commit. Payloads are opaque bytes: this class
 // knows nothing of commands, keys or clients.
@@ -43,6 +46,11 @@ class ReplicatedLog {
   // The entries that are committed but not applied yet. The caller removes them as it applies them.
   [[nodiscard]] Backlog& committed() { return committed_; }
   [[nodiscard]] const Backlog& committed() const { return committed_; }
+
+  // Reads the next committed entries that are only on disk. Call it once per event loop iteration.
+  void read_backlog();
+  // Takes the result of that read. If the log is corrupt, the process exits, and the next start repairs the log.
+  void backlog_loaded(DiskDone done);
 
   // ---- The disk
   // Reports that everything up to `ticket` is durable. A `Persisted` step must follow.
