@@ -38,7 +38,7 @@ Group::Group(const Settings& settings, Host& host, Peers& peers, GroupClients& c
       state_(clients, pump_),
       log_(host, settings, timings, [this](const raft::Envelope& envelope) { send(envelope); }),
       clock_(settings.values().max_clock_drift_ppm),
-      snapshots_(host, settings, *this) {}
+      snapshots_(host, settings, peers, *this) {}
 
 void Group::restore(Recovered& recovered) {
   const raft::SnapshotMetadata& snapshot = recovered.restored.snapshot;

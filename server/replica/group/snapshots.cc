@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/little_endian.h"
+#include "server/commands/feature_level.h"
 #include "server/replica/disk/storage.h"
 
 namespace redraft::replica {
@@ -17,7 +18,6 @@ constexpr std::size_t kPieceSize = std::size_t{512} << 10;
 constexpr std::size_t kChunkSize = std::size_t{256} << 10;
 constexpr std::size_t kUnwrittenMax = std::size_t{16} << 20;
 constexpr std::size_t kAheadPerTurn = std::size_t{2} << 20;
-constexpr std::uint64_t kResend_us = 500'000;
 constexpr std::uint64_t kReceiveSilence_us = 20'000'000;
 constexpr std::uint64_t kRetryAfterFailure_us = 10'000'000;
 constexpr std::uint64_t kRetryWithRoom_us = 1'000'000;
@@ -107,7 +107,7 @@ void Snapshots::turn(Time now, const Load& load) {
   });
   if (abandoned != sending_.end()) end_sending(abandoned->first);
   for (auto& [node, sending] : sending_) send(node, sending);
-  if (receiving_ && !receiving_->loading && !receiving_->writing &&
+  if (receiving_ && !receiving_->loading && receiving_->writing == 0 &&
       now.monotonic_us >= receiving_->heard_us + kReceiveSilence_us) {
     give_up_receiving();
   }
@@ -310,12 +310,16 @@ void Snapshots::end_sending(std::uint64_t to) {
 }
 
 void Snapshots::send(std::uint64_t to, Sending& sending) {
-  if (sending.waiting && now_.monotonic_us >= sending.sent_us + kResend_us) sending.waiting = false;
-  if (sending.reading || sending.waiting) return;
+  // A slow link must not queue many pieces, since published messages wait behind them.
+  if (sending.reading || peers_.unsent_bulk(to) > kPieceSize) return;
+  sending.window.check_timeout(now_.monotonic_us);
+  // Earlier releases drop a piece that arrives while they store another.
+  const bool takes_many = peers_.view(to).features >= commands::kThirdLevel;
+  if (!sending.window.has_room(takes_many ? TransferWindow::kPiecesMax : 1)) return;
   BulkRequest request{.kind = BulkRequest::Kind::kRead};
   request.node = to;
   request.index = sending.metadata.index.value;
-  request.offset = sending.offset;
+  request.offset = sending.window.next_offset();
   request.size = kPieceSize;
   sending.reading = true;
   host_.submit(std::move(request));
@@ -333,10 +337,11 @@ void Snapshots::read(BulkDone done) {
     node_.queue_raft_input(raft::SnapshotFailed{raft::NodeId{done.node}});
     return;
   }
-  if (done.offset != sending.offset) return;
-  node_.send_bulk(done.node, encode_frame(kPiece, done.key, done.offset), std::move(done.bytes));
-  sending.waiting = true;
-  sending.sent_us = now_.monotonic_us;
+  if (done.offset == sending.window.next_offset()) {
+    sending.window.sent(done.bytes.size(), done.key.size, now_.monotonic_us);
+    node_.send_bulk(done.node, encode_frame(kPiece, done.key, done.offset), std::move(done.bytes));
+  }
+  send(done.node, sending);
 }
 
 void Snapshots::frame(std::uint64_t from, const SharedBytes& frame) {
@@ -359,8 +364,7 @@ void Snapshots::frame(std::uint64_t from, const SharedBytes& frame) {
   if (bytes[0] == kProgress) {
     const auto found = sending_.find(from);
     if (found == sending_.end() || found->second.metadata.index.value != key.index) return;
-    found->second.waiting = false;
-    found->second.offset = offset;
+    found->second.window.answered(offset, now_.monotonic_us);
     found->second.heard_us = now_.monotonic_us;
     if (offset >= key.size) {
       end_sending(from);
@@ -371,11 +375,11 @@ void Snapshots::frame(std::uint64_t from, const SharedBytes& frame) {
     return;
   }
   if (bytes[0] != kPiece || !receiving_ || receiving_->from != from || receiving_->metadata.index.value != key.index ||
-      receiving_->writing || receiving_->loading) {
+      receiving_->writing >= TransferWindow::kPiecesMax || receiving_->loading) {
     return;
   }
   receiving_->heard_us = now_.monotonic_us;
-  receiving_->writing = true;
+  ++receiving_->writing;
   BulkRequest request{.kind = BulkRequest::Kind::kReceive};
   request.node = from;
   request.key = key;
@@ -389,7 +393,8 @@ void Snapshots::frame(std::uint64_t from, const SharedBytes& frame) {
 
 void Snapshots::received(BulkDone done) {
   if (!receiving_ || receiving_->metadata.index.value != done.index) return;
-  receiving_->writing = false;
+  if (receiving_->writing > 0) --receiving_->writing;  // the piece may be from an earlier attempt
+  if (receiving_->loading) return;
   if (done.error) {
     host_.log(LogLevel::kWarning, fmt::format("Cannot store the snapshot at index {} received from node {}: {}",
                                               done.index, done.node, done.error->message));

@@ -12,17 +12,16 @@
 #include "server/replica/disk/log_contents.h"
 #include "server/replica/disk/snapshot_files.h"
 #include "server/replica/group/snapshot_pace.h"
+#include "server/replica/group/transfer_window.h"
 #include "server/replica/host.h"
 #include "server/replica/peers/peers.h"
 #include "server/replica/settings.h"
 
 namespace redraft::replica {
 
-// Snapshots of one node on the loop's side: when to take one and the walk in slices, the transfer to a follower that
-// lags too far, the receipt of one. The files are SnapshotFiles' work on the bulk thread (architecture, section 5).
-//
-// Sender and receiver take turns: the receiver says how far it is, the sender sends the next piece from there, so a
-// broken link, a restart of either side or a lost frame costs one piece (pitfall E7).
+// The event loop's side of snapshots: it decides when to take one, iterates over the keyspace in slices, and transfers
+// snapshots to and from other nodes. SnapshotFiles reads and writes the files on the bulk thread (architecture,
+// section 5).
 class Snapshots {
  public:
   // What the rest of the node does for snapshots. Called from `turn`, `raft_wants`, `bulk_done` and `frame` only.
@@ -41,7 +40,8 @@ class Snapshots {
     [[nodiscard]] virtual bool may_fetch(raft::LogIndex index, raft::Term term) const = 0;
   };
 
-  Snapshots(Host& host, const Settings& settings, Node& node) : host_(host), settings_(settings), node_(node) {}
+  Snapshots(Host& host, const Settings& settings, const Peers& peers, Node& node)
+      : host_(host), settings_(settings), peers_(peers), node_(node) {}
 
   void start(raft::LogIndex index, std::uint64_t log_bytes);
   void set_log_growth(std::uint64_t allowed_bytes) { log_growth_ = allowed_bytes; }
@@ -99,17 +99,15 @@ class Snapshots {
   };
   struct Sending {
     raft::SnapshotMetadata metadata;
-    std::uint64_t offset = 0;
+    TransferWindow window;
     bool reading = false;
-    bool waiting = false;  // for the receiver's word
-    std::uint64_t sent_us = 0;
     bool fetched = false;        // the receiver has asked for it, not Raft
     std::uint64_t heard_us = 0;  // from the receiver
   };
   struct Receiving {
     std::uint64_t from = 0;
     raft::SnapshotMetadata metadata;
-    bool writing = false;
+    std::uint32_t writing = 0;  // pieces that the bulk thread has not stored yet
     bool loading = false;
     bool told = false;  // the operator: from where on
     std::uint64_t heard_us = 0;
@@ -137,6 +135,7 @@ class Snapshots {
 
   Host& host_;
   const Settings& settings_;
+  const Peers& peers_;
   Node& node_;
   Time now_;
   raft::LogIndex index_;  // of the newest durable one
