@@ -367,6 +367,8 @@ constexpr auto kDirectives = std::to_array<Directive>({
     integer("busy-keepalive-limit", kOurs | kAtStart, "30000", 0, 3600000),
     integer("max-clock-drift", kOurs | kAtStart, "500", 0, 100000, {}, take_number<&Values::max_clock_drift_ppm>),
     integer("leaderless-wait", kOurs, "1000", 0, 60000, {}, take_number<&Values::leaderless_wait_ms>),
+    integer("leader-priority", kOurs, "0", 0, kIntMax, {}, take_number<&Values::leader_priority>),
+    text("availability-zone", kOurs),
     integer("feature-level-max", kOurs, "0", 0, 255, {}, take_number<&Values::feature_level_max>),
     memory("log-segment-size", kOurs | kAtStart, "67108864", 2 << 20, std::int64_t{4} << 30, {},
            take_number<&Values::log_segment_size>),
@@ -399,7 +401,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
 });
 // clang-format on
 
-constexpr std::string_view kUseDemote = "use CLUSTER DEMOTE to keep a node from leading";
+constexpr std::string_view kUseDemote = "use leader-priority, or CLUSTER DEMOTE to keep a node from leading";
 constexpr std::string_view kUseReadMode = "read-mode decides whether a node answers reads without a leader";
 constexpr auto kAlternatives = std::to_array<std::pair<std::string_view, std::string_view>>({
     {"appendonly", "the log is always on"},

@@ -78,6 +78,7 @@ struct Values {
   std::uint32_t heartbeat_interval_ms = 100;
   std::uint32_t max_clock_drift_ppm = 500;
   std::uint32_t leaderless_wait_ms = 1000;
+  std::uint32_t leader_priority = 0;
   std::uint32_t busy_poll_us = 0;
   std::uint32_t feature_level_max = 0;  // limits the cluster's feature level; 0: the highest that all members support
   std::uint64_t log_segment_size = 67108864;

@@ -358,6 +358,11 @@ void Group::peer_status(std::uint64_t node, const PeerStatus& status) {
   if (raft() != nullptr) adapt_to_distance();
 }
 
+bool Group::fit_to_lead() const {
+  const bool replayed = state_.applied() >= std::min(state_.log_end(), raft()->commit_index());
+  return replayed && !stopping_ && !removed_ && !halted() && !diverged() && !log_.disk_full();
+}
+
 PeerStatus Group::status() {
   const std::uint64_t clock_ms = holds_term() ? clock_.read_ms(now_) : clock_.known_ms(now_);
   const local::Histogram& commits = timings_.latency().stage(local::LatencyMonitor::Stage::kCommit);
@@ -373,7 +378,8 @@ PeerStatus Group::status() {
           .commits = commits.count(),
           .commits_us = commits.sum(),
           .tls_port = peers_.tls_port_of(self_.node),
-          .blank = raft()->may_vote() && raft()->last_index().value == 0 ? 1U : 0U};
+          .blank = raft()->may_vote() && raft()->last_index().value == 0 ? 1U : 0U,
+          .leader_priority = fit_to_lead() ? settings_.values().leader_priority : 0};
 }
 
 void Group::audit_reported(std::uint64_t node, std::uint64_t index, std::string digest) {

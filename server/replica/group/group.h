@@ -130,6 +130,8 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // Marks this node as removed from the cluster. From now on the node only tells clients that it was removed.
   void leave() { removed_ = true; }
   [[nodiscard]] bool removed() const { return removed_; }
+  // A node that is shutting down does not ask for leadership.
+  void set_stopping(bool stopping) { stopping_ = stopping; }
   [[nodiscard]] bool raft_leads() const;
   // Returns true if commands may be proposed: this node is the Raft leader and has proposed its term's first entry.
   [[nodiscard]] bool leading() const override;
@@ -242,6 +244,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void send(const raft::Envelope& envelope);
   void loaded(DiskDone done);
   void adapt_to_distance();
+  [[nodiscard]] bool fit_to_lead() const;
 
   void seed_users();
   [[nodiscard]] PayloadHeader own_header();
@@ -298,6 +301,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   bool bootstrapping_ = false;  // this node bootstraps the cluster and has not been the leader yet
   bool seeding_ = false;        // this leader has proposed the cluster's initial settings and users
   bool removed_ = false;        // this node was removed from its cluster
+  bool stopping_ = false;
 
   bool applying_ = false;
   bool installing_ = false;           // a received snapshot is to be swapped in between two entries

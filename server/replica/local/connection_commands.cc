@@ -104,7 +104,8 @@ void hello(LocalContext& context) {
     if (version == 2) context.session.options.notices = Notices::kNone;  // which are pushes of RESP3
   }
   const NodeView view = view_for(context);
-  context.reply.map(7);
+  const std::string& zone = *context.actions.settings().find("availability-zone");
+  context.reply.map(zone.empty() ? 7 : 8);
   context.reply.bulk("server");
   context.reply.bulk("redis");
   context.reply.bulk("version");
@@ -119,6 +120,9 @@ void hello(LocalContext& context) {
   context.reply.bulk(view.role == NodeRole::kLeader ? "master" : "replica");
   context.reply.bulk("modules");
   context.reply.array(0);
+  if (zone.empty()) return;
+  context.reply.bulk("availability_zone");
+  context.reply.bulk(zone);
 }
 
 // redis.io/commands/auth

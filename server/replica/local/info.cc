@@ -71,6 +71,7 @@ void Info::server() {
   field("executable", view_.process.executable);
   field("config_file", settings.config_file());
   field("io_threads_active", *settings.find("io-threads") == "1" ? "0" : "1");
+  field("availability_zone", plain_text(*settings.find("availability-zone")));
   std::string listener = "name=tcp";
   for (const std::string& address : settings.values().bind) listener += ",bind=" + address;
   field("listener0", listener + ",port=" + std::to_string(settings.values().port));

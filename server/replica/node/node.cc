@@ -60,7 +60,19 @@ void Node::advance(Time now) {
   if (group_.raft() == nullptr) return;
   group_.sample_process();
   member_.bootstrap_again_if_lost();
+  group_.set_stopping(phase_ == Phase::kStopping);
   peers_.send_status(group_.status());
+  follow_leader_priority();
+}
+
+void Node::follow_leader_priority() {
+  const std::uint64_t own = settings_.values().leader_priority;
+  const raft::NodeId preferred = leader_priority_.choose(*group_.raft(), peers_, own, now_.monotonic_us);
+  if (preferred.value == 0) return;
+  host_.log(LogLevel::kNotice,
+            fmt::format("Transferring leadership to node {}, whose leader-priority {} is higher than this node's {}",
+                        preferred.value, peers_.view(preferred.value).status.leader_priority, own));
+  group_.feed(raft::TransferLeadership{preferred});
 }
 
 void Node::end_turn() {

@@ -11,6 +11,7 @@
 #include "server/replica/group/group.h"
 #include "server/replica/metrics/timings.h"
 #include "server/replica/node/cluster_member.h"
+#include "server/replica/node/leader_priority.h"
 #include "server/replica/node/maintenance.h"
 #include "server/replica/node/node_actions.h"
 #include "server/replica/node/skip_requests.h"
@@ -97,6 +98,7 @@ class Node final : public Peers::Listener {
   void apply_committed();
   void settle_role();
   void follow_source();
+  void follow_leader_priority();
   void sample_statistics();
   void ask_to_wake();
   void transfer_leadership();
@@ -119,6 +121,7 @@ class Node final : public Peers::Listener {
   Membership membership_;
   Group group_;
   Clients clients_;
+  LeaderPriority leader_priority_;
   Maintenance maintenance_{*this, actions_};
   SkipRequests skip_requests_{group_.poison(), clients_};
 

@@ -31,8 +31,9 @@ struct PeerStatus {
   std::uint64_t commands = 0;         // commands from the node's clients since startup
   std::uint64_t commits = 0;          // number of the node's own entries committed; commits_us is their total latency
   std::uint64_t commits_us = 0;
-  std::uint64_t tls_port = 0;  // the TLS port for clients; 0 if there is none
-  std::uint64_t blank = 0;     // 1 if the node belongs to the cluster and has never had a log entry
+  std::uint64_t tls_port = 0;         // the TLS port for clients; 0 if there is none
+  std::uint64_t blank = 0;            // 1 if the node belongs to the cluster and has never had a log entry
+  std::uint64_t leader_priority = 0;  // the directive, or 0 while the node is not fit to lead
 };
 
 // The order of the fields in a frame. Each takes eight bytes.
@@ -40,7 +41,7 @@ inline constexpr auto kStatusFields =
     std::to_array({&PeerStatus::wall_ms, &PeerStatus::applied_index, &PeerStatus::clock_ms,
                    &PeerStatus::unapplied_bytes, &PeerStatus::sent_us, &PeerStatus::echo_us, &PeerStatus::memory_bytes,
                    &PeerStatus::disk_bytes, &PeerStatus::disk_free_bytes, &PeerStatus::commands, &PeerStatus::commits,
-                   &PeerStatus::commits_us, &PeerStatus::tls_port, &PeerStatus::blank});
+                   &PeerStatus::commits_us, &PeerStatus::tls_port, &PeerStatus::blank, &PeerStatus::leader_priority});
 // The first release has this many status fields and ignores a longer status. Later releases, recognized by the feature
 // level in their handshake, accept a longer status and ignore the fields that they do not know.
 inline constexpr std::size_t kFirstStatusFields = 3;
