@@ -47,6 +47,7 @@ struct Progress {
   bool loading = false;                // entries for it are being read from disk
   LogIndex commit_sent;                // commit index in the last append sent
   std::uint64_t acked_round = 0;       // newest round it acknowledged in this term
+  std::uint64_t heartbeat_rank = 0;    // lower for members that answered the last heartbeat sooner
   std::uint64_t round_sent = 0;        // newest round sent to it
   std::uint64_t lease_sent_at_us = 0;  // newest lease it promised, by the time of our sending
   SnapshotMetadata pending_snapshot;   // kSnapshot: which one, even if there are newer ones by now

@@ -243,7 +243,7 @@ void Raft::forget_leadership() {
   uncommitted_bytes_ = 0;
   transfer_target_ = NodeId{};
   timeout_now_sent_ = false;
-  round_ = 0;
+  round_ = heartbeat_round_ = 0;
   round_waits_ = false;
 }
 

@@ -169,6 +169,7 @@ class Raft {
   // replication.cc
   [[nodiscard]] Progress* find_progress(NodeId node);
   [[nodiscard]] Progress* heard_from(const Envelope& envelope);
+  void note_round(Progress& progress, std::uint64_t round);
   void note_vouching(Progress& progress, bool vouches);
   void note_forgotten(Progress& progress, const AppendEntriesReply& reply);
   void update_progress_members();
@@ -294,6 +295,8 @@ class Raft {
   std::uint32_t transfer_elapsed_ = 0;
   bool timeout_now_sent_ = false;  // no lease any more in this term
   std::uint64_t round_ = 0;        // newest round that was begun; every append carries it
+  std::uint64_t heartbeat_round_ = 0;    // the round that the newest heartbeat began
+  std::uint64_t heartbeat_answers_ = 0;  // how many members have answered that round
   bool round_held_ = false;        // this step's input asked to wait for the next one
   bool round_waits_ = false;       // it has not been sent to everybody yet
   bool overlap_reads_ = false;

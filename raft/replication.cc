@@ -26,6 +26,12 @@ Progress* Raft::heard_from(const Envelope& envelope) {
   return progress;
 }
 
+void Raft::note_round(Progress& progress, std::uint64_t round) {
+  const bool answers_heartbeat = progress.acked_round < heartbeat_round_ && round >= heartbeat_round_;
+  if (answers_heartbeat) progress.heartbeat_rank = heartbeat_answers_++;
+  progress.acked_round = std::max(progress.acked_round, round);
+}
+
 void Raft::note_vouching(Progress& progress, bool vouches) {
   if (!vouches && progress.vouches) {
     // It may have lost what it acknowledged: nothing it said before counts any more.
@@ -214,9 +220,11 @@ void Raft::on(LogUnavailable& unavailable) {
 
 // Every heartbeat begins a round, so that reads that wait for a lost message are helped by the next one.
 void Raft::broadcast_heartbeat() {
-  ++round_;
+  heartbeat_round_ = ++round_;
+  heartbeat_answers_ = 0;
   round_waits_ = false;
   choose_needed();
+  for (Progress& progress : progress_) progress.heartbeat_rank = progress_.size();
   hold_back_no_more();
   for (Progress& progress : progress_) {
     if (planted::is(planted::Bug::kDeadPeerStopsBroadcast) && !progress.recently_active) break;
@@ -274,7 +282,7 @@ void Raft::check_transfer() {
 void Raft::receive(const Envelope& envelope, RoundReply& reply) {
   Progress* progress = heard_from(envelope);
   if (progress == nullptr || reply.round > round_) return;
-  progress->acked_round = std::max(progress->acked_round, reply.round);
+  note_round(*progress, reply.round);
   progress->lease_sent_at_us = std::max(progress->lease_sent_at_us, reply.lease_sent_at_us);
   check_round();
 }
@@ -282,7 +290,7 @@ void Raft::receive(const Envelope& envelope, RoundReply& reply) {
 void Raft::receive(const Envelope& envelope, AppendEntriesReply& reply) {
   Progress* progress = heard_from(envelope);
   if (progress == nullptr || reply.round > round_) return;
-  progress->acked_round = std::max(progress->acked_round, reply.round);
+  note_round(*progress, reply.round);
   progress->has_room = reply.has_room;
   progress->lease_sent_at_us = std::max(progress->lease_sent_at_us, reply.lease_sent_at_us);
   if (reply.rejected && !reply.vouches) note_forgotten(*progress, reply);

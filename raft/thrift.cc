@@ -14,8 +14,9 @@ void Raft::need_everybody() {
   for (Progress& progress : progress_) progress.needed = true;
 }
 
-// The voters whose logs are the furthest; of equals the first. Everybody while more than one configuration counts,
-// while our own disk lags, so that a quorum must do without us, and when too few are in touch.
+// The voters whose logs are the furthest; among equals, those that answered the last heartbeat first, since they are
+// probably the nearest. All voters are needed during a joint configuration, while this node's disk lags so that a
+// quorum must do without it, and when too few are reachable.
 void Raft::choose_needed() {
   choose_again_at_ = LogIndex{};
   need_everybody();
@@ -32,7 +33,9 @@ void Raft::choose_needed() {
   }
   const std::size_t wanted = voters / 2;
   if (able.size() < wanted) return;
-  std::ranges::stable_sort(able, [](const Progress* a, const Progress* b) { return a->match_index > b->match_index; });
+  std::ranges::stable_sort(able, [](const Progress* a, const Progress* b) {
+    return a->match_index != b->match_index ? a->match_index > b->match_index : a->heartbeat_rank < b->heartbeat_rank;
+  });
   for (Progress& progress : progress_) progress.needed = false;
   for (std::size_t i = 0; i < wanted; ++i) able[i]->needed = true;
 }

@@ -7,9 +7,9 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kDistant_us = 500;
-constexpr std::uint64_t kOverlapsPerRoundTrip = 16;
-constexpr std::uint64_t kOverlapIntervalMin_us = 100;
-constexpr std::uint64_t kOverlapIntervalMax_us = 1000;
+constexpr std::uint64_t kReadIntervalMin_us = 100;
+constexpr std::uint64_t kBatchIntervalMin_us = 400;  // a batch costs two syncs, and smaller batches only queue for them
+constexpr std::uint64_t kIntervalMax_us = 1000;
 
 }  // namespace
 
@@ -27,9 +27,11 @@ std::uint64_t quorum_round_trip_us(const raft::Raft& raft, const Peers& peers) {
   return std::max(to_quorum, peers.view(raft.leader().value).shortest_round_trip_us);
 }
 
-std::uint64_t overlap_interval_us(std::uint64_t round_trip_us) {
-  if (round_trip_us < kDistant_us) return 0;
-  return std::clamp(round_trip_us / kOverlapsPerRoundTrip, kOverlapIntervalMin_us, kOverlapIntervalMax_us);
+Pacing pacing_for(std::uint64_t round_trip_us) {
+  if (round_trip_us < kDistant_us) return {};
+  return {.round_trip_us = round_trip_us,
+          .read_interval_us = std::clamp(round_trip_us / 16, kReadIntervalMin_us, kIntervalMax_us),
+          .batch_interval_us = std::clamp(round_trip_us / 8, kBatchIntervalMin_us, kIntervalMax_us)};
 }
 
 }  // namespace redraft::replica

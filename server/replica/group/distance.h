@@ -12,9 +12,14 @@ namespace redraft::replica {
 // trip to the leader.
 [[nodiscard]] std::uint64_t quorum_round_trip_us(const raft::Raft& raft, const Peers& peers);
 
-// Returns how long after one ReadIndex round or batch the next may be sent while the first is still in flight. The
-// result is 0 if the nodes are so close that waiting for the reply is cheaper than the extra messages
-// (docs/internals/decisions/0023-distant-nodes.md).
-[[nodiscard]] std::uint64_t overlap_interval_us(std::uint64_t round_trip_us);
+// How a node paces its messages at a given round-trip time (docs/internals/decisions/0023-distant-nodes.md). All fields
+// are 0 if the nodes are so close that waiting for a reply is cheaper than sending more messages.
+struct Pacing {
+  std::uint64_t round_trip_us = 0;
+  // How long after one ReadIndex round, or one batch, the next may be sent while the first is still in flight.
+  std::uint64_t read_interval_us = 0;
+  std::uint64_t batch_interval_us = 0;
+};
+[[nodiscard]] Pacing pacing_for(std::uint64_t round_trip_us);
 
 }  // namespace redraft::replica

@@ -346,10 +346,11 @@ void Group::update_defaults() {
 
 // Adapts the overlap of ReadIndex rounds and of batches to the round-trip time between the nodes.
 void Group::adapt_to_distance() {
-  const std::uint64_t interval_us = overlap_interval_us(quorum_round_trip_us(*raft(), peers_));
-  reads_.set_overlap_interval(interval_us);
-  pipeline_.set_overlap_interval(interval_us);
-  feed(raft::OverlapReads{interval_us != 0});
+  const Pacing pacing = pacing_for(quorum_round_trip_us(*raft(), peers_));
+  reads_.set_overlap_interval(pacing.read_interval_us);
+  pipeline_.set_overlap_interval(pacing.batch_interval_us);
+  log_.set_round_trip(pacing.round_trip_us);
+  feed(raft::OverlapReads{pacing.read_interval_us != 0});
 }
 
 void Group::peer_status(std::uint64_t node, const PeerStatus& status) {

@@ -273,7 +273,7 @@ void ReplicatedLog::plan_spread(Time now) {
   const raft::LogIndex from = raft_ != nullptr ? raft_->held_back_from() : raft::LogIndex{};
   if (from == held_back_from_ && (from.value == 0 || spread_at_us_ != 0)) return;
   held_back_from_ = from;
-  spread_at_us_ = from.value != 0 ? now.monotonic_us + kSpreadInterval_us : 0;
+  spread_at_us_ = from.value != 0 ? now.monotonic_us + kSpreadInterval_us + round_trip_us_ * 3 / 2 : 0;
 }
 
 std::uint64_t ReplicatedLog::next_step_us() const {

@@ -84,6 +84,8 @@ class ReplicatedLog {
   [[nodiscard]] std::uint64_t take_ticks(Time now);
   // Returns true if a `Spread` step is due, which sends the entries that thrifty replication has held back.
   [[nodiscard]] bool take_spread(Time now);
+  // Gives a distant quorum more time to commit an entry before the other followers are asked too.
+  void set_round_trip(std::uint64_t round_trip_us) { round_trip_us_ = round_trip_us; }
   // Schedules the next `Spread` step. Call it once per event loop iteration, after the last step.
   void plan_spread(Time now);
   [[nodiscard]] std::uint64_t next_step_us() const;
@@ -133,7 +135,8 @@ class ReplicatedLog {
   std::uint64_t disk_full_since_us_ = 0;
   bool stalled_ = false;  // this node is the leader, and a majority's disks make no progress
   std::uint64_t progress_us_ = 0;
-  std::size_t awaited_bytes_ = 0;  // the uncommitted bytes just after `progress_us_`
+  std::size_t awaited_bytes_ = 0;    // the uncommitted bytes just after `progress_us_`
+  std::uint64_t round_trip_us_ = 0;  // to a quorum; 0 between nodes that are close to each other
   std::uint64_t last_tick_us_ = 0;
   raft::LogIndex held_back_from_;   // the first index that thrifty replication holds back; 0 if none
   std::uint64_t spread_at_us_ = 0;  // when the next `Spread` step is due; 0 if none is needed
