@@ -5,6 +5,9 @@ endif()
 add_executable(bench_client bench_client.cc)
 target_link_libraries(bench_client PRIVATE warnings)
 
+add_executable(delay_relay EXCLUDE_FROM_ALL delay_relay.cc)
+target_link_libraries(delay_relay PRIVATE warnings basics Threads::Threads)
+
 # Preloaded into a server by the benchmark `threads`.
 add_library(quick_clients SHARED quick_clients.c)
 target_link_libraries(quick_clients PRIVATE ${CMAKE_DL_LIBS})

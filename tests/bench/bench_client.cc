@@ -1,8 +1,8 @@
 // Closed-loop load for bench/compare: `connections` sockets, each with `pipeline` commands in flight.
-//   bench_client PORT set|get|mixed|load CONNECTIONS PIPELINE REQUESTS KEYSPACE [VALUE_BYTES]
+//   bench_client PORT set|get|mixed|load|expire CONNECTIONS PIPELINE REQUESTS KEYSPACE [VALUE_BYTES]
 // mixed alternates SET and GET inside every pipeline; load writes each key of the keyspace once, in order. Keys have 16
 // bytes. Prints one line: requests per second, p50 ms, p99 ms of a pipeline's round trip. An error reply ends it
-// with 1.
+// with 1. expire gives each key a TTL of 1 ms, in order. After SIGTERM it sends no more, and prints its line.
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
+#include <csignal>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -23,6 +25,8 @@
 namespace {
 
 using Clock = std::chrono::steady_clock;
+
+volatile std::sig_atomic_t stopping = 0;
 
 [[noreturn]] void fail(const std::string& reason) {
   std::fprintf(stderr, "bench_client: %s\n", reason.c_str());
@@ -39,7 +43,7 @@ struct Plan {
   std::mt19937_64 random{42};
 
   void append_key(std::string& out) {
-    const std::uint64_t key = mode == "load" ? sent % keyspace : random() % keyspace;
+    const std::uint64_t key = mode == "load" || mode == "expire" ? sent % keyspace : random() % keyspace;
     char text[32];
     const int size = std::snprintf(text, sizeof text, "$16\r\nkey:%012llu\r\n", static_cast<unsigned long long>(key));
     out.append(text, static_cast<std::size_t>(size));
@@ -48,10 +52,14 @@ struct Plan {
   // One pipeline of requests; returns how many.
   int append_batch(std::string& out) {
     int count = 0;
-    for (; count < pipeline && sent < requests; ++count, ++sent) {
+    for (; count < pipeline && sent < requests && stopping == 0; ++count, ++sent) {
       if (mode == "get" || (mode == "mixed" && count % 2 == 1)) {
         out += "*2\r\n$3\r\nGET\r\n";
         append_key(out);
+      } else if (mode == "expire") {
+        out += "*3\r\n$7\r\nPEXPIRE\r\n";
+        append_key(out);
+        out += "$1\r\n1\r\n";
       } else {
         out += "*3\r\n$3\r\nSET\r\n";
         append_key(out);
@@ -141,10 +149,11 @@ int connect_to(int port) {
 
 int main(int argc, char** argv) {
   if (argc < 7) {
-    fail("usage: bench_client PORT set|get|mixed|load CONNECTIONS PIPELINE REQUESTS KEYSPACE [VALUE_BYTES]");
+    fail("usage: bench_client PORT set|get|mixed|load|expire CONNECTIONS PIPELINE REQUESTS KEYSPACE [VALUE_BYTES]");
   }
   Plan plan{argv[2], std::atoi(argv[4]), std::strtoull(argv[5], nullptr, 10), std::strtoull(argv[6], nullptr, 10),
             std::string(static_cast<std::size_t>(argc > 7 ? std::atoi(argv[7]) : 100), 'x')};
+  std::signal(SIGTERM, [](int) { stopping = 1; });
   std::vector<Connection> connections(static_cast<std::size_t>(std::atoi(argv[3])));
   const int poll = epoll_create1(0);
   for (std::size_t i = 0; i < connections.size(); ++i) {
@@ -163,6 +172,7 @@ int main(int argc, char** argv) {
   std::vector<epoll_event> events(connections.size());
   while (busy > 0) {
     const int ready = epoll_wait(poll, events.data(), static_cast<int>(events.size()), 30000);
+    if (ready < 0 && errno == EINTR) continue;
     if (ready <= 0) {
       fail("no reply for 30 s");
     }
@@ -175,6 +185,7 @@ int main(int argc, char** argv) {
     }
   }
   const double seconds = std::chrono::duration<double>(Clock::now() - start).count();
+  if (latencies_ms.empty()) fail("no request was sent");
   std::sort(latencies_ms.begin(), latencies_ms.end());
   const auto at = [&](double part) {
     return latencies_ms[static_cast<std::size_t>(part * static_cast<double>(latencies_ms.size() - 1))];

@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::uint64_t kDistant_us = 500;
 constexpr std::uint64_t kReadIntervalMin_us = 100;
-constexpr std::uint64_t kBatchIntervalMin_us = 400;  // a batch costs two syncs, and smaller batches only queue for them
+constexpr std::uint64_t kBatchIntervalMin_us = 500;  // a batch costs two syncs, and smaller batches only queue for them
 constexpr std::uint64_t kIntervalMax_us = 1000;
 
 }  // namespace
