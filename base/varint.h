@@ -1,5 +1,6 @@
 #pragma once
 
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -11,12 +12,7 @@ namespace redraft {
 inline constexpr std::size_t kVarintMax = 10;  // bytes
 
 [[nodiscard]] inline std::size_t varint_size(std::uint64_t value) {
-  std::size_t size = 1;
-  while (value >= 0x80) {
-    value >>= 7;
-    ++size;
-  }
-  return size;
+  return (static_cast<std::size_t>(std::bit_width(value | 1)) * 9 + 64) / 64;  // the bits divided by 7, rounded up
 }
 
 // Writes exactly varint_size bytes and returns the end.

@@ -12,6 +12,7 @@ namespace {
 // Room for this many arguments is kept for the next request; a client that once sent more gives the memory back.
 constexpr std::size_t kKeptArguments = 1024;
 constexpr std::size_t kKeptUnquoted = 4096;
+constexpr std::size_t kShortArgumentsMax = 64;
 
 int hex_value(char c) {
   if (c >= '0' && c <= '9') return c - '0';
@@ -33,6 +34,23 @@ std::size_t read_plain_number(std::string_view line, std::int64_t& value) {
   if (at == 1 || line.size() - at < 2 || line[at] != '\r' || (line[1] == '0' && at > 2)) return 0;
   value = number;
   return at + 2;
+}
+
+// Reads a positive number of up to four digits and the line end after it. Returns false if the text is anything else,
+// or if it is too close to `end` to be read without bounds checks.
+[[gnu::always_inline]] inline bool take_short_number(const char*& at, const char* end, std::size_t& value) {
+  constexpr std::ptrdiff_t kDigitsMax = 4;
+  if (end - at < kDigitsMax + 2 || at[0] < '1' || at[0] > '9') return false;
+  value = static_cast<std::size_t>(at[0] - '0');
+  for (std::ptrdiff_t i = 1; i <= kDigitsMax; ++i) {
+    if (at[i] == '\r') {
+      at += i + 2;
+      return true;
+    }
+    if (at[i] < '0' || at[i] > '9') return false;
+    value = value * 10 + static_cast<std::size_t>(at[i] - '0');
+  }
+  return false;
 }
 
 // What a backslash and this letter stand for between double quotes.
@@ -147,8 +165,33 @@ RequestParser::Line RequestParser::find_line_end(std::string_view request, char 
   return Line::kComplete;
 }
 
+// The fast path, for a request that has arrived whole and has a few short arguments. Returns false for anything else,
+// including every error, and the general parser then starts from the first byte.
+bool RequestParser::parse_short(std::string_view request) {
+  const char* at = request.data() + 1;
+  const char* const end = request.data() + request.size();
+  std::size_t count = 0;
+  if (!take_short_number(at, end, count) || count > kShortArgumentsMax ||
+      static_cast<std::int64_t>(count) > limits_.arguments_max || arguments_.capacity() > kKeptArguments) {
+    return false;
+  }
+  if (arguments_.size() != count) arguments_.resize(count);
+  for (std::string_view& argument : arguments_) {
+    std::size_t size = 0;
+    if (at == end || *at++ != '$' || !take_short_number(at, end, size) ||
+        static_cast<std::size_t>(end - at) < size + 2 || static_cast<std::int64_t>(size) > limits_.bulk_max) {
+      return false;
+    }
+    argument = std::string_view(at, size);
+    at += size + 2;
+  }
+  position_ = static_cast<std::size_t>(at - request.data());
+  return true;
+}
+
 RequestParser::Step RequestParser::parse_multibulk(std::string_view request) {
   if (!started_) {
+    if (authenticated_ && scanned_ == 0 && parse_short(request)) return Step::kRequest;
     if (const Step step = parse_count(request); step != Step::kRequest) return step;
   }
   while (arguments_left_ > 0) {

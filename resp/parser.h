@@ -84,6 +84,7 @@ class RequestParser {
 
   void begin_request();
   Step parse_inline(std::string_view request);
+  bool parse_short(std::string_view request);
   Step parse_multibulk(std::string_view request);
   Step parse_count(std::string_view request);
   Step parse_bulk_size(std::string_view request);

@@ -42,7 +42,7 @@ void execute(Context& context) {
   clock.set_touching((touching && !is_no_touch(context.command->id)) || context.command->id == CommandId::kTouch);
   run_alone(context);
   clock.set_touching(touching);
-  if (context.applying && context.may_block) serve_waiters(context);
+  if (context.applying && context.may_block && context.store.waiters().any_ready()) serve_waiters(context);
 }
 
 }  // namespace redraft::commands

@@ -22,6 +22,7 @@
 #include "server/replica/input.h"
 #include "server/replica/session_id.h"
 #include "server/replica/session_state.h"
+#include "server/store/key_hashes.h"
 
 namespace redraft::replica {
 
@@ -78,6 +79,7 @@ struct Pending {
   std::uint32_t db = 0;
   std::size_t offset = 0;  // of the encoded arguments or reply in the session's arena
   std::size_t size = 0;
+  store::KeyHashes key_hashes = {};  // kRead: of its first argument, if that is a key and was prefetched
 };
 
 // What MULTI queues: commands already checked, encoded back to back.

@@ -84,8 +84,9 @@ bool Store::expired(const Key& key) const {
 
 Store::Place Store::place(std::uint32_t db, std::string_view name) const {
   Database& database = *databases_[db];
-  const std::uint32_t slot = slot_of(name);
-  const std::uint64_t hash = hash_of(shared_.hash_seed, name);
+  const bool known = is_known(name);
+  const std::uint32_t slot = known ? known_hashes_.slot : slot_of(name);
+  const std::uint64_t hash = known ? known_hashes_.hash : hash_of(shared_.hash_seed, name);
   return {&database, slot, hash, std::as_const(database).slot(slot).find(hash, name)};
 }
 
@@ -113,7 +114,9 @@ void Store::prefetch(std::span<const KeyName> names) const {
   for (std::size_t i = 0; i < names.size(); ++i) {
     if (names[i].db >= databases_.size()) continue;
     const Database& database = *databases_[names[i].db];
-    searches[i] = database.slot(slot_of(names[i].name)).approach(hash_of(shared_.hash_seed, names[i].name));
+    const KeyHashes hashes{shared_.hash_seed, hash_of(shared_.hash_seed, names[i].name), slot_of(names[i].name)};
+    if (names[i].hashes != nullptr) *names[i].hashes = hashes;
+    searches[i] = database.slot(hashes.slot).approach(hashes.hash);
   }
   for (std::size_t i = 0; i < names.size(); ++i) {
     // For that database `watch_hash` gives the same.
@@ -417,7 +420,7 @@ std::size_t Store::watch_place(std::uint32_t db, std::string_view name) const {
 }
 
 std::uint64_t Store::watch_hash(std::uint32_t db, std::string_view name) const {
-  return hash_of(shared_.hash_seed + db, name);
+  return db == 0 && is_known(name) ? known_hashes_.hash : hash_of(shared_.hash_seed + db, name);
 }
 
 // ---- Settings

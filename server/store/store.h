@@ -20,6 +20,7 @@
 #include "server/store/hash.h"
 #include "server/store/idempotency_table.h"
 #include "server/store/key.h"
+#include "server/store/key_hashes.h"
 #include "server/store/list.h"
 #include "server/store/long_string.h"
 #include "server/store/record_splitter.h"
@@ -108,9 +109,26 @@ class Store {
     // The first and the last argument behind the key, where a command has some: one of them names an element.
     std::string_view first = {};
     std::string_view last = {};
+    KeyHashes* hashes = nullptr;  // if not null, receives the hashes of the name, for KnownKey
   };
   static constexpr std::size_t kPrefetchMax = 32;
   void prefetch(std::span<const KeyName> names) const;
+  // While an object of this class exists, lookups that are given this very view use these hashes instead of computing
+  // them again. The bytes of `name` must not change meanwhile.
+  class KnownKey {
+   public:
+    KnownKey(Store& store, std::string_view name, const KeyHashes& hashes) : store_(store) {
+      if (hashes.seed == 0 || hashes.seed != store.shared_.hash_seed) return;
+      store.known_name_ = name;
+      store.known_hashes_ = hashes;
+    }
+    ~KnownKey() { store_.known_name_ = {}; }
+    KnownKey(const KnownKey&) = delete;
+    KnownKey& operator=(const KnownKey&) = delete;
+
+   private:
+    Store& store_;
+  };
   // Before any change of a container in place: its leaf is walked first if a snapshot is being taken.
   [[nodiscard]] Key* find_for_change(std::uint32_t db, std::string_view name);
   [[nodiscard]] bool exists(std::uint32_t db, std::string_view name) const { return find(db, name) != nullptr; }
@@ -311,6 +329,9 @@ class Store {
     explicit operator bool() const { return static_cast<bool>(at); }
     [[nodiscard]] Key* key() const { return at.item(); }
   };
+  [[nodiscard]] bool is_known(std::string_view name) const {
+    return name.data() == known_name_.data() && name.size() == known_name_.size() && !name.empty();
+  }
   [[nodiscard]] Place place(std::uint32_t db, std::string_view name) const;
   [[nodiscard]] bool expired(const Key& key) const;
   std::size_t expire_fields(std::uint32_t db, std::size_t count);
@@ -352,6 +373,8 @@ class Store {
   Waiters waiters_;
   Scripts scripts_;
   IdempotencyTable idempotency_table_;
+  std::string_view known_name_;  // see KnownKey
+  KeyHashes known_hashes_;
   std::function<void(std::uint32_t, std::string_view)> on_expired_;
   FieldsExpired on_fields_expired_;
   std::map<std::string, std::string, std::less<>> settings_;

@@ -124,6 +124,7 @@ bool ReadRunner::execute(Session& session, Pending& head, Arguments arguments, c
       state_.run_transaction(context);
       if (!state_.scripts().wants_log()) session.db = context.db;
     } else if (!refuse_if_denied(session, head, arguments)) {
+      const store::Store::KnownKey known(*state_.store(), arguments.size() > 1 ? arguments[1] : "", head.key_hashes);
       commands::execute(context);
     }
   } catch (const std::exception& error) {  // a read has changed nothing except this reply
@@ -205,7 +206,8 @@ std::size_t ReadRunner::prefetch(std::span<const SessionId> sessions) {
       pending.prefetched = true;
       if (pending.refused) continue;
       CommandReader reader(std::string_view(session->arena).substr(pending.offset, pending.size));
-      if (reader.next(header, lookahead_arguments_)) group.add(*pending.command, pending.db, lookahead_arguments_);
+      if (!reader.next(header, lookahead_arguments_)) continue;
+      group.add(*pending.command, pending.db, lookahead_arguments_, &pending.key_hashes);
     }
   }
   group.prefetch(*state_.store());

@@ -1,6 +1,7 @@
 #include "server/replica/state/entry_payload.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 #include <utility>
 
@@ -18,12 +19,46 @@ constexpr std::size_t kHeaderSize = 2 + 8 + 8 + 8;
 // A payload's memory is fresh, and a write that waits for it holds up all after it. So it is asked for ahead.
 constexpr std::size_t kPrefetchedMax = 512;
 
+// Most commands are for database 0, come from the default user and have no details. These four fields are then four
+// zero bytes.
+constexpr std::size_t kPlainSize = 4;
+
+bool is_plain(const CommandHeader& header) {
+  return (header.db | header.user | header.details[0] | header.details[1]) == 0;
+}
+
+// Like take_varint, but decodes a number of two to eight bytes without a loop.
+[[gnu::always_inline]] inline bool take_wide_varint(std::string_view& from, std::uint64_t& value) {
+  if (from.size() < sizeof value) return take_varint(from, value);
+  std::uint64_t word = load_little<std::uint64_t>(from.data());
+  const std::uint64_t last_bytes = ~word & 0x8080808080808080U;
+  if (last_bytes == 0) return take_long_varint(from, value);
+  word &= (last_bytes ^ (last_bytes - 1)) & 0x7f7f7f7f7f7f7f7fU;
+  word = (word & 0x007f007f007f007fU) | (word & 0x7f007f007f007f00U) >> 1;
+  word = (word & 0x00003fff00003fffU) | (word & 0x3fff00003fff0000U) >> 2;
+  value = (word & 0x0fffffffU) | (word >> 32) << 28;
+  from.remove_prefix(static_cast<std::size_t>(std::countr_zero(last_bytes)) / 8 + 1);
+  return true;
+}
+
+// Reads the fields from the database to the details.
+bool take_rare_fields(std::string_view& from, CommandHeader& header) {
+  std::uint64_t db = 0;
+  std::uint64_t user = 0;
+  if (!take_varint(from, db) || db > 0xffffffff || !take_varint(from, user) || user > 0xffffffff) return false;
+  header.db = static_cast<std::uint32_t>(db);
+  header.user = static_cast<std::uint32_t>(user);
+  return take_varint(from, header.details[0]) && take_varint(from, header.details[1]);
+}
+
 }  // namespace
 
 std::size_t encoded_size(const CommandHeader& header, std::span<const std::string_view> arguments) {
   std::size_t size = varint_size(static_cast<std::uint64_t>(header.id)) + varint_size(header.connection) +
-                     varint_size(header.number) + varint_size(header.db) + varint_size(header.user) +
-                     varint_size(header.details[0]) + varint_size(header.details[1]) + varint_size(arguments.size());
+                     varint_size(header.number) + varint_size(arguments.size());
+  size += is_plain(header) ? kPlainSize
+                           : varint_size(header.db) + varint_size(header.user) + varint_size(header.details[0]) +
+                                 varint_size(header.details[1]);
   for (const std::string_view argument : arguments) size += varint_size(argument.size()) + argument.size();
   return size;
 }
@@ -34,6 +69,10 @@ char* put_start(char* to, const CommandHeader& header, std::size_t count) {
   to = put_varint(to, static_cast<std::uint64_t>(header.id));
   to = put_varint(to, header.connection);
   to = put_varint(to, header.number);
+  if (is_plain(header)) {
+    std::memset(to, 0, kPlainSize);
+    return put_varint(to + kPlainSize, count);
+  }
   to = put_varint(to, header.db);
   to = put_varint(to, header.user);
   for (const std::uint64_t detail : header.details) to = put_varint(to, detail);
@@ -106,27 +145,31 @@ SharedBytes PayloadWriter::finish(const PayloadHeader& header) {
 }
 
 bool CommandReader::next(CommandHeader& header, std::vector<std::string_view>& arguments) {
-  arguments.clear();
   if (rest_.empty() || malformed_) return false;
   std::uint64_t id = 0;
-  std::uint64_t db = 0;
-  std::uint64_t user = 0;
   std::uint64_t count = 0;
-  malformed_ = true;  // until all of it is read
+  malformed_ = true;              // until all of it is read
   std::string_view rest = rest_;  // stays in registers, which a member cannot
-  if (!take_varint(rest, id) || id > 0xffff || !take_varint(rest, header.connection) ||
-      !take_varint(rest, header.number) || !take_varint(rest, db) || db > 0xffffffff || !take_varint(rest, user) ||
-      user > 0xffffffff || !take_varint(rest, header.details[0]) || !take_varint(rest, header.details[1]) ||
-      !take_varint(rest, count) || count > rest.size()) {
+  if (!take_varint(rest, id) || id > 0xffff || !take_wide_varint(rest, header.connection) ||
+      !take_wide_varint(rest, header.number)) {
     return false;
   }
   header.id = static_cast<commands::CommandId>(id);
-  header.db = static_cast<std::uint32_t>(db);
-  header.user = static_cast<std::uint32_t>(user);
-  for (std::uint64_t i = 0; i < count; ++i) {
+  if (rest.size() >= kPlainSize && load_little<std::uint32_t>(rest.data()) == 0) {
+    header.db = header.user = 0;
+    header.details = {};
+    rest.remove_prefix(kPlainSize);
+  } else {
+    std::string_view fields = rest;
+    if (!take_rare_fields(fields, header)) return false;
+    rest = fields;
+  }
+  if (!take_varint(rest, count) || count > rest.size()) return false;
+  if (arguments.size() != count) arguments.resize(count);
+  for (std::string_view& argument : arguments) {
     std::uint64_t size = 0;
     if (!take_varint(rest, size) || size > rest.size()) return false;
-    arguments.emplace_back(rest.data(), size);
+    argument = std::string_view(rest.data(), size);
     rest.remove_prefix(size);
   }
   rest_ = rest;

@@ -76,7 +76,7 @@ class PayloadWriter {
 class CommandReader {
  public:
   explicit CommandReader(std::string_view bytes) : rest_(bytes) {}
-  // False at the end or at the first malformed command; `malformed` tells which.
+  // False at the end or at the first malformed command; `malformed` tells which. The outputs are then meaningless.
   [[nodiscard]] bool next(CommandHeader& header, std::vector<std::string_view>& arguments);
   [[nodiscard]] bool malformed() const { return malformed_; }
 

@@ -2,11 +2,10 @@
 
 #include <algorithm>
 
-#include "base/check.h"
-
 namespace redraft::replica {
 
-void KeyGroup::add(const commands::Command& command, std::uint32_t db, std::span<const std::string_view> arguments) {
+void KeyGroup::add(const commands::Command& command, std::uint32_t db, std::span<const std::string_view> arguments,
+                   store::KeyHashes* hashes) {
   const commands::KeyRange& range = command.range;
   if (range.first <= 0) return add_movable(command, db, arguments);
   const auto size = static_cast<std::ptrdiff_t>(arguments.size());
@@ -16,6 +15,7 @@ void KeyGroup::add(const commands::Command& command, std::uint32_t db, std::span
     const auto place = static_cast<std::size_t>(at);
     store::Store::KeyName& name = names_[count_++];
     name = {.db = db, .name = arguments[place], .changes = !command.is(commands::kReadonly)};
+    if (place == 1) name.hashes = hashes;
     if (!is_only) continue;
     name.first = arguments[place + 1];
     name.last = arguments.back();
@@ -37,17 +37,37 @@ void KeyGroup::prefetch(const store::Store& store) const {
   if (count_ > 1) store.prefetch(std::span(names_).first(count_));
 }
 
-void Lookahead::look() {
-  KeyGroup group;
-  CommandHeader header;
-  while (!group.full() && reader_.next(header, arguments_)) {
-    ++ahead_;
-    if (const commands::Command* command = commands::find_command(header.id)) {
-      group.add(*command, header.db, arguments_);
-    }
+void Lookahead::begin(std::string_view commands) {
+  reader_ = CommandReader(commands);
+  count_ = next_ = 0;
+}
+
+// A group ends when its commands have enough keys to fill a KeyGroup. For a command with several keys, that is
+// estimated.
+void Lookahead::decode_group() {
+  constexpr std::size_t kKeptArguments = 256;
+  for (Decoded& decoded : std::span(group_).first(count_)) {
+    if (decoded.arguments.capacity() > kKeptArguments) decoded.arguments = std::vector<std::string_view>();
   }
-  ensure(ahead_ > 0, "step is called only while a command remains");
-  group.prefetch(store_);
+  count_ = next_ = 0;
+  for (std::size_t keys = 0; keys < group_.size(); ++count_) {
+    Decoded& decoded = group_[count_];
+    if (!reader_.next(decoded.header, decoded.arguments)) return;
+    decoded.key_hashes.seed = 0;
+    const commands::Command* const command = commands::find_command(decoded.header.id);
+    const bool one_key = command != nullptr && command->range.first > 0 && command->range.first == command->range.last;
+    keys += one_key ? 1 : std::max<std::size_t>(1, decoded.arguments.size() / 2);
+    decoded.command = command;
+  }
+}
+
+void Lookahead::prefetch_group(const store::Store& store) {
+  KeyGroup keys;
+  for (Decoded& decoded : std::span(group_).first(count_)) {
+    if (decoded.command != nullptr)
+      keys.add(*decoded.command, decoded.header.db, decoded.arguments, &decoded.key_hashes);
+  }
+  keys.prefetch(store);
 }
 
 }  // namespace redraft::replica

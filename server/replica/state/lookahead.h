@@ -13,45 +13,57 @@
 
 namespace redraft::replica {
 
-// The keys of a group of commands that are about to run. A lookup waits about three times for memory, for one word
-// after the other; asked for together, the waits of the whole group become those of one.
+// The keys of several commands that are about to run. A lookup waits for memory about three times in a row. If the keys
+// are prefetched together, the whole group waits only as long as one lookup would.
 class KeyGroup {
  public:
   [[nodiscard]] bool full() const { return count_ == names_.size(); }
-  // Notes the command's keys, as far as there is room, and what it seems to ask of a single one. The arguments' bytes
-  // must last until `prefetch`.
-  void add(const commands::Command& command, std::uint32_t db, std::span<const std::string_view> arguments);
-  // A single key is left alone: its lookup would only be done twice.
+  // Adds as many of the command's keys as fit. The bytes of the arguments must stay valid until `prefetch`. If
+  // arguments[1] is a key, `prefetch` may store its hashes in `hashes`.
+  void add(const commands::Command& command, std::uint32_t db, std::span<const std::string_view> arguments,
+           store::KeyHashes* hashes = nullptr);
+  // Does nothing for a single key, whose lookup would merely be done twice.
   void prefetch(const store::Store& store) const;
 
  private:
   void add_movable(const commands::Command& command, std::uint32_t db, std::span<const std::string_view> arguments);
 
-  std::vector<std::uint32_t> positions_;  // of a command's keys
+  std::vector<std::uint32_t> positions_;  // the positions of one command's keys
   std::array<store::Store::KeyName, store::Store::kPrefetchMax> names_;
   std::size_t count_ = 0;
 };
 
-// Goes a group ahead of who applies the commands of an entry.
+// Decodes the commands of an entry in groups, and prefetches the keys of each group before its first command runs.
 class Lookahead {
  public:
-  // All of them outlive it, as do the bytes.
-  Lookahead(const store::Store& store, std::string_view commands, std::vector<std::string_view>& scratch)
-      : store_(store), reader_(commands), arguments_(scratch) {}
+  struct Decoded {
+    CommandHeader header;
+    std::vector<std::string_view> arguments;
+    const commands::Command* command = nullptr;  // null for internal commands
+    store::KeyHashes key_hashes;                 // of arguments[1], if that is a key and was prefetched
+  };
 
-  // Before each command.
-  void step() {
-    if (ahead_ == 0) look();
-    --ahead_;
+  // The bytes of `commands` must stay valid until the last command has run.
+  void begin(std::string_view commands);
+  // Returns the next command, or null after the last one. The command stays valid until the next call.
+  [[nodiscard]] Decoded* next() {
+    if (next_ == count_) decode_group();
+    return next_ < count_ ? &group_[next_++] : nullptr;
   }
+  // Call it after each `next` that returned a command, unless the commands must not be inspected.
+  void prefetch(const store::Store& store) {
+    if (next_ == 1) prefetch_group(store);
+  }
+  [[nodiscard]] bool malformed() const { return reader_.malformed(); }
 
  private:
-  void look();
+  void decode_group();
+  void prefetch_group(const store::Store& store);
 
-  const store::Store& store_;
-  CommandReader reader_;
-  std::vector<std::string_view>& arguments_;
-  std::size_t ahead_ = 0;  // commands of the last group that are still to come
+  CommandReader reader_{{}};
+  std::array<Decoded, store::Store::kPrefetchMax> group_;
+  std::size_t count_ = 0;
+  std::size_t next_ = 0;
 };
 
 }  // namespace redraft::replica

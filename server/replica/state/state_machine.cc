@@ -108,23 +108,28 @@ StateMachine::Effects& StateMachine::apply(const raft::Entry& entry, const Paylo
 }
 
 void StateMachine::apply_commands(const Payload& payload, std::span<const SkipDecision> skips) {
-  CommandReader reader(payload.commands);
-  CommandHeader header;
   std::uint64_t seed = payload.header.seed;
-  Lookahead lookahead(*store_, payload.commands, lookahead_arguments_);
   std::size_t skips_done = 0;
-  while (reader.next(header, arguments_)) {
+  lookahead_.begin(payload.commands);
+  while (Lookahead::Decoded* const decoded = lookahead_.next()) {
     record_->begin_command();
-    if (skips.empty()) lookahead.step();  // the lookahead would inspect a command that must be skipped
-    const Once once = take_id(header, arguments_);
-    const Applied command{payload.header.node,          header, arguments_, seed, payload.header.clock_ms,
-                          payload.header.feature_level, once};
+    if (skips.empty()) lookahead_.prefetch(*store_);  // prefetching would inspect a command that must be skipped
+    const std::string_view key = decoded->key_hashes.seed != 0 ? decoded->arguments[1] : std::string_view();
+    const Once once = take_id(decoded->header, decoded->arguments);
+    const Applied command{payload.header.node,
+                          decoded->header,
+                          decoded->arguments,
+                          seed,
+                          payload.header.clock_ms,
+                          payload.header.feature_level,
+                          once};
     Ran ran;
     resp::Writer& reply = replies_.open(command);
     if (!skips.empty() && skips[skips_done].place.position == applied_commands_) [[unlikely]] {
       skip(command, skips[skips_done], reply, ran);
       skips_done = std::min(skips_done + 1, skips.size() - 1);
     } else {
+      const store::Store::KnownKey known(*store_, key, decoded->key_hashes);
       execute(command, reply, ran);
     }
     record_->end_command();
@@ -132,7 +137,7 @@ void StateMachine::apply_commands(const Payload& payload, std::span<const SkipDe
     replies_.close(command, ran);
     seed += 0x9e3779b97f4a7c15u;
   }
-  ensure(!reader.malformed(), "a committed entry's commands are well-formed");
+  ensure(!lookahead_.malformed(), "a committed entry's commands are well-formed");
 }
 
 // The entry's clock may have expired streams on which clients are blocked in XREADGROUP. Serve them here, because an

@@ -17,6 +17,7 @@
 #include "server/replica/state/audit_range.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/fragments.h"
+#include "server/replica/state/lookahead.h"
 #include "server/replica/state/replies.h"
 #include "server/replica/state/skipped_commands.h"
 #include "server/store/breather.h"
@@ -163,8 +164,7 @@ class StateMachine {
   std::uint64_t applied_commands_ = ReadPlace::kWhole;
   raft::LogIndex log_end_;
   Effects effects_;
-  std::vector<std::string_view> arguments_;
-  std::vector<std::string_view> lookahead_arguments_;
+  Lookahead lookahead_;
 };
 
 }  // namespace redraft::replica
