@@ -82,6 +82,25 @@ TEST(LogBounds, HoldUnderContinuousWrites) {
   EXPECT_GT(writer.most(), kBounds.bytes / 2);
 }
 
+TEST(LogBounds, GrowWithTheDataUnlessTheyAreSet) {
+  constexpr std::uint64_t kGB = 1'000'000'000;
+  Values values;
+  for (const std::uint64_t data : {kGB, 20 * kGB}) {
+    EXPECT_GE(log_bounds(values, data).grown_within(1000 * kGB).snapshot_interval(), data / 10 * 9);
+    EXPECT_EQ(log_bounds(values, data).grown_within(kGB).bytes, kGB);
+    EXPECT_EQ(log_bounds(values, data).grown_within(0).bytes, log_bounds(values).bytes);
+  }
+  EXPECT_EQ(log_bounds(values, 1000).grown_within(1000 * kGB), log_bounds(values));
+  values.snapshot_log_bytes_is_set = true;
+  EXPECT_EQ(log_bounds(values, 20 * kGB).grown_within(1000 * kGB), log_bounds(values));
+}
+
+TEST(LogBounds, GrowthLeavesRoomForThreeSnapshots) {
+  for (std::uint64_t disk = 0; disk < 12000; disk += 100) {
+    EXPECT_LE(log_room(1000, disk), disk > 3000 ? (disk - 3000) / 2 : 0) << disk;
+  }
+}
+
 // Row 9: if the newest snapshot is corrupt, the previous snapshot and the log are enough to recover.
 TEST(LogBounds, KeepTheLogOfThePreviousSnapshot) {
   FaultFileSystem files;

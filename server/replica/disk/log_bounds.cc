@@ -36,9 +36,9 @@ std::uint64_t size_of_files(FileSystem& files, const std::string& directory) {
 
 }  // namespace
 
-LogBounds LogBounds::grown_to(std::uint64_t allowed_bytes) const {
+LogBounds LogBounds::grown_within(std::uint64_t room_bytes) const {
   LogBounds grown = *this;
-  if (grows) grown.bytes = std::max(bytes, allowed_bytes);
+  grown.bytes = std::max(bytes, std::min(wanted_bytes, room_bytes));
   return grown;
 }
 
@@ -46,24 +46,26 @@ std::uint64_t LogBounds::segment_size_max() const {
   return std::max(bytes / kSegments / kMiB * kMiB, kSegmentMin);
 }
 
-LogBounds log_bounds(const Values& values) {
-  return {.bytes = std::max(values.snapshot_log_bytes + values.snapshot_tail_bytes, kSegments * kSegmentMin),
+LogBounds log_bounds(const Values& values, std::uint64_t data_bytes) {
+  const std::uint64_t bytes = std::max(values.snapshot_log_bytes + values.snapshot_tail_bytes, kSegments * kSegmentMin);
+  const std::uint64_t wanted = values.snapshot_log_bytes_is_set ? 0 : data_bytes / 2 * 5;
+  return {.bytes = bytes,
           .tail_bytes = values.snapshot_tail_bytes,
           .tail_entries = values.snapshot_tail_entries,
-          .grows = !values.snapshot_log_bytes_is_set};
+          .wanted_bytes = wanted > bytes ? wanted : 0};
 }
 
 // The log takes at most half of the space that the snapshots leave, because they grow with the data too.
-std::uint64_t log_growth(std::uint64_t snapshot_bytes, std::uint64_t disk_bytes) {
+std::uint64_t log_room(std::uint64_t snapshot_bytes, std::uint64_t disk_bytes) {
   const std::uint64_t left = disk_bytes - std::min(disk_bytes, kSnapshotsOnDisk * snapshot_bytes);
-  return std::min(snapshot_bytes / 2 * 5, left / 2);
+  return left / 2;
 }
 
-std::uint64_t log_growth(FileSystem& files, const std::string& directory, std::uint64_t log_bytes) {
+std::uint64_t log_room(FileSystem& files, const std::string& directory, std::uint64_t log_bytes) {
   const Result<std::vector<snapshot::SnapshotFile>> snapshots = snapshot::list_snapshots(files, directory);
   const Result<std::uint64_t> free = files.free_bytes(directory);
   if (!snapshots || snapshots->empty() || !free) return 0;
-  return log_growth(size_of_file(files, snapshots->front().path), *free + log_bytes + size_of_files(files, directory));
+  return log_room(size_of_file(files, snapshots->front().path), *free + log_bytes + size_of_files(files, directory));
 }
 
 std::optional<std::string> fit_log_to_disk(Settings& settings, FileSystem& files) {

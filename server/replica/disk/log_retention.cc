@@ -20,7 +20,7 @@ Status LogRetention::note_snapshot(FileSystem& files, const std::string& directo
   Result<std::vector<snapshot::SnapshotFile>> snapshots = snapshot::list_snapshots(files, directory);
   if (!snapshots) return snapshots.error();
   snapshot_ = index;
-  if (bounds_.grows) growth_ = log_growth(files, directory, log_->size_on_disk());
+  room_ = log_room(files, directory, log_->size_on_disk());
   older_snapshot_ = {};
   for (const snapshot::SnapshotFile& file : *snapshots) {
     if (file.index < index.value) older_snapshot_ = std::max(older_snapshot_, raft::LogIndex{file.index});

@@ -26,9 +26,9 @@ class LogRetention {
       : identity_(identity), hard_state_(hard_state), places_(places), reserve_(reserve), archive_(archive) {}
 
   void set_bounds(const LogBounds& bounds) { bounds_ = bounds; }
-  [[nodiscard]] LogBounds bounds() const { return bounds_.grown_to(growth_); }
-  // Returns the size to which the newest snapshot lets the log grow.
-  [[nodiscard]] std::uint64_t growth() const { return growth_; }
+  [[nodiscard]] LogBounds bounds() const { return bounds_.grown_within(room_); }
+  // Returns the size to which the disk let the log grow when the newest snapshot was noted.
+  [[nodiscard]] std::uint64_t room() const { return room_; }
   // Supplies the opened log. Call it before any function that notes or compacts anything.
   void attach(wal::Log& log, std::uint64_t segment_size) {
     log_ = &log;
@@ -61,7 +61,7 @@ class LogRetention {
   wal::Log* log_ = nullptr;
   std::uint64_t segment_size_ = 0;
   LogBounds bounds_;  // as configured
-  std::uint64_t growth_ = 0;
+  std::uint64_t room_ = 0;
   raft::LogIndex snapshot_;        // the index of the newest durable snapshot
   raft::LogIndex older_snapshot_;  // the index of the second newest snapshot; 0 if there is none
   raft::LogIndex needed_from_;

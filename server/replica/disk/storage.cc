@@ -138,7 +138,7 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   restored.may_vote = mark_->repair() == Repair::kNone;
   recovered->repair = mark_->repair();
   recovered->log_bytes = log_->size_on_disk();
-  recovered->log_growth = retention_.growth();
+  recovered->log_room = retention_.room();
   return recovered;
 }
 
@@ -415,7 +415,7 @@ DiskDone Storage::report() {
   DiskDone done;
   done.low_space = reported_low_space_ = reserve_.spent();
   done.log_bytes = log_->size_on_disk();
-  done.log_growth = retention_.growth();
+  done.log_room = retention_.room();
   return done;
 }
 
@@ -435,7 +435,7 @@ Status Storage::finish(const DiskRequest& request, DiskDone& done) {
     done.released_below = request.release_below;
     done.log_bytes = log_->size_on_disk();
   }
-  done.log_growth = retention_.growth();
+  done.log_room = retention_.room();
   return Done{};
 }
 

@@ -69,7 +69,7 @@ struct DiskDone {
   std::vector<raft::Entry> loaded;  // empty: those entries are not there any more
   std::optional<raft::LogIndex> released_below;
   std::uint64_t log_bytes = 0;
-  std::uint64_t log_growth = 0;  // for LogBounds::grown_to
+  std::uint64_t log_room = 0;  // for LogBounds::grown_within
 };
 
 // What a start finds in the directory.
@@ -80,7 +80,7 @@ struct Recovered {
   Fragments fragments;
   std::vector<UserChange> user_changes;  // in `restored.entries`
   std::uint64_t log_bytes = 0;
-  std::uint64_t log_growth = 0;  // for LogBounds::grown_to
+  std::uint64_t log_room = 0;  // for LogBounds::grown_within
   Repair repair = Repair::kNone;      // with restored.may_vote == false
   std::vector<std::string> warnings;  // what was damaged, for the operator
 };

@@ -48,7 +48,7 @@ void Group::restore(Recovered& recovered) {
   poison_.start(recovered.restored);
   clock_.set_wall_offset(logged_clock_.recover(*state_.store(), recovered.restored.entries));
   snapshots_.start(snapshot.index, recovered.log_bytes);
-  snapshots_.set_log_growth(recovered.log_growth);
+  snapshots_.set_log_room(recovered.log_room);
   check_.audit().start(now_.monotonic_us);
   log_.restore(std::move(recovered.restored), recovered.repair == Repair::kUnsynced, now_);
 }
@@ -161,7 +161,7 @@ void Group::disk_done(DiskDone done) {
   }
   ++statistics_.syncs.total;
   snapshots_.log_bytes = done.log_bytes;
-  snapshots_.set_log_growth(done.log_growth);
+  snapshots_.set_log_room(done.log_room);
   if (done.bootstrapped) return;
   if (done.repaired) {
     log_.report_repaired();

@@ -20,7 +20,8 @@ class ReadRounds {
   // Adds a read of this session to the next round, and returns the number of that round. Consecutive reads of one
   // session list it only once.
   std::uint64_t join(SessionId session);
-  // Returns the monotonic time from which `begin` returns a round, or the maximum if that is not a matter of time.
+  // Returns the earliest monotonic time at which the next round may begin. Returns UINT64_MAX if no read is waiting, or
+  // if a round in flight must be confirmed first.
   [[nodiscard]] std::uint64_t begin_at_us() const;
   // Returns the number of the round to request from Raft now, or 0 if there is none.
   [[nodiscard]] std::uint64_t begin(std::uint64_t now_us);

@@ -24,13 +24,13 @@ constexpr std::uint64_t kRetryWithRoom_us = 1'000'000;
 // The default limit on entries grows by one for this many bytes of the interval. An entry of any size costs a disk
 // block when it is written, and memory at a restart.
 constexpr std::uint64_t kBytesPerEntry = 1024;
-// A log is too small if the data is so many times as large, and two snapshots begin within so short a time.
+// The log limit is too small if the data is this many times as large and two snapshots begin within kOften_us.
 constexpr std::uint64_t kDataPerLogMax = 4;
 constexpr std::uint64_t kOften_us = 300'000'000;
 constexpr std::uint64_t kAdviceInterval_us = 3'600'000'000;
 
-// Bulk frames: one byte of kind, the file's key, an offset; a piece is followed by its bytes. Of the key, kFetch
-// has only the lowest index that is of use.
+// Bulk frames: one byte of kind, the file's key, an offset; a piece is followed by its bytes. In kFetch, the
+// key holds only the lowest acceptable index.
 enum BulkFrame : char { kPiece = 1, kProgress = 2, kFetch = 3 };
 constexpr std::size_t kKeySize = 8 + 8 + 8 + 16;
 constexpr std::size_t kFrameHeaderSize = 1 + kKeySize + 8;
@@ -52,7 +52,7 @@ void Snapshots::start(raft::LogIndex index, std::uint64_t bytes) {
   log_bytes = bytes;
 }
 
-// ---- Taking our own
+// ---- Taking a snapshot
 
 Status Snapshots::begin(Time now) {
   if (taking_) return Error{ErrorCode::kInvalid, "ERR Background save already in progress"};
@@ -73,7 +73,7 @@ Status Snapshots::begin(Time now) {
       taking_->unwritten_bytes += chunk.bytes.size();
       host_.submit(std::move(chunk));
       host_.pump();
-      if (!taking_) return Done{};  // the disk has refused it meanwhile
+      if (!taking_) return Done{};  // a disk error ended the snapshot meanwhile
     }
   }
   wanted_ = false;
@@ -82,9 +82,13 @@ Status Snapshots::begin(Time now) {
   return Done{};
 }
 
-// CONFIG SET may have changed them.
+// The bounds change with CONFIG SET, and with the size of the data at each snapshot.
 void Snapshots::submit_bounds() {
-  const LogBounds bounds = log_bounds(settings_.values());
+  if (data_index_ != index_ && installed_ == nullptr) {
+    data_index_ = index_;
+    data_bytes_ = node_.live_store().used_memory();
+  }
+  const LogBounds bounds = log_bounds(settings_.values(), data_bytes_);
   if (bounds == bounds_) return;
   bounds_ = bounds;
   DiskRequest request;
@@ -113,8 +117,8 @@ void Snapshots::turn(Time now, const Load& load) {
   }
 }
 
-// The nodes apply the same entries and would all take theirs at the same time. So each takes its first after another
-// part of the log, by its place among the members, and from there on they stay apart.
+// All nodes apply the same entries, so their snapshots would coincide. To stagger them, each node takes its first
+// snapshot after a different fraction of the interval, which depends on its position among the members.
 bool Snapshots::due() const {
   return (wanted_ && entries_since_ != 0) || log_share() >= (index_.value == 0 ? first_share_ : 1);
 }
@@ -122,7 +126,7 @@ bool Snapshots::due() const {
 // Returns the size of the log after which the next snapshot is due. If most of the data was deleted since the last
 // snapshot, the next one is cheap, and it shrinks the log.
 std::uint64_t Snapshots::interval_bytes() const {
-  const std::uint64_t grown = bounds_.grown_to(log_growth_).snapshot_interval();
+  const std::uint64_t grown = bounds_.grown_within(log_room_).snapshot_interval();
   if (grown == bounds_.snapshot_interval()) return grown;
   return std::clamp<std::uint64_t>(2 * node_.live_store().used_memory(), bounds_.snapshot_interval(), grown);
 }
@@ -133,19 +137,20 @@ std::uint64_t Snapshots::interval_entries() const {
   return std::max(values.snapshot_log_entries, interval_bytes() / kBytesPerEntry);
 }
 
-// How much of the log that makes the next snapshot due was written since the last one began.
+// Returns the fraction of the snapshot interval that was written since the last snapshot began.
 double Snapshots::log_share() const {
   return std::max(static_cast<double>(entries_since_) / static_cast<double>(interval_entries()),
                   static_cast<double>(bytes_since_) / static_cast<double>(interval_bytes()));
 }
 
-// The log keeps its bound, so much data is written again for every little of it. Only the operator knows whether the
-// disk has room for more (as PostgreSQL asks for a larger max_wal_size).
+// Warns if an explicit log limit causes large snapshots after few writes. Only the operator knows whether the disk has
+// room for a longer log. PostgreSQL gives the same advice about max_wal_size.
 void Snapshots::advise_larger_log() {
   const std::uint64_t now_us = now_.monotonic_us;
   const bool often = now_us < std::exchange(often_until_us_, now_us + kOften_us);
   const std::uint64_t data = node_.live_store().used_memory();
-  if (!often || bounds_.grows || data / kDataPerLogMax < bounds_.bytes || now_us < advise_at_us_) return;
+  const bool grows = !settings_.values().snapshot_log_bytes_is_set;
+  if (!often || grows || data / kDataPerLogMax < bounds_.bytes || now_us < advise_at_us_) return;
   advise_at_us_ = now_us + kAdviceInterval_us;
   host_.log(LogLevel::kWarning,
             fmt::format("Frequent snapshots are slowing down writes: all {} MB of data are saved after every {} MB of "
@@ -153,7 +158,7 @@ void Snapshots::advise_larger_log() {
                         data >> 20, interval_bytes() >> 20));
 }
 
-// One slice. Waits while the disk is behind, so that copies do not pile up.
+// Serializes one slice of the keyspace. Waits while the disk is behind, so that chunks do not accumulate in memory.
 void Snapshots::walk(const Load& load) {
   SnapshotPace::Moment moment{
       .now_us = now_.monotonic_us, .rate = settings_.values().snapshot_rate, .hurry = load.hurry};
@@ -163,7 +168,7 @@ void Snapshots::walk(const Load& load) {
   const std::size_t allowed = pace_.allowance(moment);
   if (taking_->walked || taking_->unwritten_bytes > kUnwrittenMax) return;
   store::Store& store = node_.live_store();
-  // What writes have copied takes up memory until it is taken.
+  // Data that writes have copied occupies memory until it is submitted, so it does not wait for the pace.
   if (allowed == 0 && store.walked_ahead() < kChunkSize) return;
   const std::size_t before = taking_->gathered.size();
   bool more = store.walk(taking_->gathered, allowed);
@@ -198,7 +203,7 @@ void Snapshots::drop_walk() {
       Error{ErrorCode::kInvalid, "ERR the snapshot was cancelled because a newer one was received from another node"});
 }
 
-// The log may have kept more than it needs.
+// Deletes the log before the newest snapshot, and the spare segments.
 void Snapshots::make_room() {
   wanted_ = true;
   DiskRequest request;
@@ -304,7 +309,7 @@ void Snapshots::follow(const raft::Configuration& configuration, raft::NodeId se
   for (const std::uint64_t node : gone) end_sending(node);
 }
 
-// A file that is open takes up room after its name is gone.
+// Closes the file after the last transfer, because a deleted file occupies disk space while it is open.
 void Snapshots::end_sending(std::uint64_t to) {
   if (sending_.erase(to) != 0 && sending_.empty()) host_.submit(BulkRequest{.kind = BulkRequest::Kind::kReadNoMore});
 }

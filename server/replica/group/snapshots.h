@@ -24,17 +24,17 @@ namespace redraft::replica {
 // section 5).
 class Snapshots {
  public:
-  // What the rest of the node does for snapshots. Called from `turn`, `raft_wants`, `bulk_done` and `frame` only.
+  // The services that snapshots need from the node. Called from `turn`, `raft_wants`, `bulk_done` and `frame` only.
   class Node {
    public:
     virtual ~Node() = default;
     [[nodiscard]] virtual store::Store& live_store() = 0;
     [[nodiscard]] virtual const Fragments& live_fragments() const = 0;
-    // Of the state as applied now.
+    // Returns the metadata of the state that is applied now.
     [[nodiscard]] virtual raft::SnapshotMetadata present_state() const = 0;
     virtual void queue_raft_input(raft::Input input) = 0;
     virtual bool send_bulk(std::uint64_t to, std::string header, SharedBytes bytes) = 0;
-    // SAVE: the clients that wait for it.
+    // Reports the end of a snapshot, so that clients that wait in SAVE get their reply.
     virtual void snapshot_over(const std::optional<Error>& error) = 0;
     // Whether a snapshot of that entry, which a member sends after `fetch`, may replace the state.
     [[nodiscard]] virtual bool may_fetch(raft::LogIndex index, raft::Term term) const = 0;
@@ -44,33 +44,33 @@ class Snapshots {
       : host_(host), settings_(settings), peers_(peers), node_(node) {}
 
   void start(raft::LogIndex index, std::uint64_t log_bytes);
-  void set_log_growth(std::uint64_t allowed_bytes) { log_growth_ = allowed_bytes; }
-  // What else the node does: a snapshot keeps out of its way (SnapshotPace).
+  void set_log_room(std::uint64_t bytes) { log_room_ = bytes; }
+  // The node's other work, for which SnapshotPace slows a snapshot down.
   struct Load {
-    std::uint64_t served = 0;  // commands of clients, counted anyhow
-    bool hurry = false;        // somebody waits for the snapshot
+    std::uint64_t served = 0;  // any counter that grows with client commands
+    bool hurry = false;        // a client or a follower waits for the snapshot
   };
-  // Each turn, between applies: begins one when due, goes on with the walk and with transfers.
+  // Call it every turn, between entries. Begins a snapshot if one is due, and continues the iteration and transfers.
   void turn(Time now, const Load& load);
-  // An entry was applied: counts towards the next snapshot.
+  // Counts an applied entry towards the next snapshot.
   void applied(std::size_t payload_bytes) {
     ++entries_since_;
     bytes_since_ += entry_size_on_disk(payload_bytes);
   }
-  // One is taken at the next chance: the log should become shorter.
+  // Requests a snapshot as soon as possible, so that the log can be compacted.
   void want_soon() { wanted_ = true; }
   // Like want_soon, but also if nothing was applied since the last snapshot.
   void want_again() {
     wanted_ = true;
     entries_since_ += entries_since_ == 0 ? 1 : 0;
   }
-  // SAVE, BGSAVE: kInvalid when one is being taken.
+  // Begins a snapshot for SAVE or BGSAVE. Returns kInvalid if one is in progress.
   [[nodiscard]] Status begin(Time now);
   // Asks any member for a snapshot that includes the entry `index`, which this node cannot apply itself. The transfer
   // bypasses Raft, since the log here has all entries. Call it again until the snapshot is installed.
   void fetch(std::uint64_t from, raft::LogIndex index);
   void raft_wants(const raft::Output& output);
-  // Nobody outside is sent anything any more (pitfall E8). `self`: this node.
+  // Stops transfers to nodes that are not in `configuration` (pitfall E8).
   void follow(const raft::Configuration& configuration, raft::NodeId self);
   void bulk_done(BulkDone done);
   void frame(std::uint64_t from, const SharedBytes& frame);
@@ -79,7 +79,7 @@ class Snapshots {
   [[nodiscard]] bool receiving() const { return receiving_.has_value(); }
   [[nodiscard]] bool busy() const { return taking_.has_value() || !sending_.empty() || receiving_.has_value(); }
   [[nodiscard]] raft::LogIndex index() const { return index_; }
-  // The state loaded from what was received, once Raft has taken it; empty otherwise.
+  // Returns the state loaded from a received snapshot once Raft has accepted it, and null otherwise.
   [[nodiscard]] std::unique_ptr<LoadedSnapshot> take_installed() { return std::move(installed_); }
   [[nodiscard]] bool has_installed() const { return installed_ != nullptr; }
   // The state from `take_installed` has replaced the live one.
@@ -93,23 +93,23 @@ class Snapshots {
     raft::SnapshotMetadata metadata;
     bool walked = false;
     std::size_t unwritten_bytes = 0;
-    std::uint64_t entries = 0;  // of the log since the snapshot before, and their bytes
+    std::uint64_t entries = 0;  // log entries since the previous snapshot; `bytes` is their size
     std::uint64_t bytes = 0;
-    std::string gathered;  // walked, not yet worth a chunk
+    std::string gathered;  // serialized data that does not fill a chunk yet
   };
   struct Sending {
     raft::SnapshotMetadata metadata;
     TransferWindow window;
     bool reading = false;
-    bool fetched = false;        // the receiver has asked for it, not Raft
-    std::uint64_t heard_us = 0;  // from the receiver
+    bool fetched = false;        // the receiver requested the transfer, not Raft
+    std::uint64_t heard_us = 0;  // when the receiver last answered
   };
   struct Receiving {
     std::uint64_t from = 0;
     raft::SnapshotMetadata metadata;
     std::uint32_t writing = 0;  // pieces that the bulk thread has not stored yet
     bool loading = false;
-    bool told = false;  // the operator: from where on
+    bool told = false;  // the start of the transfer was logged
     std::uint64_t heard_us = 0;
     bool fetched = false;  // this node has asked for it, and Raft does not know of it
   };
@@ -138,23 +138,25 @@ class Snapshots {
   const Peers& peers_;
   Node& node_;
   Time now_;
-  raft::LogIndex index_;  // of the newest durable one
-  LogBounds bounds_;      // as the disk's side knows them
-  std::uint64_t log_growth_ = 0;
+  raft::LogIndex index_;  // of the newest durable snapshot
+  LogBounds bounds_;      // the bounds last submitted to the disk thread
+  std::uint64_t log_room_ = 0;
+  std::uint64_t data_bytes_ = 0;  // the size of the data in memory just after the snapshot at `data_index_`
+  raft::LogIndex data_index_;
   std::uint64_t entries_since_ = 0;
   std::uint64_t bytes_since_ = 0;
   std::uint64_t retry_at_us_ = 0;     // after a failure
-  std::uint64_t often_until_us_ = 0;  // a snapshot that begins before follows the last one closely
-  std::uint64_t advise_at_us_ = 0;    // not again before
+  std::uint64_t often_until_us_ = 0;  // a snapshot that begins before this time counts as frequent
+  std::uint64_t advise_at_us_ = 0;    // the earliest time for the next warning
   bool wanted_ = false;
-  double first_share_ = 1;  // of the log that makes a snapshot due, for the first one
+  double first_share_ = 1;  // the first snapshot is due after this fraction of the usual interval
   std::optional<Taking> taking_;
   SnapshotPace pace_;                         // of `taking_`
-  std::uint64_t served_ = 0;                  // Load's, in the turn before
-  std::uint64_t applied_ = 0;                 // entries_since_, likewise
+  std::uint64_t served_ = 0;                  // Load::served in the previous turn
+  std::uint64_t applied_ = 0;                 // entries_since_ in the previous turn
   std::map<std::uint64_t, Sending> sending_;  // by node
   std::optional<Receiving> receiving_;
-  std::unique_ptr<LoadedSnapshot> offered_;  // told to Raft, not yet taken
+  std::unique_ptr<LoadedSnapshot> offered_;  // reported to Raft, but not accepted yet
   std::unique_ptr<LoadedSnapshot> installed_;
 };
 
