@@ -12,6 +12,7 @@ namespace redraft::proxy {
 namespace {
 
 constexpr std::uint64_t kReplyPoll_ms = 5;
+constexpr std::uint64_t kBusyAfter_ms = 2000;
 
 // The reply is "+term own address", where `own` is 1 or 0. Anything else means that no leader is known.
 std::optional<KnownLeader> leader_in(const redisReply& reply) {
@@ -35,7 +36,10 @@ void LeaderWatch::ask() {
   // leader's plain port or its TLS port.
   const bool by_tls = upstream_.settings.get().leaders_by_tls;
   if (std::exchange(leaders_by_tls_, by_tls) != by_tls) link_.drop();
+  const std::uint64_t now_ms = uv_now(upstream_.loop);
+  upstream_.node_is_busy = link_.waits() && now_ms >= asked_ms_ + kBusyAfter_ms;
   if (link_.waits()) return;
+  asked_ms_ = now_ms;
   link_.ask({{"CLIENT", "PROXIED", "LEADER"}}, node_link::Clock::time_point::max(),
             [this](std::vector<node_link::Reply> replies) {
               if (!replies.empty()) upstream_.leader = leader_in(*replies.front());

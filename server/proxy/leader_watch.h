@@ -2,7 +2,7 @@
 
 #include <uv.h>
 
-#include <string>
+#include <cstdint>
 
 #include "server/net/handle.h"
 #include "server/node_link/node_link.h"
@@ -25,6 +25,7 @@ class LeaderWatch {
   Upstream& upstream_;
   node_link::NodeLink link_;
   bool leaders_by_tls_ = false;  // the value of the setting leaders_by_tls when `link_` was connected
+  std::uint64_t asked_ms_ = 0;
   net::UniqueHandle<uv_timer_t> timer_;
 };
 

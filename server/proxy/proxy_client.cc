@@ -161,7 +161,10 @@ void ProxyClient::advance(std::uint64_t now_ms) {
   proxied_.set_time(now_ms);
   proxied_.use_own_connection();
   // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
-  if (leader_ != nullptr && upstream_.leader && upstream_.leader->is_at(dial_.leader())) leaderless_ms_ += elapsed_ms;
+  // This process's node may have become the leader and then busy before it could say so.
+  const bool at_leader = upstream_.leader && upstream_.leader->is_at(dial_.leader());
+  const bool at_busy_node = upstream_.node_is_busy && dial_.leader().empty();
+  if (leader_ != nullptr && (at_leader || at_busy_node)) leaderless_ms_ += elapsed_ms;
   if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
   const bool late = dial_.in_flight() && now_ms > attempt_ms_ + kAttemptMax_ms;
   if (leader_ == nullptr && (late || (!dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {

@@ -192,7 +192,7 @@ ProxyClient& ProxyPort::Thread::add(net::UniqueStream socket, bool local, std::u
 void ProxyPort::Thread::process() {
   do {
     process_clients();
-    pool_.flush();  // on failure, this returns reads to their clients
+    pool_.flush();  // if a shared connection fails, its reads go back to their clients, which are scheduled again
   } while (!upstream_.scheduled.empty());
 }
 

@@ -35,6 +35,7 @@ struct Upstream {
   std::string node;                   // this node's own socket for proxied clients (net::Listener::own_threads)
   std::size_t held = 0;               // bytes buffered by all clients
   std::optional<KnownLeader> leader;  // unset while this node knows no leader
+  bool node_is_busy = false;  // this process's node has not answered LeaderWatch for a while, so `leader` may be old
   const net::SharedSettings& settings;
   std::vector<ProxyClient*> scheduled = {};  // clients that had events in this event loop iteration
 };

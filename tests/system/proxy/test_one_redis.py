@@ -47,6 +47,16 @@ class OneRedis(unittest.TestCase):
                     clients[-1].send("SET", "k", "v")
             self.assertEqual([client.read().raw for client in clients], [b"+OK\r\n"] * 6)
 
+    def test_a_new_client_waits_for_a_node_that_is_busy_from_the_moment_it_leads(self):
+        with Proxied() as cluster:
+            node = cluster.followers()[0]
+            with node.connect() as admin:
+                admin.ask("CLUSTER", "FAILOVER")
+                wait_for(lambda: admin.ask("ROLE")[0] == b"master", "new leader", step=0.001)
+                admin.send("DEBUG", "SLEEP", 6)
+                with Connection(node.proxy_port, timeout=30) as client:
+                    self.assertEqual(client.call("SET", "k", "v").raw, b"+OK\r\n")
+
     @staticmethod
     def is_stalled(port):
         with Connection(port, timeout=0.1) as probe:
