@@ -275,6 +275,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
 
 }  // namespace
 
+// NOLINTNEXTLINE(bugprone-exception-escape): an uncaught exception is a bug, and should abort with a core dump.
 int main(int argc, char** argv) {
   const std::vector<std::string> arguments(argv + 1, argv + argc);
   if (arguments.size() == 1 && (arguments[0] == "-v" || arguments[0] == "--version")) {

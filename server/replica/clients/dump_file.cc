@@ -11,7 +11,7 @@
 namespace redraft::replica {
 namespace {
 
-constexpr std::uint64_t kPieceSize = std::uint64_t{4} << 20;
+constexpr std::uint64_t kDumpPieceSize = std::uint64_t{4} << 20;
 constexpr std::uint64_t kRetry_s = 5;  // the same as Redis's CONFIG_BGSAVE_RETRY_DELAY
 
 }  // namespace
@@ -43,7 +43,7 @@ void DumpFile::write_next_piece() {
   if (snapshot_ == 0) snapshot_ = std::exchange(next_, 0);
   BulkRequest next{.kind = BulkRequest::Kind::kDumpFile};
   next.index = snapshot_;
-  next.size = kPieceSize;
+  next.size = kDumpPieceSize;
   next.bytes = SharedBytes::copy_of(settings_.values().dir + "/" + *settings_.find("dbfilename"));
   host_.submit(std::move(next));
 }

@@ -392,7 +392,7 @@ void Peers::set_leader_status(const raft::LeaderStatus& status) {
 }
 
 // Supplies the host with the frames that it sends while the replica is busy (raft/keepalive.h).
-// Both lanes get the frame: a link that is in the middle of a large write cannot carry it.
+// Both connections to a peer get the frame, because one of them may be blocked by a large message.
 void Peers::update_keepalives() {
   std::vector<Keepalive> keepalives;
   for (const auto& [node, peer] : table_.peers) {
