@@ -42,6 +42,14 @@ struct Plan {
   std::uint64_t sent = 0;
   std::mt19937_64 random{42};
 
+  // The values of a load are random, so that snapshots of them do not compress.
+  void change_value() {
+    for (std::size_t at = 0; at + sizeof(std::uint64_t) <= value.size(); at += sizeof(std::uint64_t)) {
+      const std::uint64_t bits = random();
+      std::memcpy(value.data() + at, &bits, sizeof bits);
+    }
+  }
+
   void append_key(std::string& out) {
     const std::uint64_t key = mode == "load" || mode == "expire" ? sent % keyspace : random() % keyspace;
     char text[32];
@@ -63,6 +71,7 @@ struct Plan {
       } else {
         out += "*3\r\n$3\r\nSET\r\n";
         append_key(out);
+        if (mode == "load") change_value();
         out += "$" + std::to_string(value.size()) + "\r\n" + value + "\r\n";
       }
     }

@@ -143,6 +143,8 @@ struct Chaos {
       change_members();
     } else if (choice < 660) {
       cluster.step(id, Spread{});
+    } else if (choice < 664) {
+      cluster.step(id, OverlapReads{random.below(4) != 0});
     } else {
       for (int i = 0; i < 4; ++i) move_message();
     }

@@ -35,7 +35,7 @@ const Rule kReads[] = {
        ASSERT_EQ(bench.out.reads.size(), 1U);
        EXPECT_EQ(bench.out.reads[0].index, LogIndex{2});
      }},
-    {"ReadRounds", "Architecture 1: one round in flight at most, later reads share the next",
+    {"ReadRounds", "Architecture 1: without OverlapReads, one round is in flight and later reads share the next",
      [] {
        Bench bench;
        bench.lead();
@@ -52,6 +52,47 @@ const Rule kReads[] = {
        EXPECT_EQ(bench.raft->round(), round + 1);
        bench.receive(2, RoundReply{Term{2}, round + 1, 0});
        EXPECT_EQ(bench.out.reads.size(), 2U);
+     }},
+    {"OverlappingRounds", "an acknowledgement confirms its own round and earlier ones, never later ones",
+     [] {
+       Bench bench;
+       bench.lead();
+       bench.acknowledge(2, 2);
+       bench.persist();
+       bench.step(OverlapReads{true});
+       bench.step(ReadIndex{ReadId{1}});
+       bench.step(ReadIndex{ReadId{2}});
+       const std::uint64_t second = bench.raft->round();
+       EXPECT_FALSE(bench.out.messages.empty());
+       bench.step(ReadIndex{ReadId{3}});
+       bench.receive(2, RoundReply{Term{2}, second, 0});
+       ASSERT_EQ(bench.out.reads.size(), 2U);
+       EXPECT_EQ(bench.out.reads[1].id, ReadId{2});
+       bench.receive(3, RoundReply{Term{2}, second, 0});
+       EXPECT_TRUE(bench.out.reads.empty());
+       bench.step(ReadIndex{ReadId{4}});
+       bench.receive(3, append(5, 1, 1));
+       EXPECT_EQ(bench.out.lost_reads.size(), 2U);
+     }},
+    {"OverlappingFollowerReads", "a reply answers the reads of its request and of earlier ones, never of later ones",
+     [] {
+       Bench bench;
+       bench.receive(2, append(1, 1, 1));
+       bench.step(OverlapReads{true});
+       std::vector<ReadId> requests;
+       for (std::uint64_t id = 1; id <= 3; ++id) {
+         bench.step(ReadIndex{ReadId{id}});
+         ASSERT_NE(bench.said<ReadIndexRequest>(2), nullptr);
+         requests.push_back(bench.said<ReadIndexRequest>(2)->id);
+       }
+       bench.receive(2, ReadIndexReply{Term{1}, requests[1], true, LogIndex{5}});
+       ASSERT_EQ(bench.out.reads.size(), 2U);
+       EXPECT_EQ(bench.out.reads[1].id, ReadId{2});
+       bench.receive(2, ReadIndexReply{Term{1}, requests[0], true, LogIndex{4}});
+       EXPECT_TRUE(bench.out.reads.empty());
+       bench.receive(2, ReadIndexReply{Term{1}, requests[2], true, LogIndex{6}});
+       ASSERT_EQ(bench.out.reads.size(), 1U);
+       EXPECT_EQ(bench.out.reads[0].index, LogIndex{6});
      }},
     {"ReadRides", "Architecture 1: the round rides on an append that leaves anyway",
      [] {

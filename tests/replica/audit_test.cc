@@ -292,8 +292,8 @@ TEST_F(AuditTest, WithoutAMajorityWritesStopUntilThereIsOne) {
   EXPECT_TRUE(client.ask({"SET", "k", "v"}).starts_with("-MISCONF The nodes' copies of the data differ"));
   EXPECT_TRUE(client.ask({"EVAL", "return redis.call('set','k','v')", "0"}).starts_with("-MISCONF"));
   EXPECT_EQ(client.ask({"GET", "key:8"}), "$1\r\nv\r\n") << "reads go on";
-  // Everybody knows, and a new leader refuses writes too.
-  EXPECT_EQ(field(first, "raft_audit_state"), "disputed");
+  // The followers know once they have applied the verdict, and a new leader refuses writes too.
+  EXPECT_TRUE(world_->run_until(200'000, [&] { return field(first, "raft_audit_state") == "disputed"; }));
   const std::uint64_t old = leader().id();
   world_->node(old).kill();
   ASSERT_TRUE(world_->run_until(10'000'000, [&] { return world_->leader() != nullptr; }));

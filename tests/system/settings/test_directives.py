@@ -256,6 +256,7 @@ ELSEWHERE = {
     "tests/system/membership/test_endpoints.py": "cluster-announce-ip",
     "tests/system/membership/test_bootstrap.py": "cluster-secret",
     "tests/system/membership/test_moving.py": "cluster-announce-port",
+    "tests/system/membership/test_placement.py": "availability-zone leader-priority",
     "tests/system/packages/test_container.py": "protected-mode",
     "tests/system/proxy/test_redirect_mode.py": "redirect-mode",
     "tests/system/settings/configured.py": "bind dir initial-cluster join node-id port proxy-port proxy-unixsocket "

@@ -1,0 +1,57 @@
+"""Tests that the Raft log grows with the data by default, and that a long log is replayed from disk."""
+
+import random
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).parent))
+
+from cluster import wait_for  # noqa: E402
+from configured import Configured  # noqa: E402
+
+MB = 1 << 20
+
+
+def write(node, keys, value=b"v" * MB):
+    with node.connect() as connection:
+        for key in keys:
+            connection.ask("SET", key, value)
+
+
+def raft(node, name):
+    with node.connect() as connection:
+        return int(connection.info("raft")[name])
+
+
+class LogGrowth(unittest.TestCase):
+    def test_the_default_limit_grows_and_an_explicit_one_does_not(self):
+        with Configured(1, ["snapshot-rate 0", "snapshot-tail-bytes 0"]) as cluster:
+            node, = cluster.nodes
+            write(node, range(300))  # the values compress well, so the snapshot is small
+            node.ask("SAVE")
+            snapshot = raft(node, "raft_snapshot_index")
+            write(node, [0] * 200)  # a fixed limit of 256 MB takes a snapshot before 128 MB
+            self.assertEqual(raft(node, "raft_snapshot_index"), snapshot)
+
+            node.ask("CONFIG", "SET", "snapshot-log-bytes", node.value("snapshot-log-bytes"))
+            wait_for(lambda: raft(node, "raft_snapshot_index") > snapshot, "a snapshot", 120)
+            wait_for(lambda: raft(node, "raft_log_bytes") <= 256 * MB, "compaction", 60)
+            node.ask("CONFIG", "REWRITE")
+            self.assertIn("snapshot-log-bytes", node.file.read_text())
+
+    def test_a_log_that_exceeds_the_memory_limit_is_replayed(self):
+        generator, model = random.Random(33), {}
+        with Configured(3, ["client-memory-max 1mb", "election-timeout 1000"]) as cluster:
+            for _ in range(2):
+                with cluster.connect() as connection:
+                    for _ in range(200):
+                        key, piece = f"k{generator.randrange(20)}", generator.randbytes(generator.randrange(40_000))
+                        connection.ask("APPEND", key, piece)
+                        model[key] = model.get(key, b"") + piece
+                for node in cluster.nodes:
+                    node.kill()
+                cluster.start()
+                with cluster.connect() as connection:
+                    self.assertTrue(model == {key: connection.ask("GET", key) for key in model})
+                cluster.wait_equal()
