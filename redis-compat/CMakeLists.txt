@@ -7,6 +7,6 @@ endif()
 add_executable(hiredis_test hiredis-tests/hiredis_test.cc)
 target_link_libraries(hiredis_test PRIVATE PkgConfig::hiredis PkgConfig::libuv warnings GTest::gtest GTest::gtest_main)
 
-# What the suites here, in tests/system and in tests/faults run beside the server.
+# Builds the helper programs that the suites in redis-compat, tests/system and tests/faults need.
 add_custom_target(suite_programs)
 add_dependencies(suite_programs alter_snapshot bench_client failing_calls hiredis_test redraft-generate stall sync_gate)

@@ -136,7 +136,7 @@ class ProxiedConnection {
     bool in_doubt = true;     // without a reply, it is unknown whether the request has changed something
     std::string reply = {};   // the reply, buffered because an earlier request was refused
   };
-  // What the next leader needs to know about the oldest unanswered request.
+  // The state of the oldest unanswered request, which the proxy passes to the next leader.
   struct Oldest {
     std::uint64_t since_ms = 0;  // when all earlier requests had been answered
     bool interrupted = false;    // the request is a blocking command that a change of leader has interrupted

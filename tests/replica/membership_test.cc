@@ -1,4 +1,4 @@
-// What nodes decide and say of each other, by the rules alone; the processes are tests/system/membership's.
+// Unit tests of the membership rules. The tests with real processes are in tests/system/membership.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -14,6 +14,7 @@ constexpr std::uint64_t kUnappliedMax = std::uint64_t{16} << 20;
 }  // namespace
 
 // A follower has caught up if it has all entries that were committed a second ago, and has little left to apply.
+// It must also be allowed to vote (`vouches`) and have free disk space (`has_room`).
 bool LeaderPriority::is_ready(const raft::Progress& progress, const Peers::View& peer, std::uint64_t now_us) const {
   const bool reachable = peer.up && now_us < peer.status_us + kStatusAgeMax_us;
   return reachable && progress.vouches && progress.has_room && progress.match_index >= earlier_commit_index_ &&

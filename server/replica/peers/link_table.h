@@ -41,7 +41,7 @@ struct PeerLink {
   raft::Handshake peer;
 };
 
-// What this process knows about another node from its handshakes and status frames.
+// Another node's state, as reported in its handshakes and status frames.
 struct Peer {
   std::optional<LinkId> control;  // the outgoing control link; a node sends only on links that it has dialled
   std::optional<LinkId> bulk;
