@@ -193,6 +193,18 @@ TEST_F(EventsTest, SubkeyChannelsNameTheFields) {
   EXPECT_EQ(rest(subscriber), "") << "the hash class is off";
 }
 
+TEST_F(EventsTest, SubscriptionsMayTakeAsMuchMemoryAsMaxmemory) {
+  begin(1);
+  Talker client(*world_, 1);
+  client.ask({"CONFIG", "SET", "maxmemory", "1"});
+  const std::string name(300'000, 'a');
+  EXPECT_TRUE(client.ask({"SUBSCRIBE", name}).ends_with(":1\r\n"));
+  EXPECT_TRUE(client.ask({"PSUBSCRIBE", name}).starts_with("-OOM "));
+  EXPECT_TRUE(client.ask({"SUBSCRIBE", name}).ends_with(":1\r\n"));
+  client.ask({"UNSUBSCRIBE"});
+  EXPECT_TRUE(client.ask({"PSUBSCRIBE", name}).ends_with(":1\r\n"));
+}
+
 TEST_F(EventsTest, MissedKeysAreToldWhereTheyWereMissed) {
   begin(1);
   Talker subscriber(*world_, 1);

@@ -3,6 +3,7 @@
 #include <array>
 #include <vector>
 
+#include "resp/number.h"
 #include "server/commands/glob.h"
 #include "server/commands/table/monitoring.h"
 #include "server/commands/table/pubsub.h"
@@ -29,8 +30,28 @@ void confirm(LocalContext& context, std::string_view word, const std::string_vie
   context.reply.integer(static_cast<std::int64_t>(count_of(context.session, kind)));
 }
 
+// maxmemory counts only the data set, so a node's subscriptions have a separate limit of the same size. A full data set
+// therefore keeps no client from subscribing.
+bool subscriptions_fit(LocalContext& context, Kind kind) {
+  constexpr std::uint64_t kAlwaysAllowed = std::uint64_t{1} << 20;
+  const Subscriptions::Names& present = PubSub::names_of(context.session, kind);
+  std::uint64_t added = 0;
+  store::Steps steps(context.actions.breather());
+  for (const std::string_view name : context.arguments.subspan(1)) {
+    steps.step();
+    if (!present.contains(name)) added += PubSub::memory_of(name);
+  }
+  const std::uint64_t total = context.actions.pubsub().memory() + added;
+  if (added == 0 || total <= kAlwaysAllowed) return true;
+  const std::uint64_t maxmemory = resp::parse_uint64(setting_text(context, "maxmemory")).value_or(0);
+  return maxmemory == 0 || total <= maxmemory;
+}
+
 // CLIENT REPLY OFF silences replies, and these are pushes.
 void subscribe_all(LocalContext& context, std::string_view word, Kind kind) {
+  if (!subscriptions_fit(context, kind)) {
+    return context.reply.error("OOM command not allowed when used memory > 'maxmemory'.");
+  }
   context.session.silent = false;
   store::Steps steps(context.actions.breather());
   for (const std::string_view name : context.arguments.subspan(1)) {

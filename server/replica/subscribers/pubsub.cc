@@ -32,6 +32,7 @@ bool PubSub::subscribe(Session& session, Kind kind, std::string_view name) {
   if (session.subscriptions == nullptr) session.subscriptions = std::make_unique<Subscriptions>();
   if (!names_in(*session.subscriptions, kind).emplace(name).second) return false;
   listeners(kind)[std::string(name)].emplace(session.id(), &session);
+  memory_ += memory_of(name);
   return true;
 }
 
@@ -44,6 +45,7 @@ bool PubSub::unsubscribe(Session& session, Kind kind, std::string_view name) {
   const auto found = all.find(name);
   found->second.erase(session.id());
   if (found->second.empty()) all.erase(found);
+  memory_ -= memory_of(name);
   names.erase(known);  // `name` may be a view of it
   if (session.subscriptions->empty()) session.subscriptions.reset();
   return true;

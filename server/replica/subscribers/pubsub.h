@@ -40,6 +40,10 @@ class PubSub {
   [[nodiscard]] bool listens(Kind kind) const { return !listeners(kind).empty(); }
   [[nodiscard]] std::size_t pattern_count() const { return patterns_.size(); }
 
+  // Estimates the bytes that one subscription takes, and that all subscriptions on this node take.
+  [[nodiscard]] static std::uint64_t memory_of(std::string_view name) { return 2 * name.size() + 200; }
+  [[nodiscard]] std::uint64_t memory() const { return memory_; }
+
   // What a session listens to; no names when it never did.
   [[nodiscard]] static const Subscriptions::Names& names_of(const Session& session, Kind kind);
 
@@ -58,6 +62,7 @@ class PubSub {
   Listeners channels_;
   Listeners patterns_;
   Listeners shard_channels_;
+  std::uint64_t memory_ = 0;
 };
 
 }  // namespace redraft::replica
