@@ -92,4 +92,18 @@ bool glob_matches(std::string_view pattern, std::string_view text, store::Steps&
   return at == pattern.size();
 }
 
+bool glob_has_too_many_stars(std::string_view pattern, store::Steps& steps) {
+  constexpr std::size_t kStarRunsMax = 1000;
+  if (pattern.size() <= 2 * kStarRunsMax) return false;
+  std::size_t runs = 0;
+  bool after_star = false;
+  for (std::size_t at = 0; at < pattern.size() && runs <= kStarRunsMax;) {
+    steps.step();
+    const bool is_star = pattern[at] == '*';
+    if (std::exchange(after_star, is_star) && !is_star) ++runs;
+    is_star ? static_cast<void>(++at) : static_cast<void>(element_matches(pattern, at, '\0', false));
+  }
+  return runs > kStarRunsMax;
+}
+
 }  // namespace redraft::commands

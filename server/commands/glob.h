@@ -14,4 +14,7 @@ namespace redraft::commands {
 [[nodiscard]] bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps,
                                 bool ignore_case = false);
 
+// Returns true if more than 1000 runs of stars are followed by something else. In Redis such a pattern matches nothing.
+[[nodiscard]] bool glob_has_too_many_stars(std::string_view pattern, store::Steps& steps);
+
 }  // namespace redraft::commands

@@ -165,9 +165,10 @@ void randomkey(Context& context) {
 void keys(Context& context) {
   const std::string_view pattern = context.argument(1);
   const bool all = pattern == "*";
+  store::Steps steps(context.breather);
+  if (context.level >= kThirdLevel && glob_has_too_many_stars(pattern, steps)) return context.reply.array(0);
   const resp::Writer::Deferred whole = context.reply.defer();
   std::size_t count = 0;
-  store::Steps steps(context.breather);
   const auto add = [&](const store::Key& key) {
     if (!all && !glob_matches(pattern, key.name(), steps)) return;
     context.reply.bulk(key.name());

@@ -16,7 +16,7 @@ constexpr std::int64_t kCountMax = 10000;
 }  // namespace
 
 bool ScanOptions::matches(std::string_view text) const {
-  return !pattern || glob_matches(*pattern, text, steps);
+  return !pattern || (!matches_nothing && glob_matches(*pattern, text, steps));
 }
 
 std::optional<ScanOptions> parse_scan_options(Context& context, std::size_t first, bool knows_type) {
@@ -53,6 +53,8 @@ std::optional<ScanOptions> parse_scan_options(Context& context, std::size_t firs
       return std::nullopt;
     }
   }
+  options.matches_nothing =
+      options.pattern && context.level >= kThirdLevel && glob_has_too_many_stars(*options.pattern, options.steps);
   return options;
 }
 

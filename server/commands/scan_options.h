@@ -14,6 +14,7 @@ struct ScanOptions {
   std::optional<std::string_view> type;     // SCAN only
   std::size_t count = 10;
   bool no_values = false;               // NOVALUES of HSCAN, or NOSCORES of ZSCAN
+  bool matches_nothing = false;         // see glob_has_too_many_stars
   mutable store::Steps steps{nullptr};  // of all `matches` together
 
   [[nodiscard]] bool matches(std::string_view text) const;

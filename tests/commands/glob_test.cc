@@ -69,5 +69,17 @@ TEST(Glob, ManyStarsAreNotExponential) {
   EXPECT_FALSE(matches(pattern, std::string(10000, 'a')));
 }
 
+TEST(Glob, OnlyRunsOfStarsBeforeAnotherElementCountTowardsTheLimit) {
+  const auto too_many = [](std::string_view piece, int count) {
+    std::string pattern;
+    for (int i = 0; i < count; ++i) pattern += piece;
+    store::Steps unserved(nullptr);
+    return glob_has_too_many_stars(pattern + "*", unserved);
+  };
+  EXPECT_FALSE(too_many("**?", 1000));
+  EXPECT_TRUE(too_many("*?", 1001));
+  EXPECT_FALSE(too_many("[*]\\*a", 2000));
+}
+
 }  // namespace
 }  // namespace redraft::commands
