@@ -17,6 +17,7 @@ enum class Form : std::uint8_t {
   kSame,    // send unchanged: the command depends only on its key, or overwrites its destination entirely
   kAlways,  // send unchanged even if no key changed (FUNCTION commands)
   kExpiry,  // send the keys' new expiry times
+  kString,  // as kValues, unless the handler has called `add_effect`; a missing key has expired
   kPopped,  // send the non-blocking pop, on the key that was chosen
   kPoppedMany,
   kMoved,
@@ -84,6 +85,7 @@ constexpr auto kForms = std::to_array<CommandForm>({
     {"hsetnx", Form::kFields},
     {"incr", Form::kSame},
     {"incrby", Form::kSame},
+    {"increx", Form::kString},
     {"linsert", Form::kSame},
     {"lmove", Form::kSame},
     {"lmpop", Form::kPoppedMany},
@@ -108,6 +110,7 @@ constexpr auto kForms = std::to_array<CommandForm>({
     {"rpush", Form::kSame},
     {"rpushx", Form::kSame},
     {"sadd", Form::kSame},
+    {"set", Form::kString},
     {"setbit", Form::kSame},
     {"setrange", Form::kSame},
     {"smove", Form::kSame},
@@ -169,7 +172,7 @@ void Effects::begin(store::Store& store) {
   store.observe_effects(this);
   touched_.clear();
   commands_.clear();
-  count_ = 0;
+  count_ = expiry_count_ = 0;
   flushed_ = false;
   db_.reset();
 }
@@ -211,7 +214,9 @@ bool Effects::put_command(Context& context, std::string_view reply) {
   // PFDEBUG SIMD changes nothing, and Redis 7 does not know it.
   if (context.command->name == "pfdebug" && option_is(context, 1, "simd")) return true;
   if (form == Form::kValues) return false;
-  if (form == Form::kFromHandler) return put_handler_effects(), true;
+  if (form == Form::kFromHandler || (form == Form::kString && !handler_effects_.empty())) {
+    return put_handler_effects(), true;
+  }
   const bool changed = flushed_ || !touched_.empty();
   if (form == Form::kAlways || (form == Form::kSame && changed)) {
     put_same(context, context.command->name, context.argument_count());
@@ -224,6 +229,9 @@ bool Effects::put_command(Context& context, std::string_view reply) {
   switch (form) {
     case Form::kExpiry:
       for (const Key& key : touched_) put_expiry(key);
+      return true;
+    case Form::kString:
+      for (const Key& key : touched_) put_value(key, expiry_command_);
       return true;
     case Form::kMoved:
       put_same(context, context.command->name.substr(1), context.argument_count() - 1);
@@ -272,10 +280,10 @@ void Effects::put_popped_many(const Context& context, const resp::Reply& reply) 
   put(context.db, {pop_of({}, side), reply.elements.at(0).text, std::to_string(reply.elements.at(1).elements.size())});
 }
 
-void Effects::put_value(const Key& name) {
+void Effects::put_value(const Key& name, std::string_view deletion) {
   const auto& [db, key] = name;
   const store::Key* const found = store_->find(db, key);
-  if (found == nullptr) return put(db, {"DEL", key});
+  if (found == nullptr) return put(db, {deletion, key});
   const std::uint64_t deadline_ms = found->deadline_ms();
   const std::string deadline = std::to_string(deadline_ms == 0 ? 0 : store_->to_wall_ms(deadline_ms));
   if (found->is_string()) {
@@ -292,13 +300,15 @@ void Effects::put_value(const Key& name) {
 void Effects::put_expiry(const Key& name) {
   const auto& [db, key] = name;
   const store::Key* const found = store_->find(db, key);
-  if (found == nullptr) return put(db, {"DEL", key});
+  if (found == nullptr) return put(db, {expiry_command_, key});
   if (!found->has_deadline()) return put(db, {"PERSIST", key});
   put(db, {"PEXPIREAT", key, std::to_string(store_->to_wall_ms(found->deadline_ms()))});
 }
 
 void Effects::expired(std::uint32_t db, std::string_view key) {
-  if (watching()) put(db, {"DEL", key});
+  if (!watching()) return;
+  put(db, {expiry_command_, key});
+  ++expiry_count_;
 }
 
 void Effects::put(std::uint32_t db, Words words) {
@@ -324,13 +334,14 @@ void Effects::flush() {
   for (const Key& key : touched_) put_value(key);
   touched_.clear();
   flushed_ = false;
-  if (count_ > 1) {
+  // Keys expire independently of each other, so their deletions alone need no transaction.
+  if (count_ > 1 && count_ > expiry_count_) {
     commands_.insert(0, "*1\r\n$5\r\nMULTI\r\n");
     commands_ += "*1\r\n$4\r\nEXEC\r\n";
   }
   if (count_ > 0) send_(commands_);
   commands_.clear();
-  count_ = 0;
+  count_ = expiry_count_ = 0;
 }
 
 }  // namespace redraft::commands

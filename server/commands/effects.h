@@ -37,6 +37,9 @@ class Effects final : public store::Observer {
   void forget_store() { store_ = nullptr; }
   [[nodiscard]] bool watching() const { return store_ != nullptr; }
 
+  // Chooses UNLINK instead of DEL for expired keys (lazyfree-lazy-expire).
+  void unlink_expired(bool unlink) { expiry_command_ = unlink ? "UNLINK" : "DEL"; }
+
   // Lets a command handler record one part of its effect as a command that Redis 7 knows. Handlers use this if Redis 7
   // does not know their own command or may run it differently.
   void add_effect(std::uint32_t db, std::initializer_list<std::string_view> words) {
@@ -74,7 +77,7 @@ class Effects final : public store::Observer {
     put(db, Words(words.begin(), words.end()));
   }
   void put_handler_effects();
-  void put_value(const Key& key);
+  void put_value(const Key& key, std::string_view deletion = "DEL");
   void put_expiry(const Key& key);
   // Translates the running command for the replica. Returns false if the keys' new values must be sent instead.
   [[nodiscard]] bool put_command(Context& context, std::string_view reply);
@@ -104,6 +107,8 @@ class Effects final : public store::Observer {
   std::optional<std::uint32_t> db_;  // the database that the replica has selected
   std::string commands_;             // the output collected for the running command
   std::size_t count_ = 0;
+  std::size_t expiry_count_ = 0;  // the part of count_ that deletes expired keys and fields
+  std::string_view expiry_command_ = "DEL";
 };
 
 }  // namespace redraft::commands

@@ -22,7 +22,8 @@ std::span<const std::string_view> fields_of(const Context& context, std::size_t 
 
 void Effects::fields_expired(std::uint32_t db, std::string_view key, std::span<const std::string> fields) {
   if (!watching()) return;
-  if (fields.empty()) return put(db, {"DEL", key});
+  if (fields.empty()) return expired(db, key);
+  ++expiry_count_;
   std::vector<std::string_view> words{"HDEL", key};
   words.insert(words.end(), fields.begin(), fields.end());
   put(db, words);

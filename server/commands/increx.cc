@@ -7,6 +7,7 @@
 #include "resp/extended.h"
 #include "resp/number.h"
 #include "server/commands/arguments.h"
+#include "server/commands/effects.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/set_options.h"
 #include "server/commands/string_text.h"
@@ -148,6 +149,10 @@ void store(Context& context, const IncreaseOptions& options, std::optional<std::
       : context.store.set_string(context.db, key, text,
                                  options.expiration.persist ? 0 : deadline_ms.value_or(before_ms));
   changed(context, key);
+  Effects* const effects = context.surroundings.effects();
+  if (effects != nullptr && !deadline_ms && !options.expiration.persist) {
+    effects->add_effect(context.db, {"SET", key, text, "KEEPTTL"});
+  }
   if (present == nullptr) context.notify(Event::kNew, "new", key);
   context.notify(Event::kString, event, key);
   if (deadline_ms) context.notify(Event::kGeneric, "expire", key);
