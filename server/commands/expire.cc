@@ -52,7 +52,7 @@ std::optional<std::int64_t> wanted_deadline(Context& context, Unit unit, Base ba
   const auto start = base == Base::kNow ? static_cast<std::int64_t>(context.clock_ms) : 0;
   const bool overflows = __builtin_mul_overflow(*argument, unit == Unit::kSeconds ? 1000 : 1, &when) ||
                          __builtin_add_overflow(when, start, &when);
-  if (!overflows) return base == Base::kNow ? when : context.store.from_wall_ms(when);
+  if (!overflows) return storable_deadline(context, base == Base::kNow ? when : context.store.from_wall_ms(when));
   std::string text = "ERR invalid expire time in '";
   text += context.command->name;
   text += "' command";

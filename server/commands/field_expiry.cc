@@ -30,7 +30,7 @@ std::optional<std::int64_t> field_expiry_argument(Context& context, std::size_t 
     return std::nullopt;
   }
   const std::int64_t when = *argument * unit;
-  return kind.base == TimeBase::kNow ? begin + when : context.store.from_wall_ms(when);
+  return storable_deadline(context, kind.base == TimeBase::kNow ? begin + when : context.store.from_wall_ms(when));
 }
 
 std::optional<std::span<const std::string_view>> fields_argument(Context& context, std::size_t i,

@@ -154,6 +154,22 @@ bool conditions_met(Context& context, const store::Hash* hash, const FieldAccess
   return true;
 }
 
+// Frees the named fields that have expired, so that "hexpired" comes before the command's own event. A hash that a
+// lookup has returned has another field, and so stays.
+void expire_accessed_fields(Context& context, std::span<const std::string_view> fields) {
+  context.store.expire_named_fields(context.db, context.argument(1), fields, 1,
+                                    store::LastFieldEvents::kHexpiredAndDel);
+}
+
+// As above, for the fields that FNX or FXX tests. This may delete the hash.
+void expire_tested_fields(Context& context, const FieldAccessOptions& options) {
+  if (!options.only_if_absent && !options.only_if_present) return;
+  const bool creates = options.only_if_absent && !options.only_existing_key;
+  context.store.expire_named_fields(
+      context.db, context.argument(1), options.fields, 2,
+      creates ? store::LastFieldEvents::kHexpiredOnly : store::LastFieldEvents::kHexpiredAndDel);
+}
+
 }  // namespace
 
 void hgetdel(Context& context) {
@@ -162,6 +178,7 @@ void hgetdel(Context& context) {
   if (!find_for_write(context, key, hash)) return;
   const auto fields = fields_argument(context, 2);
   if (!fields) return;
+  expire_accessed_fields(context, *fields);
   context.reply.array(fields->size());
   FieldChanges changes;
   Breaths breaths(context);
@@ -182,6 +199,7 @@ void hgetex(Context& context) {
   if (!find_for_write(context, key, hash)) return;
   const auto options = FieldAccessParser(context, FieldAccessParser::Access::kGet).parse();
   if (!options) return;
+  expire_accessed_fields(context, options->fields);
   ReplyBound bound(context);
   context.reply.array(options->fields.size());
   FieldChanges changes;
@@ -205,6 +223,7 @@ void hsetex(Context& context) {
   const std::string_view key = context.argument(1);
   const auto options = FieldAccessParser(context, FieldAccessParser::Access::kSet).parse();
   if (!options) return;
+  expire_tested_fields(context, *options);
   store::Hash* hash = nullptr;
   if (!find_for_write(context, key, hash)) return;
   if (!conditions_met(context, hash, *options)) return context.reply.integer(0);

@@ -52,6 +52,18 @@ void answer_value(Context& context, const store::Hash* hash, std::string_view fi
   value ? context.reply.bulk(*value) : context.reply.null();
 }
 
+// Looks up the hash for a read of the fields from argument 2 on. Lazy expiry frees those that have expired.
+bool find_for_field_read(Context& context, store::LastFieldEvents events, const store::Hash*& hash) {
+  context.store.note_named_fields(context.db, context.argument(1), context.arguments.subspan(2), events);
+  return find_for_read(context, context.argument(1), hash);
+}
+
+// Frees the field in argument 2 if it has expired, before a write that may set it again.
+void expire_written_field(Context& context) {
+  context.store.expire_named_fields(context.db, context.argument(1), context.arguments.subspan(2, 1), 1,
+                                    store::LastFieldEvents::kDelOnly);
+}
+
 enum class Half : std::uint8_t { kFields, kValues };
 
 void answer_half(Context& context, Half half) {
@@ -78,6 +90,7 @@ void hmset(Context& context) {
 }
 
 void hsetnx(Context& context) {
+  expire_written_field(context);
   const std::string_view key = context.argument(1);
   store::Hash* hash = nullptr;
   if (!find_for_write(context, key, hash)) return;
@@ -91,13 +104,13 @@ void hsetnx(Context& context) {
 
 void hget(Context& context) {
   const store::Hash* hash = nullptr;
-  if (!find_for_read(context, context.argument(1), hash)) return;
+  if (!find_for_field_read(context, store::LastFieldEvents::kDelOnly, hash)) return;
   answer_value(context, hash, context.argument(2));
 }
 
 void hmget(Context& context) {
   const store::Hash* hash = nullptr;
-  if (!find_for_read(context, context.argument(1), hash)) return;
+  if (!find_for_field_read(context, store::LastFieldEvents::kHexpiredAndDel, hash)) return;
   const auto fields = context.arguments.subspan(2);
   ReplyBound bound(context);
   context.reply.array(fields.size());
@@ -143,13 +156,13 @@ void hlen(Context& context) {
 
 void hexists(Context& context) {
   const store::Hash* hash = nullptr;
-  if (!find_for_read(context, context.argument(1), hash)) return;
+  if (!find_for_field_read(context, store::LastFieldEvents::kDelOnly, hash)) return;
   context.reply.integer(hash != nullptr && hash->contains(context.argument(2)) ? 1 : 0);
 }
 
 void hstrlen(Context& context) {
   const store::Hash* hash = nullptr;
-  if (!find_for_read(context, context.argument(1), hash)) return;
+  if (!find_for_field_read(context, store::LastFieldEvents::kDelOnly, hash)) return;
   store::NumberText scratch;
   const std::optional<std::string_view> value =
       hash == nullptr ? std::nullopt : hash->get(context.argument(2), scratch);
@@ -161,6 +174,7 @@ void hincrby(Context& context) {
   if (!increment) return;
   const std::string_view key = context.argument(1);
   const std::string_view field = context.argument(2);
+  expire_written_field(context);
   store::Hash* const hash = hash_for_fields(context, key);
   if (hash == nullptr) return;
   store::NumberText scratch;
@@ -183,6 +197,7 @@ void hincrbyfloat(Context& context) {
   if (std::isinf(*increment)) return context.reply.error("ERR value is NaN or Infinity");
   const std::string_view key = context.argument(1);
   const std::string_view field = context.argument(2);
+  expire_written_field(context);
   store::Hash* hash = nullptr;
   if (!find_for_write(context, key, hash)) return;
   store::NumberText scratch;

@@ -41,8 +41,9 @@ std::string_view type_name(Context& context, std::string_view key) {
 }
 
 std::uint64_t scan_keys(Context& context, std::uint64_t cursor, std::size_t count,
-                        const std::function<void(const store::Key&)>& visit) {
-  if (!reply_must_be_deterministic(context)) return context.store.scan(context.db, cursor, count, visit);
+                        const std::function<void(const store::Key&)>& visit,
+                        const std::function<bool(std::string_view)>& selects) {
+  if (!reply_must_be_deterministic(context)) return context.store.scan(context.db, cursor, count, visit, selects);
   return context.store.scan_sorted(context.db, cursor, count, context.breather, visit);
 }
 

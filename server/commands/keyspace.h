@@ -43,7 +43,8 @@ class Breaths {
 
 // Store::scan in the context's database, or Store::scan_sorted if the reply must be deterministic.
 std::uint64_t scan_keys(Context& context, std::uint64_t cursor, std::size_t count,
-                        const std::function<void(const store::Key&)>& visit);
+                        const std::function<void(const store::Key&)>& visit,
+                        const std::function<bool(std::string_view)>& selects = {});
 
 // Frees what may be millions of elements: a destructor would do it in one go.
 template <class Elements>
@@ -109,6 +110,12 @@ inline void changed(Context& context, std::string_view key) {
 [[nodiscard]] inline bool is_past(const Context& context, std::int64_t deadline_ms) {
   const std::uint64_t until_ms = context.store.expiry_paused() ? context.store.expired_until_ms() : context.clock_ms;
   return deadline_ms <= static_cast<std::int64_t>(until_ms) && !context.store.follows();
+}
+// Returns the expiry time to store for a requested one. With import-mode, a time from before the mode began becomes the
+// earliest time that is kept, so that the importer can still change the key.
+[[nodiscard]] inline std::int64_t storable_deadline(const Context& context, std::int64_t deadline_ms) {
+  if (!context.store.expiry_paused() || context.store.follows()) return deadline_ms;
+  return std::max(deadline_ms, static_cast<std::int64_t>(context.store.expired_until_ms()) + 1);
 }
 // Returns the time to live, which is 0 for an expired key or field that import-mode keeps.
 [[nodiscard]] inline std::uint64_t remaining_ms(const Context& context, std::uint64_t deadline_ms) {

@@ -55,10 +55,12 @@ void scan(Context& context) {
   Page page(context);
   std::uint64_t next = 0;
   if (*cursor < kCursorEnd) {
-    next = scan_keys(context, *cursor, options->count, [&](const store::Key& key) {
+    const auto matches = [&](std::string_view name) { return options->matches(name); };
+    const auto visit = [&](const store::Key& key) {
       if (options->type && !equals_ignoring_case(*options->type, store::type_name(key.type()))) return;
-      if (options->matches(key.name())) page.add(key.name());
-    });
+      if (matches(key.name())) page.add(key.name());
+    };
+    next = scan_keys(context, *cursor, options->count, visit, matches);
   }
   page.answer(next);
 }

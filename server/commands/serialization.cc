@@ -61,7 +61,8 @@ std::optional<std::uint64_t> restore_deadline(Context& context, bool absolute) {
     return std::nullopt;
   }
   if (*ttl == 0) return 0;
-  return static_cast<std::uint64_t>(absolute ? context.store.from_wall_ms(*ttl) : *ttl + clock);
+  return static_cast<std::uint64_t>(
+      storable_deadline(context, absolute ? context.store.from_wall_ms(*ttl) : *ttl + clock));
 }
 
 // Before 7.0 a group did not say how many entries it had read.

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "server/commands/arguments.h"
+#include "server/commands/keyspace.h"
 #include "server/store/store.h"
 
 namespace redraft::commands {
@@ -127,7 +128,7 @@ std::optional<std::uint64_t> deadline_argument(Context& context, std::size_t i, 
     answer_invalid_expire_time(context);
     return std::nullopt;
   }
-  return static_cast<std::uint64_t>(value);
+  return static_cast<std::uint64_t>(storable_deadline(context, value));
 }
 
 }  // namespace redraft::commands

@@ -110,6 +110,9 @@ struct Values {
   };
   std::vector<SavePoint> save_points;
 
+  bool lazy_expire_nested_arbitrary_keys = true;  // SCAN and RANDOMKEY free expired keys in transactions and scripts
+  bool lazyfree_lazy_expire = false;              // Redis replicas get UNLINK instead of DEL for an expired key
+
   std::string acl_file;
   std::vector<std::string> users;  // each user's name and rules, from `user` lines or from the ACL file
   std::vector<std::pair<std::string, std::string>> renamed_commands;  // rename-command: name and new name

@@ -190,11 +190,20 @@ std::vector<const Scored*> ExpiringFields::between(std::uint64_t first, std::uin
   return fields;
 }
 
-void ExpiringFields::free_expired(std::size_t count, std::vector<std::string>& names) {
-  while (count-- > 0 && order_.size() > 0 && deadline_of(*order_.at(0)) <= shared_.clock.expired_until()) {
-    names.emplace_back(order_.at(0)->member());
-    erase(names.back());
-  }
+std::vector<std::string> ExpiringFields::due_names(std::size_t count) const {
+  count = std::min(count, order_.count_until(shared_.clock.expired_until()));
+  std::vector<std::string> names;
+  names.reserve(count);
+  for (std::size_t rank = 0; rank < count; ++rank) names.emplace_back(order_.at(rank)->member());
+  return names;
+}
+
+bool ExpiringFields::free_if_due(std::string_view name) {
+  const std::uint64_t hashed = ExpiringFieldTraits::hash_of(shared_.hash_seed, name);
+  const Trie::Place place = trie_.find(hashed, name);
+  if (!place || deadline_of(*place.item()) > shared_.clock.expired_until()) return false;
+  remove(hashed, place.position);
+  return true;
 }
 
 bool ExpiringFields::free_some(std::size_t& elements) {

@@ -94,8 +94,10 @@ class ExpiringFields {
     return rank == order_.size() ? 0 : deadline_of(*order_.at(rank));
   }
 
-  // Frees up to `count` fields that have expired according to the applied clock, and appends their names to `names`.
-  void free_expired(std::size_t count, std::vector<std::string>& names);
+  // Returns the names of up to `count` held fields that have expired according to the applied clock.
+  [[nodiscard]] std::vector<std::string> due_names(std::size_t count) const;
+  // Frees the field if it has expired according to the applied clock, and returns whether it did.
+  bool free_if_due(std::string_view name);
   // Frees incrementally, like Object::free_some.
   [[nodiscard]] bool free_some(std::size_t& elements);
   void copy_to(ExpiringFields& other, Breather& breather) const;

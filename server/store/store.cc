@@ -222,8 +222,8 @@ void Store::tell_expired(const Database& database, const Key& key) const {
   const auto db = static_cast<std::uint32_t>(std::ranges::find_if(databases_, is_this) - databases_.begin());
   if (has_passed(key.deadline_ms())) {
     if (on_expired_) on_expired_(db, key.name());
-  } else if (on_fields_expired_) {
-    on_fields_expired_(db, key.name(), {}, true);
+  } else {
+    tell_hash_expired(db, key);
   }
 }
 

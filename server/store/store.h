@@ -17,6 +17,7 @@
 #include "server/store/audit_range.h"
 #include "server/store/breather.h"
 #include "server/store/database.h"
+#include "server/store/field_expiry_report.h"
 #include "server/store/hash.h"
 #include "server/store/idempotency_table.h"
 #include "server/store/key.h"
@@ -182,9 +183,10 @@ class Store {
   [[nodiscard]] std::uint64_t count_keys_with_expiring_fields(std::uint32_t db) const;
   // SCAN: whole leaves until about `count` keys are visited, in bounded work. The order is that of slots and seeded
   // hashes, so a cursor means the same on every node and after a restore. Returns the next cursor, below 2^53; 0 at the
-  // end.
+  // end. Lazy expiry notes the expired keys that the scan passes and whose names `selects` accepts.
   std::uint64_t scan(std::uint32_t db, std::uint64_t cursor, std::size_t count,
-                     const std::function<void(const Key&)>& visit) const;
+                     const std::function<void(const Key&)>& visit,
+                     const std::function<bool(std::string_view)>& selects = {}) const;
   // As `scan` and `counts`, but the same on every node, whichever expired keys it has freed. Keys come sorted by slot
   // and hash. The work is not bounded: both pass over any number of expired keys.
   std::uint64_t scan_sorted(std::uint32_t db, std::uint64_t cursor, std::size_t count, Breather& breather,
@@ -279,15 +281,25 @@ class Store {
   // Invisible but for `on_expired` and `on_fields_expired`.
   std::size_t expire_due(std::size_t count);
   // Lazy expiry for reads, which cannot free anything while they run. From `note_expired` on, `find` notes the keys
-  // that have expired or have expired fields. `expire_noted` frees them, and ends the noting.
-  void note_expired() { notes_expired_ = true; }
+  // that have expired or have expired fields. `expire_noted` frees them, and ends the noting. With
+  // `while_iterating`, `scan` and `random_key` note keys too.
+  void note_expired(bool while_iterating = true) {
+    notes_expired_ = true;
+    notes_while_iterating_ = while_iterating;
+  }
   void expire_noted();
+  // Lazy expiry of the hash fields that a command names, which are every `stride`-th of `words`. A write frees them at
+  // once, which deletes the hash only if it has expired. A read notes them before it looks up the key.
+  void expire_named_fields(std::uint32_t db, std::string_view name, std::span<const std::string_view> words,
+                           std::size_t stride, LastFieldEvents events);
+  void note_named_fields(std::uint32_t db, std::string_view name, std::span<const std::string_view> fields,
+                         LastFieldEvents events);
   // Called for each expired key when it goes, by `expire_due` or because a change met it first: so once on each node,
   // at times that differ. It must not touch the store.
   void on_expired(std::function<void(std::uint32_t db, std::string_view name)> call) { on_expired_ = std::move(call); }
-  // The same for fields of a hash; `last`: the key went with them. Those of a hash that goes at once are not named.
-  using FieldsExpired =
-      std::function<void(std::uint32_t db, std::string_view name, std::span<const std::string> fields, bool last)>;
+  // The same for fields of a hash. `fields` is empty if a command has deleted a large expired hash at once.
+  using FieldsExpired = std::function<void(std::uint32_t db, std::string_view name, std::span<const std::string> fields,
+                                           const FieldExpiryReport& report)>;
   void on_fields_expired(FieldsExpired call) { on_fields_expired_ = std::move(call); }
   // For import-mode: while expiry is paused, entries still find the keys and fields that expire, and none is freed.
   // Keys that had expired earlier stay expired, because some nodes have freed them. Call it only from an entry.
@@ -351,6 +363,9 @@ class Store {
   [[nodiscard]] bool expired(const Key& key) const;
   std::size_t expire_fields(std::uint32_t db, std::size_t count);
   std::size_t expire_fields_of(std::uint32_t db, Key& key, std::size_t count);
+  void free_fields(std::uint32_t db, Key& key, std::vector<std::string> fields, LastFieldEvents events);
+  [[nodiscard]] Key* with_due_fields(std::uint32_t db, std::string_view name) const;
+  void tell_hash_expired(std::uint32_t db, const Key& key) const;
   void note_if_due(std::uint32_t db, const Key& key) const;
   void prefetch_due(std::uint32_t db) const;
   void before_change(Database& database, std::uint32_t slot, KeyTrie::Leaf& leaf);
@@ -401,9 +416,17 @@ class Store {
   Observer* changes_ = nullptr;
   Observer* watched_ = nullptr;
   Observer* misses_ = nullptr;
-  static constexpr std::size_t kNotedMax = 1000;  // active expiry frees the rest
+  // Lazy expiry handles at most this many keys, and fields of one hash, at a time. Active expiry frees the rest.
+  static constexpr std::size_t kNotedMax = 1000;
+  struct NotedKey {
+    std::uint32_t db = 0;
+    std::string name;
+    std::vector<std::string> fields = {};  // empty if the read named none
+    LastFieldEvents events = LastFieldEvents::kHexpiredAndDel;
+  };
   bool notes_expired_ = false;
-  mutable std::vector<std::pair<std::uint32_t, std::string>> noted_expired_;
+  bool notes_while_iterating_ = false;
+  mutable std::vector<NotedKey> noted_expired_;
   Observer* readers_ = nullptr;
   Observer* effects_ = nullptr;
 

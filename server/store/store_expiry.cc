@@ -8,6 +8,11 @@
 #include "server/store/store.h"
 
 namespace redraft::store {
+namespace {
+
+constexpr std::size_t kLazyFieldWork = 4;  // a read frees a hash's expired fields with the work of this many keys
+
+}  // namespace
 
 void Store::pause_expiry(bool paused) {
   if (paused == expiry_paused()) return;
@@ -60,19 +65,22 @@ std::size_t Store::expire_due(std::size_t count) {
 void Store::note_if_due(std::uint32_t db, const Key& key) const {
   const std::uint64_t due_ms = next_change_ms(key, 0);
   if (due_ms != 0 && due_ms <= clock_.expired_until() && !clock_.follows && noted_expired_.size() < kNotedMax) {
-    noted_expired_.emplace_back(db, key.name());
+    noted_expired_.push_back({db, std::string(key.name())});
   }
 }
 
 void Store::expire_noted() {
-  notes_expired_ = false;
-  for (const auto& [db, name] : std::exchange(noted_expired_, {})) {
-    const Place found = place(db, name);
+  notes_expired_ = notes_while_iterating_ = false;
+  for (NotedKey& noted : std::exchange(noted_expired_, {})) {
+    if (clock_.follows || noted.db >= database_count()) continue;  // an entry has changed this since the read
+    const Place found = place(noted.db, noted.name);
     if (!found) continue;  // it was noted twice
     if (has_passed(found.key()->deadline_ms())) {
       erase(found, false);
+    } else if (found.key()->fields_expire() && noted.fields.empty()) {
+      expire_fields_of(noted.db, *found.key(), kLazyFieldWork);
     } else if (found.key()->fields_expire()) {
-      expire_fields_of(db, *found.key(), 1);
+      free_fields(noted.db, *found.key(), std::move(noted.fields), noted.events);
     }
   }
 }

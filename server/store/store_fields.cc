@@ -1,6 +1,7 @@
 // Expiry of hash fields: maintains the index of hashes by expiry time, and frees the expired fields.
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/check.h"
@@ -66,6 +67,50 @@ std::size_t Store::expire_fields(std::uint32_t db, std::size_t count) {
 }
 
 std::size_t Store::expire_fields_of(std::uint32_t db, Key& key, std::size_t count) {
+  std::vector<std::string> fields = hash_of(key).expiring().due_names(count * kFieldsForOneKey);
+  const std::size_t work = std::max<std::size_t>((fields.size() + kFieldsForOneKey - 1) / kFieldsForOneKey, 1);
+  free_fields(db, key, std::move(fields), LastFieldEvents::kHexpiredAndDel);
+  return work;
+}
+
+// Returns the key if it is a hash that holds expired fields and whose own expiry time has not passed.
+Key* Store::with_due_fields(std::uint32_t db, std::string_view name) const {
+  const std::uint64_t until_ms = clock_.expired_until();
+  const Deadlines& deadlines = databases_[db]->field_deadlines;
+  if (clock_.follows || deadlines.empty() || deadlines.earliest_ms() > until_ms) return nullptr;
+  const Place found = place(db, name);
+  if (!found || !found.key()->fields_expire()) return nullptr;
+  const auto is_due = [until_ms](std::uint64_t deadline_ms) { return deadline_ms != 0 && deadline_ms <= until_ms; };
+  Key* const key = found.key();
+  return !is_due(key->deadline_ms()) && is_due(hash_of(*key).expiring().earliest_ms()) ? key : nullptr;
+}
+
+void Store::expire_named_fields(std::uint32_t db, std::string_view name, std::span<const std::string_view> words,
+                                std::size_t stride, LastFieldEvents events) {
+  Key* const key = with_due_fields(db, name);
+  if (key == nullptr) return;
+  std::vector<std::string> fields;
+  for (std::size_t i = 0; i < words.size() && fields.size() < kNotedMax; i += stride) fields.emplace_back(words[i]);
+  free_fields(db, *key, std::move(fields), events);
+}
+
+void Store::note_named_fields(std::uint32_t db, std::string_view name, std::span<const std::string_view> fields,
+                              LastFieldEvents events) {
+  if (!notes_expired_ || noted_expired_.size() >= kNotedMax || with_due_fields(db, name) == nullptr) return;
+  fields = fields.first(std::min(fields.size(), kNotedMax));
+  noted_expired_.push_back({db, std::string(name), {fields.begin(), fields.end()}, events});
+}
+
+// Reports the fields of an expired hash that a command deletes or replaces.
+void Store::tell_hash_expired(std::uint32_t db, const Key& key) const {
+  if (!on_fields_expired_) return;
+  const ExpiringFields& fields = hash_of(key).expiring();
+  const std::vector<std::string> names = fields.due_names(fields.held() <= kNotedMax ? kNotedMax : 0);
+  on_fields_expired_(db, key.name(), names, {.count = fields.held(), .key_deleted = true});
+}
+
+// Frees and reports those of `fields` that have expired, and updates the expiry index.
+void Store::free_fields(std::uint32_t db, Key& key, std::vector<std::string> fields, LastFieldEvents events) {
   Deadlines& deadlines = databases_[db]->field_deadlines;
   const Place found = place(db, key.name());
   before_change(*found.database, found.slot, *found.at.leaf);
@@ -73,10 +118,11 @@ std::size_t Store::expire_fields_of(std::uint32_t db, Key& key, std::size_t coun
   std::vector<std::string> names;
   deadlines.erase(key);
   KeyBlock::set_fields_expire(key, false);
-  hash.expiring().free_expired(count * kFieldsForOneKey, names);
-  const std::size_t freed = std::max<std::size_t>((names.size() + kFieldsForOneKey - 1) / kFieldsForOneKey, 1);
+  for (std::string& field : fields) {
+    if (hash.expiring().free_if_due(field)) names.push_back(std::move(field));
+  }
   const bool last = hash.held() == 0;
-  if (!names.empty() && on_fields_expired_) on_fields_expired_(db, key.name(), names, last);
+  if (!names.empty() && on_fields_expired_) on_fields_expired_(db, key.name(), names, {names.size(), last, events});
   if (last) {
     erase(found, false);
   } else if (hash.expiring().held() == 0) {
@@ -86,7 +132,6 @@ std::size_t Store::expire_fields_of(std::uint32_t db, Key& key, std::size_t coun
     KeyBlock::set_fields_expire(key, true);
     deadlines.insert(key);
   }
-  return freed;
 }
 
 }  // namespace redraft::store

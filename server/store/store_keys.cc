@@ -36,7 +36,8 @@ DatabaseCounts Store::counts(std::uint32_t db) const {
 }
 
 std::uint64_t Store::scan(std::uint32_t db, std::uint64_t cursor, std::size_t count,
-                          const std::function<void(const Key&)>& visit) const {
+                          const std::function<void(const Key&)>& visit,
+                          const std::function<bool(std::string_view)>& selects) const {
   const Database& database = *databases_[db];
   auto slot = static_cast<std::uint32_t>(cursor >> kCursorHashBits);
   std::uint64_t from = cursor << (64 - kCursorHashBits);
@@ -48,7 +49,12 @@ std::uint64_t Store::scan(std::uint32_t db, std::uint64_t cursor, std::size_t co
     KeyTrie::Leaf* leaf = database.slot(slot).leaf_from(from, next);
     if (leaf != nullptr) {
       for (std::uint32_t i = 0; i < leaf->count; ++i) {
-        if (!expired(*leaf->items()[i])) visit(*leaf->items()[i]);
+        const Key& key = *leaf->items()[i];
+        if (!expired(key)) {
+          visit(key);
+        } else if (notes_while_iterating_ && (!selects || selects(key.name()))) {
+          note_if_due(db, key);
+        }
       }
       visited += leaf->count;
       work += leaf->count;
@@ -142,6 +148,7 @@ const Key* Store::random_key(std::uint32_t db, std::uint64_t random) const {
     for (std::uint64_t i = 0; i < std::min<std::uint64_t>(size, 100); ++i, ++looked) {
       const Key* key = keys.at(((random >> 14) + i) % size).item();
       if (!expired(*key)) return key;
+      if (notes_while_iterating_) note_if_due(db, *key);
     }
   }
   return nullptr;

@@ -70,7 +70,7 @@ CheckedNode::CheckedNode(std::unique_ptr<store::Store> store, std::uint64_t appl
   store->on_expired([this](std::uint32_t db, std::string_view name) {
     if (effects_ != nullptr) effects_->expired(db, name);
   });
-  store->on_fields_expired([this](std::uint32_t db, std::string_view name, std::span<const std::string> fields, bool) {
+  store->on_fields_expired([this](std::uint32_t db, std::string_view name, std::span<const std::string> fields, auto) {
     key_changed(db, name);
     if (effects_ != nullptr) effects_->fields_expired(db, name, fields);
   });

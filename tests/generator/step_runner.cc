@@ -15,7 +15,7 @@ StepRunner::StepRunner()
     expired_.push_back({db, {std::string(key)}});
   });
   node_.store().on_fields_expired(
-      [this](std::uint32_t db, std::string_view key, std::span<const std::string> fields, bool) {
+      [this](std::uint32_t db, std::string_view key, std::span<const std::string> fields, auto) {
         expired_.push_back({db, {std::string(key)}});
         for (const std::string& field : fields) expired_.back().key_and_fields.push_back(field);
       });

@@ -40,8 +40,11 @@ TEST_F(NodeCommandsTest, ImportModeKeepsExpiredKeysForTheImporter) {
 
   ASSERT_EQ(importer.ask({"SET", "n", "1", "PX", "10"}), "+OK\r\n");
   ASSERT_EQ(importer.ask({"HSETEX", "h", "PX", "10", "FIELDS", "1", "f", "1"}), ":1\r\n");
+  ASSERT_EQ(importer.ask({"SET", "past", "1"}), "+OK\r\n");
+  ASSERT_EQ(importer.ask({"EXPIREAT", "past", "-1"}), ":1\r\n");
   world_->run_for(500'000);
-  EXPECT_EQ(other.ask({"EXISTS", "n", "h"}), ":0\r\n");
+  EXPECT_EQ(other.ask({"EXISTS", "n", "h", "past"}), ":0\r\n");
+  EXPECT_EQ(importer.ask({"EXISTS", "past"}), ":1\r\n");
   EXPECT_EQ(importer.ask({"EXISTS", "n", "h"}), ":2\r\n");
   EXPECT_EQ(importer.ask({"PTTL", "n"}), ":0\r\n");
 

@@ -158,12 +158,13 @@ TEST(ExpiringFields, ExpiredFieldsAreFreedIncrementallyAndReported) {
   EXPECT_EQ(store.next_deadline(), 2000u);
   std::size_t reported = 0;
   bool ended = false;
-  store.on_fields_expired([&](std::uint32_t db, std::string_view name, std::span<const std::string> fields, bool last) {
-    EXPECT_EQ(db, 1u);
-    EXPECT_EQ(name, kKey);
-    reported += fields.size();
-    ended = last;
-  });
+  store.on_fields_expired(
+      [&](std::uint32_t db, std::string_view name, std::span<const std::string> fields, auto report) {
+        EXPECT_EQ(db, 1u);
+        EXPECT_EQ(name, kKey);
+        reported += fields.size();
+        ended = report.key_deleted;
+      });
   EXPECT_EQ(store.expire_due(10), 0u);
   store.begin_entry(2, 2000);
   EXPECT_EQ(hash.size(), 1u);

@@ -22,7 +22,7 @@ TEST(Expiry, AReadFreesOnlyTheExpiredKeysAndFieldsThatItFinds) {
   Store store({.databases = 1, .hash_seed = 1});
   std::vector<std::string> freed;
   store.on_expired([&](std::uint32_t, std::string_view name) { freed.emplace_back(name); });
-  store.on_fields_expired([&](std::uint32_t, std::string_view, std::span<const std::string> fields, bool) {
+  store.on_fields_expired([&](std::uint32_t, std::string_view, std::span<const std::string> fields, auto) {
     freed.insert(freed.end(), fields.begin(), fields.end());
   });
   store.begin_entry(1, 1000);

@@ -143,16 +143,20 @@ void Events::attach_store() {
     if (tracking_.any()) tracking_.changed(name, 0);
     if (!group_.expires_quietly()) notify(commands::Event::kExpired, "expired", name, db);
   });
-  group_.state().store()->on_fields_expired(
-      [this](std::uint32_t db, std::string_view name, std::span<const std::string> fields, bool last) {
-        statistics_.expired_fields += fields.size();
-        if (commands::Effects* const effects = redis_replicas_.effects()) effects->fields_expired(db, name, fields);
-        if (tracking_.any()) tracking_.changed(name, 0);
-        if (group_.expires_quietly()) return;
-        notify(commands::Event::kHash, "hexpired", name, db);
-        if (wants_fields_) notify_fields("hexpired", name, db, {fields.begin(), fields.end()}, nullptr);
-        if (last) notify(commands::Event::kGeneric, "del", name, db);
-      });
+  group_.state().store()->on_fields_expired([this](std::uint32_t db, std::string_view name,
+                                                   std::span<const std::string> fields,
+                                                   const store::FieldExpiryReport& report) {
+    statistics_.expired_fields += report.count;
+    if (commands::Effects* const effects = redis_replicas_.effects()) effects->fields_expired(db, name, fields);
+    if (tracking_.any()) tracking_.changed(name, 0);
+    if (group_.expires_quietly()) return;
+    if (report.raises_hexpired()) {
+      notify(commands::Event::kHash, "hexpired", name, db);
+      if (wants_fields_ && !fields.empty())
+        notify_fields("hexpired", name, db, {fields.begin(), fields.end()}, nullptr);
+    }
+    if (report.raises_del()) notify(commands::Event::kGeneric, "del", name, db);
+  });
   observe_keys();
 }
 

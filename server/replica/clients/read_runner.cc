@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/out_of_memory.h"
+#include "server/commands/scripts.h"
 #include "server/replica/clients/request_encoding.h"
 #include "server/replica/state/lookahead.h"
 
@@ -20,7 +21,8 @@ ReadRunner::ReadRunner(const ClientServices& services, RunningCommand& running, 
                        Monitors& monitors, Events& events, ProxiedClients& proxied, ReadWaits& read_waits,
                        Migrations& migrations, Closer& closer, Redirects& redirects, WatchedKeys& watched_keys,
                        Idempotency& idempotency, Writes& writes)
-    : host_(services.host),
+    : settings_(services.settings),
+      host_(services.host),
       group_(services.group),
       state_(services.state),
       statistics_(services.statistics),
@@ -75,8 +77,7 @@ bool ReadRunner::run(Session& session) {
       watched_keys_.watch(session, arguments);
       output_.executed(session, *head.command, arguments, host_.measure_ns(), {});
     } else {
-      // Group::expire frees the expired keys that the read finds, at the end of this turn.
-      if (group_.expiry_lags() && state_.store() != nullptr) state_.store()->note_expired();
+      if (group_.expiry_lags()) begin_lazy_expiry(*head.command);
       answered = execute(session, head, arguments, once);
     }
     running_.session = outer;
@@ -84,6 +85,13 @@ bool ReadRunner::run(Session& session) {
   --read_depth_;
   if (answered && head.tries) --session.writes.undecided;
   return answered;
+}
+
+// Lets the store note the expired keys that the read finds. Group::expire_lazily frees them later in this turn.
+void ReadRunner::begin_lazy_expiry(const commands::Command& command) {
+  if (state_.store() == nullptr || group_.pause_holds_expiry()) return;
+  const bool nests = command.id == commands::CommandId::kExec || commands::is_script_call(command);
+  state_.store()->note_expired(!nests || settings_.values().lazy_expire_nested_arbitrary_keys);
 }
 
 // Checks the ACL again, and writes the error and returns true if the read is denied. The user's permissions may have

@@ -43,10 +43,12 @@ class ReadRunner {
 
  private:
   bool refuse_if_denied(Session& session, const Pending& head, Arguments arguments);
+  void begin_lazy_expiry(const commands::Command& command);
   bool execute(Session& session, Pending& head, Arguments arguments, const Once& once);
   [[nodiscard]] bool still_leads(const Pending& read) const;
   void block(Session& session, Pending& head, commands::ReadWait wait);
 
+  const Settings& settings_;
   Host& host_;
   Group& group_;
   StateMachine& state_;

@@ -223,6 +223,7 @@ void RedisReplicas::end_dump(Replica& replica) {
 void RedisReplicas::turn() {
   if (replicas_.empty() && !effects_.watching()) return;
   effects_.flush();
+  effects_.unlink_expired(settings_.values().lazyfree_lazy_expire);
   if (!effects_.watching()) end_stream();
   for (auto& [id, replica] : replicas_) {
     if (replica.stage == Stage::kConfirming) confirm(replica);

@@ -132,22 +132,26 @@ std::uint8_t Group::feature_level() const {
 // slice of the deleted values. If keys are due but no pending entry would advance the applied clock, the leader
 // proposes an empty entry.
 void Group::expire() {
-  state_.store()->expire_noted();
+  const bool active = active_expire_ && !pause_holds_expiry();
   const std::uint64_t keys_before = statistics_.expired_keys;
   const std::uint64_t fields_before = statistics_.expired_fields;
-  more_is_due_ = active_expire_ && state_.store()->expire_due(kExpireSlice) == kExpireSlice;
+  more_is_due_ = active && state_.store()->expire_due(kExpireSlice) == kExpireSlice;
   statistics_.expired_keys_active += statistics_.expired_keys - keys_before;
   statistics_.expired_fields_active += statistics_.expired_fields - fields_before;
   if (expiry_is_quiet_ && !state_.replaying() && !more_is_due_) expiry_is_quiet_ = false;
   state_.store()->free_some(kFreeSlice);
   make_room();
-  if (!leading() || !active_expire_ || !pipeline_.empty()) return;
+  if (!leading() || !active || !pipeline_.empty()) return;
   const std::uint64_t next = state_.store()->next_deadline();
   if (next == 0 || now_.monotonic_us < last_expiry_entry_us_ + kExpiryEntryInterval_us) return;
   if (next > state_.store()->clock_ms() && next <= clock_.read_ms(now_)) {
     last_expiry_entry_us_ = now_.monotonic_us;
     pipeline_.want_entry(kNoSession);
   }
+}
+
+void Group::expire_lazily() {
+  if (state_.store() != nullptr) state_.store()->expire_noted();
 }
 
 raft::SnapshotMetadata Group::present_state() const {

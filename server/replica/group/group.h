@@ -93,6 +93,8 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void receive(raft::Envelope envelope);
   // Frees expired keys and detached values, one slice per call.
   void expire();
+  // Frees the expired keys that reads have found, so that the client's next command sees the result.
+  void expire_lazily();
   void take_snapshots(bool hurry);
   void serve_archive();
   // Returns the feature level for the next entry: the highest one that every member supports.
@@ -226,6 +228,8 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] Snapshots& snapshots() { return snapshots_; }
   // Whether expired keys may stay for a while, because active expiry is turned off or has a backlog.
   [[nodiscard]] bool expiry_lags() const { return more_is_due_ || !active_expire_; }
+  // As in Redis, a leader frees no expired keys during CLIENT PAUSE, so that its Redis replicas can catch up.
+  [[nodiscard]] bool pause_holds_expiry() const { return memory_.writes_paused() && leading(); }
   void set_active_expire(bool on) { active_expire_ = on; }
   // Returns true until the keys that had already expired at startup are freed. Their expiry sends no notifications.
   [[nodiscard]] bool expires_quietly() const { return expiry_is_quiet_; }

@@ -40,6 +40,7 @@ class MemoryLimiter {
   void adopt_settings();
   // Nothing is evicted during CLIENT PAUSE.
   void pause_writes(bool paused) { writes_paused_ = paused; }
+  [[nodiscard]] bool writes_paused() const { return writes_paused_; }
   [[nodiscard]] const commands::MemoryLimit& limit() const { return eviction_.limit(); }
   [[nodiscard]] bool has_limit() const { return eviction_.limits(); }
 

@@ -120,7 +120,9 @@ void Node::end_turn() {
 
 void Node::apply_committed() {
   group_.apply_committed();
-  if (!group_.diverged()) clients_.run_reads();
+  if (group_.diverged()) return;
+  clients_.run_reads();
+  group_.expire_lazily();
 }
 
 // Acts on the role changes that Raft has reported. Does nothing while an entry is being applied. The order matters:

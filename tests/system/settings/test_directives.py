@@ -288,6 +288,7 @@ ELSEWHERE = {
     "tests/faults/test_snapshots.py": "snapshot-log-entries snapshot-tail-entries",
     "tests/net/server_test.cc": "events-per-io-thread",
     "tests/replica/audit_test.cc": "audit-interval",
+    "tests/replica/lazy_expiry_test.cc": "lazyexpire-nested-arbitrary-keys lazyfree-lazy-expire",
     "tests/replica/node_commands_test.cc": "import-mode slowlog-entry-max-argc slowlog-entry-max-string-len",
     "tests/replica/settings_test.cc": "heartbeat-interval max-clock-drift",
     "tests/replica/snapshot_pace_test.cc": "snapshot-rate",
