@@ -1,5 +1,6 @@
 #include "server/commands/command_command.h"
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <string>
@@ -431,18 +432,36 @@ std::vector<std::string_view> flags_of_bitfield(Arguments arguments) {
   return {"RO", "access"};
 }
 
-void answer_getkeys(Arguments arguments, bool with_flags, resp::Writer& reply) {
+// Returns false for commands whose specifications only name channels or cursors, which are routed like keys.
+bool has_real_keys(const Command& command) {
+  return std::ranges::any_of(read_key_specs(docs_of(command).keys), [](const KeySpec& spec) {
+    return std::ranges::find(spec.flags, "not_key") == spec.flags.end();
+  });
+}
+
+// Returns true for a SET or DELEX that at most compares the value. ACL needs read permission for the comparison, but
+// Redis shows the flag `access` only if the value is returned.
+bool never_returns_value(const Command& command, Arguments arguments) {
+  const auto is_get = [](std::string_view word) { return equals_ignoring_case(word, "get"); };
+  return command.id == CommandId::kDelex ||
+         (command.id == CommandId::kSet && std::ranges::none_of(arguments.subspan(3), is_get));
+}
+
+void answer_getkeys(Arguments arguments, bool with_flags, std::uint8_t level, resp::Writer& reply) {
   const Command* command = find_command(arguments);
   if (command == nullptr) return reply.error("ERR Invalid command specified");
-  if (docs_of(*command).keys.empty()) return reply.error("ERR The command has no key arguments");
+  if (level >= kThirdLevel ? !has_real_keys(*command) : docs_of(*command).keys.empty()) {
+    return reply.error("ERR The command has no key arguments");
+  }
   if (!arity_fits(*command, arguments.size())) {
     return reply.error("ERR Invalid number of arguments specified for command");
   }
-  const std::vector<FoundKey> keys = find_keys_with_flags(*command, arguments);
+  std::vector<FoundKey> keys = find_keys_with_flags(*command, arguments);
   if (keys.empty()) {
     if (command->is(kNoMandatoryKeys)) return reply.array(0);
     return reply.error("ERR Invalid arguments specified for command");
   }
+  if (level >= kThirdLevel && never_returns_value(*command, arguments)) std::erase(keys.front().flags, "access");
   reply.array(keys.size());
   for (const FoundKey& key : keys) {
     if (with_flags) reply.array(2);
@@ -481,7 +500,7 @@ bool is_command_command(const Command& command) {
 }
 
 void answer_command_command(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply,
-                            store::Breather& breather) {
+                            store::Breather& breather, std::uint8_t level) {
   store::Steps steps(breather);
   switch (command.id) {
     case CommandId::kCommandCount:
@@ -489,9 +508,9 @@ void answer_command_command(const Command& command, std::span<const std::string_
     case CommandId::kCommandDocs:
       return answer_docs(arguments.subspan(2), reply, steps);
     case CommandId::kCommandGetkeys:
-      return answer_getkeys(arguments.subspan(2), false, reply);
+      return answer_getkeys(arguments.subspan(2), false, level, reply);
     case CommandId::kCommandGetkeysandflags:
-      return answer_getkeys(arguments.subspan(2), true, reply);
+      return answer_getkeys(arguments.subspan(2), true, level, reply);
     case CommandId::kCommandHelp:
       reply.array(kCommandHelp.size());
       for (const std::string_view line : kCommandHelp) reply.simple(line);

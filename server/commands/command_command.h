@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -8,6 +9,7 @@
 
 #include "resp/writer.h"
 #include "server/commands/command.h"
+#include "server/commands/feature_level.h"
 #include "server/store/breather.h"
 
 namespace redraft::commands {
@@ -29,6 +31,6 @@ struct FoundKey {
 // Answers COMMAND, COMMAND COUNT|DOCS|GETKEYS|GETKEYSANDFLAGS|HELP|INFO|LIST (redis.io/commands/command): one reply,
 // from the table alone, on any node. `arguments` fit the arity of `command`, the line that find_command gave.
 void answer_command_command(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply,
-                            store::Breather& breather);
+                            store::Breather& breather, std::uint8_t level = kNewestLevel);
 
 }  // namespace redraft::commands
