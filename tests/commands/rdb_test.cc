@@ -305,6 +305,11 @@ TEST_F(Payloads, EarlierFormsAreRead) {
   }
 }
 
+TEST_F(Payloads, AZipmapWithAnOverlongLengthIsRefused) {
+  EXPECT_TRUE(load_bytes("k", "\x09\x07\x01\x01g\x01\x00v\xff"s));
+  EXPECT_FALSE(load_bytes("k", "\x09\x0b\x01\xfe\x01\x00\x00\x00g\x01\x00v\xff"s));
+}
+
 TEST_F(Payloads, UnknownVersionIsAcceptedFromLevel3) {
   for (const std::uint16_t version : std::initializer_list<std::uint16_t>{15, 81, 1000}) {
     std::string payload = "\x00\x01v"s;

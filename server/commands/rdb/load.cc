@@ -173,7 +173,10 @@ class Loader {
     const auto set = [&](std::string_view field, std::string_view value) {
       return spend_element() && hash.set(field, value);
     };
-    if (type == ValueType::kHashZipmap) return each_packed_pair<ZipmapReader>(set);
+    if (type == ValueType::kHashZipmap) {
+      return level_ >= commands::kThirdLevel ? each_packed_pair<StrictZipmapReader>(set)
+                                             : each_packed_pair<ZipmapReader>(set);
+    }
     if (type == ValueType::kHashZiplist) return each_packed_pair<ZiplistReader>(set);
     if (type == ValueType::kHashListpack) return each_packed_pair<ListpackReader>(set);
     std::uint64_t left = from_.count(2);

@@ -100,7 +100,7 @@ bool ZiplistReader::next(std::string_view& element, std::string& scratch) {
   return true;
 }
 
-ZipmapReader::ZipmapReader(std::string_view blob) {
+ZipmapReader::ZipmapReader(std::string_view blob, bool strict) : strict_(strict) {
   if (blob.size() < 2 || blob.back() != kBlobEnd) {
     fail();
     return;
@@ -118,7 +118,7 @@ bool ZipmapReader::next(std::string_view& element, std::string&) {
   if (rest_.empty()) return is_value_ ? fail() : false;
   std::size_t header = 0;
   const std::size_t size = short_or_long(rest_, header);
-  if (header == 0) return fail();
+  if (header == 0 || (strict_ && header > 1 && size < kLongLength)) return fail();
   std::size_t unused = 0;
   if (is_value_) {
     if (rest_.size() == header) return fail();

@@ -26,7 +26,8 @@ class ZiplistReader {
 
 class ZipmapReader {
  public:
-  explicit ZipmapReader(std::string_view blob);
+  // `strict` refuses a length in five bytes that would fit in one, as Redis 8.8 does.
+  explicit ZipmapReader(std::string_view blob, bool strict = false);
   // Field and value in turn.
   [[nodiscard]] bool next(std::string_view& element, std::string& scratch);
   [[nodiscard]] bool ok() const { return ok_; }
@@ -35,8 +36,14 @@ class ZipmapReader {
   bool fail();
 
   std::string_view rest_;
+  bool strict_;
   bool is_value_ = false;
   bool ok_ = true;
+};
+
+class StrictZipmapReader : public ZipmapReader {
+ public:
+  explicit StrictZipmapReader(std::string_view blob) : ZipmapReader(blob, true) {}
 };
 
 class IntsetReader {
