@@ -303,6 +303,13 @@ std::vector<FoundPlace> search(Context& context, const store::SortedSet& set, co
   return found;
 }
 
+// BYPOLYGON exists only in Valkey, which writes coordinates with 17 decimals.
+void answer_position_as_valkey(resp::Writer& reply, const Position& position) {
+  reply.array(2);
+  reply.human_long_double(position.longitude);
+  reply.human_long_double(position.latitude);
+}
+
 void answer_found(Context& context, const Query& query, const std::vector<FoundPlace>& found) {
   const std::size_t details = query.with_distance + query.with_hash + query.with_position;
   context.reply.array(found.size());
@@ -313,7 +320,9 @@ void answer_found(Context& context, const Query& query, const std::vector<FoundP
     context.reply.bulk(one.member);
     if (query.with_distance) answer_distance(context, one.distance / query.unit);
     if (query.with_hash) context.reply.integer(static_cast<std::int64_t>(one.score));
-    if (query.with_position) answer_position(context, one.position);
+    if (!query.with_position) continue;
+    query.shape.vertices.empty() ? answer_position(context, one.position)
+                                 : answer_position_as_valkey(context.reply, one.position);
   }
 }
 
