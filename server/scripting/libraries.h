@@ -30,6 +30,7 @@ inline constexpr const char* kGlobalsKey = "globals";           // the table beh
 inline constexpr const char* kLoadGlobalsKey = "load globals";  // the same while a library is loaded
 inline constexpr const char* kMainKey = "main";                 // a script's function
 inline constexpr const char* kFunctionsKey = "functions";       // of a library, by name
+inline constexpr const char* kValkeyLibraryKey = "valkey";      // true if the library used server.register_function
 inline constexpr const char* kJsonArrayKey = "json array";      // the metatable of decoded JSON arrays
 
 // Ends the C function with Redis's error object {err = text}; without a code "ERR" is put in front, "-CODE text" names

@@ -201,7 +201,10 @@ void Machine::check_ended(lua_State* lua) {
     case Ending::kMemory:
       raise_error(lua, "Script ended: its budget of memory is used up (script-memory-max)");
     case Ending::kKilled:
-      raise_error(lua, "Script killed by user with SCRIPT KILL...");
+      // Redis names SCRIPT KILL even for a function. A library written for Valkey gets Valkey's text.
+      lua_getfield(lua, LUA_REGISTRYINDEX, kValkeyLibraryKey);
+      raise_error(lua, lua_toboolean(lua, -1) != 0 ? "Script killed by user with FUNCTION KILL."
+                                                   : "Script killed by user with SCRIPT KILL...");
     case Ending::kStopped:
       raise_error(lua, "Script stopped");
   }

@@ -115,11 +115,13 @@ void protect_globals(lua_State* lua, Environment environment) {
   lua_getfield(lua, -1, "redis");
   refuse_unknown_names(lua);
   protect_table(lua);
-  if (redis8) {
-    lua_pushvalue(lua, -1);
-    lua_setfield(lua, -3, "server");
-  }
   lua_setfield(lua, -2, "redis");
+  if (redis8) {
+    lua_getfield(lua, -1, "server");
+    refuse_unknown_names(lua);
+    protect_table(lua);
+    lua_setfield(lua, -2, "server");
+  }
   refuse_unknown_names(lua);
   lua_pop(lua, 1);
 }

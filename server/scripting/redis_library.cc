@@ -305,6 +305,14 @@ void open_redis(lua_State* lua, Environment environment) {
   set_common_fields(lua, environment);
   set_function(lua, "register_function", register_function);
   lua_setfield(lua, -2, "redis");
+  if (environment == Environment::kRedis8) {
+    lua_newtable(lua);
+    set_common_fields(lua, environment);
+    lua_pushboolean(lua, 1);  // tells register_function to use Valkey's error texts
+    lua_pushcclosure(lua, register_function, 1);
+    lua_setfield(lua, -2, "register_function");
+    lua_setfield(lua, -2, "server");
+  }
   lua_setfield(lua, LUA_REGISTRYINDEX, kLoadGlobalsKey);
 }
 
