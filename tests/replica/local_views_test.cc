@@ -142,9 +142,8 @@ TEST(LocalCluster, KeysFailoverAndRefusals) {
   for (const char* subcommand : {"nodes", "slots", "info", "setslot", "help"}) {
     EXPECT_EQ(node.run({"cluster", subcommand}), "-ERR This instance has cluster support disabled\r\n") << subcommand;
   }
-  for (const char* command : {"readonly", "asking"}) {
-    EXPECT_EQ(node.run({command}), "-ERR This instance has cluster support disabled\r\n") << command;
-  }
+  EXPECT_EQ(node.run({"asking"}), "-ERR This instance has cluster support disabled\r\n");
+  EXPECT_EQ(node.run({"readonly"}), "+OK\r\n") << "as in Valkey";
 }
 
 TEST(LocalSentinel, AnyMasterNameFindsTheLeader) {

@@ -416,7 +416,8 @@ inline constexpr Record kClusterCommands[] = {
      .since = "3.0.0",
      .summary = "Allows this connection to read from a follower.",
      .complexity = "O(1)",
-     .differs = "Reads on a follower are still linearizable, unless `read-mode` is `stale`."},
+     .differs = "Reads on a follower are still linearizable, unless `read-mode` is `stale`. As in Valkey, READONLY "
+                "and READWRITE are also accepted without cluster mode, except through the proxy."},
     {.id = CommandId{341},
      .name = "readwrite",
      .arity = 1,

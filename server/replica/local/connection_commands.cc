@@ -32,10 +32,9 @@ bool authenticate(LocalContext& context, std::string_view name, std::string_view
   return false;
 }
 
-// Outside cluster mode, Redis refuses READONLY. Valkey accepts it for the sake of clients that follow -REDIRECT.
+// Outside cluster mode, Redis refuses READONLY and Valkey accepts it. A proxied client always reads from the leader.
 bool may_choose_follower_reads(const LocalContext& context) {
-  const Session& session = context.session;
-  return view_for(context).cluster_enabled || (session.options.follows_redirects && !session.proxy.active);
+  return view_for(context).cluster_enabled || !context.session.proxy.active;
 }
 
 }  // namespace
