@@ -7,6 +7,8 @@
 #include "resp/number.h"
 #include "server/commands/arguments.h"
 #include "server/commands/command_command.h"
+#include "server/commands/debug_protocol.h"
+#include "server/commands/letter_case.h"
 #include "server/commands/memory_claims.h"
 #include "server/store/breather.h"
 #include "server/store/store.h"
@@ -39,6 +41,29 @@ void answer_wait_in_script(bool aof, std::span<const std::string_view> arguments
     reply.integer(0);
   }
   reply.integer(0);
+}
+
+bool is_forbidden_in_scripts(const Context& context, const Command& command) {
+  if (!command.is(kNoScript) && command.id != CommandId::kWaitaof) return false;
+  if (context.level < kThirdLevel) return true;
+  if (command.id == CommandId::kDebug) return context.store.setting_number(kScriptsMayDebug, 0) == 0;
+  return command.id != CommandId::kWaitaof;
+}
+
+// Runs the subcommands of DEBUG whose reply is the same on every node.
+Called debug_in_script(ScriptHost& host, std::span<const std::string_view> arguments, resp::Writer& reply) {
+  if (arguments.size() != 3) return refuse(kNotFromScript);
+  // A script cannot receive a push message.
+  if (equals_ignoring_case(arguments[1], "protocol") && !equals_ignoring_case(arguments[2], "push")) {
+    answer_debug_protocol(arguments[2], reply);
+    return {};
+  }
+  if (!equals_ignoring_case(arguments[1], "sleep")) return refuse(kNotFromScript);
+  if (const std::optional<std::uint64_t> sleep_us = read_debug_sleep_us(arguments[2], reply)) {
+    if (host.watcher() != nullptr) host.watcher()->script_sleeps(*sleep_us);
+    reply.ok();
+  }
+  return {};
 }
 
 }  // namespace
@@ -81,8 +106,7 @@ Called ScriptCalls::check(const Command& command, std::span<const std::string_vi
   if (!arity_fits(command, arguments.size()) || command.is_container) {
     return refuse("Wrong number of args calling Redis command from script");
   }
-  const bool forbidden = command.id == CommandId::kWaitaof ? context_.level < kThirdLevel : command.is(kNoScript);
-  if (forbidden) return refuse(kNotFromScript);
+  if (is_forbidden_in_scripts(context_, command)) return refuse(kNotFromScript);
   if (std::string why = context_.surroundings.refusal(context_.user, db_, command, arguments); !why.empty()) {
     context_.surroundings.refused(db_, command, arguments);
     if (why.starts_with("NOPERM ")) why.erase(0, 7);
@@ -166,11 +190,13 @@ Called ScriptCalls::call_elsewhere(const Command& command, std::span<const std::
       if (context_.level < kThirdLevel) break;
       answer_wait_in_script(command.id == CommandId::kWaitaof, arguments, reply);
       return {};
+    case CommandId::kDebug:
+      return debug_in_script(host_, arguments, reply);
     default:
       break;
   }
   if (is_command_command(command)) {
-    answer_command_command(command, arguments, reply, context_.breather);
+    answer_command_command(command, arguments, reply, context_.breather, context_.level);
     return {};
   }
   return refuse(kNotFromScript);

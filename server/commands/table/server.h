@@ -220,9 +220,10 @@ inline constexpr Record kServerCommands[] = {
      .system = true,
      .differs = "Supports the subcommands that test suites use. Those that tune parts which redraft lacks are "
                 "accepted and do nothing: CHANGE-REPL-ID, DICT-RESIZING, DROP-CLUSTER-PACKET-FILTER, LOG, PAUSE-CRON, "
-                "QUICKLIST-PACKED-THRESHOLD, REPLYBUFFER, SET-DISABLE-DENY-SCRIPTS and SET-SKIP-CHECKSUM-VALIDATION. "
+                "QUICKLIST-PACKED-THRESHOLD, REPLYBUFFER and SET-SKIP-CHECKSUM-VALIDATION. "
                 "So is JMAP, which Redis lacks. Subcommands that access Redis's internal memory or end the process "
-                "return an error. POISON logs a [command that crashes the nodes](../operate/poison-commands.md)."},
+                "return an error. SET-DISABLE-DENY-SCRIPTS is replicated, and lets scripts call only DEBUG PROTOCOL "
+                "and DEBUG SLEEP. POISON logs a [command that crashes the nodes](../operate/poison-commands.md)."},
     {.id = CommandId::kFailover,
      .name = "failover",
      .arity = -1,

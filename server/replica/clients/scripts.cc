@@ -128,6 +128,11 @@ void Scripts::script_logs(int level, std::string_view line) {
   if (running == nullptr || running->applying || running->slow || script_log_.size() == kLinesMax) flush_log();
 }
 
+// Only the client's own node sleeps, so the other nodes and a replay of the Raft log are not held up.
+void Scripts::script_sleeps(std::uint64_t microseconds) {
+  if (running_.session != 0) group_.sleep(microseconds);
+}
+
 void Scripts::flush_log() {
   for (const auto& [level, line] : script_log_) host_.log(level, line);
   script_log_.clear();

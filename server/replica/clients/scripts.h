@@ -54,6 +54,7 @@ class Scripts final : public commands::ScriptHost::Watcher {
   }
   void script_ended(bool again) override;
   void script_logs(int level, std::string_view line) override;
+  void script_sleeps(std::uint64_t microseconds) override;
   [[nodiscard]] bool script_lacks_memory() const override { return group_.lacks_memory(); }
 
  private:

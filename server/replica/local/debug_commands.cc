@@ -2,57 +2,13 @@
 #include <array>
 
 #include "resp/number.h"
+#include "server/commands/debug_protocol.h"
 #include "server/commands/table/server.h"
 #include "server/replica/local/handlers.h"
 
 namespace redraft::replica::local {
 
 namespace {
-
-void answer_protocol(LocalContext& context) {
-  resp::Writer& reply = context.reply;
-  const auto is = [&context](std::string_view type) { return argument_is(context, 2, type); };
-  if (is("string")) return reply.bulk("Hello World");
-  if (is("integer")) return reply.integer(12345);
-  if (is("double")) return reply.number(3.141);
-  if (is("null")) return reply.null();
-  if (is("array") || is("set")) {
-    is("array") ? reply.array(3) : reply.set(3);
-    for (std::int64_t i = 0; i < 3; ++i) reply.integer(i);
-    return;
-  }
-  if (is("map")) {
-    reply.map(3);
-    for (std::int64_t i = 0; i < 3; ++i) {
-      reply.integer(i);
-      reply.boolean(i == 1);
-    }
-    return;
-  }
-  if (is("attrib")) {
-    if (!reply.resp3()) return reply.error("ERR Attributes are only supported in RESP3");
-    reply.attribute(1);
-    reply.bulk("key-popularity");
-    reply.array(2);
-    reply.bulk("key:123");
-    reply.integer(90);
-    return reply.bulk("Some real reply following the attribute");
-  }
-  if (is("push")) {
-    if (!reply.resp3()) return reply.error("ERR Push messages are only supported in RESP3");
-    reply.push(2);
-    reply.bulk("server-cpu-usage");
-    reply.integer(42);
-    return reply.bulk("Some real reply following the push reply");
-  }
-  if (is("true")) return reply.boolean(true);
-  if (is("false")) return reply.boolean(false);
-  if (is("verbatim")) return reply.verbatim("txt", "This is a verbatim\nstring");
-  if (is("bignum")) return reply.big_number("1234567999999999999999999999999999999");
-  reply.error(
-      "ERR Wrong protocol type name. Please use one of the following: "
-      "string|integer|double|null|array|set|map|attrib|push|verbatim|true|false|bignum");
-}
 
 std::optional<std::uint64_t> positive(LocalContext& context, std::size_t i) {
   const std::optional<std::int64_t> number = resp::parse_int64(context.arguments[i]);
@@ -77,6 +33,18 @@ void populate(LocalContext& context) {
   if (*keys > kCountMax || size > kSizeMax) return context.reply.error("ERR value is out of range");
   if (context.in_transaction) return context.reply.error(kNotInTransaction);
   context.actions.populate(context.session, *keys, count >= 4 ? context.arguments[3] : "key", size);
+}
+
+// DEBUG SET-DISABLE-DENY-SCRIPTS goes through the Raft log, because it decides what a logged script does.
+void let_scripts_debug(LocalContext& context) {
+  if (context.in_transaction) return context.reply.error(kNotInTransaction);
+  const NodeView view = context.actions.view();
+  if (view.loading || std::max(view.applied_level, view.proposed_level) < commands::kThirdLevel) {
+    return context.reply.error("ERR DEBUG SET-DISABLE-DENY-SCRIPTS needs a running cluster at feature level 3");
+  }
+  const bool allowed = resp::parse_int64(context.arguments[2]).value_or(0) != 0;
+  const std::pair<std::string, std::string> setting(commands::kScriptsMayDebug, allowed ? "1" : "0");
+  context.actions.set_cluster_settings(context.session, std::span(&setting, 1));
 }
 
 // The encoding of a key's value by its DEBUG OBJECT line; empty when there is no key, and that was answered.
@@ -183,7 +151,7 @@ void answer_help(LocalContext& context) {
       "    accessed (otherwise the Redis behavior). Setting it to 1 reenables back the",
       "    default.",
       "SET-DISABLE-DENY-SCRIPTS <0|1>",
-      "    Does nothing here.",
+      "    With 1, scripts on all nodes may call DEBUG PROTOCOL and DEBUG SLEEP.",
       "SET-SKIP-CHECKSUM-VALIDATION <0|1>",
       "    Does nothing here.",
       "SLEEP <seconds>",
@@ -205,7 +173,6 @@ bool harmless(LocalContext& context) {
                                                {"dict-resizing", 3},
                                                {"replybuffer", 4},
                                                {"set-skip-checksum-validation", 3},
-                                               {"set-disable-deny-scripts", 3},
                                                {"drop-cluster-packet-filter", 3},
                                                {"log", 3}});
   return std::ranges::any_of(kKnobs, [&context](const Knob& knob) {
@@ -235,10 +202,9 @@ void debug(LocalContext& context) {
   const auto is = [&context](std::string_view name) { return argument_is(context, 1, name); };
   if (is("help")) return answer_help(context);
   if (is("sleep") && count == 3) {
-    const std::optional<double> seconds = resp::parse_double(context.arguments[2]);
-    constexpr double kLongest = 3600;
-    if (!seconds || *seconds < 0 || *seconds > kLongest) return context.reply.error("ERR value is not a valid float");
-    return context.actions.sleep(context.session, static_cast<std::uint64_t>(*seconds * 1e6));
+    const std::optional<std::uint64_t> sleep_us = commands::read_debug_sleep_us(context.arguments[2], context.reply);
+    if (sleep_us) context.actions.sleep(context.session, *sleep_us);
+    return;
   }
   if (is("digest") && count == 2) return context.reply.simple(context.actions.digest());
   if (is("digest-value") && count >= 3) {
@@ -277,7 +243,8 @@ void debug(LocalContext& context) {
     return context.actions.snapshot_and_answer(context.session);
   }
   if (is("error") && count == 3) return context.reply.error(context.arguments[2]);
-  if (is("protocol") && count == 3) return answer_protocol(context);
+  if (is("protocol") && count == 3) return commands::answer_debug_protocol(context.arguments[2], context.reply);
+  if (is("set-disable-deny-scripts") && count == 3) return let_scripts_debug(context);
   if (is("quicklist-packed-threshold") && count == 3 && !is_node_size(context)) {
     return context.reply.error("ERR argument must be a memory value bigger than 1 and smaller than 4gb");
   }
