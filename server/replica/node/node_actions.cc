@@ -372,6 +372,7 @@ Status NodeActions::try_settings(std::span<const std::string_view> changed) {
 void NodeActions::setting_changed(std::string_view name) {
   if (node_.group().state().store() != nullptr) node_.group().adopt_memory_settings();
   if (name == "notify-keyspace-events") node_.clients().events().observe_keys();
+  if (name == "tracking-table-max-keys") tracking().limit_keys(settings().values().tracking_table_max_keys);
   if (name.starts_with("cluster-announce-") || name == "port" || name == "tls-port") node_.announce();
   if (name.ends_with("tls-port")) publish_leader();
   if (name.starts_with("master") || name.starts_with("tls-")) node_.reconnect_source();

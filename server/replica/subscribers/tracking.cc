@@ -71,16 +71,17 @@ void Tracking::remember(Session& session, std::string_view key, std::uint64_t ke
   auto found = keys_.find(key);
   if (found == keys_.end()) found = keys_.emplace(key, std::set<std::uint64_t>()).first;
   if (found->second.insert(session.id()).second) ++items_;
-  if (keys_max != 0 && keys_.size() > keys_max) evict(keys_max);
+  limit_keys(keys_max);
 }
 
 // Round and round through the names, so that no key stays for ever.
-void Tracking::evict(std::uint64_t keys_max) {
-  while (keys_.size() > keys_max) {
+void Tracking::limit_keys(std::uint64_t keys_max) {
+  while (keys_max != 0 && keys_.size() > keys_max) {
     auto next = keys_.upper_bound(evict_after_);
     if (next == keys_.end()) next = keys_.begin();
     evict_after_ = next->first;
-    changed(std::string(next->first), 0);
+    invalidate_readers(evict_after_, 0);
+    pushes_.steps().step();
   }
 }
 
@@ -92,6 +93,11 @@ void Tracking::changed(std::string_view key, std::uint64_t by) {
     if (prefix->second.changed.empty()) due_.insert(prefix->first);
     prefix->second.changed.insert_or_assign(std::string(key), by);
   }
+  invalidate_readers(key, by);
+}
+
+// Forgets the key, and sends its invalidation to the sessions that have read it.
+void Tracking::invalidate_readers(std::string_view key, std::uint64_t by) {
   const auto found = keys_.find(key);
   if (found == keys_.end()) return;
   const std::set<std::uint64_t> told = std::move(found->second);

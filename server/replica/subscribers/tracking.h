@@ -35,6 +35,8 @@ class Tracking {
   // That session has just read the key. At most `keys_max` keys are remembered (0: any number); past that some client
   // is told early that a key has changed.
   void remember(Session& session, std::string_view key, std::uint64_t keys_max);
+  // Invalidates keys until at most `keys_max` are remembered. 0 means no limit.
+  void limit_keys(std::uint64_t keys_max);
   // The key has changed, by a command of `by` (0: none of this node's sessions).
   void changed(std::string_view key, std::uint64_t by);
   // Everything may have changed.
@@ -54,7 +56,7 @@ class Tracking {
   };
   void drop_prefixes(Session& session);
   void invalidate(Session& session, std::span<const std::string_view> keys);
-  void evict(std::uint64_t keys_max);
+  void invalidate_readers(std::string_view key, std::uint64_t by);
 
   Sessions& sessions_;
   Pushes& pushes_;
