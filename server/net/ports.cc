@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <limits>
 #include <string>
 #include <utility>
@@ -20,6 +21,7 @@ Status Ports::open() {
   if (const Status read = certificates_.read(); !read.ok()) {
     return Error{ErrorCode::kInvalid, "Failed to configure TLS: " + read.error().message};
   }
+  addresses_ = settings_.values().bind_at_start = values.bind;
   share_settings();
   warn_of_certificate_users();
   if (const Status listening = open_client_ports(); !listening.ok()) return listening;
@@ -53,16 +55,11 @@ void Ports::warn_of_certificate_users() const {
   say::warning("tls-auth-clients-user does not apply to proxied clients: they are the default user until they AUTH");
 }
 
-// Opens `port` and `tls-port` unless they are already open. Whether a connection uses TLS is decided when it is
-// accepted, so the two port numbers may be swapped at run time.
+// Opens `port` and `tls-port` unless they are already open.
 Status Ports::open_client_ports() {
   for (const std::uint16_t port : {settings_.values().port, settings_.values().tls_port}) {
     if (port == 0 || std::ranges::find(ports_, port, &OpenPort::port) != ports_.end()) continue;
-    const Status listening = listen_to_clients(port, [this, port](UniqueStream socket) {
-      port == settings_.values().tls_port ? handshakes_.accept(std::move(socket))
-                                          : clients_.accept(std::move(socket), {});
-    });
-    if (!listening.ok()) return listening;
+    if (const Status listening = listen_to_clients(port, settings_.values().bind); !listening.ok()) return listening;
   }
   return Done{};
 }
@@ -92,27 +89,67 @@ Status Ports::try_settings(std::span<const std::string_view> changed) {
                       *fits)};
     }
   }
-  std::vector<std::uint16_t> wanted;
-  for (const OpenPort& one : ports_) wanted.push_back(one.port);
-  Status tried = open_client_ports();
-  if (!tried.ok()) {
-    say::warning("{}", tried.error().message);
-    tried = Error{ErrorCode::kInUse, "Unable to listen on this port. Check server logs."};
-  } else if (const Status read = certificates_.read_changed(changed); !read.ok()) {
-    tried = Error{ErrorCode::kInvalid, "Unable to update TLS configuration: " + read.error().message};
-  } else {
-    wanted = {values.port, values.tls_port};
-    const bool moved = peer_port_ != values.main_port() + 10000U;
-    if (peer_port_ != 0 && values.peer_port == 0 && moved) {
-      tried = settings_.set("peer-port", std::to_string(peer_port_));
-    }
+  std::vector<std::uint16_t> ports_before;
+  for (const OpenPort& one : ports_) ports_before.push_back(one.port);
+  if (const Status moved = move_client_ports(changed); !moved.ok()) {
+    restore_client_ports(ports_before);
+    return moved;
   }
-  close_ports_except(wanted);
-  return tried;
+  close_ports_except(std::array{values.port, values.tls_port});
+  if (std::exchange(addresses_, values.bind) != values.bind) warn_of_unmoved_ports();
+  if (peer_port_ == 0 || values.peer_port != 0 || peer_port_ == values.main_port() + 10000U) return Done{};
+  return settings_.set("peer-port", std::to_string(peer_port_));
 }
 
-Status Ports::listen_to_clients(std::uint16_t port, const Listener::Accepted& accepted) {
-  for (const std::string& word : settings_.values().bind) {
+// Opens the client ports that the settings now name, and reads the certificates that have changed.
+Status Ports::move_client_ports(std::span<const std::string_view> changed) {
+  const replica::Values& values = settings_.values();
+  const bool rebinds = values.bind != addresses_;
+  // A wildcard address and a specific one cannot listen on the same port at the same time.
+  if (rebinds) close_ports_except({});
+  if (const Status opened = open_client_ports(); !opened.ok()) {
+    say::warning("{}", opened.error().message);
+    return Error{ErrorCode::kInUse, rebinds ? "Failed to bind to specified addresses."
+                                            : "Unable to listen on this port. Check server logs."};
+  }
+  if (rebinds && ports_.empty() && values.unix_socket.empty()) {
+    return Error{ErrorCode::kInUse, "bind names no address of this machine, so no client could connect"};
+  }
+  if (const Status read = certificates_.read_changed(changed); !read.ok()) {
+    return Error{ErrorCode::kInvalid, "Unable to update TLS configuration: " + read.error().message};
+  }
+  return Done{};
+}
+
+// Undoes a `move_client_ports` that has failed. `ports` names a port once for each of its former listeners.
+void Ports::restore_client_ports(std::span<const std::uint16_t> ports) {
+  if (settings_.values().bind == addresses_) return close_ports_except(ports);
+  close_ports_except({});
+  for (const std::uint16_t port : ports) {
+    if (std::ranges::find(ports_, port, &OpenPort::port) != ports_.end()) continue;
+    if (const Status listening = listen_to_clients(port, addresses_); !listening.ok()) {
+      say::warning("Cannot listen on the previous addresses again after CONFIG SET bind failed: {}",
+                   listening.error().message);
+    }
+  }
+}
+
+void Ports::warn_of_unmoved_ports() const {
+  const replica::Values& values = settings_.values();
+  const bool proxies = *settings_.find("proxy-port") != "0" || *settings_.find("tls-proxy-port") != "0";
+  if (values.bind == values.bind_at_start || (peer_port_ == 0 && !proxies)) return;
+  say::warning(
+      "CONFIG SET bind has moved only port and tls-port. The peer port, the proxy ports and the advertised address "
+      "stay as they are until a restart");
+}
+
+// Whether a connection uses TLS is decided when it is accepted, so the two port numbers may be swapped at run time.
+Status Ports::listen_to_clients(std::uint16_t port, std::span<const std::string> addresses) {
+  const Listener::Accepted accepted = [this, port](UniqueStream socket) {
+    port == settings_.values().tls_port ? handshakes_.accept(std::move(socket))
+                                        : clients_.accept(std::move(socket), {});
+  };
+  for (const std::string& word : addresses) {
     const Result<ListenAddress> address = parse_listen_address(word, port);
     if (!address.ok()) return address.error();
     auto listener = Listener::tcp(loop_, *address, settings_.values().tcp_backlog, accepted);

@@ -45,8 +45,9 @@ class Ports {
   [[nodiscard]] Result<std::string> listen_to_proxy();
   // Opens the peer port unless it is already open.
   [[nodiscard]] Status listen_to_peers();
-  // Applies the ports, certificates and maxclients that CONFIG SET may have changed. New ports are opened before old
-  // ones are closed. The peer port does not move, even if it was derived from the old port.
+  // Applies the ports, addresses, certificates and maxclients that CONFIG SET may have changed. New ports are opened
+  // before old ones are closed, unless `bind` has changed. The peer port does not move, even if it was derived from the
+  // old port.
   [[nodiscard]] Status try_settings(std::span<const std::string_view> changed);
 
   // Publishes the current settings and certificates to the other threads that accept or open connections.
@@ -66,7 +67,10 @@ class Ports {
 
   [[nodiscard]] Status open_client_ports();
   void close_ports_except(std::span<const std::uint16_t> wanted);
-  [[nodiscard]] Status listen_to_clients(std::uint16_t port, const Listener::Accepted& accepted);
+  [[nodiscard]] Status listen_to_clients(std::uint16_t port, std::span<const std::string> addresses);
+  [[nodiscard]] Status move_client_ports(std::span<const std::string_view> changed);
+  void restore_client_ports(std::span<const std::uint16_t> ports);
+  void warn_of_unmoved_ports() const;
   void listen_for_joining_nodes();
 
   uv_loop_t* loop_;
@@ -77,8 +81,9 @@ class Ports {
   PeerNetwork& peers_;
   SharedSettings shared_settings_;
   std::vector<std::unique_ptr<Listener>> listeners_;
-  std::vector<OpenPort> ports_;  // the listeners of `port` and `tls-port`
-  std::uint16_t peer_port_ = 0;  // 0 while the peer port is not open
+  std::vector<OpenPort> ports_;         // the listeners of `port` and `tls-port`
+  std::vector<std::string> addresses_;  // the value of `bind` that those listeners use
+  std::uint16_t peer_port_ = 0;         // 0 while the peer port is not open
 };
 
 }  // namespace redraft::net

@@ -402,7 +402,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
             "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60", take_output_limits),
     special("oom-score-adj-values", Type::kScores, kMulti, "0 200 800"),
     special("notify-keyspace-events", Type::kEvents, kEffect, "", take_text<&Values::keyspace_events>),
-    special("bind", Type::kWords, kMulti | kEffect | kAtStart, "* -::*", take_bind),
+    special("bind", Type::kWords, kMulti | kEffect, "* -::*", take_bind),
     {"replicaof", "slaveof", Type::kWords, kAtStart | kMulti | kCluster, "", 0, 0, {}, nullptr},
     special("latency-tracking-info-percentiles", Type::kPercentiles, kMulti | kEffect, "50 99 99.9"),
 

@@ -242,6 +242,9 @@ TEST(LocalConfig, GetShowsReplicatedValuesAndSetIsAllOrNothing) {
   EXPECT_EQ(node.settings_value.values().timeout_s, 9u);
   EXPECT_EQ(node.run({"config", "set", "tcp-backlog", "1"}),
             "-ERR CONFIG SET failed (possibly related to argument 'tcp-backlog') - can't set immutable config\r\n");
+  node.done.clear();
+  EXPECT_EQ(node.run({"config", "set", "tcp-backlog", "511", "archive-backlog", "1gb"}), "+OK\r\n") << "unchanged";
+  EXPECT_EQ(node.done, "");
   EXPECT_EQ(node.run({"config", "set", "dir", "/"}),
             "-ERR CONFIG SET failed (possibly related to argument 'dir') - can't set protected config\r\n");
   EXPECT_EQ(node.run({"config", "set", "timeout", "1", "timeout", "2"}),

@@ -23,6 +23,22 @@ std::string file_line(const Directive& directive, const std::string& text) {
   return line + " " + replica::quoted(text);
 }
 
+// A tool may send back all that CONFIG GET returned. A directive that needs a restart is accepted if it stays the same.
+bool keeps_value(const Settings& settings, const Directive& directive, std::string_view text) {
+  if (directive.is(Directive::kCluster)) return false;
+  const Result<std::string> canonical = settings.canonical_form(directive.name, text);
+  return canonical.ok() && *canonical == *settings.find(directive.name);
+}
+
+// Returns the changed directive that most likely caused an error of Actions::try_settings.
+std::string_view directive_to_blame(std::span<const std::string_view> changed, const Error& error) {
+  const auto found = std::ranges::find_if(changed, [&error](std::string_view name) {
+    if (error.code == ErrorCode::kInUse) return name == "port" || name == "tls-port" || name == "bind";
+    return name == "maxclients" || name == "port" || name == "bind" || name.starts_with("tls-");
+  });
+  return found != changed.end() ? *found : changed.back();
+}
+
 }  // namespace
 
 void config_get(LocalContext& context) {
@@ -59,7 +75,9 @@ void config_set(LocalContext& context) {
       return context.reply.error("ERR Unknown option or number of arguments for CONFIG SET - '" +
                                  std::string(arguments[i]) + "'");
     }
-    if (directive->is(Directive::kImmutable)) return failed(arguments[i], "can't set immutable config");
+    if (directive->is(Directive::kImmutable) && !keeps_value(settings, *directive, arguments[i + 1])) {
+      return failed(arguments[i], "can't set immutable config");
+    }
     if (directive->is(Directive::kProtected) &&
         !protected_action_allowed(*settings.find("enable-protected-configs"), context.session)) {
       return failed(arguments[i], "can't set protected config");
@@ -98,7 +116,7 @@ void config_set(LocalContext& context) {
     for (const auto& [name, text] : before) ensure(settings.set(name, text).ok(), "a text that was in force is valid");
   };
   for (std::size_t n = 0; n < directives.size(); ++n) {
-    if (directives[n]->is(Directive::kCluster)) continue;
+    if (directives[n]->is(Directive::kCluster) || directives[n]->is(Directive::kImmutable)) continue;
     before.emplace_back(directives[n]->name, *settings.find(directives[n]->name));
     changed.push_back(directives[n]->name);
     Status set = settings.set(directives[n]->name, arguments[2 * n + 3]);
@@ -108,9 +126,9 @@ void config_set(LocalContext& context) {
       return failed(directives[n]->name, set.error().message);
     }
   }
-  if (const Status tried = context.actions.try_settings(changed); !tried) {
+  if (const Status tried = changed.empty() ? Status(Done{}) : context.actions.try_settings(changed); !tried) {
     take_back();
-    return failed(changed.back(), tried.error().message);
+    return failed(directive_to_blame(changed, tried.error()), tried.error().message);
   }
   for (const auto& [name, text] : before) context.actions.setting_changed(name);
   if (!replicated.empty()) return context.actions.set_cluster_settings(context.session, replicated);

@@ -31,7 +31,7 @@ std::string to_text(const MemberAddress& address) {
 
 std::string bound_host(const Values& values) {
   std::string loopback;
-  for (std::string_view word : values.bind) {
+  for (std::string_view word : values.bind_at_start.empty() ? values.bind : values.bind_at_start) {
     if (word.starts_with('-')) word.remove_prefix(1);  // "-" marks an address that this machine may lack
     if (word == "*" || word == "0.0.0.0" || word == "::*" || word == "::") return {};
     if (!is_loopback_host(word)) return std::string(word);

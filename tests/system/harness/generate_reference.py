@@ -128,7 +128,7 @@ def configuration_page(page: str, client: Connection) -> str:
             without_effect["hidden" if "kHidden" in flags else "no effect"].append(name)
             continue
         # The flags do not decide this alone: CONFIG SET also refuses `dir`.
-        refused = client.call("CONFIG", "SET", *client.ask("CONFIG", "GET", name)).is_error
+        refused = "kImmutable" in flags or client.call("CONFIG", "SET", *client.ask("CONFIG", "GET", name)).is_error
         facts[name] = {"Default": f"`{default}`" if default else "", "CONFIG SET": "no" if refused else "yes",
                        "Scope": "cluster" if "kCluster" in flags else "node"}
     for block, names in without_effect.items():

@@ -394,6 +394,19 @@ class Directives(unittest.TestCase):
                 socket.create_connection(address).close()
             self.assertRaises(ConnectionRefusedError, socket.create_connection, ("127.0.0.1", http))
 
+    def test_config_set_bind_moves_the_client_port(self):
+        node, = self.cluster.nodes
+        with node.connect() as connection:
+            connection.ask("CONFIG", "SET", "bind", "127.0.0.2")
+            self.assertRaises(ConnectionRefusedError, socket.create_connection, ("127.0.0.1", node.port))
+            with socket.create_server(("127.0.0.3", node.port)):
+                reply = connection.call("CONFIG", "SET", "bind", "127.0.0.1 127.0.0.3", "timeout", 5)
+            self.assertIn(b"argument 'bind') - Failed to bind", reply.value)
+            socket.create_connection(("127.0.0.2", node.port)).close()
+            self.assertRaises(ConnectionRefusedError, socket.create_connection, ("127.0.0.1", node.port))
+            connection.ask("CONFIG", "SET", "bind", "127.0.0.1")
+        self.assertEqual(node.value("bind"), "127.0.0.1")
+
     def test_a_redis_replica_is_pinged_and_timed_out(self):
         node, = self.cluster.nodes
         self.config_set({"repl-ping-replica-period": 1, "repl-timeout": 2})
