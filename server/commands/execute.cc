@@ -1,6 +1,7 @@
 #include "server/commands/context.h"
 #include "server/commands/effects.h"
 #include "server/commands/waiters.h"
+#include "server/store/store.h"
 
 namespace redraft::commands {
 namespace {
@@ -25,13 +26,24 @@ constexpr bool is_no_touch(CommandId id) {
   }
 }
 
+// Changes to consumer groups and function libraries touch no key, but they count for the `save` directive. XREADGROUP
+// counts its own changes, because an idle consumer polls with it.
+bool may_change_without_touch(const Command& command) {
+  return (command.categories & (kStream | kScripting)) != 0 && command.is(kWrite) &&
+         command.id != CommandId::kXreadgroup;
+}
+
 }  // namespace
 
 // Runs the command's handler and, if its effects are being replicated to a Redis, reports the command to Effects.
 void run_alone(Context& context) {
   Effects* const effects = context.applying ? context.surroundings.effects() : nullptr;
   const std::size_t reply_begin = effects == nullptr ? 0 : context.reply.out().size();
+  const std::uint64_t changes_before = context.store.change_count();
   context.command->handler(context);
+  if (may_change_without_touch(*context.command) && context.store.change_count() == changes_before) {
+    context.store.count_change();
+  }
   if (effects != nullptr) effects->ran(context, reply_begin);
 }
 

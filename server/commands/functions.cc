@@ -195,6 +195,7 @@ void function_delete(Context& context) {
   if (!context.store.scripts().remove_library(context.argument(2))) {
     return context.reply.error("ERR Library not found");
   }
+  script_host(context).forget_deleted_libraries(context.store.scripts());
   context.reply.ok();
 }
 
@@ -204,6 +205,7 @@ void function_flush(Context& context) {
     return context.reply.error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
   }
   context.store.scripts().flush_libraries();
+  script_host(context).forget_deleted_libraries(context.store.scripts());
   context.reply.ok();
 }
 
@@ -284,6 +286,7 @@ void function_restore(Context& context) {
   if (!loading.check_functions(replaced, error)) return context.reply.error(error);
   if (policy == Policy::kFlush) scripts.flush_libraries();
   loading.store();
+  script_host(context).forget_deleted_libraries(scripts);
   context.reply.ok();
 }
 

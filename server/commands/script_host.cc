@@ -137,6 +137,14 @@ void ScriptHost::keep_library(std::string_view name, std::string_view code, scri
   libraries_.emplace(name, LoadedLibrary{std::string(code), std::move(image), environment});
 }
 
+void ScriptHost::forget_deleted_libraries(const store::Scripts& scripts) {
+  std::erase_if(libraries_, [&](const auto& library) {
+    if (scripts.library(library.first) != nullptr) return false;
+    library_bytes_ -= library.second.image.size();
+    return true;
+  });
+}
+
 void ScriptHost::note_function(std::string_view name, bool writes) {
   if (writes == function_writes(name)) return;
   writes ? static_cast<void>(writing_functions_.emplace(name))

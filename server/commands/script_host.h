@@ -84,6 +84,11 @@ class ScriptHost {
                                    store::Breather& breather);
   void keep_library(std::string_view name, std::string_view code, scripting::Environment environment,
                     scripting::Image image);
+  // Frees the images of the libraries that `scripts` no longer has.
+  void forget_deleted_libraries(const store::Scripts& scripts);
+  // The memory of the compiled scripts, and of the loaded libraries.
+  [[nodiscard]] std::size_t script_memory() const { return bytes_; }
+  [[nodiscard]] std::size_t library_memory() const { return library_bytes_; }
   // As `Script::writes`, by the function's name in lower case.
   [[nodiscard]] bool function_writes(std::string_view name) const { return writing_functions_.contains(name); }
   void note_function(std::string_view name, bool writes);

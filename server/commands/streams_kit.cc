@@ -301,6 +301,7 @@ store::Consumer& see_consumer(Context& context, std::string_view key, store::Con
     return *known;
   }
   store::Consumer& made = group.create_consumer(name, context.clock_ms);
+  context.store.count_change();
   context.notify(Event::kStream, "xgroup-createconsumer", key);
   return made;
 }

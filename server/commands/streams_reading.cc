@@ -299,6 +299,7 @@ std::uint64_t answer_idle(Context& context, const GroupRead& read, const std::ve
 }
 
 void answer_new(Context& context, const GroupRead& read, const std::vector<store::Delivery>& idle) {
+  context.store.count_change();
   const auto whole = context.reply.defer();
   std::uint64_t entries = answer_idle(context, read, idle);
   StreamId start = read.group.last_id();

@@ -76,7 +76,7 @@ constexpr auto kRedisFields = std::to_array<FieldMetric>({
     {"expired_stale_perc", "redis_expired_stale_percentage", "gauge", "Always 0: keys expire in time."},
     {"lazyfree_pending_objects", "redis_lazyfree_pending_objects", "gauge",
      "Deleted values whose memory is still to be freed."},
-    {"lazyfreed_objects", "redis_lazyfreed_objects", "gauge", "Always 0."},
+    {"lazyfreed_objects", "redis_lazyfreed_objects", "gauge", "Deleted values that were freed in the background."},
     {"active_defrag_running", "redis_active_defrag_running", "gauge", "Always 0: memory is not defragmented."},
     {"migrate_cached_sockets", "redis_migrate_cached_sockets_total", "untyped",
      "Connections kept for the next MIGRATE."},

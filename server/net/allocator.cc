@@ -5,6 +5,8 @@
 
 extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* new_value, std::size_t new_size)
     __attribute__((weak));
+extern "C" void malloc_stats_print(void (*write)(void*, const char*), void* argument, const char* options)
+    __attribute__((weak));
 
 namespace redraft::net {
 
@@ -24,6 +26,13 @@ std::string allocator_name() {
   if (mallctl == nullptr || mallctl("version", &version, &size, nullptr, 0) != 0) return "libc";
   const std::string_view full = version;  // such as "5.3.0-0-g54eaed1d"
   return "jemalloc-" + std::string(full.substr(0, full.find('-')));
+}
+
+std::string allocator_report() {
+  std::string report;
+  const auto append = [](void* to, const char* text) noexcept { static_cast<std::string*>(to)->append(text); };
+  if (malloc_stats_print != nullptr) malloc_stats_print(append, &report, nullptr);
+  return report;
 }
 
 void free_memory_in_background() {

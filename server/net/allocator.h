@@ -12,6 +12,9 @@ namespace redraft::net {
 // Returns "jemalloc-" with its version, or "libc".
 [[nodiscard]] std::string allocator_name();
 
+// Returns jemalloc's report for MEMORY MALLOC-STATS, or an empty string without jemalloc.
+[[nodiscard]] std::string allocator_report();
+
 // Starts jemalloc's background thread, which returns freed memory to the system. Without that thread, jemalloc returns
 // memory only during allocations, so a node that installed a snapshot and then went idle would keep the memory of its
 // old data. Call this after the process's last fork.

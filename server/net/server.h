@@ -14,6 +14,7 @@
 
 #include "base/file_system.h"
 #include "base/result.h"
+#include "server/net/allocator.h"
 #include "server/net/clients/busy_clients.h"
 #include "server/net/clients/client_sink.h"
 #include "server/net/clients/clients.h"
@@ -114,6 +115,7 @@ class Server final : public replica::Host, private ClientSink {
   void random_bytes(std::span<char> into) override;
   void log(replica::LogLevel level, const std::string& line) override;
   replica::local::ProcessView process() const override;
+  std::string allocator_report() const override { return net::allocator_report(); }
   Status write_config_file(const std::string& path, const std::string& text) override;
   std::optional<std::string> read_config_file(const std::string& path) override;
   Status try_settings(std::span<const std::string_view> changed) override { return ports_.try_settings(changed); }

@@ -150,6 +150,8 @@ class Host {
   virtual void log(LogLevel level, const std::string& line) = 0;
   // What the operating system says of the process; the host reads it at most once a second.
   [[nodiscard]] virtual local::ProcessView process() const = 0;
+  // The text of MEMORY MALLOC-STATS; empty if the allocator has none.
+  [[nodiscard]] virtual std::string allocator_report() const { return {}; }
   // CONFIG REWRITE's file: written to a temporary name, synced, renamed. Errors are whole error lines for the client.
   [[nodiscard]] virtual Status write_config_file(const std::string& path, const std::string& text) = 0;
   [[nodiscard]] virtual std::optional<std::string> read_config_file(const std::string& path) = 0;

@@ -59,6 +59,8 @@ struct Statistics {
   std::uint64_t keyspace_hits = 0;
   std::uint64_t keyspace_misses = 0;
   std::uint64_t evicted_keys = 0;
+  std::uint64_t evicted_scripts = 0;
+  std::uint64_t lazyfreed_objects = 0;
   std::uint64_t error_replies = 0;
   std::uint64_t changes_since_save = 0;
   std::uint64_t last_save_s = 0;  // Unix time

@@ -55,6 +55,7 @@ void Scripts::forget_oldest() {
   evaluated_bytes_ -= oldest->second->second.body.size();
   scripts_.erase(oldest->second);
   by_use_.erase(oldest);
+  ++evicted_count_;
 }
 
 void Scripts::load(std::string_view sha, std::string_view body) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/result.h"
@@ -44,6 +45,8 @@ class Scripts {
   void load(std::string_view sha, std::string_view body);
   void flush_scripts();
   [[nodiscard]] std::size_t script_count() const { return scripts_.size(); }
+  // Returns how many scripts were evicted since the last call. The count is node-local, for INFO.
+  [[nodiscard]] std::uint64_t take_evicted_count() { return std::exchange(evicted_count_, 0); }
   [[nodiscard]] std::uint64_t script_bytes() const { return bytes_; }
 
   // By name, sorted.
@@ -76,6 +79,7 @@ class Scripts {
   ByName scripts_;
   std::map<std::uint64_t, ByName::iterator> by_use_;
   std::uint64_t last_use_ = 0;
+  std::uint64_t evicted_count_ = 0;
   std::uint64_t bytes_ = 0;            // of all bodies
   std::uint64_t evaluated_bytes_ = 0;  // of those that may go
   std::map<std::string, Library, std::less<>> libraries_;

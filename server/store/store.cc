@@ -399,6 +399,7 @@ void Store::drop_staged() {
 // ---- WATCH
 
 void Store::touch(std::uint32_t db, std::string_view name) {
+  ++change_count_;
   watch_table_.touch(watch_hash(db, name), index_);
   if (access_clock_.counts_only_changes()) {
     if (const Place found = place(db, name)) access_clock_.note_change(*found.key());
@@ -411,6 +412,7 @@ void Store::touch(std::uint32_t db, std::string_view name) {
 }
 
 void Store::touch_database(std::uint32_t db) {
+  ++change_count_;
   watch_table_.touch_database(db, index_);
   if (waiters_.any()) waiters_.mark_database(db);
   if (readers_ != nullptr) readers_->database_changed(db);
@@ -502,6 +504,7 @@ void Store::free_some(std::size_t elements) {
   while (elements > 0 && !garbage_objects_.empty()) {
     if (!garbage_objects_.front()->free_some(elements)) return;
     garbage_objects_.pop_front();
+    ++freed_count_;
     if (elements > 0) --elements;
   }
   while (elements > 0 && !garbage_databases_.empty()) {
@@ -523,12 +526,14 @@ void Store::free_database(Database& database, std::size_t& elements) {
       ++database.free_next;
       continue;
     }
+    const std::size_t queued_before = garbage_objects_.size();
     for (std::uint32_t i = 0; i < leaf->count; ++i) {
       Key* const key = leaf->items()[i];
       shared_.memory -= static_cast<std::int64_t>(key->memory());
       discard(key->object());
       KeyBlock::free(key);
     }
+    freed_count_ += leaf->count - (garbage_objects_.size() - queued_before);  // large values count when they are freed
     elements -= std::min<std::size_t>(elements, leaf->count + 1);
     std::free(leaf);
   }

@@ -209,6 +209,9 @@ class Store {
   void touch(std::uint32_t db, std::string_view name);
   void touch_database(std::uint32_t db);
   [[nodiscard]] bool changed_since(std::uint32_t db, std::string_view name, std::uint64_t index) const;
+  // Counts changes for the `save` directive: each call of `touch`, `touch_database` and `count_change`. Node-local.
+  [[nodiscard]] std::uint64_t change_count() const { return change_count_; }
+  void count_change() { ++change_count_; }
   // Keys with the same one collide.
   [[nodiscard]] std::size_t watch_place(std::uint32_t db, std::string_view name) const;
 
@@ -313,6 +316,8 @@ class Store {
   // Detached values are freed in slices of about so many elements. What a walk still needs is kept for it.
   void free_some(std::size_t elements);
   [[nodiscard]] std::uint64_t garbage() const { return garbage_objects_.size() + garbage_databases_.size(); }
+  // Returns how many values `free_some` has freed since the last call. The count is node-local, for INFO.
+  [[nodiscard]] std::uint64_t take_freed_count() { return std::exchange(freed_count_, 0); }
 
   // ---- Snapshot without fork (architecture, section 5). Between `begin_walk` and the end every part that changes is
   // copied first, so the stream of bytes is the state as it was at `begin_walk`; `Restorer` reads it.
@@ -402,6 +407,7 @@ class Store {
   mutable AccessClock access_clock_;
   mutable std::uint64_t read_hits_ = 0;
   mutable std::uint64_t read_misses_ = 0;
+  std::uint64_t change_count_ = 0;
   WatchTable watch_table_;
   Waiters waiters_;
   Scripts scripts_;
@@ -432,6 +438,7 @@ class Store {
 
   std::deque<std::unique_ptr<Object>> garbage_objects_;
   std::deque<std::unique_ptr<Database>> garbage_databases_;
+  std::uint64_t freed_count_ = 0;
 
   // The walk: the databases as they were numbered when it began, where in them it is, and objects met and not yet
   // walked.

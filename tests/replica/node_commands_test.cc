@@ -124,6 +124,82 @@ TEST_F(NodeCommandsTest, InfoDescribesKeysAndBlockedClients) {
   EXPECT_TRUE(shows(client, {"CLIENT", "LIST", "FLAGS", "b"}, " tot-cmds=0 "));
 }
 
+TEST_F(NodeCommandsTest, ScriptsMayCallDebugOnceAnyNodeAllowsIt) {
+  begin(3);
+  Talker client(*world_, leader().id());
+  Talker on_follower(*world_, follower());
+  const Command script{"EVAL",
+                       "redis.call('incr', 'runs') redis.call('debug', 'sleep', 0) "
+                       "return redis.call('incrby', 'n', redis.call('debug', 'protocol', 'integer'))",
+                       "0"};
+  EXPECT_TRUE(shows(client, script, "not allowed from script"));
+  EXPECT_EQ(on_follower.ask({"DEBUG", "SET-DISABLE-DENY-SCRIPTS", "1"}), "+OK\r\n");
+  EXPECT_EQ(client.ask(script), ":12345\r\n");
+  for (const char* refused : {"'debug', 'digest'", "'debug', 'protocol', 'push'", "'client', 'list'"}) {
+    EXPECT_TRUE(shows(client, {"EVAL", "return redis.call(" + std::string(refused) + ")", "0"}, "not allowed"));
+  }
+  EXPECT_EQ(client.ask({"DEBUG", "SET-DISABLE-DENY-SCRIPTS", "0"}), "+OK\r\n");
+  EXPECT_TRUE(shows(client, script, "not allowed from script"));
+  EXPECT_TRUE(shows(client, {"DEBUG", "PROTOCOL", "attrib"}, "Some real reply")) << "RESP2 omits the attribute";
+  expect_same_state();
+}
+
+TEST_F(NodeCommandsTest, OnlyWritesThatChangeSomethingCountTowardsASave) {
+  begin(1);
+  Talker client(*world_, leader().id());
+  const auto changes_of = [&client](const Command& command) {
+    const auto count = [&client] {
+      const std::string info = client.ask({"INFO", "persistence"});
+      return std::stoi(info.substr(info.find(':', info.find("rdb_changes_since_last_save")) + 1));
+    };
+    const int before = count();
+    client.ask(command);
+    return count() - before;
+  };
+  EXPECT_EQ(changes_of({"MSET", "a", "1", "b", "2"}), 2);
+  EXPECT_EQ(changes_of({"SET", "a", "3", "NX"}), 0);
+  EXPECT_EQ(changes_of({"XADD", "s", "1-0", "f", "v"}), 1);
+  EXPECT_EQ(changes_of({"XGROUP", "CREATE", "s", "g", "0"}), 1);
+  EXPECT_EQ(changes_of({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"}), 2) << "a consumer and a delivery";
+  EXPECT_EQ(changes_of({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"}), 0);
+  EXPECT_EQ(changes_of({"XACK", "s", "g", "1-0"}), 1);
+  EXPECT_EQ(changes_of({"FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)"}), 1);
+}
+
+TEST_F(NodeCommandsTest, InfoCountsFreedValuesAndTheMemoryOfLibraries) {
+  begin(1);
+  Talker client(*world_, leader().id());
+  Command large_set{"SADD", "large"};
+  for (int i = 0; i < 200; ++i) large_set.push_back("member" + std::to_string(i));
+  client.ask(large_set);
+  client.ask({"MSET", "a", "1", "b", "2", "c", "3"});
+  client.ask({"DEL", "c"});
+  client.ask({"FLUSHALL"});
+  world_->run_for(100'000);
+  EXPECT_TRUE(shows(client, {"INFO", "memory"}, "lazyfreed_objects:3\r\n"));
+  client.ask({"CONFIG", "RESETSTAT"});
+  EXPECT_TRUE(shows(client, {"INFO", "memory"}, "lazyfreed_objects:0\r\n"));
+
+  client.ask({"FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)"});
+  EXPECT_FALSE(shows(client, {"INFO", "memory"}, "used_memory_vm_functions:0\r\n"));
+  client.ask({"FUNCTION", "DELETE", "l"});
+  EXPECT_TRUE(shows(client, {"INFO", "memory"}, "used_memory_vm_functions:0\r\n"));
+}
+
+TEST_F(NodeCommandsTest, ALowerTrackingLimitInvalidatesKeysAtOnce) {
+  begin(1);
+  Talker cache(*world_, leader().id());
+  Talker broadcast(*world_, leader().id());
+  Talker admin(*world_, leader().id());
+  cache.say({{"HELLO", "3"}, {"CLIENT", "TRACKING", "ON"}, {"MGET", "a", "b"}});
+  cache.hear(3);
+  broadcast.say({{"HELLO", "3"}, {"CLIENT", "TRACKING", "ON", "BCAST"}});
+  broadcast.hear(2);
+  admin.ask({"CONFIG", "SET", "tracking-table-max-keys", "1"});
+  EXPECT_EQ(cache.hear(1), ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n");
+  EXPECT_EQ(broadcast.ask({"PING"}), "+PONG\r\n") << "the key has not changed";
+}
+
 TEST_F(NodeCommandsTest, TheSlowLogTruncatesAsConfiguredAndKeepsTotals) {
   begin(1);
   Talker client(*world_, 1);

@@ -100,9 +100,11 @@ void Group::apply_commands(const raft::Entry& entry) {
   logged_clock_.note(payload->header.clock_ms);
   if (planted::is(planted::Bug::kLocalClock)) payload->header.clock_ms = now_.wall_ms;
   if (planted::is(planted::Bug::kLocalRandom)) payload->header.seed += self_.node;
+  const std::uint64_t changes_before = state_.store()->change_count();
   StateMachine::Effects& effects = state_.apply(entry, &*payload, poison_.skips_in(entry));
   for (StateMachine::Effects::Skipped& skipped : effects.skipped) poison_.skipped(std::move(skipped));
-  statistics_.changes_since_save += effects.commands;
+  statistics_.changes_since_save += state_.store()->change_count() - changes_before;
+  statistics_.evicted_scripts += state_.store()->scripts().take_evicted_count();
   statistics_.evicted_keys += effects.evicted_keys;
   if (payload->header.node == self_.node) memory_.evictions_applied(effects.evicted_bytes);
   if (effects.new_settings) adopt_settings();

@@ -140,6 +140,7 @@ void Group::expire() {
   statistics_.expired_fields_active += statistics_.expired_fields - fields_before;
   if (expiry_is_quiet_ && !state_.replaying() && !more_is_due_) expiry_is_quiet_ = false;
   state_.store()->free_some(kFreeSlice);
+  statistics_.lazyfreed_objects += state_.store()->take_freed_count();
   make_room();
   if (!leading() || !active || !pipeline_.empty()) return;
   const std::uint64_t next = state_.store()->next_deadline();

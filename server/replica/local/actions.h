@@ -164,6 +164,8 @@ class Actions {
   [[nodiscard]] virtual Status transfer_leadership(std::uint64_t to_node) = 0;
   // Never answers when it succeeds: the process ends.
   [[nodiscard]] virtual Status shutdown(Session& session, const ShutdownOptions& options) = 0;
+  // The text of MEMORY MALLOC-STATS; empty if the allocator has none.
+  [[nodiscard]] virtual std::string allocator_report() const { return {}; }
   // Writes a warning to the server log.
   virtual void warn(std::string_view /*message*/) {}
   // SHUTDOWN ABORT. False when none is in progress.

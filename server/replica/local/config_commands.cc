@@ -159,6 +159,8 @@ void config_resetstat(LocalContext& context) {
   statistics.keyspace_hits = 0;
   statistics.keyspace_misses = 0;
   statistics.evicted_keys = 0;
+  statistics.evicted_scripts = 0;
+  statistics.lazyfreed_objects = 0;
   statistics.error_replies = 0;
   statistics.output_limit_disconnections = 0;
   statistics.evicted_clients = 0;

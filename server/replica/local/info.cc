@@ -149,14 +149,14 @@ void Info::memory() {
   number("allocator_active", allocated);
   number("allocator_resident", resident);
   size("total_system_memory", view_.process.system_memory_bytes);
-  size("used_memory_lua", 0);
-  zeros({"used_memory_vm_eval"});
+  size("used_memory_lua", view_.script_vm_bytes);
+  number("used_memory_vm_eval", view_.script_vm_bytes);
   number("used_memory_scripts_eval", view_.script_bytes);
   number("number_of_cached_scripts", view_.scripts);
   number("number_of_functions", view_.functions);
   number("number_of_libraries", view_.libraries);
-  zeros({"used_memory_vm_functions"});
-  size("used_memory_vm_total", 0);
+  number("used_memory_vm_functions", view_.library_vm_bytes);
+  size("used_memory_vm_total", view_.script_vm_bytes + view_.library_vm_bytes);
   number("used_memory_functions", view_.library_bytes);
   size("used_memory_scripts", view_.script_bytes + view_.library_bytes);
   size("maxmemory", maxmemory);
@@ -178,7 +178,7 @@ void Info::memory() {
   field("mem_allocator", view_.process.allocator);
   zeros({"active_defrag_running"});
   number("lazyfree_pending_objects", view_.pending_free_objects);
-  zeros({"lazyfreed_objects"});
+  number("lazyfreed_objects", statistics_.lazyfreed_objects);
 }
 
 void Info::archive() {
@@ -272,6 +272,7 @@ void Info::stats() {
   zeros({"expired_time_cap_reached_count", "expire_cycle_cpu_milliseconds"});
   number("evicted_keys", statistics_.evicted_keys);
   number("evicted_clients", statistics_.evicted_clients);
+  number("evicted_scripts", statistics_.evicted_scripts);
   zeros({"total_eviction_exceeded_time", "current_eviction_exceeded_time"});
   number("keyspace_hits", statistics_.keyspace_hits);
   number("keyspace_misses", statistics_.keyspace_misses);
@@ -431,6 +432,7 @@ void Info::cpu() {
   field("used_cpu_user_children", "0.000000");
   field("used_cpu_sys_main_thread", system);
   field("used_cpu_user_main_thread", user);
+  field("used_active_time_main_thread", fixed(static_cast<double>(statistics_.turns_us.total) / 1e6, 6));
 }
 
 void Info::commandstats() {

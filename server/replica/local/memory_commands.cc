@@ -104,7 +104,8 @@ void memory_stats(LocalContext& context) {
 }
 
 void memory_malloc_stats(LocalContext& context) {
-  context.reply.verbatim("txt", "Stats not supported for the current allocator");
+  const std::string report = context.actions.allocator_report();
+  context.reply.verbatim("txt", report.empty() ? "Stats not supported for the current allocator" : report);
 }
 
 void memory_purge(LocalContext& context) {

@@ -139,6 +139,8 @@ struct NodeView {
   std::uint64_t libraries = 0;
   std::uint64_t functions = 0;
   std::uint64_t library_bytes = 0;
+  std::uint64_t script_vm_bytes = 0;  // the Lua states of the compiled scripts
+  std::uint64_t library_vm_bytes = 0;
   std::uint64_t pending_free_objects = 0;  // detached values whose memory is being freed in slices
   ClientCounts clients;
   ProcessView process;

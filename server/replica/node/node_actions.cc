@@ -365,6 +365,10 @@ void NodeActions::acl_file_read(std::span<const local::AclLine> lines) {
   node_.clients().config_sync().acl_file_read(user_lines(lines));
 }
 
+std::string NodeActions::allocator_report() const {
+  return node_.host().allocator_report();
+}
+
 Status NodeActions::try_settings(std::span<const std::string_view> changed) {
   return node_.host().try_settings(changed);
 }

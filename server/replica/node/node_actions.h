@@ -76,6 +76,7 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] bool abort_shutdown() override;
   [[nodiscard]] Status write_config_file(const std::string& path, const std::string& text) override;
   [[nodiscard]] std::optional<std::string> read_config_file(const std::string& path) override;
+  [[nodiscard]] std::string allocator_report() const override;
   [[nodiscard]] Status try_settings(std::span<const std::string_view> changed) override;
   void config_line_rewritten(std::string_view name, std::string_view before, std::string_view after) override;
   void acl_file_saved(std::span<const local::AclLine> lines) override;

@@ -210,6 +210,8 @@ void NodeViews::view_data(local::NodeView& view) const {
     ++view.scripts;
     view.script_bytes += body.size();
   });
+  view.script_vm_bytes = node_.group().state().scripts().script_memory();
+  view.library_vm_bytes = node_.group().state().scripts().library_memory();
   view.functions = scripts.function_count();
   view.libraries = scripts.libraries().size();
   for (const auto& [name, library] : scripts.libraries()) view.library_bytes += library.code.size();

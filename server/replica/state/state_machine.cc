@@ -104,7 +104,7 @@ StateMachine::Effects& StateMachine::apply(const raft::Entry& entry, const Paylo
     memory_budget_.save(*store_);
   }
   record_->end_entry(applied_.value);
-  effects_.commands = std::exchange(applied_commands_, ReadPlace::kWhole);
+  applied_commands_ = ReadPlace::kWhole;
   return effects_;
 }
 

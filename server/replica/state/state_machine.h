@@ -66,7 +66,6 @@ class StateMachine {
       commands::CommandId id = commands::CommandId::kNone;
       std::string encoded;  // the command, encoded as in an entry
     };
-    std::uint64_t commands = 0;
     bool new_settings = false;
     std::uint64_t evicted_keys = 0;
     std::uint64_t evicted_bytes = 0;  // as counted by the leader
