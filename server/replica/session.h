@@ -129,9 +129,10 @@ struct TrackingState {
   bool opt_in = false;
   bool opt_out = false;
   bool no_loop = false;
-  bool caching = false;          // CLIENT CACHING was called for the next command
-  bool broken_redirect = false;  // an invalidation could not be delivered: the other client is gone
-  std::set<std::string, std::less<>> prefixes;
+  bool caching = false;                    // CLIENT CACHING was called for the next command
+  bool broken_redirect = false;            // an invalidation could not be delivered: the other client is gone
+  std::uint64_t read_after_batch = 0;      // the batch of the client's last write before its last read
+  std::vector<std::string_view> prefixes;  // sorted; `Tracking` owns the bytes, once for all clients
 };
 
 // One client connection as the replica sees it: bytes in, requests whose replies are outstanding, bytes out, and the
@@ -260,9 +261,11 @@ class Session {
     if (subscriptions != nullptr) {
       names += subscriptions->channels.size() + subscriptions->patterns.size() + subscriptions->shard_channels.size();
     }
-    if (tracking != nullptr) names += tracking->prefixes.size();
+    constexpr std::size_t kPerPrefix = sizeof(std::string_view) + sizeof(SessionId);
+    const std::size_t prefixes = tracking != nullptr ? tracking->prefixes.size() : 0;
     return sizeof(Session) + input.capacity() + arena.capacity() + output_.capacity() + output_at_host +
-           transaction.commands.capacity() + pending.size() * sizeof(Pending) + names * kPerName;
+           transaction.commands.capacity() + pending.size() * sizeof(Pending) + names * kPerName +
+           prefixes * kPerPrefix;
   }
 
   std::uint32_t db = 0;

@@ -200,6 +200,33 @@ TEST_F(NodeCommandsTest, ALowerTrackingLimitInvalidatesKeysAtOnce) {
   EXPECT_EQ(broadcast.ask({"PING"}), "+PONG\r\n") << "the key has not changed";
 }
 
+TEST_F(NodeCommandsTest, ATrackingClientLearnsOfTheEvictionsOfItsWriteBeforeItsNextRead) {
+  begin(3);
+  Talker cache(*world_, leader().id());
+  cache.say({{"HELLO", "3"},
+             {"CLIENT", "TRACKING", "ON"},
+             {"CONFIG", "SET", "maxmemory", "100kb", "maxmemory-policy", "volatile-random"},
+             {"SET", "cached", "v", "EX", "1000"},
+             {"GET", "cached"}});
+  cache.hear(5);
+  EXPECT_EQ(cache.ask({"SETBIT", "large", "1600000", "0"}), ":0\r\n");
+  cache.say({{"EXISTS", "cached"}});
+  EXPECT_EQ(cache.hear(2), ">2\r\n$10\r\ninvalidate\r\n*1\r\n$6\r\ncached\r\n:0\r\n");
+}
+
+TEST_F(NodeCommandsTest, ClientsShareTheirTrackingPrefixes) {
+  begin(1);
+  Talker first(*world_, leader().id());
+  Talker second(*world_, leader().id());
+  first.ask({"CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "b"});
+  second.ask({"CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "b"});
+  second.ask({"CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "a"});
+  first.ask({"CLIENT", "TRACKING", "OFF"});
+  EXPECT_TRUE(shows(second, {"CLIENT", "TRACKINGINFO"}, "*2\r\n$1\r\na\r\n$1\r\nb\r\n"));
+  second.ask({"CLIENT", "TRACKING", "OFF"});
+  EXPECT_TRUE(shows(second, {"INFO", "stats"}, "tracking_total_prefixes:0\r\n"));
+}
+
 TEST_F(NodeCommandsTest, TheSlowLogTruncatesAsConfiguredAndKeepsTotals) {
   begin(1);
   Talker client(*world_, 1);

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "server/commands/scripts.h"
@@ -21,6 +22,16 @@ namespace {
 bool may_have_written(const commands::Command& command) {
   return command.id == commands::CommandId::kExec ||
          (commands::is_script_call(command) && !command.is(commands::kReadonly));
+}
+
+// Returns true if a tracking client's first read after its write must wait for the evictions that are in flight. As in
+// Redis, the client then gets the invalidations that its write has caused before the next reply.
+bool follows_own_eviction(Group& group, Session& session) {
+  const std::uint64_t written = session.writes.last_batch;
+  if (std::exchange(session.tracking->read_after_batch, written) == written || !session.pending.empty()) return false;
+  if (!group.limits_memory() || !group.takes_writes() || group.disk_full()) return false;
+  group.make_room();
+  return group.evicting();
 }
 
 }  // namespace
@@ -59,6 +70,8 @@ void Reads::place(Session& session, Pending pending) {
     pending.batch = session.writes.last_batch;
   } else if (settings_.values().read_mode == ReadMode::kStale) {
     pending.round = group_.reads().passed();
+  } else if (session.tracking != nullptr && follows_own_eviction(group_, session)) {
+    pending.batch = group_.want_entry(session.id());
   } else {
     pending.round = group_.reads().join(session.id());
   }

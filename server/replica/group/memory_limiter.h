@@ -45,6 +45,8 @@ class MemoryLimiter {
   [[nodiscard]] bool has_limit() const { return eviction_.limits(); }
 
   void make_room(std::uint64_t wanted);
+  // Returns true while an eviction is proposed but not applied.
+  [[nodiscard]] bool evicting() const { return eviction_.under_way(); }
   [[nodiscard]] bool lacks_memory() const;
   // Returns true if a write fits in memory together with the writes in flight. `unproposed` is the size in bytes of the
   // admitted writes that are not in a batch yet.

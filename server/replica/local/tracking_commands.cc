@@ -71,7 +71,7 @@ std::string overlap(const Request& request, const TrackingState* present, store:
   };
   for (std::size_t i = 0; i < request.prefixes.size(); ++i) {
     if (present != nullptr) {
-      for (const std::string& known : present->prefixes) {
+      for (const std::string_view known : present->prefixes) {
         if (overlaps(request.prefixes[i], known)) return describe(request.prefixes[i], "an existing", known);
       }
     }
@@ -112,7 +112,7 @@ void client_tracking(LocalContext& context) {
   if (!argument_is(context, 2, "on")) return context.reply.error(kSyntaxError);
   const std::string why = objection(request, session.tracking.get(), context.actions.breather());
   if (!why.empty()) return context.reply.error(why);
-  for (const std::string_view prefix : request.prefixes) request.state.prefixes.emplace(prefix);
+  request.state.prefixes = std::move(request.prefixes);
   if (request.state.redirect != 0) context.actions.redirect_tracking_to(request.state.redirect);
   context.actions.tracking().enable(session, std::move(request.state));
   context.reply.ok();
@@ -168,7 +168,7 @@ void client_trackinginfo(LocalContext& context) {
   context.reply.bulk("prefixes");
   context.reply.array(state == nullptr ? 0 : state->prefixes.size());
   if (state == nullptr) return;
-  for (const std::string& prefix : state->prefixes) context.reply.bulk(prefix);
+  for (const std::string_view prefix : state->prefixes) context.reply.bulk(prefix);
 }
 
 }  // namespace redraft::replica::local

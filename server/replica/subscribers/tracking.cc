@@ -1,5 +1,6 @@
 #include "server/replica/subscribers/tracking.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace redraft::replica {
@@ -34,25 +35,31 @@ void Tracking::enable(Session& session, TrackingState options) {
     if (++trackers_ == 1) any_changed_();
   }
   TrackingState& state = *session.tracking;
-  options.prefixes.merge(state.prefixes);
-  if (options.broadcast && options.prefixes.empty()) options.prefixes.emplace();
+  std::vector<std::string_view> added = std::exchange(options.prefixes, std::move(state.prefixes));
   state = std::move(options);
-  for (const std::string& prefix : state.prefixes) {
-    const auto [found, is_new] = prefixes_.try_emplace(prefix);
-    found->second.sessions.insert(session.id());
+  if (state.broadcast && added.empty() && state.prefixes.empty()) added.emplace_back();
+  state.prefixes.reserve(state.prefixes.size() + added.size());
+  for (const std::string_view prefix : added) {
+    const auto [found, is_new] = prefixes_.try_emplace(std::string(prefix));
     if (is_new) ++prefix_lengths_[prefix.size()];
+    std::vector<std::uint64_t>& sessions = found->second.sessions;
+    const auto at = std::ranges::lower_bound(sessions, session.id());
+    if (at != sessions.end() && *at == session.id()) continue;
+    sessions.insert(at, session.id());
+    state.prefixes.emplace_back(found->first);
   }
+  std::ranges::sort(state.prefixes);
 }
 
 void Tracking::drop_prefixes(Session& session) {
-  for (const std::string& prefix : session.tracking->prefixes) {
+  for (const std::string_view prefix : std::exchange(session.tracking->prefixes, {})) {
     const auto found = prefixes_.find(prefix);
-    if (found == prefixes_.end()) continue;
-    found->second.sessions.erase(session.id());
-    if (!found->second.sessions.empty()) continue;
-    prefixes_.erase(found);
-    due_.erase(prefix);
+    std::vector<std::uint64_t>& sessions = found->second.sessions;
+    sessions.erase(std::ranges::lower_bound(sessions, session.id()));
+    if (!sessions.empty()) continue;
+    due_.erase(found->first);
     if (--prefix_lengths_[prefix.size()] == 0) prefix_lengths_.erase(prefix.size());
+    prefixes_.erase(found);
   }
 }
 

@@ -25,7 +25,8 @@ class Tracking {
   Tracking(Sessions& sessions, Pushes& pushes, std::function<void()> any_changed)
       : sessions_(sessions), pushes_(pushes), any_changed_(std::move(any_changed)) {}
 
-  // Checked by the caller. Again for a session that tracks already: changes its options, adds its prefixes.
+  // Checked by the caller. Again for a session that tracks already: changes its options, adds its prefixes,
+  // whose bytes are copied.
   void enable(Session& session, TrackingState options);
   void disable(Session& session);
 
@@ -51,7 +52,7 @@ class Tracking {
 
  private:
   struct Prefix {
-    std::set<std::uint64_t> sessions;
+    std::vector<std::uint64_t> sessions;                        // sorted
     std::map<std::string, std::uint64_t, std::less<>> changed;  // key, and by whom
   };
   void drop_prefixes(Session& session);
