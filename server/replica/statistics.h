@@ -53,7 +53,8 @@ struct Statistics {
   std::uint64_t expired_fields = 0;
   std::uint64_t expired_keys_active = 0;  // the part of expired_keys that no command has met first
   std::uint64_t expired_fields_active = 0;
-  std::uint64_t pipelines = 0;  // reads from clients that brought at least one command
+  bool info_has_shown_field_ttls = false;  // INFO keyspace then keeps its counts of such hashes, even at 0
+  std::uint64_t pipelines = 0;             // reads from clients that brought at least one command
   std::uint64_t turns_with_pipelines = 0;
   std::uint64_t turn_after_pipeline = 0;  // one more than turns.total at the last pipeline
   std::uint64_t keyspace_hits = 0;

@@ -113,7 +113,7 @@ TEST_F(NodeCommandsTest, InfoDescribesKeysAndBlockedClients) {
   EXPECT_TRUE(shows(client, {"INFO"}, "avg_ttl=0\r\n"));
   ASSERT_EQ(client.ask({"CONFIG", "SET", "redis-version", "8.2.0"}), "+OK\r\n");
   static_cast<void>(client.ask({"HPERSIST", "h", "FIELDS", "2", "a", "b"}));
-  EXPECT_TRUE(shows(client, {"INFO"}, "avg_ttl=0\r\n"));
+  EXPECT_TRUE(shows(client, {"INFO"}, "subexpiry=0,keys_with_volatile_items=0\r\n"));
 
   Talker reader(*world_, 1);
   Talker popper(*world_, 1);

@@ -491,7 +491,8 @@ void Info::keyspace() {
   for (const DatabaseView& db : view_.databases) {
     std::string line = "keys=" + std::to_string(db.keys) + ",expires=" + std::to_string(db.expires) +
                        ",avg_ttl=" + std::to_string(db.average_ttl_ms);
-    if (has_newer_fields && db.keys_with_expiring_fields != 0) {
+    if (db.keys_with_expiring_fields != 0) context_.actions.statistics().info_has_shown_field_ttls = true;
+    if (has_newer_fields && statistics_.info_has_shown_field_ttls) {
       const std::string hashes = std::to_string(db.keys_with_expiring_fields);
       line += ",subexpiry=" + hashes + ",keys_with_volatile_items=" + hashes;
     }
