@@ -207,6 +207,7 @@ class HashTrie {
     return taken;
   }
   [[nodiscard]] std::size_t node_bytes() const { return node_bytes(root_); }
+  [[nodiscard]] static std::size_t full_leaf_bytes() { return leaf_bytes(kLeafMax); }
 
  private:
   static Inner* inner(Node node) { return inner_of(node); }

@@ -92,23 +92,6 @@ Store::Place Store::place(std::uint32_t db, std::string_view name) const {
   return {&database, slot, hash, std::as_const(database).slot(slot).find(hash, name)};
 }
 
-namespace {
-
-// In turn, until all are done.
-void take_steps(std::span<TrieApproach> searches) {
-  std::array<TrieApproach*, Store::kPrefetchMax> under_way;
-  std::size_t left = 0;
-  for (TrieApproach& search : searches) under_way[left++] = &search;
-  while (left > 0) {
-    const auto begin = under_way.begin();
-    std::for_each(begin, begin + left, [](const TrieApproach* search) { search->ask(); });
-    const auto end = std::remove_if(begin, begin + left, [](TrieApproach* search) { return !search->step(); });
-    left = static_cast<std::size_t>(end - begin);
-  }
-}
-
-}  // namespace
-
 void Store::prefetch(std::span<const KeyName> names) const {
   names = names.first(std::min(names.size(), kPrefetchMax));
   std::array<TrieApproach, kPrefetchMax> searches;

@@ -113,7 +113,7 @@ class Store {
     std::string_view last = {};
     KeyHashes* hashes = nullptr;  // if not null, receives the hashes of the name, for KnownKey
   };
-  static constexpr std::size_t kPrefetchMax = 32;
+  static constexpr std::size_t kPrefetchMax = kApproachesMax;
   static constexpr std::size_t kKeyWithShortValue = 128;  // bytes
   void prefetch(std::span<const KeyName> names) const;
   // While an object of this class exists, lookups that are given this very view use these hashes instead of computing
@@ -204,6 +204,9 @@ class Store {
   // Up to `count` live keys of a database from a random place on; of those with a deadline only, if so wished.
   void sample(std::uint32_t db, std::uint64_t random, std::size_t count, bool with_deadline,
               const std::function<void(const Key&)>& visit) const;
+  // Prefetches what `sample` will read for each of up to kPrefetchMax values of `random`.
+  void prefetch_samples(std::uint32_t db, std::span<const std::uint64_t> randoms, std::size_t count,
+                        bool with_deadline) const;
 
   // ---- WATCH
   void touch(std::uint32_t db, std::string_view name);

@@ -1,10 +1,9 @@
-// The store's commands over many keys: SCAN, samples, slots.
+// The store's commands over many keys: SCAN, RANDOMKEY, slots.
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "base/check.h"
-#include "base/prefetch.h"
 #include "server/store/scan_cursor.h"
 #include "server/store/store.h"
 
@@ -152,34 +151,6 @@ const Key* Store::random_key(std::uint32_t db, std::uint64_t random) const {
     }
   }
   return nullptr;
-}
-
-void Store::sample(std::uint32_t db, std::uint64_t random, std::size_t count, bool with_deadline,
-                   const std::function<void(const Key&)>& visit) const {
-  const Database& database = *databases_[db];
-  if (with_deadline) {
-    if (database.deadlines.empty()) return;
-    // From a random moment between the first deadline and the last.
-    const std::uint64_t first = database.deadlines.earliest_ms();
-    const std::uint64_t span = database.deadlines.latest_ms() - first + 1;
-    auto at = database.deadlines.from(first + (span == 0 ? 0 : random % span));
-    for (; count > 0; --count, at.advance()) {
-      if (at.at_end()) at = database.deadlines.from(first);
-      if (!expired(at.key())) visit(at.key());
-    }
-    return;
-  }
-  if (database.keys == 0) return;
-  for (std::uint32_t tried = 0; tried < kSlotCount && count > 0; ++tried) {
-    const KeyTrie& keys = database.slot(static_cast<std::uint32_t>((random + tried) % kSlotCount));
-    const std::uint64_t size = keys.size();
-    const auto key_at = [&](std::uint64_t i) { return keys.at(((random >> 14) + i) % size).item(); };
-    for (std::uint64_t i = 0; i < size && i < count; ++i) redraft::prefetch(key_at(i));
-    for (std::uint64_t i = 0; i < size && count > 0; ++i, --count) {
-      const Key* key = key_at(i);
-      if (!expired(*key)) visit(*key);
-    }
-  }
 }
 
 std::uint64_t Store::count_keys_in_slot(std::uint32_t db, std::uint32_t slot) const {

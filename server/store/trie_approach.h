@@ -1,8 +1,11 @@
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <span>
 
 #include "base/prefetch.h"
 #include "server/store/part.h"
@@ -86,5 +89,20 @@ class TrieApproach {
   const void* second_ = nullptr;
   int bit_ = 63;
 };
+
+inline constexpr std::size_t kApproachesMax = 32;
+
+// Advances up to kApproachesMax searches in turn, until all are done.
+inline void take_steps(std::span<TrieApproach> searches) {
+  std::array<TrieApproach*, kApproachesMax> under_way;
+  std::size_t left = 0;
+  for (TrieApproach& search : searches) under_way[left++] = &search;
+  while (left > 0) {
+    const auto begin = under_way.begin();
+    std::for_each(begin, begin + left, [](const TrieApproach* search) { search->ask(); });
+    const auto end = std::remove_if(begin, begin + left, [](TrieApproach* search) { return !search->step(); });
+    left = static_cast<std::size_t>(end - begin);
+  }
+}
 
 }  // namespace redraft::store

@@ -70,13 +70,28 @@ void Eviction::add_candidate(Victim victim) {
   pool_.insert(std::ranges::lower_bound(pool_, victim.score, {}, &Victim::score), std::move(victim));
 }
 
+// Draws the places of many samples at once. In a large store, their cache misses then overlap.
+std::uint64_t Eviction::next_place(const store::Store& store) {
+  if (places_.empty()) {
+    places_.resize(store::Store::kPrefetchMax);
+    std::ranges::generate(places_, [&] { return draw(); });
+    for (std::uint32_t db = 0; db < store.database_count(); ++db) {
+      store.prefetch_samples(db, places_, samples_, with_deadline_);
+    }
+  }
+  const std::uint64_t place = places_.back();
+  places_.pop_back();
+  return place;
+}
+
 // The best of the pool, after some keys of every database had their chance to enter it.
 std::optional<Eviction::Victim> Eviction::next_victim(const store::Store& store) {
   if (by_ == By::kRandom) pool_.clear();
+  const std::uint64_t place = next_place(store);
   for (std::uint32_t db = 0; db < store.database_count(); ++db) {
     const store::DatabaseCounts counts = store.counts(db);
     if (counts.keys == 0 || (with_deadline_ && counts.expires == 0)) continue;
-    store.sample(db, draw(), samples_, with_deadline_, [&](const store::Key& key) {
+    store.sample(db, place, samples_, with_deadline_, [&](const store::Key& key) {
       const std::uint64_t key_score = score(store, key);
       if (pool_.size() >= kPoolMax && pool_.front().score >= key_score) return;
       const std::uint64_t bytes = key.memory() + (key.object() == nullptr ? 0 : key.object()->memory());

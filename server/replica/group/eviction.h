@@ -54,12 +54,14 @@ class Eviction {
   void add_candidate(Victim victim);
   [[nodiscard]] std::uint64_t score(const store::Store& store, const store::Key& key);
   [[nodiscard]] std::uint64_t draw();
+  [[nodiscard]] std::uint64_t next_place(const store::Store& store);
 
   commands::MemoryLimit limit_;
   By by_ = By::kNothing;
   bool with_deadline_ = false;
   std::uint32_t samples_ = 5;
   std::uint64_t dice_ = 0x2545f4914f6cdd1du;
+  std::vector<std::uint64_t> places_;  // random numbers for the next samples, whose keys are already prefetched
   // The best of what was sampled lately, the best last (redis/redis:src/evict.c, evictionPoolPopulate): a few samples
   // at a time then come close to what looking at every key would choose.
   std::vector<Victim> pool_;
