@@ -1,6 +1,8 @@
 #include "server/store/deadlines.h"
 
 #include <algorithm>
+#include <span>
+#include <utility>
 
 #include "base/check.h"
 #include "server/store/database.h"
@@ -67,6 +69,17 @@ void Deadlines::insert(Key& key) {
   run.entries.insert(at, entry);
   run.first = run.entries.front();
   if (run.entries.size() > kRunMax) split(at_run);
+}
+
+void Deadlines::sort_staged() {
+  ensure(empty(), "keys are staged only for an empty index");
+  std::ranges::sort(staged_, [](const Entry& a, const Entry& b) { return earlier(a, b); });
+  constexpr std::size_t kRunSize = kRunMax * 3 / 4;  // full runs would all split at their next insertion
+  for (std::size_t at = 0; at < staged_.size(); at += kRunSize) {
+    const auto run = std::span(staged_).subspan(at, std::min(kRunSize, staged_.size() - at));
+    runs_.push_back({run.front(), {run.begin(), run.end()}});
+  }
+  size_ = std::exchange(staged_, {}).size();
 }
 
 void Deadlines::split(std::size_t at_run) {

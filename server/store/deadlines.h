@@ -69,6 +69,10 @@ class Deadlines {
   // The key has a deadline.
   void insert(Key& key);
   void erase(const Key& key);
+  // Loads many keys faster than `insert`: call `stage` for each of them in any order, and then `sort_staged`. The index
+  // is empty before, and staged keys are not visible until they are sorted.
+  void stage(Key& key) { staged_.push_back(entry_of(key)); }
+  void sort_staged();
   // Another block takes the place of one of the same name, with whatever deadline.
   void replace(const Key& old, Key& key);
   // Forgets about so many of the latest, at least one; returns how many.
@@ -92,6 +96,7 @@ class Deadlines {
   DeadlineOf deadline_of_;
   std::deque<Run> runs_;  // not a vector: expiry removes the first run, which would move all others
   std::size_t size_ = 0;
+  std::vector<Entry> staged_;
 };
 
 }  // namespace redraft::store

@@ -185,7 +185,7 @@ Status Restorer::leaf_record(std::string_view body) {
     leaf->tags()[leaf->count] = KeyTrie::tag(KeyTraits::hash(store_->shared_.hash_seed, key));
     ++leaf->count;
     ++database.keys;
-    if (key->has_deadline()) database.deadlines.insert(*key);
+    if (key->has_deadline()) database.deadlines.stage(*key);
     if (key->fields_expire()) expiring_.emplace_back(&database, key);
     store_->shared_.memory += static_cast<std::int64_t>(key->memory());
   }
@@ -199,7 +199,11 @@ Result<std::unique_ptr<Store>> Restorer::finish() {
   for (const auto& [id, object] : objects_) {
     if (Status end = object->restore_end(); !end) return end.error();
   }
-  for (const auto& [database, key] : expiring_) database->field_deadlines.insert(*key);
+  for (const auto& [database, key] : expiring_) database->field_deadlines.stage(*key);
+  for (const auto& database : store_->databases_) {
+    database->deadlines.sort_staged();
+    database->field_deadlines.sort_staged();
+  }
   return std::move(store_);
 }
 

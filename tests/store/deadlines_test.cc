@@ -105,6 +105,26 @@ TEST(Deadlines, TiesAreOrderedByNamesAlone) {
   EXPECT_TRUE(names_from(forwards, 8).empty());
 }
 
+TEST(Deadlines, StagedKeysAreOrderedLikeInsertedOnes) {
+  Draw draw(1);
+  for (const int count : {0, 1, 384, 385, 3'000}) {
+    std::vector<OwnedKey> keys;
+    Deadlines inserted;
+    Deadlines staged;
+    for (int i = 0; i < count; ++i) {
+      keys.push_back(make_key(std::to_string(i), 1 + draw.below(50)));
+      inserted.insert(*keys.back());
+      staged.stage(*keys.back());
+    }
+    staged.sort_staged();
+    EXPECT_EQ(staged.size(), keys.size());
+    EXPECT_EQ(names_from(staged, 0), names_from(inserted, 0));
+    EXPECT_EQ(names_from(staged, 25), names_from(inserted, 25));
+    for (const OwnedKey& key : keys) staged.erase(*key);
+    EXPECT_TRUE(staged.empty());
+  }
+}
+
 TEST(Deadlines, AreDroppedInSlices) {
   std::vector<OwnedKey> keys;
   Deadlines deadlines;
