@@ -76,7 +76,9 @@ class Comparison {
     }
     result_.commands += commands.size();
     exchange(kind, db, std::move(commands));
-    if (has_arbitrary_effect(*first)) delete_keys(db, *first);
+    if (has_arbitrary_effect(*first)) run_on_words("del", db, *first);
+    // Redis stores keys whose expiry time has passed, and MEMORY USAGE sees them until another command looks them up.
+    if (command.name == "msetex") run_on_words("exists", db, *first);
     if (command.name == "restore") {
       delete_expired();  // a payload may hold fields that have expired
       const Answer type = runner_.run({Step::Kind::kCommand, clock_ms_, db, false, {{"type", (*first)[1]}}});
@@ -87,7 +89,7 @@ class Comparison {
   }
 
   static bool runs_alone(const Words& words) {
-    return has_arbitrary_effect(words) || !data_probe(words).empty() || words[0] == "restore";
+    return has_arbitrary_effect(words) || !data_probe(words).empty() || is_one_of(words[0], {"restore", "msetex"});
   }
 
   std::optional<Words> next_command() {
@@ -129,10 +131,10 @@ class Comparison {
     exchange(Step::Kind::kUnchecked, 0, {{"script", "flush"}});
   }
 
-  void delete_keys(std::uint32_t db, const Words& words) {
-    Words del = words;
-    del[0] = "del";
-    exchange(Step::Kind::kUnchecked, db, {del});
+  // Runs the command `name` with all arguments of another command as its keys.
+  void run_on_words(std::string_view name, std::uint32_t db, Words words) {
+    words[0] = name;
+    exchange(Step::Kind::kUnchecked, db, {std::move(words)});
   }
 
   void advance_clock() {

@@ -85,8 +85,9 @@ bool meets_redis_bug(std::string_view name, const Words& words) {
   if (name == "restore") return number_in(words[2]) > 9e18;
   if (name.starts_with("bitfield")) {
     const auto is_huge_index = [](const std::string& word) { return word.starts_with('#') && word.size() > 16; };
+    const auto is_very_negative = [](const std::string& word) { return number_in(word) < -4e18; };
     return std::ranges::any_of(words, is_huge_index) ||
-           (has_option(words, {"SAT"}) && has_option(words, {"-9223372036854775808", "-9223372036854775807"}));
+           (has_option(words, {"SAT"}) && std::ranges::any_of(words, is_very_negative));
   }
   const auto is_bad_digest = [](const std::string& option, const std::string& digest) {
     return is_one_of(option, {"IFDEQ", "IFDNE"}) && digest.size() != 16;
@@ -157,7 +158,16 @@ Words data_probe(const Words& words) {
   if (name.starts_with("geo") && name != "geoadd") {
     return {"zrangebyscore", words[name == "geosearchstore" ? 2 : 1], "-inf", "+inf", "withscores"};
   }
-  return name.starts_with("sort") ? Words{"sort_ro", words[1], "alpha"} : Words();
+  const auto has_end_anchor = [](const std::string& word) { return word.find('$') != std::string::npos; };
+  if (name == "argrep" && std::ranges::any_of(words, has_end_anchor)) {
+    return {"arscan", words[1], "0", "18446744073709551614"};
+  }
+  if (!name.starts_with("sort")) return {};
+  Words probe{"sort_ro", words[1], "alpha", "get", "#"};
+  for (std::size_t i = 2; i + 1 < words.size(); ++i) {
+    if (words[i] == "BY") probe.insert(probe.end(), {"get", words[i + 1]});
+  }
+  return probe;
 }
 
 bool suits_data(const Words& probe, const ReplyTree& reply) {
@@ -168,9 +178,16 @@ bool suits_data(const Words& probe, const ReplyTree& reply) {
   if (probe[0] == "zrangebyscore") {
     return elements.empty() || (number_in(elements[1].text) >= 0 && number_in(elements.back().text) < 9e18);
   }
+  const auto has_zero_byte = [](const ReplyTree& element) { return element.text.find('\0') != std::string::npos; };
+  // In Redis's regular expressions, $ sometimes matches before a zero byte.
+  if (probe[0] == "arscan") {
+    return std::ranges::none_of(elements, [&](const ReplyTree& pair) {
+      return has_zero_byte(pair) || std::ranges::any_of(pair.elements, has_zero_byte);
+    });
+  }
   // SORT reads numbers as Redis 7 does, which also accepts "", leading spaces, and anything after a zero byte.
-  return std::ranges::none_of(elements, [](const ReplyTree& element) {
-    return element.text.empty() || element.text.front() == ' ' || element.text.find('\0') != std::string::npos;
+  return std::ranges::none_of(elements, [&](const ReplyTree& element) {
+    return element.text.empty() || element.text.front() == ' ' || has_zero_byte(element);
   });
 }
 
