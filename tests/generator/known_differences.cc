@@ -28,22 +28,24 @@ bool is_valkey_form(std::string_view name, const Words& words) {
 bool is_comparable_with_valkey(std::string_view name, const Words& words) {
   if (has_option(words, {"0x10"})) return false;                  // Valkey refuses hexadecimal floats
   if (commands::is_script_call(command_of(words))) return false;  // their error texts are Redis's
+  // A key with such a name is no option. Valkey's HSETEX mistakes it for one in its events.
+  if (words.size() > 1 && is_one_of(words[1], {"NX", "XX", "GT", "LT", "BYPOLYGON", "NOSCORES"})) return false;
   // Valkey prints coordinates with other digits, and may find nothing in a polygon that spans a large part of the map.
   if (has_option(words, {"BYPOLYGON"}) &&
       has_option(words, {"WITHCOORD", "180", "-180", "179.9999", "84.9", "85.05112878", "-85.05112878"})) {
     return false;
   }
   // Valkey refuses conditions that can never hold, repeated ones, and options after the fields.
-  if (name == "hsetex") {
-    const auto fields = std::ranges::find(words, "FIELDS");
-    const auto is_option = [](const std::string& word) {
-      return is_one_of(word, {"NX", "XX", "FNX", "FXX", "KEEPTTL"});
-    };
-    if (std::any_of(fields, words.end(), is_option) ||
-        std::ranges::count(words, "NX") + std::ranges::count(words, "XX") > 1 ||
-        (has_option(words, {"NX"}) && has_option(words, {"FXX"}))) {
-      return false;
-    }
+  const auto is_option = [](const std::string& word) {
+    return is_one_of(word, {"NX", "XX", "GT", "LT", "FNX", "FXX", "KEEPTTL"});
+  };
+  if (std::any_of(std::ranges::find(words, "FIELDS"), words.end(), is_option)) return false;
+  const auto repeats = [&](std::string_view one, std::string_view other) {
+    return std::ranges::count(words, one) + std::ranges::count(words, other) > 1;
+  };
+  if (name == "hsetex" &&
+      (repeats("NX", "XX") || repeats("FNX", "FXX") || (has_option(words, {"NX"}) && has_option(words, {"FXX"})))) {
+    return false;
   }
   // Valkey raises other events for an expiry time that has passed, and checks an expiry time after the conditions.
   const auto is_odd_time = [](const std::string& word) {
