@@ -36,6 +36,18 @@ TEST(LogicalClock, ShortIntervalsAreSlewedToo) {
   EXPECT_EQ(clock.read_ms(time_at(10'000, 0, 1000)), kWall_ms + 10'005);
 }
 
+// Otherwise PTTL would exceed the time that a client has just given with PXAT.
+TEST(LogicalClock, SlewingConvergesOnTheWallClocksMillisecond) {
+  const auto at = [](std::uint64_t us) { return Time{.monotonic_us = us, .wall_ms = kWall_ms + (us + 700) / 1000}; };
+  LogicalClock clock(kDrift_ppm);
+  clock.lead(0, at(0), 1);
+  int wrong = 0;
+  for (std::uint64_t us = 0; us < 21'000'000; us += 137) {
+    if (clock.read_ms(at(us)) != at(us).wall_ms && us >= 20'000'000) ++wrong;
+  }
+  EXPECT_LT(wrong, 73) << "1 % of the readings in the last second";
+}
+
 TEST(LogicalClock, TheTimeWithoutALeaderCountsForEveryDeadline) {
   LogicalClock clock(kDrift_ppm);
   clock.heard(kWall_ms - 50'000, time_at(1000, 7000));  // the leader's clock is far behind every wall clock

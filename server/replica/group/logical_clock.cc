@@ -72,17 +72,20 @@ std::uint64_t LogicalClock::read_ms(Time now) {
   const std::uint64_t elapsed_us = now.monotonic_us - std::min(monotonic_us_, now.monotonic_us);
   monotonic_us_ = std::max(monotonic_us_, now.monotonic_us);
   clock_us_ += elapsed_us;
-  const std::int64_t lag_us =
-      (static_cast<std::int64_t>(now.wall_ms) - wall_offset_ms_) * 1000 - static_cast<std::int64_t>(clock_us_);
-  // Compute the largest correction that slewing may apply for the elapsed time. Fractions of a microsecond carry over
-  // to the next call.
+  // The wall clock is rounded down to milliseconds, so any time within its millisecond is right.
+  const std::int64_t wall_us = (static_cast<std::int64_t>(now.wall_ms) - wall_offset_ms_) * 1000;
+  const auto own_us = static_cast<std::int64_t>(clock_us_);
+  const std::int64_t lag_us = std::clamp(own_us, wall_us, wall_us + 999) - own_us;
+  // Compute the largest correction that slewing may apply for the elapsed time. Up to a microsecond that is not used
+  // carries over to the next call.
   slew_ppm_us_ += elapsed_us * drift_max_ppm_;
   const auto slew_max_us = static_cast<std::int64_t>(slew_ppm_us_ / 1'000'000);
-  slew_ppm_us_ %= 1'000'000;
   // Do not slew towards a wall clock that is far off.
-  if (std::abs(lag_us) <= kOffsetMax_ms * 1000) {
-    clock_us_ += static_cast<std::uint64_t>(std::clamp(lag_us, -slew_max_us, slew_max_us));
-  }
+  const std::int64_t slew_us =
+      std::abs(lag_us) <= kOffsetMax_ms * 1000 ? std::clamp(lag_us, -slew_max_us, slew_max_us) : 0;
+  clock_us_ += static_cast<std::uint64_t>(slew_us);
+  slew_ppm_us_ =
+      std::min<std::uint64_t>(slew_ppm_us_ - static_cast<std::uint64_t>(std::abs(slew_us)) * 1'000'000, 1'000'000);
   return clock_us_ / 1000;
 }
 
