@@ -81,6 +81,7 @@ Attempt move_element(Context& context, std::string_view source, std::string_view
     pop_element(*list, from);
   }
   popped(context, source, *list, from);
+  context.store.discount_change();
   return Attempt::kAnswered;
 }
 

@@ -158,6 +158,8 @@ TEST_F(NodeCommandsTest, OnlyWritesThatChangeSomethingCountTowardsASave) {
   };
   EXPECT_EQ(changes_of({"MSET", "a", "1", "b", "2"}), 2);
   EXPECT_EQ(changes_of({"SET", "a", "3", "NX"}), 0);
+  EXPECT_EQ(changes_of({"RPUSH", "from", "a"}), 1);
+  EXPECT_EQ(changes_of({"RPOPLPUSH", "from", "to"}), 1);
   EXPECT_EQ(changes_of({"XADD", "s", "1-0", "f", "v"}), 1);
   EXPECT_EQ(changes_of({"XGROUP", "CREATE", "s", "g", "0"}), 1);
   EXPECT_EQ(changes_of({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"}), 2) << "a consumer and a delivery";
