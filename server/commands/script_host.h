@@ -142,7 +142,7 @@ class ScriptHost {
     virtual void script_ended(bool again) = 0;
     // redis.log, with Redis's levels from 0, debug, to 3, warning.
     virtual void script_logs(int level, std::string_view line) = 0;
-    // The script calls DEBUG SLEEP. It cannot tell whether this node really pauses.
+    // Called when a script runs DEBUG SLEEP. The script's result does not depend on whether this node pauses.
     virtual void script_sleeps(std::uint64_t /*microseconds*/) {}
     // maxmemory is reached, and there is nothing to evict. Asked of runs that only read, before they come to a write.
     [[nodiscard]] virtual bool script_lacks_memory() const = 0;

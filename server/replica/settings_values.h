@@ -29,7 +29,8 @@ struct OutputLimit {
 struct Values {
   // Listeners and connections
   std::vector<std::string> bind = {"*", "-::*"};
-  // What `bind` was when the ports were opened. The peer port and the advertised address do not follow CONFIG SET.
+  // The value of `bind` at startup. The peer port and the advertised address keep using this value after
+  // CONFIG SET bind.
   std::vector<std::string> bind_at_start;
   std::uint16_t port = 6379;
   std::uint16_t tls_port = 0;

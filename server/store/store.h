@@ -215,7 +215,7 @@ class Store {
   // Counts changes for the `save` directive: each call of `touch`, `touch_database` and `count_change`. Node-local.
   [[nodiscard]] std::uint64_t change_count() const { return change_count_; }
   void count_change() { ++change_count_; }
-  // For a command that has touched two keys, but is one change in Redis.
+  // Subtracts one change. LMOVE calls this because it touches two keys, but Redis counts it as one change.
   void discount_change() { --change_count_; }
   // Keys with the same one collide.
   [[nodiscard]] std::size_t watch_place(std::uint32_t db, std::string_view name) const;
