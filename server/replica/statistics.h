@@ -53,6 +53,7 @@ struct Statistics {
   std::uint64_t expired_fields = 0;
   std::uint64_t expired_keys_active = 0;  // the part of expired_keys that no command has met first
   std::uint64_t expired_fields_active = 0;
+  std::uint64_t expire_cycle_ns = 0;       // total time in active expiry
   bool info_has_shown_field_ttls = false;  // INFO keyspace then keeps its counts of such hashes, even at 0
   std::uint64_t pipelines = 0;             // reads from clients that brought at least one command
   std::uint64_t turns_with_pipelines = 0;

@@ -96,6 +96,24 @@ TEST(TurnBounds, PeersAreServedBetweenSlowLocalCommands) {
   EXPECT_GE(host.pumps - before, 50U) << "of one transaction";
 }
 
+TEST(TurnBounds, ASlowSliceOfActiveExpiryIsReported) {
+  LoneHost host;
+  host.settle();
+  Session& session = host.connect();
+  const auto ask = [&](const std::vector<std::string>& words) { return host.ask(session, request(words)); };
+  const std::string no_time = "expire_cycle_cpu_milliseconds:0\r\n";
+  ask({"CONFIG", "SET", "latency-monitor-threshold", "2"});
+  ask({"SET", "key", "v", "PX", "200"});
+  host.look_us = 2000;
+  EXPECT_EQ(ask({"LATENCY", "HISTORY", "expire-cycle"}), "*0\r\n") << "nothing has expired yet";
+  EXPECT_NE(ask({"INFO", "stats"}).find(no_time), std::string::npos);
+  for (int i = 0; i < 20; ++i) host.settle();
+  EXPECT_TRUE(ask({"LATENCY", "HISTORY", "expire-cycle"}).starts_with("*1\r\n"));
+  EXPECT_EQ(ask({"INFO", "stats"}).find(no_time), std::string::npos);
+  ask({"CONFIG", "RESETSTAT"});
+  EXPECT_NE(ask({"INFO", "stats"}).find(no_time), std::string::npos);
+}
+
 // Every loop over a request's arguments must yield to Raft once per 256 arguments.
 TEST(TurnBounds, PeersAreServedWithinARequestWithManyArguments) {
   constexpr std::size_t kParts = 25'600;

@@ -135,7 +135,14 @@ void Group::expire() {
   const bool active = active_expire_ && !pause_holds_expiry();
   const std::uint64_t keys_before = statistics_.expired_keys;
   const std::uint64_t fields_before = statistics_.expired_fields;
-  more_is_due_ = active && state_.store()->expire_due(kExpireSlice) == kExpireSlice;
+  const std::uint64_t begin_ns = host_.measure_ns();
+  const std::size_t freed = active ? state_.store()->expire_due(kExpireSlice) : 0;
+  more_is_due_ = freed == kExpireSlice;
+  if (freed != 0) {
+    const std::uint64_t taken_ns = host_.measure_ns() - begin_ns;
+    statistics_.expire_cycle_ns += taken_ns;
+    timings_.note_spike("expire-cycle", taken_ns / 1000, now_.wall_ms);
+  }
   statistics_.expired_keys_active += statistics_.expired_keys - keys_before;
   statistics_.expired_fields_active += statistics_.expired_fields - fields_before;
   if (expiry_is_quiet_ && !state_.replaying() && !more_is_due_) expiry_is_quiet_ = false;

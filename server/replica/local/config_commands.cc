@@ -152,6 +152,7 @@ void config_resetstat(LocalContext& context) {
   statistics.expired_fields = 0;
   statistics.expired_keys_active = 0;
   statistics.expired_fields_active = 0;
+  statistics.expire_cycle_ns = 0;
   statistics.pipelines = 0;
   statistics.turns_with_pipelines = 0;
   statistics.saves = 0;

@@ -269,7 +269,8 @@ void Info::stats() {
   number("expired_keys_active", statistics_.expired_keys_active);
   number("expired_subkeys_active", statistics_.expired_fields_active);
   field("expired_stale_perc", "0.00");
-  zeros({"expired_time_cap_reached_count", "expire_cycle_cpu_milliseconds"});
+  zeros({"expired_time_cap_reached_count"});
+  number("expire_cycle_cpu_milliseconds", statistics_.expire_cycle_ns / 1'000'000);
   number("evicted_keys", statistics_.evicted_keys);
   number("evicted_clients", statistics_.evicted_clients);
   number("evicted_scripts", statistics_.evicted_scripts);

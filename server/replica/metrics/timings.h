@@ -48,6 +48,8 @@ class Timings {
            !command.is(commands::kSkipSlowlog);
   }
   void stage(local::LatencyMonitor::Stage stage, std::uint64_t taken_us, std::uint64_t wall_ms);
+  // Records a LATENCY event if `taken_us` reaches latency-monitor-threshold.
+  void note_spike(std::string_view event, std::uint64_t taken_us, std::uint64_t wall_ms);
 
   [[nodiscard]] local::CommandLog& command_log(local::CommandLog::Kind kind) {
     return command_logs_[static_cast<std::size_t>(kind)];
@@ -56,8 +58,6 @@ class Timings {
   [[nodiscard]] local::HotKeys& hot_keys() { return hot_keys_; }
 
  private:
-  void note_spike(std::string_view event, std::uint64_t taken_us, std::uint64_t wall_ms);
-
   const Settings& settings_;
   std::array<local::CommandLog, local::CommandLog::kKinds.size()> command_logs_;
   local::LatencyMonitor latency_;
