@@ -33,6 +33,19 @@ enum class Bug : std::uint8_t {
   kIncarnationUnchecked,       // storage-faults row 16
   kForgottenNotTold,           // storage-faults row 16
   kSkipAnswered,               // docs/internals/decisions/0021-poison-commands.md
+  // docs/internals/shards.md
+  kUnlockWithoutIndex,
+  kAbortBeforeTermStart,
+  kAbortFromOlderTerm,
+  kAbortWhileCommitting,
+  kLockInAnyOrder,
+  kCommitWithoutLock,
+  kCopyMissesUnlock,
+  kImportWithGap,
+  kImportIntoLockedSlot,
+  kReadOfLockedKey,
+  kReadWithoutConfirmation,
+  kConfirmationIgnoresLocks,
 };
 
 struct Name {
@@ -61,6 +74,18 @@ inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kIncarnationUnchecked, "incarnation-unchecked"},
     {Bug::kForgottenNotTold, "forgotten-not-told"},
     {Bug::kSkipAnswered, "skip-answered"},
+    {Bug::kUnlockWithoutIndex, "unlock-without-index"},
+    {Bug::kAbortBeforeTermStart, "abort-before-term-start"},
+    {Bug::kAbortFromOlderTerm, "abort-from-older-term"},
+    {Bug::kAbortWhileCommitting, "abort-while-committing"},
+    {Bug::kLockInAnyOrder, "lock-in-any-order"},
+    {Bug::kCommitWithoutLock, "commit-without-lock"},
+    {Bug::kCopyMissesUnlock, "copy-misses-unlock"},
+    {Bug::kImportWithGap, "import-with-gap"},
+    {Bug::kImportIntoLockedSlot, "import-into-locked-slot"},
+    {Bug::kReadOfLockedKey, "read-of-locked-key"},
+    {Bug::kReadWithoutConfirmation, "read-without-confirmation"},
+    {Bug::kConfirmationIgnoresLocks, "confirmation-ignores-locks"},
 });
 
 [[nodiscard]] inline std::optional<Bug> by_name(std::string_view name) {

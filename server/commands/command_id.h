@@ -26,6 +26,11 @@ enum class CommandId : std::uint16_t {
 
   kGrantMemory = 16,  // how much memory open-ended writes may take (memory_budget.h)
 
+  kShardMap = 20,     // a change to what this shard knows of the cluster, or to its own membership
+  kCatalog = 21,      // a change to the users and settings that all shards share
+  kShardStep = 22,    // a step of the two-phase commit between shards (state/shard_steps.h)
+  kShardCommit = 23,  // the decision for a client's cross-shard command, with that command
+  kMoveJobs = 24,     // starts or cancels jobs that move slots
   kAclDeluser = 102,
   kAclLoad = 108,
   kAclSetuser = 111,

@@ -98,7 +98,8 @@ void serve(Context& context, const store::Waiter& waiter) {
   std::string text;
   resp::Writer reply(text, asked->resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
   serve(context, waiter, reply);
-  context.store.idempotency_table().add(asked->id, context.index, asked->resp3, text);
+  const std::uint64_t token = context.index + context.store.shards().token_base;
+  context.store.idempotency_table().add(asked->id, token, asked->resp3, text);
   receiver.writer().raw(text);
 }
 

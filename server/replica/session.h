@@ -51,6 +51,7 @@ enum class Hold : std::uint16_t {
   kMovingToProxy = 128,  // see Session::may_move_to_proxy
   kNoUsers = 256,        // this node does not know its users yet, up to leaderless-wait
   kMemory = 512,         // a write waits for eviction, or for the writes in flight to be applied
+  kShards = 1024,        // the request waits for a locked key, or for other shards
 };
 
 // A request whose reply is still to come, in the order of the connection's requests. Nothing overtakes the head.
@@ -95,6 +96,7 @@ struct Transaction {
   std::uint32_t count = 0;    // of the commands queued, for CLIENT LIST
   // It may change the connection's database, user, protocol or subscriptions.
   bool changes_session = false;
+  bool has_key = false;  // in a sharded cluster: a queued command has a key, which has chosen this shard
   std::optional<std::uint32_t> selected_db;  // by the last valid SELECT among them, for ACL checks
   std::string commands;
   redraft::commands::MemoryDemand demand;  // of all queued commands
@@ -111,6 +113,7 @@ struct Transaction {
 struct Watched {
   std::string key;
   commands::WatchedKey seen;
+  std::uint32_t shard = 0;  // the shard that `seen` refers to, if that is another one
 };
 
 // What a client listens to (redis.io/commands/subscribe). Names in order, so that leaving all of them has one.
@@ -211,6 +214,7 @@ class Session {
   Ring<Pending> pending;
   std::string arena;  // arguments and replies of `pending`, emptied when that is
   WriteProgress writes;
+  ShardWait shard_wait;
   std::uint64_t command_number = 0;  // of the request that was dispatched last, counted from 1
   bool silent = false;               // the request being dispatched gets no reply
   bool closing = false;              // no more input; close once `pending` is empty

@@ -54,7 +54,23 @@ struct WriteProgress {
   std::uint32_t pending = 0;     // the pending requests of kind kWrite
   std::uint32_t undecided = 0;   // the pending scripts that run as reads and may still become writes
   std::uint64_t last_batch = 0;  // the batch of the newest pending write
-  std::uint64_t last_index = 0;  // the log index of the newest applied write, for WAIT and CLIENT LASTINDEX
+  std::uint64_t last_index = 0;  // the log index of the newest applied write, for WAIT
+  std::uint64_t last_token = 0;  // the fencing token of that write, for CLIENT LASTINDEX
+};
+
+// The state of a session in a sharded cluster whose requests may have to wait for locks. `ShardGate` writes it.
+struct ShardWait {
+  // When a request began to wait. A new request starts a new wait.
+  struct Start {
+    std::uint64_t request = 0;  // the request's number on the connection
+    std::uint64_t time_us = 0;
+    std::uint64_t index = 0;  // the applied log index at that time
+  };
+
+  Start next;  // of the request that is being dispatched
+  Start read;  // of the oldest pending read
+  // How many locks this node had proposed when the session last had no pending reads.
+  std::uint64_t locks_proposed = 0;
 };
 
 // The state of a session that is blocked in a command. `BlockedClients`, `ReadRunner` and `LocalCommands` write it.

@@ -68,6 +68,8 @@ struct Values {
   std::uint16_t peer_port = 0;  // 0: port + 10000
   std::vector<InitialMember> initial_cluster;
   std::string join;  // host:port[@peer-port] of a member, `wait`, or empty
+  std::string meet;  // host:port[@peer-port] of a node in the sharded cluster that this group is to join, or empty
+  std::uint64_t slot_migration_rate = 67108864;  // bytes per second; 0 means no limit
   std::string cluster_secret;
   std::string cluster_enabled = "auto";  // "auto" means yes with several nodes and no with one
   AppendFsync append_fsync = AppendFsync::kAlways;

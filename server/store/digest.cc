@@ -87,6 +87,11 @@ std::string Store::describe_rest(bool with_replies) const {
     put_bytes(rest, user.rules);
   }
   watch_table_.encode(rest);
+  if (shards_.active()) {
+    Encoder shards;
+    shards_.encode(shards, false);
+    rest += shards.take();
+  }
   return rest;
 }
 

@@ -92,6 +92,12 @@ Status Restorer::store_record(std::string_view body) {
   if (Status users = users_of(body); !users) return users;
   if (Status waiters = store_->waiters_.decode(body); !waiters) return waiters;
   if (Status scripts = store_->scripts_.decode(body); !scripts) return scripts;
+  if (std::string_view bytes; !body.empty()) {
+    if (!take_bytes(body, bytes)) return malformed("store record");
+    Decoder shards(bytes);
+    store_->shards_.decode(shards);
+    if (!shards.done()) return malformed("shard state");
+  }
   return body.empty() ? Status(Done{}) : Status(malformed("store record"));
 }
 
@@ -156,7 +162,7 @@ Result<Key*> Restorer::read_key(std::string_view& body) {
 }
 
 bool Restorer::may_have(std::uint64_t db) const {
-  return db < std::uint64_t{store_->database_count()} * (store_->follows() ? 2 : 1);
+  return db < std::uint64_t{store_->database_count()} * (store_->follows() || store_->shards().active() ? 2 : 1);
 }
 
 Status Restorer::leaf_record(std::string_view body) {

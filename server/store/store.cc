@@ -64,6 +64,16 @@ void Store::seed_hashes(std::uint64_t seed) {
   shared_.hash_seed = seed;
 }
 
+void Store::adopt_hash_seed(std::uint64_t seed) {
+  // Expired keys may remain, which were placed by the old seed. A snapshot in progress must copy them before it
+  // changes.
+  SlotSet all;
+  all.add({0, kSlotCount - 1});
+  drop_slots(all);
+  watch_table_.touch_all(index_);
+  shared_.hash_seed = seed;
+}
+
 void Store::begin_read(std::uint64_t clock_ms, bool import_source) {
   clock_.read_sees_expired = import_source && expiry_paused();
   clock_.read_ms = std::max(clock_ms, clock_.applied_ms);
@@ -145,6 +155,7 @@ Key* Store::find_for_change(std::uint32_t db, std::string_view name) {
     return nullptr;
   }
   before_change(*found.database, found.slot, *found.at.leaf);
+  note_mutation(db, name);
   access_clock_.touch(*found.key());
   // The commands of consumer groups change a stream without calling `touch`.
   if (access_clock_.counts_only_changes() && found.key()->type() == Type::kStream)
@@ -203,6 +214,9 @@ void Store::tell_expired(const Database& database, const Key& key) const {
   if (clock_.follows || !(key.has_deadline() || key.fields_expire()) || !expired(key)) return;
   const auto is_this = [&](const auto& other) { return other.get() == &database; };
   const auto db = static_cast<std::uint32_t>(std::ranges::find_if(databases_, is_this) - databases_.begin());
+  // Keys that are being imported, or that another shard has lent to a command, belong to that shard.
+  if (db >= database_count() || (shards_.active() && !shards_.slots.serves(slot_of(key.name())))) return;
+  note_mutation(db, key.name());
   if (has_passed(key.deadline_ms())) {
     if (on_expired_) on_expired_(db, key.name());
   } else {
@@ -325,6 +339,7 @@ void Store::copy(std::uint32_t from_db, std::string_view from, std::uint32_t to_
 
 void Store::flush(std::uint32_t db) {
   if (databases_[db]->keys == 0) return;
+  if (mutations_ != nullptr) mutations_->database_mutated();
   discard_database(db);
   databases_[db] = std::make_unique<Database>();
 }
@@ -392,6 +407,7 @@ void Store::touch(std::uint32_t db, std::string_view name) {
   if (watched_ != nullptr) watched_->key_changed(db, name);
   if (changes_ != nullptr) changes_->key_changed(db, name);
   if (effects_ != nullptr) effects_->key_changed(db, name);
+  note_mutation(db, name, true);
 }
 
 void Store::touch_database(std::uint32_t db) {
@@ -402,9 +418,14 @@ void Store::touch_database(std::uint32_t db) {
   if (watched_ != nullptr) watched_->database_changed(db);
   if (changes_ != nullptr) changes_->database_changed(db);
   if (effects_ != nullptr) effects_->database_changed(db);
+  if (mutations_ != nullptr) mutations_->database_mutated();
 }
 
 bool Store::changed_since(std::uint32_t db, std::string_view name, std::uint64_t index) const {
+  if (shards_.active()) {
+    const SlotTable::Slot& slot = shards_.slots.at(slot_of(name));
+    if (!slot.served || slot.arrived > index) return true;
+  }
   return watch_table_.changed_since(db, watch_hash(db, name), index);
 }
 

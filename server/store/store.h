@@ -27,6 +27,7 @@
 #include "server/store/record_splitter.h"
 #include "server/store/scripts.h"
 #include "server/store/set.h"
+#include "server/store/shard_state.h"
 #include "server/store/slot.h"
 #include "server/store/sorted_set.h"
 #include "server/store/waiters.h"
@@ -46,6 +47,15 @@ class Observer {
   virtual void key_changed(std::uint32_t db, std::string_view name) = 0;
   virtual void database_changed(std::uint32_t db) = 0;
   virtual void key_missed(std::uint32_t db, std::string_view name) = 0;  // by a read
+};
+
+// Is told of every key that may change, including the changes that WATCH does not see. It must not touch the store.
+class MutationObserver {
+ public:
+  virtual ~MutationObserver() = default;
+  // `touched` is false if the key expired, or was only looked up for a change.
+  virtual void key_mutated(std::uint32_t db, std::string_view name, bool touched) = 0;
+  virtual void database_mutated() = 0;
 };
 
 struct DatabaseCounts {
@@ -264,6 +274,25 @@ class Store {
   void adopt_staged();
   void drop_staged();
 
+  // ---- Shards. The keys of slots that are being imported lie in the staged databases.
+
+  [[nodiscard]] ShardState& shards() { return shards_; }
+  [[nodiscard]] const ShardState& shards() const { return shards_; }
+  [[nodiscard]] std::uint64_t hash_seed() const { return shared_.hash_seed; }
+  // Takes over the hash seed of the cluster that this group joins. Requires that `has_data` is false.
+  void adopt_hash_seed(std::uint64_t seed);
+  // Replaces the observer, which may be null, and returns the previous one.
+  MutationObserver* observe_mutations(MutationObserver* observer) { return std::exchange(mutations_, observer); }
+  // Visits a few live keys of a slot. Start with cursor 0; the result is the next cursor, or 0 at the end.
+  std::uint64_t scan_slot(std::uint32_t db, std::uint32_t slot, std::uint64_t cursor,
+                          const std::function<void(const Key&)>& visit) const;
+  // Visits the keys that have expired or may have expired fields, and that this node has not freed yet.
+  void for_each_due(const std::function<void(std::uint32_t db, const Key&)>& visit) const;
+  // The following functions raise no events. Dropped keys are freed by `free_some`.
+  void drop_slots(const SlotSet& slots) { discard_slots(0, slots); }
+  void drop_staged_slots(const SlotSet& slots) { discard_slots(database_count(), slots); }
+  void adopt_staged_slots(const SlotSet& slots);
+
   // ---- Cluster-wide settings, by redis.conf's names
   [[nodiscard]] std::optional<std::string> setting(std::string_view name) const;
   [[nodiscard]] std::uint64_t setting_number(std::string_view name, std::uint64_t otherwise) const;
@@ -401,6 +430,11 @@ class Store {
   void walked_database();
   void adopt_settings();
   void discard_database(std::uint32_t db);
+  void move_slot(Database& from, Database& to, std::uint32_t slot, bool index_expiry);
+  void discard_slots(std::uint32_t first_db, const SlotSet& slots);
+  void note_mutation(std::uint32_t db, std::string_view name, bool touched = false) const {
+    if (mutations_ != nullptr) mutations_->key_mutated(db, name, touched);
+  }
 
   Shared shared_;
   ExpiryClock& clock_ = shared_.clock;
@@ -424,6 +458,8 @@ class Store {
   std::map<std::string, std::string, std::less<>> settings_;
   Users users_;
   std::uint32_t next_user_ = 1;
+  ShardState shards_;
+  MutationObserver* mutations_ = nullptr;
   Observer* changes_ = nullptr;
   Observer* watched_ = nullptr;
   Observer* misses_ = nullptr;

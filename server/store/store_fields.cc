@@ -114,6 +114,7 @@ void Store::free_fields(std::uint32_t db, Key& key, std::vector<std::string> fie
   Deadlines& deadlines = databases_[db]->field_deadlines;
   const Place found = place(db, key.name());
   before_change(*found.database, found.slot, *found.at.leaf);
+  note_mutation(db, key.name());
   Hash& hash = hash_of(key);
   std::vector<std::string> names;
   deadlines.erase(key);

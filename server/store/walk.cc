@@ -100,6 +100,11 @@ void Store::write_store_record() {
   } else {
     scripts_.encode(body);
   }
+  if (shards_.active()) {  // releases without shards reject the extra field
+    Encoder shards;
+    shards_.encode(shards, true);
+    put_bytes(body, shards.take());
+  }
   shared_.walked.push_back(static_cast<char>(Record::kStore));
   put_bytes(shared_.walked, body);
 }

@@ -119,7 +119,10 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
   }
   output_.end_reply(session, head.silent, serving_.begin);
   pushes_.end_command();
-  const std::uint64_t index = ran.earlier_index != 0 ? ran.earlier_index : state_.applied().value;
+  // The stored index of an earlier attempt is a fencing token, which may come from another shard's log.
+  const std::uint64_t token = ran.earlier_index != 0 ? ran.earlier_index : state_.token();
+  const std::uint64_t index = std::min(token, state_.applied().value);
+  if (!ran.waits) session.writes.last_token = token;
   ran.waits ? blocked_.begin(session, ran.timeout_ms) : reply_order_.answered_write(session, index);
   blocked_.finish_served();
 }

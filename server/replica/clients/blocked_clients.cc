@@ -67,6 +67,7 @@ void BlockedClients::end(const Served& served) {
   output_.count_errors(session, served.begin);
   output_.report(session);
   waiting_.erase(session.id());
+  session.writes.last_token = group_.state().token();
   answered(session, group_.state().applied().value);
 }
 

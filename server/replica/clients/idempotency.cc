@@ -46,7 +46,10 @@ bool Idempotency::answer_as_retry(Session& session, const Pending& head, std::st
   const IdempotencyTable::Use use = state_.look_up_id(*id, answer);
   if (use == IdempotencyTable::Use::kAnswered) {
     repeat_reply(answer, session.writer());
-    if (answer.index != 0) session.writes.last_index = answer.index;
+    if (answer.index != 0) {
+      session.writes.last_token = answer.index;
+      session.writes.last_index = std::min(answer.index, state_.applied().value);
+    }
     return true;
   }
   if (use == IdempotencyTable::Use::kForgotten && (head.refused || head.tries)) {

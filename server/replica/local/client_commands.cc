@@ -98,7 +98,7 @@ void client_id(LocalContext& context) {
 
 // The token of a lock that its last write took (docs/develop/locks.md).
 void client_lastindex(LocalContext& context) {
-  context.reply.integer(static_cast<std::int64_t>(context.session.writes.last_index));
+  context.reply.integer(static_cast<std::int64_t>(context.session.writes.last_token));
 }
 
 void client_getname(LocalContext& context) {

@@ -471,7 +471,7 @@ void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran
     const Caller caller = command.caller();
     return answers.wait({caller.node, caller.connection, caller.number}, {*id, command.once.resp3});
   }
-  if (!ran.refused) answers.add(*id, applied_.value, command.once.resp3, text);
+  if (!ran.refused) answers.add(*id, token(), command.once.resp3, text);
   reply.raw(text);
 }
 

@@ -110,6 +110,8 @@ class StateMachine {
   [[nodiscard]] store::Breather& breather() { return breather_; }
 
   [[nodiscard]] raft::LogIndex applied() const { return applied_; }
+  // Returns the fencing token of a write in the newest applied entry.
+  [[nodiscard]] std::uint64_t token() const { return applied_.value + store_->shards().token_base; }
   [[nodiscard]] raft::Term applied_term() const { return applied_term_; }
   // Returns the feature level of the newest applied entry that has one.
   [[nodiscard]] std::uint8_t applied_level() const {

@@ -1,0 +1,69 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/store/slot_table.h"
+
+namespace redraft::replica {
+
+using store::ShardId;
+
+// Says which component of the receiving node a message is for. The numbers are part of the peer protocol.
+enum class ShardChannel : std::uint8_t {
+  kMap = 1,         // descriptions of shards, and heartbeats
+  kMembership = 2,  // shards and nodes that join or leave, and the assignment of slots
+  kCatalog = 3,     // cluster-wide users and settings
+  kPublish = 4,
+  kCommit = 5,  // two-phase commit, cross-shard reads, and the keys of moving slots
+  kJobs = 6,    // the commands that start, list and cancel slot moves
+};
+
+// How a node reaches the leaders of the cluster's shards, including its own. Messages of any size are accepted. They
+// may be lost, delayed, duplicated or reordered, or reach a node that no longer leads. Callbacks run between log
+// entries, never from within `send` or `call`, and only once the node has loaded its data.
+class ShardNetwork {
+ public:
+  using Receive = std::function<void(ShardId from, std::string_view message)>;
+  // Receives the response to a call, or nothing if the call has timed out and its outcome is unknown.
+  using Finish = std::function<void(std::optional<std::string_view> response)>;
+  using Respond = std::function<void(std::string response)>;
+  using Serve = std::function<void(std::string_view request, Respond respond)>;
+
+  // Where clients reach a shard's last known leader.
+  struct Endpoint {
+    std::string host;
+    std::string hostname;
+    std::uint16_t port = 0;
+    std::uint16_t tls_port = 0;
+    std::string node_name;  // the 40 digits of CLUSTER NODES
+  };
+
+  virtual ~ShardNetwork() = default;
+
+  // Sends a message from this shard's leader to the leader of `to`. Only a node that leads receives messages.
+  virtual void send(ShardId to, ShardChannel channel, std::string message) = 0;
+  virtual void listen(ShardChannel channel, Receive receive) = 0;
+
+  // Sends a request from any node to the leader of `to`, waiting for a link and a leader if necessary. The request is
+  // served at most once. `respond` may be called in a later event loop iteration.
+  virtual void call(ShardId to, ShardChannel channel, std::string request, std::uint64_t timeout_us, Finish finish) = 0;
+  virtual void serve(ShardChannel channel, Serve serve) = 0;
+
+  // Returns the cluster's shards in ascending order, including this one.
+  [[nodiscard]] virtual std::vector<ShardId> shards() const = 0;
+  [[nodiscard]] virtual ShardId home() const = 0;
+  // Returns true only if the shard is known to have been removed from the cluster.
+  [[nodiscard]] virtual bool has_left(ShardId shard) const = 0;
+  // Returns the shard of the node with these 40 digits, or kNoShard.
+  [[nodiscard]] virtual ShardId shard_of_node(std::string_view node_name) const = 0;
+  [[nodiscard]] virtual std::optional<Endpoint> leader_of(ShardId shard) const = 0;
+  // Returns how many slots the running jobs of all shards still have to move, as far as this node knows.
+  [[nodiscard]] virtual std::uint32_t slots_moving() const = 0;
+};
+
+}  // namespace redraft::replica

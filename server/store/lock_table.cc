@@ -1,0 +1,82 @@
+#include "server/store/lock_table.h"
+
+#include <algorithm>
+
+#include "base/check.h"
+
+namespace redraft::store {
+
+void Lock::encode(Encoder& to) const {
+  to.number(static_cast<std::uint64_t>(kind)).number(index).number(pieces).number(keys.size());
+  for (const std::string& key : keys) to.bytes(key);
+  slots.encode(to);
+}
+
+Lock Lock::decode(Decoder& from) {
+  Lock lock{.kind = from.enumerator(Kind::kImported), .index = from.number()};
+  lock.pieces = from.number();
+  for (std::size_t left = from.count(); left > 0; --left) lock.keys.emplace_back(from.bytes());
+  lock.slots = SlotSet::decode(from);
+  return lock;
+}
+
+const Lock* LockTable::find(const AttemptId& id) const {
+  const auto found = locks_.find(id);
+  return found == locks_.end() ? nullptr : &found->second;
+}
+
+bool LockTable::blocks_any(std::uint64_t until_index) const {
+  return std::ranges::any_of(locks_, [&](const auto& held) {
+    return held.second.kind != Lock::Kind::kImporting && held.second.index <= until_index;
+  });
+}
+
+bool LockTable::conflicts_with(const Lock& lock) const {
+  if (locks_.empty()) return false;
+  if (blocked_slots_.intersects(lock.slots) || importing_slots_.intersects(lock.slots)) return true;
+  for (const SlotSet::Range& range : lock.slots.ranges()) {
+    const auto slot = keys_in_slot_.lower_bound(range.first);
+    if (slot != keys_in_slot_.end() && slot->first <= range.last) return true;
+  }
+  return std::ranges::any_of(lock.keys, [this](const std::string& key) { return blocks_key(key, slot_of(key)); });
+}
+
+void LockTable::add(const AttemptId& id, Lock lock) {
+  for (const std::string& key : lock.keys) {
+    keys_.insert(key);
+    ++keys_in_slot_[slot_of(key)];
+  }
+  (lock.kind == Lock::Kind::kImporting ? importing_slots_ : blocked_slots_).add(lock.slots);
+  const bool is_new = locks_.emplace(id, std::move(lock)).second;
+  ensure(is_new, "an attempt holds at most one lock on a shard");
+}
+
+Lock LockTable::remove(const AttemptId& id) {
+  auto node = locks_.extract(id);
+  ensure(!node.empty(), "a lock that is released is held");
+  const Lock& lock = node.mapped();
+  for (const std::string& key : lock.keys) {
+    keys_.erase(keys_.find(key));
+    const auto slot = keys_in_slot_.find(slot_of(key));
+    if (--slot->second == 0) keys_in_slot_.erase(slot);
+  }
+  if (!lock.slots.empty()) (lock.kind == Lock::Kind::kImporting ? importing_slots_ : blocked_slots_).remove(lock.slots);
+  return std::move(node.mapped());
+}
+
+void LockTable::encode(Encoder& to) const {
+  to.number(locks_.size());
+  for (const auto& [id, lock] : locks_) {
+    id.encode(to);
+    lock.encode(to);
+  }
+}
+
+void LockTable::decode(Decoder& from) {
+  for (std::size_t left = from.count(); left > 0 && from.ok(); --left) {
+    const AttemptId id = AttemptId::decode(from);
+    locks_.contains(id) ? from.fail() : add(id, Lock::decode(from));
+  }
+}
+
+}  // namespace redraft::store

@@ -1,0 +1,86 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/store/codec.h"
+#include "server/store/slot_set.h"
+#include "server/store/slot_table.h"
+
+namespace redraft::store {
+
+// Identifies one run of the two-phase commit between shards: the coordinator's shard, its Raft term, and a counter.
+struct AttemptId {
+  ShardId shard = kNoShard;
+  std::uint64_t term = 0;
+  std::uint64_t number = 0;
+
+  void encode(Encoder& to) const { to.number(shard).number(term).number(number); }
+  [[nodiscard]] static AttemptId decode(Decoder& from) { return {from.number32(), from.number(), from.number()}; }
+
+  friend auto operator<=>(const AttemptId&, const AttemptId&) = default;
+};
+
+// What one attempt holds on one shard.
+struct Lock {
+  enum class Kind : std::uint8_t {
+    kKeys,       // key names, in all databases
+    kExport,     // served slots that are about to move away
+    kImporting,  // slots of another shard whose keys are being copied here; clients are still redirected
+    kImported,   // the copy is complete, and clients wait for the coordinator's decision
+  };
+
+  Kind kind = Kind::kKeys;
+  std::uint64_t index = 0;  // of the log entry that took the lock
+  std::vector<std::string> keys = {};
+  SlotSet slots = {};
+  std::uint64_t pieces = 0;  // how many pieces of an import have arrived
+
+  [[nodiscard]] bool is_import() const { return kind == Kind::kImporting || kind == Kind::kImported; }
+
+  void encode(Encoder& to) const;
+  [[nodiscard]] static Lock decode(Decoder& from);
+};
+
+// A set of locks that do not conflict with each other, indexed by key and slot.
+class LockTable {
+ public:
+  using Locks = std::map<AttemptId, Lock>;
+
+  [[nodiscard]] bool empty() const { return locks_.empty(); }
+  [[nodiscard]] const Locks& all() const { return locks_; }
+  [[nodiscard]] const Lock* find(const AttemptId& id) const;
+
+  // Returns whether clients must wait before they use the key, which lies in `slot`.
+  [[nodiscard]] bool blocks_key(std::string_view key, std::uint32_t slot) const {
+    return !locks_.empty() && (blocked_slots_.contains(slot) || keys_.contains(key));
+  }
+  // Returns whether any key of the slot is locked.
+  [[nodiscard]] bool blocks_part_of(std::uint32_t slot) const {
+    return blocked_slots_.contains(slot) || keys_in_slot_.contains(slot);
+  }
+  // Returns whether clients must wait for any lock that was taken at or before the log index.
+  [[nodiscard]] bool blocks_any(std::uint64_t until_index = ~std::uint64_t{0}) const;
+  [[nodiscard]] bool conflicts_with(const Lock& lock) const;
+
+  // Requires that `id` holds no lock.
+  void add(const AttemptId& id, Lock lock);
+  // Requires that `id` holds a lock, and returns it.
+  Lock remove(const AttemptId& id);
+
+  void encode(Encoder& to) const;
+  void decode(Decoder& from);
+
+ private:
+  Locks locks_;
+  std::multiset<std::string, std::less<>> keys_;
+  std::map<std::uint32_t, std::uint32_t> keys_in_slot_;
+  SlotSet blocked_slots_;
+  SlotSet importing_slots_;
+};
+
+}  // namespace redraft::store

@@ -1,0 +1,77 @@
+// The part of Store that copies, adopts and drops whole slots when they move between shards.
+
+#include <utility>
+
+#include "base/check.h"
+#include "server/store/store.h"
+
+namespace redraft::store {
+
+std::uint64_t Store::scan_slot(std::uint32_t db, std::uint32_t slot, std::uint64_t cursor,
+                               const std::function<void(const Key&)>& visit) const {
+  KeyTrie::Leaf* const leaf = std::as_const(*databases_[db]).slot(slot).leaf_from(cursor, cursor);
+  if (leaf == nullptr) return 0;
+  for (std::uint32_t i = 0; i < leaf->count; ++i) {
+    if (!expired(*leaf->items()[i])) visit(*leaf->items()[i]);
+  }
+  return cursor;
+}
+
+void Store::for_each_due(const std::function<void(std::uint32_t db, const Key&)>& visit) const {
+  for (std::uint32_t db = 0; db < database_count(); ++db) {
+    for (const Deadlines* deadlines : {&databases_[db]->deadlines, &databases_[db]->field_deadlines}) {
+      for (auto at = deadlines->from(0); !at.at_end() && at.deadline_ms() <= clock_.expired_until(); at.advance()) {
+        visit(db, at.key());
+      }
+    }
+  }
+}
+
+// Moves a slot's whole trie into an empty slot of `to`. The work is proportional to the number of keys, because their
+// expiry times move to the other database's index, and a snapshot in progress must first copy them.
+void Store::move_slot(Database& from, Database& to, std::uint32_t slot, bool index_expiry) {
+  if (std::as_const(from).slot(slot).empty()) return;
+  ensure(std::as_const(to).slot(slot).empty(), "a slot's keys move into an empty slot");
+  std::uint64_t cursor = 0;
+  while (KeyTrie::Leaf* const leaf = from.slot(slot).leaf_from(cursor, cursor)) {
+    before_change(from, slot, *leaf);
+    const bool any_expires = !from.deadlines.empty() || !from.field_deadlines.empty();
+    for (std::uint32_t i = 0; any_expires && i < leaf->count; ++i) {
+      Key& key = *leaf->items()[i];
+      if (key.has_deadline()) from.deadlines.erase(key);
+      if (key.fields_expire()) from.field_deadlines.erase(key);
+      if (index_expiry && key.has_deadline()) to.deadlines.insert(key);
+      if (index_expiry && key.fields_expire()) to.field_deadlines.insert(key);
+    }
+    if (cursor == 0) break;
+    shared_.breathe();
+  }
+  const std::uint64_t count = from.slot(slot).size();
+  from.keys -= count;
+  to.keys += count;
+  to.slot(slot) = std::move(from.slot(slot));
+}
+
+void Store::discard_slots(std::uint32_t first_db, const SlotSet& slots) {
+  const std::vector<std::uint32_t> numbers = slots.slots();
+  for (std::uint32_t db = first_db; db < first_db + database_count() && db < databases_.size(); ++db) {
+    if (databases_[db]->keys == 0) continue;
+    auto garbage = std::make_unique<Database>();
+    for (const std::uint32_t slot : numbers) move_slot(*databases_[db], *garbage, slot, false);
+    if (garbage->keys == 0) continue;
+    garbage->free_next = numbers.front();
+    garbage_databases_.push_back(std::move(garbage));
+  }
+}
+
+void Store::adopt_staged_slots(const SlotSet& slots) {
+  drop_slots(slots);
+  const std::vector<std::uint32_t> numbers = slots.slots();
+  for (std::uint32_t db = 0; db < database_count(); ++db) {
+    const std::uint32_t from = staged(db);
+    if (databases_[from]->keys == 0) continue;
+    for (const std::uint32_t slot : numbers) move_slot(*databases_[from], *databases_[db], slot, true);
+  }
+}
+
+}  // namespace redraft::store
