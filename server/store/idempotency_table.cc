@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/little_endian.h"
+#include "server/store/codec.h"
 #include "server/store/part.h"
 
 namespace redraft::store {
@@ -109,6 +110,37 @@ void IdempotencyTable::add(const Id& id, std::uint64_t index, bool resp3, std::s
   }
   reply_bytes_ += made.replies.size() - before;
   if (reply_bytes_ > kRepliesMax) drop_replies(0);
+}
+
+std::string IdempotencyTable::export_ids(ExportCursor& cursor, std::size_t bytes_max, bool& complete) const {
+  std::erase_if(cursor, [this](const auto& second) { return !seconds_.contains(second.first); });
+  Encoder to;
+  to.number(forgotten_ms_);
+  complete = true;
+  for (const auto& [second, made] : seconds_) {
+    for (std::size_t& next = cursor[second]; next < made.count(); ++next) {
+      complete = to.size() < bytes_max;
+      if (!complete) return to.take();
+      const Id id{second * 1000, load_little<std::uint64_t>(made.ids.data() + next * kIdSize)};
+      Answer answer;
+      static_cast<void>(look_up(id, 0, answer));
+      to.number(id.made_ms).number(id.hash).number(answer.index).flag(answer.resp3).bytes(answer.reply.value_or(""));
+    }
+  }
+  return to.take();
+}
+
+bool IdempotencyTable::import_ids(std::string_view bytes) {
+  Decoder from(bytes);
+  forgotten_ms_ = std::max(forgotten_ms_, from.number());
+  while (from.more()) {
+    const Id id{from.number(), from.number()};
+    const std::uint64_t index = from.number();
+    const bool resp3 = from.flag();
+    const std::string_view reply = from.bytes();  // an empty reply counts as not kept
+    if (from.ok()) add(id, index, resp3, reply);
+  }
+  return from.done();
 }
 
 void IdempotencyTable::drop_replies(std::uint64_t first_second) {

@@ -66,6 +66,16 @@ class IdempotencyTable {
   [[nodiscard]] std::optional<WaiterId> waiter_of(const Id& id) const;
   void end_all_waits();
 
+  // ---- Copying the table to another shard, which takes over slots
+
+  // How many ids of each second have been exported.
+  using ExportCursor = std::map<std::uint64_t, std::size_t>;
+  // Encodes about `bytes_max` bytes of the ids that follow `cursor`, and advances it. `complete` tells whether these
+  // were the last ones.
+  [[nodiscard]] std::string export_ids(ExportCursor& cursor, std::size_t bytes_max, bool& complete) const;
+  // Adds exported ids. Returns false if `bytes` are malformed.
+  [[nodiscard]] bool import_ids(std::string_view bytes);
+
   // ---- Serialization as settings of the store
   static constexpr std::string_view kPrefix = "~once";  // sorts after the names of all real settings
   [[nodiscard]] std::size_t setting_count() const;

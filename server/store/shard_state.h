@@ -61,6 +61,8 @@ struct ShardState {
   std::map<AttemptId, Decision> decisions;
   // The databases and keys whose blocked clients could not be served because of a lock.
   std::set<std::pair<std::uint32_t, std::string>> postponed_keys;
+  // The keys of other shards whose values are in the store while one cross-shard command runs. Empty between commands.
+  std::set<std::string, std::less<>> borrowed_keys;
   // A write's fencing token is its log index plus this number.
   std::uint64_t token_base = 0;
 
