@@ -27,7 +27,7 @@ precompiled(standard_headers HEADERS ${standard}
       raft_cluster redis_link resp scripting settings snapshot store wal)
 precompiled(node_headers HEADERS ${node}
   FOR alter_snapshot clients disk group subscribers local metrics net net_transport peers redraft-server redraft-sim
-      replica sim state tools)
+      replica sim sim_runner sim_shards state tools)
 
 if(NOT BUILD_TESTING)
   return()

@@ -5,13 +5,22 @@ endif()
 
 add_library(sim
   choreography.cc client.cc faults.cc history.cc members.cc mix.cc model.cc model_collections.cc network.cc node.cc
-  node_disk.cc node_threads.cc observer.cc plan.cc planted_table.cc poisoner.cc present_copy.cc progress.cc proxy.cc reference.cc replay.cc rot.cc runner.cc schedule.cc trace.cc true_time.cc types.cc workload.cc
+  node_disk.cc node_threads.cc observer.cc plan.cc poisoner.cc present_copy.cc progress.cc proxy.cc reference.cc replay.cc rot.cc schedule.cc trace.cc true_time.cc types.cc workload.cc
   workloads.cc world.cc archive_check.cc archive_volume.cc)
 target_link_libraries(sim PUBLIC replica proxied_connection fault_file_system PRIVATE warnings)
-set_target_properties(sim PROPERTIES UNITY_BUILD_BATCH_SIZE 22)  # some have names in common
+set_target_properties(sim PROPERTIES UNITY_BUILD_BATCH_SIZE 21)  # some have names in common
+
+add_library(sim_shards
+  shards/cluster.cc shards/cluster_client.cc shards/faults.cc shards/history.cc shards/load.cc shards/model.cc
+  shards/operator.cc shards/plan.cc shards/requests.cc shards/run.cc)
+target_link_libraries(sim_shards PUBLIC sim PRIVATE warnings)
+
+add_library(sim_runner planted_table.cc runner.cc)
+target_link_libraries(sim_runner PUBLIC sim sim_shards PRIVATE warnings)
 
 add_executable(redraft-sim main.cc)
-target_link_libraries(redraft-sim PRIVATE sim warnings $<$<CONFIG:RelWithDebInfo>:${JEMALLOC_LIBRARY}>)
+target_link_libraries(redraft-sim PRIVATE sim_runner warnings $<$<CONFIG:RelWithDebInfo>:${JEMALLOC_LIBRARY}>)
 
-redraft_test(sim_test history_test.cc replay_test.cc sim_test.cc crash_test.cc deadline_test.cc LINK sim)
+redraft_test(sim_test history_test.cc replay_test.cc sim_test.cc crash_test.cc deadline_test.cc shards/history_test.cc
+  LINK sim_runner)
 not_sanitized(redraft-sim sim_test)

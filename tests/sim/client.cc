@@ -202,6 +202,7 @@ void Client::answered() {
 void Client::try_again(std::uint64_t delay_us) {
   if (!busy()) return;
   sent_ = false;
+  if (!options_.reconnect) return finish();
   answers_.assign(commands_.size(), {.fate = Fate::kRefused});
   schedule_.after(delay_us, [this, request = request_] {
     if (request == request_ && busy() && !connected_) connect();

@@ -35,6 +35,7 @@ class Client final : public ClientEnd {
     std::uint64_t patience_us = 5'000'000;
     bool follow = true;            // send a single command again when it was certainly not executed
     std::uint64_t connection = 0;  // not 0: only on this very connection
+    bool reconnect = true;         // try another node if the request could not be sent
   };
   void run(std::vector<Command> commands, const Options& options, Done done);
   void run(std::vector<Command> commands, Done done) {

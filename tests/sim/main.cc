@@ -16,7 +16,7 @@ namespace redraft::sim {
 namespace {
 
 constexpr std::string_view kUsage =
-    "redraft-sim [--seeds N] [--first S] [--jobs J] [--aim AIM] [--bug NAME] [--trace] [--twice]\n"
+    "redraft-sim [--seeds N] [--first S] [--jobs J] [--aim AIM | --shards N] [--bug NAME] [--trace] [--twice]\n"
     "redraft-sim --table [--bug NAME] [--seeds N]\n"
     "  --seeds N   how many seeds (200)\n"
     "  --first S   the first one (1)\n"
@@ -24,6 +24,7 @@ constexpr std::string_view kUsage =
     "  --aim AIM   all (every fault), crashes, elections, reads, rot, members, audits, copies, proxies, threads\n"
     "              or poison: what the seeds' faults are aimed at\n"
     "  --crashes   the same as --aim crashes\n"
+    "  --shards N  simulate sharded clusters of N shards; with a range such as 1-5, each seed draws a number\n"
     "  --bug NAME  plant a bug (docs/internals/testing.md has the names); the run succeeds when it is found\n"
     "  --twice     run each seed twice and compare the traces\n"
     "  --trace     print everything that happens, with one seed\n"
@@ -33,6 +34,15 @@ std::optional<Aim> aim_by_name(std::string_view name) {
   const auto found = std::ranges::find(kAimNames, name);
   if (found == kAimNames.end()) return std::nullopt;
   return static_cast<Aim>(found - kAimNames.begin());
+}
+
+std::optional<shards::ShardCount> parse_shard_count(const std::string& text) {
+  constexpr std::uint64_t kShardsMax = 200;
+  char* end = nullptr;
+  const std::uint64_t low = std::strtoull(text.c_str(), &end, 10);
+  const std::uint64_t high = *end == '-' ? std::strtoull(end + 1, &end, 10) : low;
+  if (*end != '\0' || low == 0 || low > high || high > kShardsMax) return std::nullopt;
+  return shards::ShardCount{low, high};
 }
 
 int usage() {
@@ -56,6 +66,8 @@ bool take(Wish& wish, std::string_view name, const std::string& value) {
     options.jobs = std::strtoull(value.c_str(), nullptr, 10);
   } else if (name == "--aim" && aim_by_name(value)) {
     options.aim = *aim_by_name(value);
+  } else if (name == "--shards" && parse_shard_count(value)) {
+    options.shards = *parse_shard_count(value);
   } else if (name == "--crashes") {
     options.aim = Aim::kCrashes;
   } else if (name == "--twice") {
@@ -83,6 +95,8 @@ int run(const std::vector<std::string>& arguments) {
     if (!flag && i + 1 == arguments.size()) return usage();
     if (!take(wish, name, flag ? "" : arguments[++i])) return usage();
   }
+  if (wish.options.shards.high != 0 && (wish.options.aim != Aim::kAll || wish.options.bug != Bug::kNone))
+    return usage();
   if (wish.table) return print_planted_table(wish.options) ? 0 : 1;
   const RunSummary summary = run_seeds(wish.options);
   std::fputs(summary.describe().c_str(), stdout);

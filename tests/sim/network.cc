@@ -85,8 +85,9 @@ void Network::set_peers(std::uint64_t node, std::span<const replica::PeerAddress
     if (own.connection != 0) break_connection(own.connection);
     own.connection = 0;
   };
-  for (auto& [dialled, own] : diallers_) {
-    if (dialled.from != node || !own.wanted) continue;
+  for (auto at = diallers_.lower_bound({.from = node}); at != diallers_.end() && at->first.from == node; ++at) {
+    auto& [dialled, own] = *at;
+    if (!own.wanted) continue;
     const auto is_same = [&, name = dialled.name, to = own.to](const replica::PeerAddress& peer) {
       return peer.node == name && machine_at(peer) == to;
     };
@@ -203,13 +204,20 @@ void Network::arrive(std::uint64_t number, int end) {
   direction.bytes -= frame.size();
   trace_.note(schedule_.now_us(), "frame", connection.node[1 - end], connection.node[end], frame.view().substr(0, 64));
   const bool message = !frame.empty() && frame.view().front() == kMessageFrame;
-  if (message && repeat_one_of != 0 && random_.chance(1, repeat_one_of)) repeat(number, end, frame);
+  if (message && repeat_one_of != 0 && random_.chance(1, repeat_one_of)) {
+    repeat(number, end, frame, random_.skewed(10, 300'000));
+  }
+  if (disorder.one_of != 0 && disorder.applies(frame.view()) && random_.chance(1, disorder.one_of)) {
+    const std::uint64_t dice = random_.below(8);
+    if (dice > 0) repeat(number, end, frame, random_.skewed(5'000, 2'000'000));
+    if (dice < 3) return;
+  }
   processes_[connection.node[end]]->on_frame(connection.link[end], std::move(frame));
 }
 
 // TCP repeats and reorders nothing, but Raft promises to bear it, and on new connections after old ones it happens.
-void Network::repeat(std::uint64_t number, int end, const SharedBytes& frame) {
-  schedule_.after(random_.skewed(10, 300'000), [this, number, end, frame] {
+void Network::repeat(std::uint64_t number, int end, const SharedBytes& frame, std::uint64_t delay_us) {
+  schedule_.after(delay_us, [this, number, end, frame] {
     const auto found = connections_.find(number);
     if (found == connections_.end() || !found->second.open[end]) return;
     trace_.note(schedule_.now_us(), "repeated", found->second.node[1 - end], found->second.node[end]);

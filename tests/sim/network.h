@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 #include <span>
+#include <string_view>
 #include <vector>
 
 #include "base/shared_bytes.h"
@@ -51,6 +52,12 @@ class Network {
   void reset_links(std::uint64_t a, std::uint64_t b);
   // One of so many of Raft's messages comes once more, later than those behind it; 0: none.
   std::uint64_t repeat_one_of = 0;
+  // Of the frames for which `applies` holds, one of so many is lost, late or repeated; 0 means none.
+  struct Disorder {
+    std::uint64_t one_of = 0;
+    bool (*applies)(std::string_view frame) = nullptr;
+  };
+  Disorder disorder;
   // A path's own delays, and those of a while; `low` and `high` 0: its own again.
   void set_own_delay_us(std::uint64_t from, std::uint64_t to, std::uint64_t low, std::uint64_t high);
   void set_delay_us(std::uint64_t from, std::uint64_t to, std::uint64_t low, std::uint64_t high);
@@ -102,7 +109,7 @@ class Network {
   void connect(const Dialled& dialled);
   void arrive(std::uint64_t connection, int end);
   void schedule_arrival(std::uint64_t number, Connection& connection, int end, std::size_t bytes);
-  void repeat(std::uint64_t number, int end, const SharedBytes& frame);
+  void repeat(std::uint64_t number, int end, const SharedBytes& frame, std::uint64_t delay_us);
   // The connection is gone for this end after a while, if it still has it.
   void tell_down(std::uint64_t number, int end, std::uint64_t delay_us);
   void break_connection(std::uint64_t number);

@@ -41,7 +41,7 @@ bool print_row(const RunOptions& options, std::string_view name) {
   search.progress = false;
   search.stop_at_failure = true;
   const RunSummary summary = run_seeds(search);
-  const std::string aim(kAimNames[static_cast<std::size_t>(options.aim)]);
+  const std::string aim(options.shards.high != 0 ? "shards" : kAimNames[static_cast<std::size_t>(options.aim)]);
   const std::string row = "| " + std::string(name) + " | " + aim + " | ";
   if (summary.failures.empty()) {
     std::printf("%snot in %llu | |\n", row.c_str(), static_cast<unsigned long long>(summary.seeds));
@@ -61,19 +61,22 @@ bool print_row(const RunOptions& options, std::string_view name) {
 
 bool print_planted_table(const RunOptions& options) {
   const bool one = options.bug != Bug::kNone || options.planted != planted::Bug::kNone;
+  const bool only_shards = options.shards.high != 0;
   bool all = true;
   std::puts("| bug | aim | seeds needed | what was seen |\n|---|---|---|---|");
   for (const Bug bug : {Bug::kAckBeforeSync, Bug::kFollowerAckBeforeSync, Bug::kVoteBeforeSync, Bug::kNoDirectorySync,
                         Bug::kNoDataSync, Bug::kFramesBeforeTime}) {
-    if (one && options.bug != bug) continue;
+    if (only_shards || (one && options.bug != bug)) continue;
     RunOptions search = options;
     search.aim = bug == Bug::kFramesBeforeTime ? Aim::kAll : Aim::kCrashes;
     search.bug = bug;
     all = print_row(search, name_of(bug)) && all;
   }
   for (const planted::Name& named : planted::kNames) {
-    if (one && options.planted != named.bug) continue;
+    const bool needs_shards = named.bug >= planted::Bug::kUnlockWithoutIndex;
+    if ((only_shards && !needs_shards) || (one && options.planted != named.bug)) continue;
     RunOptions search = options;
+    if (needs_shards && !only_shards) search.shards = {1, shards::ShardPlan::kSmallMax};
     search.aim = aim_at(named.bug);
     search.planted = named.bug;
     all = print_row(search, named.name) && all;

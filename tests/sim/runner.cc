@@ -15,6 +15,8 @@
 #include <map>
 #include <thread>
 
+#include "tests/sim/shards/run.h"
+
 namespace redraft::sim {
 namespace {
 
@@ -37,6 +39,8 @@ struct Report {
   std::uint64_t wiped = 0;
   std::uint64_t settled = 0;
   std::uint64_t copies = 0;
+  std::uint64_t moves = 0;
+  std::uint64_t cross_shard = 0;
   FaultCounts kinds{};
   char broken = 0;
 };
@@ -49,11 +53,16 @@ struct Child {
   std::string said;  // on standard error: why it aborted
 };
 
-Plan plan_of(const RunOptions& options, std::uint64_t seed) {
+Outcome run_seed(const RunOptions& options, std::uint64_t seed) {
+  const auto run = [&options](auto plan) {
+    plan.print_trace = options.print_trace;
+    if (options.print_trace) std::fprintf(stderr, "%s\n", plan.describe().c_str());
+    return simulate(plan);
+  };
+  if (options.shards.high != 0) return run(shards::ShardPlan::draw(seed, options.shards));
   Plan plan = Plan::draw(seed, options.aim);
   plan.bug = options.bug;
-  plan.print_trace = options.print_trace;
-  return plan;
+  return run(plan);
 }
 
 void write_all(int file, const void* bytes, std::size_t size) {
@@ -75,10 +84,9 @@ void write_all(int file, const void* bytes, std::size_t size) {
   mallopt(M_TRIM_THRESHOLD, 1 << 30);
   mallopt(M_TOP_PAD, 16 << 20);
   ensure(planted::activate(options.planted), "only a build with REDRAFT_PLANTED has planted bugs");
-  if (options.print_trace) std::fprintf(stderr, "%s\n", plan_of(options, seed).describe().c_str());
-  Outcome outcome = simulate(plan_of(options, seed));
+  Outcome outcome = run_seed(options, seed);
   if (options.twice && !outcome.broken) {
-    const Outcome again = simulate(plan_of(options, seed));
+    const Outcome again = run_seed(options, seed);
     if (again.trace != outcome.trace) outcome.broken = "two runs of this seed differ";
   }
   Report report;
@@ -96,6 +104,8 @@ void write_all(int file, const void* bytes, std::size_t size) {
   report.wiped = outcome.wiped;
   report.kinds = outcome.kinds;
   report.copies = outcome.copies;
+  report.moves = outcome.moves;
+  report.cross_shard = outcome.cross_shard;
   report.settled = outcome.settled;
   report.broken = outcome.broken ? 1 : 0;
   write_all(report_to, &report, sizeof report);
@@ -176,6 +186,8 @@ Outcome outcome_of(const Child& child) {
   outcome.wiped = report.wiped;
   outcome.kinds = report.kinds;
   outcome.copies = report.copies;
+  outcome.moves = report.moves;
+  outcome.cross_shard = report.cross_shard;
   outcome.settled = report.settled;
   if (report.broken != 0) outcome.broken = child.reported.substr(sizeof report);
   return outcome;
@@ -197,6 +209,8 @@ void add(RunSummary& summary, const Child& child) {
   summary.total.wiped += outcome.wiped;
   summary.total.copies += outcome.copies;
   for (std::size_t kind = 0; kind < kFaultNames.size(); ++kind) summary.total.kinds[kind] += outcome.kinds[kind];
+  summary.total.moves += outcome.moves;
+  summary.total.cross_shard += outcome.cross_shard;
   summary.total.settled += outcome.settled;
   // Order does not matter, so that the sum is the same however many run at once.
   summary.total.trace += outcome.trace;
@@ -216,6 +230,8 @@ std::string command_for(const RunOptions& options, std::uint64_t seed) {
   std::string command =
       std::string(planted ? "redraft-sim-planted" : "redraft-sim") + " --seeds 1 --first " + std::to_string(seed);
   if (options.aim != Aim::kAll) command += " --aim " + std::string(kAimNames[static_cast<std::size_t>(options.aim)]);
+  if (options.shards.high != 0) command += " --shards " + std::to_string(options.shards.low);
+  if (options.shards.high != options.shards.low) command += "-" + std::to_string(options.shards.high);
   if (options.bug != Bug::kNone) command += " --bug " + std::string(name_of(options.bug));
   if (planted) command += " --bug " + std::string(planted::name_of(options.planted));
   return command;
@@ -274,10 +290,16 @@ std::string RunSummary::describe() const {
   say(total.leaders, "leaders");
   say(total.crashes, "crashes");
   say(total.faults, "faults");
-  say(total.refusals, "damaged starts refused");
-  say(total.changes, "changes of members");
-  say(total.wiped, "directories emptied");
-  say(total.copies, "old copies put in place");
+  if (options.shards.high != 0) {
+    say(total.cross_shard, "cross-shard requests");
+    say(total.moves, "moves of slots");
+    say(total.changes, "shards removed");
+  } else {
+    say(total.refusals, "damaged starts refused");
+    say(total.changes, "changes of members");
+    say(total.wiped, "directories emptied");
+    say(total.copies, "old copies put in place");
+  }
   std::snprintf(line, sizeof line, "; trace %016llx\n", static_cast<unsigned long long>(total.trace));
   text += line;
   text += "faults:";

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/shards/plan.h"
 #include "tests/sim/world.h"
 
 namespace redraft::sim {
@@ -13,6 +14,7 @@ struct RunOptions {
   std::uint64_t first = 1;
   std::uint64_t jobs = 0;  // 0: as many as there are cores
   Aim aim = Aim::kAll;
+  shards::ShardCount shards;  // if it is not 0, the seeds run sharded clusters and `aim` has no effect
   bool twice = false;
   bool print_trace = false;
   bool progress = false;

@@ -42,12 +42,15 @@ inline constexpr std::array<std::string_view, 11> kAimNames{
     "all", "crashes", "elections", "reads", "rot", "members", "audits", "copies", "proxies", "threads", "poison"};
 
 // What happens again and again, by the words of the summary.
-inline constexpr std::array<std::string_view, 31> kFaultNames{
-    "kill",       "power",         "power of many",   "pause",       "partition",  "one way",  "reset",     "slow link",
-    "disk stall", "disk error",    "clock",           "hang up",     "terminate",  "suspend",  "disk full", "bit flip",
-    "old file",   "freeze",        "bridge",          "members",     "wipe",       "figure 8", "amnesia",   "memory",
-    "old copy",   "fallen leader", "aimed power cut", "deaf leader", "all clocks", "poison",
-    "archive"};
+inline constexpr std::array<std::string_view, 37> kFaultNames{
+    "kill",          "power",           "power of many", "pause",        "partition",
+    "one way",       "reset",           "slow link",     "disk stall",   "disk error",
+    "clock",         "hang up",         "terminate",     "suspend",      "disk full",
+    "bit flip",      "old file",        "freeze",        "bridge",       "members",
+    "wipe",          "figure 8",        "amnesia",       "memory",       "old copy",
+    "fallen leader", "aimed power cut", "deaf leader",   "all clocks",   "poison",
+    "archive",       "shard partition", "no quorum",     "shard clocks", "before a step",
+    "after a step",  "slow term start"};
 enum class FaultKind : std::uint8_t {
   kKill,
   kPower,
@@ -80,6 +83,13 @@ enum class FaultKind : std::uint8_t {
   kAllClocks,
   kPoison,
   kArchive,
+  // Only in sharded clusters
+  kShardPartition,
+  kNoQuorum,
+  kShardClocks,
+  kBeforeStep,
+  kAfterStep,
+  kSlowTermStart,
 };
 using FaultCounts = std::array<std::uint64_t, kFaultNames.size()>;
 
@@ -181,12 +191,14 @@ struct Outcome {
   std::uint64_t leaders = 0;
   std::uint64_t crashes = 0;
   std::uint64_t faults = 0;
-  FaultCounts kinds{};         // the same by kind
-  std::uint64_t refusals = 0;  // starts refused because of damage
-  std::uint64_t changes = 0;   // of members, that an operator asked for and that were made
-  std::uint64_t wiped = 0;     // directories
-  std::uint64_t copies = 0;    // old ones that were put in a directory's place
-  std::uint64_t settled = 0;   // operations whose place in the order was checked
+  FaultCounts kinds{};            // the same by kind
+  std::uint64_t refusals = 0;     // starts refused because of damage
+  std::uint64_t changes = 0;      // of members, that an operator asked for and that were made
+  std::uint64_t wiped = 0;        // directories
+  std::uint64_t copies = 0;       // old ones that were put in a directory's place
+  std::uint64_t settled = 0;      // operations whose place in the order was checked
+  std::uint64_t moves = 0;        // of slots between shards
+  std::uint64_t cross_shard = 0;  // requests with keys on several shards that ran
 };
 
 // A cluster's life: a start without faults, faults under load, healing, and then everything must come to rest and be

@@ -1,0 +1,127 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/store/shard_state.h"
+#include "tests/sim/shards/plan.h"
+
+namespace redraft::sim::shards {
+
+class Cluster;
+
+// The machines of one Raft group, and what the simulation has observed of them.
+class Shard final : public Node::Watcher {
+ public:
+  // A summary of the newest state that any member has applied.
+  struct Newest {
+    std::uint64_t index = 0;
+    std::uint64_t node = 0;
+    store::ShardId id = store::kNoShard;
+    bool member = false;
+    store::SlotSet served;
+    store::SlotSet unlocked;  // the served slots that are not locked for a move
+  };
+
+  Shard(Cluster& cluster, std::uint64_t number);
+
+  // Returns the position in the simulation, from 1. The cluster gives the shard its own id.
+  [[nodiscard]] std::uint64_t number() const { return number_; }
+  [[nodiscard]] std::string name() const;
+  [[nodiscard]] const std::vector<std::unique_ptr<Node>>& nodes() const { return nodes_; }
+  [[nodiscard]] Node& any_node(Random& random) const { return *nodes_[random.below(nodes_.size())]; }
+  [[nodiscard]] Node* leader() const;
+  [[nodiscard]] const Newest& newest() const { return newest_; }
+  [[nodiscard]] Observer& observer() { return observer_; }
+  // Returns how much the shard's logical clock has gained on true time between two moments, at most.
+  [[nodiscard]] std::uint64_t clock_gain_us(std::uint64_t from_us, std::uint64_t until_us) const;
+
+  void start_nodes();
+  void restart_later(Node& node, std::uint64_t delay_us);
+  // Ends the processes for good, after the shard has left the cluster.
+  void retire();
+  [[nodiscard]] bool retired() const { return retired_; }
+
+  // Node::Watcher
+  void started(Node& node, const replica::Recovered& recovered) override;
+  void turn_over(Node& node) override;
+  void ended(Node& node, const std::string& reason) override;
+  void cannot_start(Node& node, const Error& error) override;
+  void frame_sent(Node& node, const replica::Frame& frame) override;
+  void entries_written(const std::vector<raft::Entry>& entries) override;
+  void client_known(Node&, std::uint64_t, std::uint64_t) override {}
+  void read_ran(Node&, std::uint64_t, std::uint64_t, const replica::ReadPlace&) override {}
+  void lost_process(Node& node) override { observer_.lost_process(node); }
+  bool dies_of_poison(Node&) override { return true; }
+
+ private:
+  struct ClockSample {
+    std::uint64_t true_us = 0;
+    std::int64_t ahead_us = 0;  // the logical clock minus true time
+  };
+
+  [[nodiscard]] replica::Settings settings_of(std::uint64_t member) const;
+  void report(const Verdict& broken);
+  void note_state(Node& node, const store::Store& store);
+  void note_proposal(Node& leader, const raft::Entry& entry);
+
+  Cluster& cluster_;
+  const std::uint64_t number_;
+  std::vector<std::unique_ptr<Node>> nodes_;
+  Observer observer_;
+  Newest newest_;
+  std::map<raft::Term, raft::LogIndex> last_proposed_;
+  std::vector<ClockSample> clock_samples_;  // one for each proposed entry
+  bool retired_ = false;
+};
+
+// The shards of one run, with their network and virtual time.
+class Cluster {
+ public:
+  // Is told of the events at which faults are aimed. It must not end a process during the call.
+  class Listener {
+   public:
+    virtual ~Listener() = default;
+    virtual void elected(Shard& shard) = 0;
+    // `step` names a kind of entry that only sharded clusters have.
+    virtual void proposed(Shard& shard, Node& leader, raft::LogIndex index, const std::string& step) = 0;
+    virtual void turn_over(Node& node) = 0;
+  };
+
+  explicit Cluster(const ShardPlan& shard_plan);
+
+  [[nodiscard]] std::uint64_t now_us() const { return schedule.now_us(); }
+  [[nodiscard]] const std::vector<std::unique_ptr<Shard>>& shards() const { return shards_; }
+  [[nodiscard]] const std::vector<Node*>& nodes() const { return nodes_; }
+  // Returns the shard that serves the slot according to the newest states, or null.
+  [[nodiscard]] Shard* owner_of(std::uint32_t slot) const;
+
+  // Ends the run. Only the first violation is kept.
+  void fail(const std::string& what);
+  // Returns false if the condition, which is polled, does not come true in time or if the run has failed.
+  [[nodiscard]] bool run_until(std::uint64_t limit_us, const std::function<bool()>& condition);
+  void run_for(std::uint64_t time_us);
+
+  const ShardPlan plan;
+  Random random;
+  Schedule schedule;
+  Trace trace;
+  Network network;
+  Ledger ledger;
+  Outcome outcome;
+  Listener* listener = nullptr;
+  bool faults_on = false;
+
+ private:
+  std::vector<std::unique_ptr<Shard>> shards_;
+  std::vector<Node*> nodes_;
+};
+
+[[nodiscard]] std::string host_of(const Node& node);
+[[nodiscard]] std::uint16_t port_of(const Node& node);
+[[nodiscard]] std::uint16_t peer_port_of(const Node& node);
+
+}  // namespace redraft::sim::shards

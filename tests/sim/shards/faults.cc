@@ -1,0 +1,235 @@
+#include "tests/sim/shards/faults.h"
+
+#include "raft/raft.h"
+
+namespace redraft::sim::shards {
+namespace {
+
+// Returns whether the frame is one whole message between shards, which may be lost, late or repeated.
+bool is_shard_message(std::string_view frame) {
+  return frame.empty();
+}
+
+}  // namespace
+
+void Faults::start() {
+  cluster_.faults_on = true;
+  cluster_.listener = this;
+  cluster_.network.disorder = {cluster_.plan.disorder_one_of, is_shard_message};
+  for (const auto& [kind, mean_ms] : cluster_.plan.fault_ms) recur(kind, mean_ms);
+}
+
+void Faults::heal() {
+  cluster_.faults_on = false;
+  cluster_.listener = nullptr;
+  cluster_.network.disorder = {};
+  cluster_.network.heal_all();
+  for (Node* node : cluster_.nodes()) {
+    node->files().clear_faults();
+    node->limits = {};
+    node->stall_disk(false);
+    node->resume();
+  }
+  for (const auto& shard : cluster_.shards()) shard->start_nodes();
+}
+
+void Faults::recur(FaultKind kind, std::uint64_t mean_ms) {
+  cluster_.schedule.after(random_.below(2 * mean_ms * kMillisecond_us), [this, kind, mean_ms] {
+    if (!cluster_.faults_on) return;
+    recur(kind, mean_ms);
+    if (kind == FaultKind::kBeforeStep || kind == FaultKind::kAfterStep || kind == FaultKind::kSlowTermStart) {
+      armed_.insert(kind);
+      return;
+    }
+    Shard& shard = any_shard();
+    Node& node = leader_or_any(shard);
+    if (!node.up()) return;
+    count(kind, node);
+    inject(kind, shard, node);
+  });
+}
+
+void Faults::count(FaultKind kind, const Node& node) {
+  ++cluster_.outcome.faults;
+  ++cluster_.outcome.kinds[static_cast<std::size_t>(kind)];
+  cluster_.trace.note(cluster_.now_us(), "fault", node.id(), 0, kFaultNames[static_cast<std::size_t>(kind)]);
+}
+
+Node& Faults::leader_or_any(Shard& shard) {
+  Node* leader = shard.leader();
+  return leader != nullptr && random_.chance(2, 3) ? *leader : shard.any_node(random_);
+}
+
+// ---- Faults at random times
+
+void Faults::inject(FaultKind kind, Shard& shard, Node& node) {
+  switch (kind) {
+    case FaultKind::kKill:
+    case FaultKind::kPower:
+      return crash(shard, node, kind == FaultKind::kPower, duration_us());
+    case FaultKind::kPowerOfMany:
+      for (const auto& member : shard.nodes()) crash(shard, *member, true, duration_us());
+      return;
+    case FaultKind::kNoQuorum: {
+      const std::uint64_t down_us = random_.between(500, 7'000) * kMillisecond_us;
+      const Node& spared = shard.any_node(random_);
+      for (const auto& member : shard.nodes()) {
+        if (member.get() != &spared || shard.nodes().size() == 1) crash(shard, *member, false, down_us);
+      }
+      return;
+    }
+    case FaultKind::kPause:
+      return pause(node, duration_us());
+    case FaultKind::kTerminate:
+      if (!node.paused() && node.replica().raft() != nullptr) node.terminate();
+      return;
+    case FaultKind::kDiskStall:
+      return stall_disk(node, duration_us());
+    case FaultKind::kDiskError:
+      return node.fail_disk_soon(testing::Operation::kSyncData, random_.between(1, 10));
+    case FaultKind::kHangUp:
+      return load_.hang_up_one();
+    case FaultKind::kShardClocks:
+      return shift_clocks(shard);
+    default:
+      return inject_in_network(kind, shard, node);
+  }
+}
+
+void Faults::inject_in_network(FaultKind kind, Shard& shard, Node& node) {
+  Shard& other = any_shard();
+  const std::uint64_t peer = leader_or_any(other).id();
+  switch (kind) {
+    case FaultKind::kPartition:  // the other shards still reach the node
+      return cut(paths_between(node, shard), duration_us());
+    case FaultKind::kOneWay:
+      return cut({{node.id(), peer}}, duration_us());
+    case FaultKind::kReset:
+      return cluster_.network.reset_links(node.id(), peer);
+    case FaultKind::kSlowLink: {
+      const std::uint64_t delay_us = random_.skewed(20, 1'500) * kMillisecond_us;
+      return slow_down({{node.id(), peer}}, delay_us, duration_us());
+    }
+    case FaultKind::kShardPartition: {
+      const std::uint64_t time_us = duration_us();
+      const bool from_all = &other == &shard || random_.chance(1, 2);
+      for (const auto& member : shard.nodes()) {
+        cut(from_all ? paths_to_other_shards(*member, shard) : paths_between(*member, other), time_us);
+      }
+      return;
+    }
+    default:
+      ensure(false, "a plan has only the faults that are implemented for shards");
+  }
+}
+
+// ---- Aimed faults
+
+void Faults::elected(Shard& shard) {
+  if (armed_.erase(FaultKind::kSlowTermStart) == 0) return;
+  count(FaultKind::kSlowTermStart, *shard.leader());
+  slow_down_commits(shard);
+}
+
+void Faults::proposed(Shard& shard, Node& leader, raft::LogIndex index, const std::string& step) {
+  // A rare step is hit more readily than a frequent one, so that all kinds get their share.
+  if (!random_.chance(2, 3 + steps_[step]++)) return;
+  if (armed_.erase(FaultKind::kBeforeStep) != 0) {
+    count(FaultKind::kBeforeStep, leader);
+    random_.chance(1, 4) ? slow_down_commits(shard) : strike_leader(shard, leader);
+  } else if (armed_.erase(FaultKind::kAfterStep) != 0) {
+    doomed_ = {&shard, &leader, index};
+  }
+}
+
+void Faults::turn_over(Node& node) {
+  if (!doomed_ || doomed_->leader != &node) return;
+  if (node.leads() && node.replica().raft()->applied_index() < doomed_->index) return;
+  count(FaultKind::kAfterStep, node);
+  strike_leader(*doomed_->shard, node);
+  doomed_.reset();
+}
+
+// A cut also holds back what the leader has just sent, so the cuts decide who learns of its last step.
+void Faults::strike_leader(Shard& shard, Node& leader) {
+  const std::uint64_t time_us = duration_us();
+  const bool cut_from_own = random_.chance(1, 2);
+  if (cut_from_own) cut(paths_between(leader, shard), time_us);
+  if (random_.chance(1, 2)) cut(paths_to_other_shards(leader, shard), time_us);
+  const std::uint64_t dice = random_.below(cut_from_own ? 5 : 4);
+  if (dice == 4) return;
+  cluster_.schedule.after(0, [this, &shard, &leader, dice, time_us] {
+    if (!cluster_.faults_on) return;
+    dice == 0 ? pause(leader, time_us) : crash(shard, leader, dice == 1, time_us);
+  });
+}
+
+// ---- Means
+
+Faults::Paths Faults::paths_between(const Node& node, const Shard& shard) {
+  Paths paths;
+  for (const auto& other : shard.nodes())
+    paths.insert(paths.end(), {{node.id(), other->id()}, {other->id(), node.id()}});
+  return paths;
+}
+
+// In a large cluster this covers only some of the other shards, because each cut is expensive there.
+Faults::Paths Faults::paths_to_other_shards(const Node& node, const Shard& own) {
+  Paths paths;
+  for (const auto& shard : cluster_.shards()) {
+    if (shard.get() == &own || !random_.chance(2 * ShardPlan::kSmallMax, cluster_.shards().size())) continue;
+    const Paths more = paths_between(node, *shard);
+    paths.insert(paths.end(), more.begin(), more.end());
+  }
+  return paths;
+}
+
+void Faults::crash(Shard& shard, Node& node, bool power, std::uint64_t down_us) {
+  if (!node.up()) return;
+  power ? node.cut_power() : node.kill();
+  shard.restart_later(node, down_us);
+}
+
+void Faults::pause(Node& node, std::uint64_t time_us) {
+  if (!node.up() || node.paused()) return;
+  node.pause();
+  cluster_.schedule.after(time_us, [&node] { node.resume(); });
+}
+
+void Faults::stall_disk(Node& node, std::uint64_t time_us) {
+  node.stall_disk(true);
+  cluster_.schedule.after(time_us, [&node] { node.stall_disk(false); });
+}
+
+void Faults::cut(const Paths& paths, std::uint64_t time_us) {
+  for (const auto& [from, to] : paths) cluster_.network.cut(from, to);
+  cluster_.schedule.after(time_us, [this, paths] {
+    for (const auto& [from, to] : paths) cluster_.network.heal(from, to);
+  });
+}
+
+void Faults::slow_down(const Paths& paths, std::uint64_t delay_us, std::uint64_t time_us) {
+  for (const auto& [from, to] : paths) cluster_.network.set_delay_us(from, to, delay_us / 2, delay_us);
+  cluster_.schedule.after(time_us, [this, paths] {
+    for (const auto& [from, to] : paths) cluster_.network.set_delay_us(from, to, 0, 0);
+  });
+}
+
+// The leader stays in office and reachable, but commits nothing for a while.
+void Faults::slow_down_commits(Shard& shard) {
+  const std::uint64_t time_us = random_.between(200, 1'200) * kMillisecond_us;
+  for (const auto& node : shard.nodes()) {
+    if (!node->leads() || shard.nodes().size() == 1) stall_disk(*node, time_us);
+  }
+}
+
+void Faults::shift_clocks(Shard& shard) {
+  const auto size_ms = static_cast<std::int64_t>(random_.chance(1, 8) ? 3'600'000 : random_.skewed(500, 30'000));
+  const std::int64_t by_ms = random_.chance(1, 2) ? size_ms : -size_ms;
+  for (const auto& node : shard.nodes()) node->jump_wall_clock(by_ms);
+  cluster_.schedule.after(random_.between(500, 8'000) * kMillisecond_us, [&shard, by_ms] {
+    for (const auto& node : shard.nodes()) node->jump_wall_clock(-by_ms);
+  });
+}
+
+}  // namespace redraft::sim::shards

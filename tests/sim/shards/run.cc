@@ -1,0 +1,200 @@
+#include "tests/sim/shards/run.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "raft/raft.h"
+#include "server/store/store.h"
+#include "tests/sim/shards/faults.h"
+#include "tests/sim/shards/operator.h"
+
+namespace redraft::sim::shards {
+namespace {
+
+constexpr std::uint64_t kSettleLimit_us = 60'000'000;
+constexpr std::uint64_t kCalmLoad_us = 40'000;
+// Without faults, only a deadlock keeps a key locked for this long.
+constexpr std::uint64_t kCalmLockMax_us = 900'000;
+
+// Returns what a node's state still has to finish, if anything.
+Verdict unfinished_work(const store::Store& store) {
+  const store::ShardState& state = store.shards();
+  if (!state.locks.empty()) {
+    const auto& [id, lock] = *state.locks.all().begin();
+    return "has a lock of shard " + std::to_string(id.shard) + " from entry " + std::to_string(lock.index);
+  }
+  if (!state.decisions.empty()) return "has a decision";
+  if (!state.postponed_keys.empty()) return "has postponed blocked clients";
+  if (!state.moving_slots().empty()) return "has a running job for " + state.moving_slots().text();
+  return std::nullopt;
+}
+
+class Run {
+ public:
+  explicit Run(const ShardPlan& plan) : cluster_(plan) {}
+
+  [[nodiscard]] Outcome run() {
+    for (const auto phase : {&Run::create, &Run::suffer, &Run::recover, &Run::work_calmly, &Run::check}) {
+      if (!cluster_.outcome.broken) (this->*phase)();
+    }
+    Outcome outcome = cluster_.outcome;
+    outcome.trace = cluster_.trace.digest();
+    outcome.simulated_us = cluster_.now_us();
+    outcome.events = cluster_.schedule.steps();
+    for (const auto& shard : cluster_.shards()) {
+      outcome.entries += shard->observer().committed();
+      outcome.leaders += shard->observer().leaders();
+    }
+    return outcome;
+  }
+
+ private:
+  void create() {
+    operator_.create_cluster();
+    load_.write_cold_keys();
+  }
+
+  void suffer() {
+    load_.start(false);
+    operator_.start();
+    faults_.start();
+    cluster_.run_for(cluster_.plan.load_us);
+  }
+
+  void recover() {
+    faults_.heal();
+    load_.stop();
+    operator_.finish();
+    load_.finish_requests();
+    settle();
+    if (!cluster_.plan.ends_balanced) return;
+    operator_.rebalance_evenly();
+    settle();
+    check_balance();
+  }
+
+  void work_calmly() {
+    watch_locks();
+    load_.start(true);
+    cluster_.run_for(kCalmLoad_us);
+    load_.stop();
+    load_.finish_requests();
+    settle();
+  }
+
+  void check() {
+    load_.read_everything();
+    operator_.check_slots_replies();
+    settle();
+    for (const auto& shard : cluster_.shards()) {
+      if (!shard->retired() && !cluster_.outcome.broken) check_state(*shard);
+    }
+    if (!cluster_.outcome.broken) load_.check_histories();
+  }
+
+  // Fails the run if any lock from now on is held for too long.
+  void watch_locks() {
+    for (const auto& shard : cluster_.shards()) {
+      Node* leader = shard->leader();
+      if (leader == nullptr) continue;
+      for (const auto& [id, lock] : leader->replica().store()->shards().locks.all()) {
+        const std::uint64_t since_us = locked_since_us_.try_emplace({shard.get(), id}, cluster_.now_us()).first->second;
+        if (cluster_.now_us() - since_us < kCalmLockMax_us) continue;
+        cluster_.fail(shard->name() + " keeps the lock of entry " + std::to_string(lock.index) + " without any fault");
+      }
+    }
+    cluster_.schedule.after(20'000, [this] { watch_locks(); });
+  }
+
+  [[nodiscard]] static Verdict unsettled(const Shard& shard) {
+    Node* leader = shard.leader();
+    if (leader == nullptr) return shard.name() + " has no leader";
+    for (const auto& node : shard.nodes()) {
+      const std::string name = "node " + std::to_string(node->id()) + " ";
+      const raft::Raft* raft = node->up() ? node->replica().raft() : nullptr;
+      if (raft == nullptr || raft->applied_index() != leader->replica().raft()->last_index()) return name + "is behind";
+      if (const Verdict work = unfinished_work(*node->replica().store())) return name + *work;
+    }
+    return std::nullopt;
+  }
+
+  // Requires that every shard has a leader.
+  [[nodiscard]] Verdict disagreeing_map() const {
+    std::uint32_t served = 0;
+    for (const auto& owner : cluster_.shards()) served += owner->newest().served.count();
+    if (served != store::kSlotCount) return "the shards serve " + std::to_string(served) + " slots";
+    for (const auto& shard : cluster_.shards()) {
+      for (const auto& owner : cluster_.shards()) {
+        if (shard->retired() || owner == shard) continue;
+        const store::SlotTable& table = shard->leader()->replica().store()->shards().slots;
+        for (const std::uint32_t slot : owner->newest().served.slots()) {
+          if (table.active() && table.at(slot).owner == owner->newest().id) continue;
+          return shard->name() + " does not know that " + owner->name() + " serves slot " + std::to_string(slot);
+        }
+      }
+    }
+    return std::nullopt;
+  }
+
+  // Runs the cluster until it has nothing left to do.
+  void settle() {
+    Verdict obstacle;
+    const auto settled = [&] {
+      for (const auto& shard : cluster_.shards()) {
+        obstacle = shard->retired() ? Verdict() : unsettled(*shard);
+        if (obstacle) return false;
+      }
+      obstacle = disagreeing_map();
+      return !obstacle;
+    };
+    if (cluster_.run_until(kSettleLimit_us, settled)) return;
+    cluster_.fail("a minute after the last fault, " + obstacle.value_or(""));
+  }
+
+  void check_balance() {
+    std::vector<std::uint32_t> counts;
+    for (const auto& shard : cluster_.shards()) {
+      if (!shard->retired()) counts.push_back(shard->newest().served.count());
+    }
+    const auto [least, most] = std::ranges::minmax(counts);
+    if (most - least <= 1) return;
+    cluster_.fail("after a rebalance, the shards have " + std::to_string(least) + " to " + std::to_string(most) +
+                  " slots");
+  }
+
+  void check_state(Shard& shard) {
+    std::vector<Node*> nodes;
+    for (const auto& node : shard.nodes()) nodes.push_back(node.get());
+    if (const Verdict broken = shard.observer().same_state(nodes)) cluster_.fail(*broken);
+    const store::Store& store = *shard.leader()->replica().store();
+    for (Node* node : nodes) {
+      store::Store& own = *node->replica().store();
+      if (own.counts(own.staged(0)).keys != 0) cluster_.fail("node " + std::to_string(node->id()) + " has staged keys");
+    }
+    store::NoBreather breather;
+    store.for_each_key(0, breather, [&](const store::Key& key) {
+      if (store.shards().slots.serves(store::slot_of(key.name()))) return;
+      cluster_.fail(shard.name() + " has kept the key " + std::string(key.name()) + " of another shard");
+    });
+    for (const store::MoveJob& job : store.shards().jobs) {
+      if (job.state != store::MoveJob::State::kFailed || cluster_.plan.removes_shard) continue;
+      cluster_.fail("a job of " + shard.name() + " has failed: " + job.message);
+    }
+  }
+
+  Cluster cluster_;
+  Load load_{cluster_};
+  Operator operator_{cluster_, load_};
+  Faults faults_{cluster_, load_};
+  std::map<std::pair<const Shard*, store::AttemptId>, std::uint64_t> locked_since_us_;  // only looked up
+};
+
+}  // namespace
+
+Outcome simulate(const ShardPlan& plan) {
+  // The run is never destroyed, because the process ends with its seed.
+  return (new Run(plan))->run();
+}
+
+}  // namespace redraft::sim::shards
