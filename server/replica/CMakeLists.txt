@@ -18,7 +18,7 @@ target_link_libraries(metrics PUBLIC settings commands basics)
 
 # The replicated state, and all code that changes it: a function of the entries.
 add_library(state
-  state/config_plan.cc state/config_record.cc
+  state/config_plan.cc state/config_record.cc state/map_changes.cc state/map_records.cc
   state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/fragments.cc state/logged_command.cc
   state/lookahead.cc state/skipped_commands.cc state/once.cc state/own_users.cc state/password_hash.cc state/state_machine.cc state/transactions.cc state/user_changes.cc)
 target_link_libraries(state PUBLIC settings commands store raft resp basics PRIVATE OpenSSL::Crypto fmt::fmt)
@@ -36,7 +36,7 @@ target_link_libraries(disk PUBLIC state wal snapshot raft basics PRIVATE fmt::fm
 add_library(peers
   peers/address_book.cc peers/admission.cc peers/advertised_address.cc peers/bootstrap.cc peers/joining.cc
   peers/link_errors.cc peers/link_table.cc peers/member_address.cc peers/member_rules.cc peers/membership.cc
-  peers/membership_channel.cc peers/peers.cc)
+  peers/membership_channel.cc peers/peers.cc peers/shard_handshake.cc peers/shard_links.cc)
 target_link_libraries(peers PUBLIC settings commands raft wal basics PRIVATE OpenSSL::Crypto fmt::fmt)
 
 # One Raft group: the log, the state, and what joins them.
@@ -49,6 +49,7 @@ add_library(group
   group/read_rounds.cc group/replicated_log.cc group/snapshot_pace.cc group/snapshots.cc)
 target_link_libraries(group PUBLIC state disk peers metrics version PRIVATE fmt::fmt)
 
+add_subdirectory(shards)
 add_subdirectory(subscribers)
 add_subdirectory(local)
 add_subdirectory(clients)

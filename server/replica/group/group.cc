@@ -11,6 +11,7 @@
 #include "server/commands/feature_level.h"
 #include "server/replica/group/changed_defaults.h"
 #include "server/replica/group/distance.h"
+#include "server/replica/state/map_changes.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/version.h"
 
@@ -260,6 +261,13 @@ void Group::seed_if_bootstrapping() {
   if (!bootstrapping_ || !leading()) return;
   bootstrapping_ = false;
   seeding_ = true;
+  if (*settings_.find("initial-slots") == "none") {
+    if (feature_level() >= commands::kThirdLevel) {
+      log(commands::CommandId::kShardMap, {map_change::start_without_slots()});
+    } else {
+      host_.log(LogLevel::kWarning, "Ignoring initial-slots none: it requires feature level 3 on all members");
+    }
+  }
   std::map<std::string, std::string> all;
   settings_.match("*", all);
   std::vector<std::string_view> arguments{"0"};

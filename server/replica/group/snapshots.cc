@@ -101,6 +101,10 @@ void Snapshots::submit_bounds() {
 void Snapshots::turn(Time now, const Load& load) {
   now_ = now;
   submit_bounds();
+  // The state machine ends the iteration when this group joins a sharded cluster and adopts its hash seed.
+  if (taking_ && !taking_->walked && !node_.live_store().walking()) {
+    cancel(Error{ErrorCode::kInvalid, "ERR the snapshot was cancelled because this group has joined a cluster"});
+  }
   if (due() && !taking_ && !receiving_ && now.monotonic_us >= retry_at_us_) {
     if (bytes_since_ >= interval_bytes()) advise_larger_log();
     Status begun = begin(now);

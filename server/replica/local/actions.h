@@ -13,6 +13,7 @@
 #include "server/commands/acl.h"
 #include "server/replica/local/key_sizes.h"
 #include "server/replica/local/node_view.h"
+#include "server/replica/local/shards.h"
 #include "server/replica/metrics/command_log.h"
 #include "server/replica/metrics/hot_keys.h"
 #include "server/replica/session.h"
@@ -74,6 +75,8 @@ class Actions {
   // Facts. Those of `view` cost the same however many clients and data there are; many handshakes ask for them.
   [[nodiscard]] virtual NodeView view() const = 0;
   virtual void add_usage(NodeView& view) = 0;
+  // Returns all shards of the cluster. Requires NodeView::sharded.
+  [[nodiscard]] virtual ClusterLayout layout(const NodeView& /*view*/) const { return {}; }
   // As `view` has it, at no cost.
   [[nodiscard]] virtual std::uint64_t term() const = 0;
   [[nodiscard]] virtual Settings& settings() = 0;
@@ -142,6 +145,12 @@ class Actions {
   // All these nodes at once; +OK when that is committed. `force`: also if no healthy majority would be left.
   virtual void change_members(Session& session, MemberChange change, std::span<const std::uint64_t> nodes,
                               bool force) = 0;
+  // The following commands require NodeView::sharded. Nodes are named by their 40 digits.
+  virtual void add_slots(Session& /*session*/, const store::SlotSet& /*slots*/) {}
+  virtual void change_named_members(Session& /*session*/, MemberChange /*change*/,
+                                    const std::vector<std::string>& /*names*/, bool /*force*/) {}
+  virtual void replicate(Session& /*session*/, std::string_view /*name*/) {}
+  virtual void reset_removed_node(Session& /*session*/) {}
   // SAVE, DEBUG RELOAD: +OK when the snapshot that starts now is durable, an error when it failed.
   virtual void snapshot_and_answer(Session& session) = 0;
   // DEBUG SLEEP: applies nothing for that long but serves peers (Host::pump), then +OK.

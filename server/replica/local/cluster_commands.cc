@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <array>
+#include <map>
 
 #include "resp/number.h"
 #include "server/commands/table/cluster.h"
@@ -12,10 +13,8 @@ namespace redraft::replica::local {
 
 namespace {
 
-// The Redis Cluster protocol shown on top of one Raft group: its leader is the master of all slots, the other members
-// are its replicas, the config epoch is the term (redis-semantics, "Where commands run").
-
-constexpr std::int64_t kPeerPortOffset = 10000;
+// The Redis Cluster protocol shown on top of Raft groups: a shard's leader is the master of its slots, the other
+// members are its replicas, and the config epoch is the term (redis-semantics, "Where commands run").
 
 bool refused_as_disabled(LocalContext& context, const NodeView& view) {
   if (view.cluster_enabled) return false;
@@ -36,24 +35,27 @@ std::string endpoint_of(EndpointType type, const MemberView& member) {
   return type == EndpointType::kIp ? member.host : std::string();
 }
 
-const MemberView* named_member(LocalContext& context, const NodeView& view, std::string_view name) {
-  for (const MemberView& member : view.members) {
-    if (node_name(view, member.node) == name) return &member;
+ClusterLayout layout_for(LocalContext& context, const NodeView& view) {
+  if (!view.sharded) return {shards_of(view, *context.actions.settings().find("cluster-follower-slots") == "yes")};
+  ClusterLayout layout = context.actions.layout(view);
+  for (Shard& shard : layout.shards) {
+    for (ShardNode& node : shard.members) {
+      if (context.session.client_uses_tls() && node.tls_port != 0) node.port = node.tls_port;
+    }
   }
-  context.reply.error("ERR Unknown node " + std::string(name));
+  return layout;
+}
+
+// Returns the shard of the node that the command's first argument names, or replies with an error.
+const Shard* shard_of_named_node(LocalContext& context, const ClusterLayout& layout) {
+  for (const Shard& shard : layout.shards) {
+    if (std::ranges::count(shard.members, context.arguments[2], &ShardNode::name) != 0) return &shard;
+  }
+  context.reply.error("ERR Unknown node " + std::string(context.arguments[2]));
   return nullptr;
 }
 
-std::vector<Shard> shards_for(LocalContext& context, const NodeView& view) {
-  return shards_of(view, *context.actions.settings().find("cluster-follower-slots") == "yes");
-}
-
-const Shard& shard_of(const std::vector<Shard>& shards, std::uint64_t node) {
-  const auto own = std::ranges::find(shards, node, &Shard::master);
-  return own == shards.end() ? shards.front() : *own;
-}
-
-void write_slots_node(LocalContext& context, const NodeView& view, const MemberView& member) {
+void write_slots_node(LocalContext& context, const ShardNode& member) {
   const EndpointType type = endpoint_type(context);
   context.reply.array(4);
   if (type == EndpointType::kUnknown) {
@@ -62,7 +64,7 @@ void write_slots_node(LocalContext& context, const NodeView& view, const MemberV
     context.reply.bulk(endpoint_of(type, member));
   }
   context.reply.integer(member.port);
-  context.reply.bulk(node_name(view, member.node));
+  context.reply.bulk(member.name);
   // What is known of it beside the endpoint.
   const bool ip = type != EndpointType::kIp;
   const bool hostname = type != EndpointType::kHostname && !member.hostname.empty();
@@ -77,12 +79,12 @@ void write_slots_node(LocalContext& context, const NodeView& view, const MemberV
   }
 }
 
-void write_shards_node(LocalContext& context, const NodeView& view, const MemberView& member, std::uint64_t owner) {
+void write_shards_node(LocalContext& context, const NodeView& view, const ShardNode& member, std::uint64_t owner) {
   const bool tls = member.tls_port != 0;
   const bool plain = member.port != member.tls_port;
   context.reply.map(6 + (member.hostname.empty() ? 0 : 1) + (tls ? 1 : 0) + (plain ? 1 : 0));
   context.reply.bulk("id");
-  context.reply.bulk(node_name(view, member.node));
+  context.reply.bulk(member.name);
   if (plain) {
     context.reply.bulk("port");
     context.reply.integer(member.port);
@@ -109,20 +111,22 @@ void write_shards_node(LocalContext& context, const NodeView& view, const Member
 }
 
 // One line of CLUSTER NODES. Pings and pongs are zero: they would make the nodes' answers differ.
-std::string node_line(const NodeView& view, const Shard& shard, const MemberView& member) {
+std::string node_line(const Shard& shard, const ShardNode& member) {
   const std::uint64_t owner = shard.master;
-  std::string line = node_name(view, member.node) + " " + member.host + ":" + std::to_string(member.port) + "@" +
-                     std::to_string(member.peer_port);
+  std::string line =
+      member.name + " " + member.host + ":" + std::to_string(member.port) + "@" + std::to_string(member.peer_port);
   if (!member.hostname.empty()) line += "," + member.hostname;
   line += member.self ? " myself," : " ";
   line += member.node == owner ? "master" : "slave";
   if (!member.link_up && !member.self) line += ",fail?";
-  line += " " + (member.node == owner || owner == 0 ? std::string("-") : node_name(view, owner));
-  line += " 0 0 " + std::to_string(view.term);
+  line += " " + (member.node == owner || !shard.has_master() ? std::string("-") : shard.members.front().name);
+  line += " 0 0 " + std::to_string(shard.epoch);
   line += member.self || member.link_up ? " connected" : " disconnected";
   if (member.node != owner) return line;
-  line += " " + std::to_string(shard.first_slot);
-  if (shard.last_slot != shard.first_slot) line += "-" + std::to_string(shard.last_slot);
+  for (const auto [first, last] : shard.slots.ranges()) {
+    line += " " + std::to_string(first);
+    if (last != first) line += "-" + std::to_string(last);
+  }
   return line;
 }
 
@@ -144,46 +148,59 @@ std::optional<std::uint32_t> slot_argument(LocalContext& context, std::size_t i,
 void cluster_slots(LocalContext& context) {
   const NodeView view = view_for(context);
   if (refused_as_disabled(context, view)) return;
-  if (slot_owner(view) == 0 || view.members.empty()) return context.reply.array(0);
-  const std::vector<Shard> shards = shards_for(context, view);
-  context.reply.array(shards.size());
-  for (Shard shard : shards) {
+  ClusterLayout layout = layout_for(context, view);
+  std::vector<std::pair<store::SlotSet::Range, const Shard*>> ranges;
+  for (Shard& shard : layout.shards) {
+    if (shard.master == 0 || shard.members.empty()) continue;
     // A replica that cannot be reached is left out, so that clients do not send reads there.
-    std::erase_if(shard.members, [first = shard.members.front()](const MemberView* member) {
-      return member != first && !member->self && !member->link_up;
+    std::erase_if(shard.members, [first = shard.members.front().node](const ShardNode& member) {
+      return member.node != first && !member.self && !member.link_up;
     });
-    context.reply.array(2 + shard.members.size());
-    context.reply.integer(shard.first_slot);
-    context.reply.integer(shard.last_slot);
-    for (const MemberView* member : shard.members) write_slots_node(context, view, *member);
+    for (const store::SlotSet::Range& range : shard.slots.ranges()) ranges.emplace_back(range, &shard);
+  }
+  std::ranges::sort(ranges, {}, [](const auto& one) { return one.first.first; });
+  context.reply.array(ranges.size());
+  for (const auto& [range, shard] : ranges) {
+    context.reply.array(2 + shard->members.size());
+    context.reply.integer(range.first);
+    context.reply.integer(range.last);
+    for (const ShardNode& member : shard->members) write_slots_node(context, member);
   }
 }
 
 void cluster_shards(LocalContext& context) {
   const NodeView view = view_for(context);
   if (refused_as_disabled(context, view)) return;
-  const std::vector<Shard> shards = shards_for(context, view);
+  const std::vector<Shard> shards = layout_for(context, view).shards;
   context.reply.array(shards.size());
   for (const Shard& shard : shards) {
     context.reply.map(2);
     context.reply.bulk("slots");
-    context.reply.array(shard.master == 0 ? 0 : 2);
-    if (shard.master != 0) {
-      context.reply.integer(shard.first_slot);
-      context.reply.integer(shard.last_slot);
+    const std::span ranges = std::span(shard.slots.ranges()).first(shard.master == 0 ? 0 : shard.slots.ranges().size());
+    context.reply.array(2 * ranges.size());
+    for (const auto [first, last] : ranges) {
+      context.reply.integer(first);
+      context.reply.integer(last);
     }
     context.reply.bulk("nodes");
     context.reply.array(shard.members.size());
-    for (const MemberView* member : shard.members) write_shards_node(context, view, *member, shard.master);
+    for (const ShardNode& member : shard.members) write_shards_node(context, view, member, shard.master);
   }
 }
 
 void cluster_nodes(LocalContext& context) {
   const NodeView view = view_for(context);
   if (refused_as_disabled(context, view)) return;
+  // The lines are ordered by shard and node id, so that they stay in place when a leader changes.
+  const std::vector<Shard> shards = layout_for(context, view).shards;
+  std::map<std::pair<std::size_t, std::uint64_t>, std::string> lines;
+  for (std::size_t i = 0; i < shards.size(); ++i) {
+    for (const ShardNode& member : shards[i].members) {
+      lines[{view.sharded ? i : 0, member.node}] = node_line(shards[i], member);
+    }
+  }
   std::string text;
-  const std::vector<Shard> shards = shards_for(context, view);
-  for (const MemberView& member : view.members) text += node_line(view, shard_of(shards, member.node), member) + "\n";
+  for (const auto& [place, line] : lines) text += line + "\n";
   context.reply.verbatim("txt", text);
 }
 
@@ -197,19 +214,33 @@ void cluster_info(LocalContext& context) {
     text += value;
     text += "\r\n";
   };
-  const std::string slots = slot_owner(view) == 0 ? "0" : "16384";
-  field("cluster_state", view.leader != 0 ? "ok" : "fail");
-  field("cluster_slots_assigned", slots);
-  field("cluster_slots_ok", view.leader != 0 ? slots : "0");
+  const ClusterLayout layout = layout_for(context, view);
+  std::uint32_t assigned = 0;
+  std::uint32_t failing = 0;
+  std::size_t nodes = 0;
+  std::size_t size = 0;
+  std::uint64_t epoch = 0;
+  for (const Shard& shard : layout.shards) {
+    const std::uint32_t slots = shard.master == 0 ? 0 : shard.slots.count();
+    assigned += slots;
+    failing += shard.own && view.leader == 0 ? slots : 0;
+    nodes += shard.members.size();
+    size += shard.slots.empty() ? 0U : 1U;
+    epoch = std::max(epoch, shard.epoch);
+  }
+  field("cluster_state", view.leader != 0 && assigned == store::kSlotCount ? "ok" : "fail");
+  field("cluster_slots_assigned", std::to_string(assigned));
+  field("cluster_slots_ok", std::to_string(assigned - failing));
   field("cluster_slots_pfail", "0");
-  field("cluster_slots_fail", view.leader != 0 ? "0" : slots);
-  field("cluster_known_nodes", std::to_string(view.members.size()));
-  field("cluster_size", std::to_string(shards_for(context, view).size()));
-  field("cluster_current_epoch", std::to_string(view.term));
+  field("cluster_slots_fail", std::to_string(failing));
+  field("cluster_known_nodes", std::to_string(nodes));
+  field("cluster_size", std::to_string(size));
+  field("cluster_current_epoch", std::to_string(epoch));
   field("cluster_my_epoch", std::to_string(view.term));
   field("cluster_stats_messages_sent", "0");
   field("cluster_stats_messages_received", "0");
   field("total_cluster_links_buffer_limit_exceeded", "0");
+  field("cluster_slots_moving", std::to_string(layout.slots_moving));
   context.reply.verbatim("txt", text);
 }
 
@@ -279,20 +310,20 @@ void cluster_links(LocalContext& context) {
 void cluster_replicas(LocalContext& context) {
   const NodeView view = view_for(context);
   if (refused_as_disabled(context, view)) return;
-  const MemberView* master = named_member(context, view, context.arguments[2]);
-  if (master == nullptr) return;
-  const Shard shard = shard_of(shards_for(context, view), master->node);
-  if (master->node != shard.master) return context.reply.error("ERR The specified node is not a master");
-  context.reply.array(shard.members.size() - 1);
-  for (const MemberView* member : shard.members) {
-    if (member != master) context.reply.bulk(node_line(view, shard, *member));
+  const ClusterLayout layout = layout_for(context, view);
+  const Shard* const shard = shard_of_named_node(context, layout);
+  if (shard == nullptr) return;
+  if (!shard->has_master() || shard->members.front().name != context.arguments[2]) {
+    return context.reply.error("ERR The specified node is not a master");
   }
+  context.reply.array(shard->members.size() - 1);
+  for (const ShardNode& member : std::span(shard->members).subspan(1)) context.reply.bulk(node_line(*shard, member));
 }
 
 void cluster_count_failure_reports(LocalContext& context) {
   const NodeView view = view_for(context);
   if (refused_as_disabled(context, view)) return;
-  if (named_member(context, view, context.arguments[2]) == nullptr) return;
+  if (shard_of_named_node(context, layout_for(context, view)) == nullptr) return;
   context.reply.integer(0);
 }
 
@@ -330,73 +361,11 @@ void cluster_bumpepoch(LocalContext& context) {
   context.reply.simple("STILL " + std::to_string(view.term));
 }
 
-// Also on a single node and with cluster-enabled no: this is how a single node becomes a cluster.
-void cluster_meet(LocalContext& context) {
-  if (context.in_transaction) return context.reply.error(kNotInTransaction);
-  const auto port = resp::parse_int64(context.arguments[3]);
-  const auto peer_port = context.arguments.size() > 4 ? resp::parse_int64(context.arguments[4])
-                                                      : std::optional(port.value_or(0) + kPeerPortOffset);
-  if (context.arguments.size() > 5) {
-    return context.reply.error("ERR wrong number of arguments for 'cluster|meet' command");
-  }
-  const auto valid = [](const std::optional<std::int64_t>& one) { return one && *one > 0 && *one <= 65535; };
-  if (!port) {
-    return context.reply.error("ERR Invalid base port specified: " + std::string(context.arguments[3]));
-  }
-  if (!peer_port) {
-    return context.reply.error("ERR Invalid bus port specified: " + std::string(context.arguments[4]));
-  }
-  const std::string host(context.arguments[2]);
-  if (!valid(port) || !valid(peer_port) || host.empty()) {
-    return context.reply.error("ERR Invalid node address specified: " + host + ":" + std::string(context.arguments[3]));
-  }
-  context.actions.meet(context.session, host, static_cast<std::uint16_t>(*port),
-                       static_cast<std::uint16_t>(*peer_port));
-}
-
-// CLUSTER FORGET, PROMOTE, DEMOTE <node-id> [<node-id> ...] [FORCE]: the 40 digits of CLUSTER NODES or the number of
-// INFO's raft_node_id.
-void cluster_change(LocalContext& context) {
-  using Id = commands::CommandId;
-  if (context.in_transaction) return context.reply.error(kNotInTransaction);
-  const NodeView view = view_for(context);
-  const bool force = context.arguments.size() > 3 && argument_is(context, context.arguments.size() - 1, "force");
-  std::vector<std::uint64_t> nodes;
-  for (const std::string_view name : context.arguments.subspan(2, context.arguments.size() - (force ? 3 : 2))) {
-    const std::optional<std::int64_t> number = resp::parse_int64(name);
-    const auto member = std::ranges::find_if(view.members, [&](const MemberView& one) {
-      return number ? one.node == static_cast<std::uint64_t>(*number) : node_name(view, one.node) == name;
-    });
-    if (member == view.members.end()) return context.reply.error("ERR Unknown node " + std::string(name));
-    nodes.push_back(member->node);
-  }
-  const MemberChange change = context.command.id == Id::kClusterForget    ? MemberChange::kForget
-                              : context.command.id == Id::kClusterPromote ? MemberChange::kPromote
-                                                                          : MemberChange::kDemote;
-  context.actions.change_members(context.session, change, nodes, force);
-}
-
 // CLUSTER AUDIT: all nodes' data are compared, a range at a time; how far it is and what came of it, INFO raft tells.
 void cluster_audit(LocalContext& context) {
   const Status started = context.actions.start_audit();
   if (!started) return context.reply.error(started.error().message);
   context.reply.simple("Audit started");
-}
-
-void cluster_refuse(LocalContext& context) {
-  if (refused_as_disabled(context, view_for(context))) return;
-  using Id = commands::CommandId;
-  switch (context.command.id) {
-    case Id::kClusterReset:
-    case Id::kClusterReplicate:
-      return context.reply.error(
-          "ERR Cluster members are decided by Raft: every node replicates from the elected leader. Use CLUSTER FORGET "
-          "to remove a node");
-    case Id::kClusterSetConfigEpoch:
-      return context.reply.error("ERR The config epoch is the term of the Raft log and cannot be set");
-    default:
-      return context.reply.error("ERR Slots cannot be moved: one Raft group serves all 16384 of them");
-  }
 }
 
 void cluster_help(LocalContext& context) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -94,7 +95,9 @@ struct NodeView {
   std::string cluster_id;  // any bytes that are the same on all nodes for ever (the identity file's); empty: not known
   std::uint64_t node = 0;
   std::uint64_t boot = 0;
-  bool cluster_enabled = false;  // the setting, with `auto` resolved
+  bool sharded = false;  // the group keeps a slot table: it has met another group, or has started without slots
+  std::map<std::uint64_t, std::string> kept_names;  // by node: the names that members brought along from other shards
+  bool cluster_enabled = false;                     // the setting, with `auto` resolved
 
   // Time.
   std::uint64_t wall_us = 0;

@@ -1,26 +1,31 @@
 #include "server/replica/local/shards.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "server/replica/local/node_names.h"
 
 namespace redraft::replica::local {
 
+void Shard::add(ShardNode node) {
+  const auto place = node.node == master ? members.begin() : members.end();
+  members.insert(place, std::move(node));
+}
+
 std::vector<Shard> shards_of(const NodeView& view, bool follower_slots) {
-  std::vector<Shard> shards(1);
-  const std::uint64_t leader = shards.front().master = slot_owner(view);
+  const std::uint64_t leader = slot_owner(view);
+  std::vector<Shard> shards{{leader, view.term, true}};
   const bool has_leader = std::ranges::count(view.members, leader, &MemberView::node) > 0;
+  auto last_slot = static_cast<std::uint32_t>(kLastSlot);
   for (const MemberView& member : view.members) {
-    Shard& main = shards.front();
-    if (member.node == leader) {
-      main.members.insert(main.members.begin(), &member);
-    } else if (follower_slots && has_leader && (member.self || member.link_up)) {
-      const std::int64_t slot = main.last_slot--;
-      shards.insert(shards.begin() + 1, {member.node, slot, slot, {&member}});
-    } else {
-      main.members.push_back(&member);
+    auto shard = shards.begin();
+    if (follower_slots && has_leader && member.node != leader && (member.self || member.link_up)) {
+      shard = shards.insert(shards.begin() + 1, Shard{member.node, view.term, true});
+      shard->slots.add(last_slot--);
     }
+    shard->add({member, node_name(view, member.node)});
   }
+  shards.front().slots.add({0, last_slot});
   return shards;
 }
 

@@ -27,6 +27,10 @@ Node::Node(Settings& settings, Host& host, std::uint64_t seed, Time now)
                [this] { return member_.no_leader_reason(); }) {
   statistics_.per_command.resize(commands::kCommandIdsEnd);
   statistics_.last_save_s = now.wall_ms / 1000;
+  membership_.on_other_group([this](std::uint64_t session, const MemberAddress& address) {
+    control_plane_.commands().meet(
+        address, [this, session](const std::string& error) { member_.answer_change(session, error); });
+  });
 }
 
 void Node::start(std::unique_ptr<Recovered> recovered) {
@@ -91,6 +95,8 @@ void Node::end_turn() {
   apply_committed();
   const bool slice_is_spent = group_.work_is_left();
   group_.acknowledge();
+  control_plane_.begin_turn();
+  if (control_plane_.map().expelled()) member_.was_removed("its shard was removed with CLUSTER FORGET ... FORCE");
   group_.recover_from_poison();
   skip_requests_.turn(now_);
   clients_.config_sync().turn();
@@ -114,6 +120,7 @@ void Node::end_turn() {
   group_.take_snapshots(clients_.awaits_snapshot() || phase_ == Phase::kStopping);
   group_.feed_later();
   maintenance_.turn();
+  control_plane_.end_turn();
   if (phase_ == Phase::kStopping) continue_shutdown();
   ask_to_wake();
 }
@@ -175,7 +182,10 @@ void Node::ask_to_wake() {
   statistics_.turns_us.total += std::max(host_.monotonic_us(), now_.monotonic_us) - now_.monotonic_us;
   const bool busy = !group_.diverged() && (group_.work_is_left() || clients_.work_is_left());
   const std::uint64_t sample_us = now_.monotonic_us + kSampleInterval_us;
-  host_.wake_at(busy ? now_.monotonic_us : std::min({sample_us, group_.next_step_us(), clients_.next_step_us()}));
+  const bool serves_shards = phase_ != Phase::kLoading && !group_.applying() && !group_.diverged();
+  const std::uint64_t shards_us = serves_shards ? control_plane_.next_step_us() : sample_us;
+  host_.wake_at(busy ? now_.monotonic_us
+                     : std::min({sample_us, group_.next_step_us(), clients_.next_step_us(), shards_us}));
 }
 
 // ---- Messages and link events from the other nodes

@@ -19,6 +19,7 @@
 #include "server/replica/peers/peers.h"
 #include "server/replica/replica.h"
 #include "server/replica/settings.h"
+#include "server/replica/shards/control_plane.h"
 #include "server/replica/statistics.h"
 
 namespace redraft::replica {
@@ -61,6 +62,8 @@ class Node final : public Peers::Listener {
   [[nodiscard]] Peers& peers() { return peers_; }
   [[nodiscard]] Membership& membership() { return membership_; }
   [[nodiscard]] Group& group() { return group_; }
+  [[nodiscard]] ControlPlane& control_plane() { return control_plane_; }
+  [[nodiscard]] ShardNetwork& shard_network() { return control_plane_.network(); }
   [[nodiscard]] Clients& clients() { return clients_; }
   [[nodiscard]] SkipRequests& skip_requests() { return skip_requests_; }
 
@@ -120,6 +123,7 @@ class Node final : public Peers::Listener {
   Peers peers_;
   Membership membership_;
   Group group_;
+  ControlPlane control_plane_{settings_, host_, peers_, membership_, group_, member_.cluster(), now_};
   Clients clients_;
   LeaderPriority leader_priority_;
   Maintenance maintenance_{*this, actions_};

@@ -4,12 +4,23 @@
 #include <array>
 
 #include "server/commands/populate.h"
+#include "server/replica/cluster_errors.h"
 #include "server/replica/node/node.h"
 
 namespace redraft::replica {
 
 using commands::Command;
 using commands::CommandId;
+
+namespace {
+
+raft::MemberChangeKind raft_change_kind(local::MemberChange change) {
+  return change == local::MemberChange::kForget    ? raft::MemberChangeKind::kRemove
+         : change == local::MemberChange::kPromote ? raft::MemberChangeKind::kPromote
+                                                   : raft::MemberChangeKind::kDemote;
+}
+
+}  // namespace
 
 std::uint64_t NodeActions::term() const {
   return node_.group().raft() == nullptr ? 0 : node_.group().raft()->term().value;
@@ -242,13 +253,37 @@ void NodeActions::meet(Session& session, const std::string& host, std::uint16_t 
 void NodeActions::change_members(Session& session, local::MemberChange change, std::span<const std::uint64_t> nodes,
                                  bool force) {
   ChangeRequest request;
-  request.kind = change == local::MemberChange::kForget    ? raft::MemberChangeKind::kRemove
-                 : change == local::MemberChange::kPromote ? raft::MemberChangeKind::kPromote
-                                                           : raft::MemberChangeKind::kDemote;
+  request.kind = raft_change_kind(change);
   request.force = force;
   request.nodes.assign(nodes.begin(), nodes.end());
   session.hold(Hold::kBlocked);
   node_.membership().change(session.id(), std::move(request));
+}
+
+// ---- Shards
+
+std::function<void(const std::string&)> NodeActions::block(Session& session) {
+  session.hold(Hold::kBlocked);
+  return [this, id = session.id()](const std::string& error) {
+    node_.clients().answer_later(id, [&](resp::Writer& reply) { error.empty() ? reply.ok() : reply.error(error); });
+  };
+}
+
+void NodeActions::add_slots(Session& session, const store::SlotSet& slots) {
+  node_.control_plane().commands().add_slots(slots, block(session));
+}
+
+void NodeActions::change_named_members(Session& session, local::MemberChange change,
+                                       const std::vector<std::string>& names, bool force) {
+  node_.control_plane().commands().change_members(raft_change_kind(change), names, force, block(session));
+}
+
+void NodeActions::replicate(Session& session, std::string_view /*name*/) {
+  session.writer().error(kMembersAreRafts);
+}
+
+void NodeActions::reset_removed_node(Session& session) {
+  node_.control_plane().commands().reset(block(session));
 }
 
 // ---- The node

@@ -29,6 +29,7 @@ class NodeActions final : public local::Actions {
   // local::Actions
   [[nodiscard]] local::NodeView view() const override { return views_.view(); }
   void add_usage(local::NodeView& view) override { views_.add_usage(view); }
+  [[nodiscard]] local::ClusterLayout layout(const local::NodeView& view) const override { return views_.layout(view); }
   [[nodiscard]] std::uint64_t term() const override;
   [[nodiscard]] Settings& settings() override;
   [[nodiscard]] Statistics& statistics() override;
@@ -63,6 +64,11 @@ class NodeActions final : public local::Actions {
   void meet(Session& session, const std::string& host, std::uint16_t port, std::uint16_t peer_port) override;
   void change_members(Session& session, local::MemberChange change, std::span<const std::uint64_t> nodes,
                       bool force) override;
+  void add_slots(Session& session, const store::SlotSet& slots) override;
+  void change_named_members(Session& session, local::MemberChange change, const std::vector<std::string>& names,
+                            bool force) override;
+  void replicate(Session& session, std::string_view name) override;
+  void reset_removed_node(Session& session) override;
   void snapshot_and_answer(Session& session) override;
   void sleep(Session& session, std::uint64_t microseconds) override;
   void populate(Session& session, std::uint64_t count, std::string_view prefix, std::uint64_t size) override;
@@ -107,6 +113,8 @@ class NodeActions final : public local::Actions {
     std::uint64_t until_us = 0;
   };
 
+  // Blocks the session, and returns the function that answers it with an error or, given an empty string, with +OK.
+  [[nodiscard]] std::function<void(const std::string&)> block(Session& session);
   [[nodiscard]] bool answer_replica_wait(Session& session, const ReplicaWait& waiting);
 
   Node& node_;

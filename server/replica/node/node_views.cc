@@ -29,6 +29,24 @@ void show_report(const PeerStatus& status, local::MemberView& shown) {
   shown.commit_p99_us = status.commit_p99_us;
 }
 
+local::Shard shown_shard(const ShardDescription& description) {
+  local::Shard shard{.master = description.leader, .epoch = description.version.term};
+  for (const ShardDescription::Member& member : description.members) {
+    const MemberAddress address = parse_member_address(member.address).value_or(MemberAddress{});
+    local::ShardNode node;
+    node.name = member.name;
+    node.node = member.node;
+    node.host = address.host;
+    node.hostname = member.hostname;
+    node.port = address.port;
+    node.peer_port = address.peer_port;
+    node.tls_port = member.tls_port;
+    node.link_up = member.reachable;
+    shard.add(std::move(node));
+  }
+  return shard;
+}
+
 std::size_t count_keys_awaited_by_groups(const store::Waiters& waiters) {
   if (!waiters.any_on_every_change()) return 0;
   std::set<std::pair<std::uint32_t, std::string_view>> keys;
@@ -47,6 +65,8 @@ local::NodeView NodeViews::view() const {
   view.node = node_.self().node;
   view.boot = node_.self().boot;
   view.cluster_enabled = node_.clients().redirects().cluster_enabled();
+  view.sharded = node_.control_plane().map().sharded();
+  view.kept_names = node_.control_plane().map().kept_names();
   view.wall_us = node_.now().wall_ms * 1000;
   view.monotonic_ms = node_.now().monotonic_us / 1000;
   view.started_monotonic_ms = node_.started().monotonic_us / 1000;
@@ -78,6 +98,20 @@ local::NodeView NodeViews::view() const {
   view.poison = node_.group().poison().view();
   view.redis_replicas = node_.clients().redis_replicas().view();
   return view;
+}
+
+local::ClusterLayout NodeViews::layout(const local::NodeView& view) const {
+  const ShardMap& map = node_.control_plane().map();
+  std::map<ShardId, local::Shard> shards;
+  for (const auto& [id, description] : map.others()) shards[id] = shown_shard(description);
+  shards[map.self()] = local::shards_of(view, false).front();
+  std::map<ShardId, store::SlotSet> owned = map.slots_by_owner();
+  local::ClusterLayout layout{.slots_moving = map.slots_moving()};
+  for (auto& [id, shard] : shards) {
+    shard.slots = std::move(owned[id]);
+    layout.shards.push_back(std::move(shard));
+  }
+  return layout;
 }
 
 void NodeViews::add_usage(local::NodeView& view) {

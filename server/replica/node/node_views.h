@@ -4,6 +4,7 @@
 
 #include "server/replica/local/client_counts.h"
 #include "server/replica/local/node_view.h"
+#include "server/replica/local/shards.h"
 
 namespace redraft::replica {
 
@@ -18,6 +19,8 @@ class NodeViews {
   // These implement the functions of the same name in `local::Actions`.
   [[nodiscard]] local::NodeView view() const;
   void add_usage(local::NodeView& view);
+
+  [[nodiscard]] local::ClusterLayout layout(const local::NodeView& view) const;
 
  private:
   void view_raft(local::NodeView& view) const;

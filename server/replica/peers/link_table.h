@@ -32,10 +32,11 @@ struct PeerLink {
   std::uint64_t dialled_node = 0;  // 0 for an incoming connection
   std::uint64_t node = 0;          // the peer's id, once it is authenticated
   std::uint64_t since_us = 0;
-  std::uint64_t heard_us = 0;  // when the last frame arrived
-  bool ready = false;          // the peer is authenticated and belongs to this node's cluster
-  bool proven = false;         // the peer has proven that it knows the cluster secret
-  bool refused = false;        // the peer has sent a refusal
+  std::uint64_t heard_us = 0;   // when the last frame arrived
+  bool ready = false;           // the peer is authenticated and belongs to this node's cluster
+  bool proven = false;          // the peer has proven that it knows the cluster secret
+  bool refused = false;         // the peer has sent a refusal
+  bool between_shards = false;  // the link belongs to ShardLinks, and is never `ready`
   std::string nonce;
   std::string peer_nonce;
   raft::Handshake peer;

@@ -4,13 +4,17 @@
 
 #include <algorithm>
 
+#include "server/replica/cluster_errors.h"
+#include "server/replica/peers/peer_frames.h"
+
 namespace redraft::replica {
 namespace {
 
 using raft::MemberChange;
 using raft::MemberChangeKind;
 
-constexpr std::uint64_t kRefusalCounts_us = 3'000'000;  // who is refused tries again twice a second
+constexpr std::uint64_t kRefusalCounts_us = 3'000'000;               // who is refused tries again twice a second
+constexpr std::uint64_t kStandInSessions = std::uint64_t{1} << 63U;  // no client has such a session id
 constexpr std::size_t kJoinsMax = 16;
 constexpr std::uint64_t kLookInterval_us = 100'000;
 constexpr std::uint64_t kProgressInterval_us = 1'000'000;
@@ -28,6 +32,13 @@ std::vector<MemberChange> changes_of(const ChangeRequest& request) {
     change.member.id = raft::NodeId{node};
   }
   return changes;
+}
+
+MemberChange addition_of(const raft::Raft& raft, const raft::Member& member) {
+  MemberChange add;
+  add.member = member;
+  add.member.id = raft::NodeId{raft.configuration().highest_id().value + 1};
+  return add;
 }
 
 const raft::Member* find_incarnation(const raft::Configuration& configuration, raft::Incarnation incarnation) {
@@ -77,6 +88,17 @@ void Membership::change(std::uint64_t session, ChangeRequest request) {
   wanted.until_us = now_.monotonic_us + kAnswerMax_us;
 }
 
+void Membership::change(ChangeRequest request, Answer answer) {
+  const std::uint64_t session = kStandInSessions + next_request_;
+  answers_.emplace(session, std::move(answer));
+  change(session, std::move(request));
+}
+
+void Membership::answer(std::uint64_t session, const std::string& error) {
+  if (session < kStandInSessions) return node_.answer_change(session, error);
+  if (const auto waiting = answers_.extract(session)) waiting.mapped()(error);
+}
+
 bool Membership::took_effect(const raft::Raft& raft, const ChangeRequest& change) const {
   const raft::Configuration& committed = raft.committed_configuration();
   if (committed.is_joint()) return false;
@@ -96,14 +118,23 @@ void Membership::settle_clients(const raft::Raft& raft) {
     if (!done && now_.monotonic_us < wanted.until_us) return false;
     if (wanted.session == 0) return true;
     if (done) {
-      node_.answer_change(wanted.session, {});
+      answer(wanted.session, {});
     } else {
-      node_.answer_change(wanted.session, begun ? "INDOUBT outcome unknown: the membership change is not committed yet"
-                                                : "TRYAGAIN No leader, or another membership change is in progress");
+      answer(wanted.session, begun ? "INDOUBT outcome unknown: the membership change is not committed yet"
+                                   : "TRYAGAIN No leader, or another membership change is in progress");
     }
     return true;
   });
+}
+
+void Membership::settle_meets(const raft::Raft& raft) {
   std::erase_if(meets_, [&](const Meet& meet) {
+    if (meet.other_group || meet.reason.ends_with(kPeerLacksShards)) {
+      channel_.drop_contact(meet.contact);
+      meet.other_group ? meet_group_(meet.session, meet.address)
+                       : node_.answer_change(meet.session, std::string(kShardsNotSupported));
+      return true;
+    }
     const bool known =
         meet.incarnation.value != 0 && find_incarnation(raft.committed_configuration(), meet.incarnation) != nullptr;
     if (!known && now_.monotonic_us < meet.until_us) return false;
@@ -127,7 +158,7 @@ void Membership::end_clients(raft::NodeId removed) {
         std::ranges::all_of(wanted.change.nodes, [&](std::uint64_t node) { return node == removed.value; });
     const std::string doubt =
         "INDOUBT outcome unknown: this node was removed from the cluster before the change was committed";
-    node_.answer_change(wanted.session, done ? std::string() : begun ? doubt : no_member);
+    answer(wanted.session, done ? std::string() : begun ? doubt : no_member);
   }
   for (const Meet& meet : std::exchange(meets_, {})) {
     channel_.drop_contact(meet.contact);
@@ -149,7 +180,7 @@ void Membership::pass_on(const raft::Raft& raft) {
 
 void Membership::refuse(const Wanted& wanted, const std::string& error) {
   if (wanted.session != 0) {
-    node_.answer_change(wanted.session, error);
+    answer(wanted.session, error);
   } else {
     static_cast<void>(channel_.refuse_change(wanted.from, wanted.request, error));
   }
@@ -158,7 +189,7 @@ void Membership::refuse(const Wanted& wanted, const std::string& error) {
 void Membership::change_refused(std::uint64_t request, const std::string& error) {
   std::erase_if(wanted_, [&](const Wanted& wanted) {
     if (wanted.session == 0 || wanted.request != request || wanted.proposed) return false;
-    node_.answer_change(wanted.session, error);
+    answer(wanted.session, error);
     return true;
   });
 }
@@ -185,6 +216,8 @@ void Membership::contact_ready(std::uint64_t contact, const raft::Handshake& pee
   } else if (peer.cluster_id.empty()) {
     meet->reason = "its initial-cluster directive makes it bootstrap a cluster of its own";
     meet->until_us = now_.monotonic_us;
+  } else {
+    meet->other_group = peer.group.value == kShardLinkPurpose;
   }
 }
 
@@ -217,6 +250,17 @@ void Membership::join_asked(LinkId link, const raft::Handshake& joiner) {
   join.member.address = joiner.address;
   join.member.hostname = joiner.hostname;
   join.member.promote = true;
+}
+
+std::string Membership::add_learner(raft::Member member) {
+  const raft::Raft& raft = *node_.raft();
+  const auto is_it = [&](const Join& known) { return known.member.incarnation == member.incarnation; };
+  const bool added = find_incarnation(raft.configuration(), member.incarnation) != nullptr;
+  if (added || raft.configuration().is_joint() || std::ranges::any_of(joins_, is_it)) return {};
+  member.promote = true;
+  std::string why = reason_not_to_add(raft, addition_of(raft, member));
+  if (why.empty() && joins_.size() < kJoinsMax) joins_.push_back({LinkId{}, std::move(member)});
+  return why;
 }
 
 void Membership::join_answered(std::uint64_t contact, const JoinAnswer& answer) {
@@ -285,6 +329,7 @@ void Membership::turn(Time now, const ClusterId& cluster) {
     pass_on(*raft);
   }
   settle_clients(*raft);
+  settle_meets(*raft);
   // A leader that removed itself hands over first.
   const raft::Configuration& committed = raft->committed_configuration();
   const bool gone = !committed.contains(raft->id()) && raft->id() <= committed.highest_id() && !raft->is_leader();
@@ -352,20 +397,19 @@ bool Membership::change_wanted(const raft::Raft& raft) {
   return true;
 }
 
+std::string Membership::reason_not_to_add(const raft::Raft& raft, const MemberChange& add) const {
+  if (const auto why = reason_to_refuse(raft.configuration(), {add}, health(raft), false)) return *why;
+  const auto& members = raft.configuration().members();
+  const auto there = std::ranges::find(members, add.member.address, &raft::Member::address);
+  if (there == members.end() || !raft.hears(there->id)) return {};
+  return fmt::format("its address is in use by {}", named(*there));
+}
+
 bool Membership::add_joiner(const raft::Raft& raft) {
   for (auto join = joins_.begin(); join != joins_.end(); ++join) {
     if (find_incarnation(raft.configuration(), join->member.incarnation) != nullptr) continue;
-    const auto& members = raft.configuration().members();
-    const auto there = std::ranges::find(members, join->member.address, &raft::Member::address);
-    MemberChange add;
-    add.member = join->member;
-    add.member.id = raft::NodeId{raft.configuration().highest_id().value + 1};
-    std::string why;
-    if (there != members.end() && raft.hears(there->id))
-      why = fmt::format("its address is in use by {}", named(*there));
-    if (const auto objection = reason_to_refuse(raft.configuration(), {add}, health(raft), false); objection) {
-      why = *objection;
-    }
+    MemberChange add = addition_of(raft, join->member);
+    const std::string why = reason_not_to_add(raft, add);
     if (!why.empty()) {
       channel_.answer_join(join->link, {JoinAnswer::Kind::kRefused, 0, {}, why});
       joins_.erase(join);

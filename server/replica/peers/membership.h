@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -44,7 +45,16 @@ class Membership final : public MembershipChannel::Listener {
   [[nodiscard]] std::string last_error() const;
 
   void meet(std::uint64_t session, const MemberAddress& address);
+  // Sets the function that continues a CLUSTER MEET whose address belongs to a member of another group.
+  using MeetGroup = std::function<void(std::uint64_t session, const MemberAddress& address)>;
+  void on_other_group(MeetGroup meet_group) { meet_group_ = std::move(meet_group); }
   void change(std::uint64_t session, ChangeRequest request);
+  // Like `change`, for a requester that is not a client. `answer` receives the error, or an empty string.
+  using Answer = std::function<void(const std::string& error)>;
+  void change(ChangeRequest request, Answer answer);
+  // On the leader: adds a node that comes from another shard as a learner. Returns why that is impossible, or an empty
+  // string. The caller repeats the request until the committed configuration has the node.
+  [[nodiscard]] std::string add_learner(raft::Member member);
   // Once a turn, after what is committed was applied.
   void turn(Time now, const ClusterId& cluster);
   // Entries that a learner still lacks of its present round and that round's number; nothing for others.
@@ -82,12 +92,16 @@ class Membership final : public MembershipChannel::Listener {
     raft::Incarnation incarnation;  // once it shook hands
     std::uint64_t until_us = 0;
     std::string reason;  // why it was not reached yet
+    bool other_group = false;
   };
   struct Join {
     LinkId link;
     raft::Member member;  // without an id
   };
 
+  void answer(std::uint64_t session, const std::string& error);
+  void settle_meets(const raft::Raft& raft);
+  [[nodiscard]] std::string reason_not_to_add(const raft::Raft& raft, const raft::MemberChange& add) const;
   void settle_clients(const raft::Raft& raft);
   void end_clients(raft::NodeId removed);
   void pass_on(const raft::Raft& raft);
@@ -111,6 +125,8 @@ class Membership final : public MembershipChannel::Listener {
   Joining joining_;
   Time now_;
   std::vector<Wanted> wanted_;
+  std::map<std::uint64_t, Answer> answers_;  // by the number that stands in for a session
+  MeetGroup meet_group_;
   std::vector<Meet> meets_;
   std::vector<Join> joins_;
   std::uint64_t next_request_ = 1;

@@ -2,6 +2,8 @@
 
 // Frames between nodes, as bytes: their kinds; numbers are little-endian.
 #include <cstddef>
+#include <cstdint>
+#include <string_view>
 
 namespace redraft::replica {
 
@@ -28,6 +30,17 @@ enum FrameKind : char {
   kAuditReport = 17,   // u64 index of the audit entry, the digest
   kAddress = 18,       // where the sender reaches another member: u64 node, u16 peer port, host; from feature level 2
   kHaltReport = 20,    // group/halt_report.h; from feature level 3
+  // The following frames are sent only on links between shards, where no others follow the handshake.
+  kShardMessage = 21,    // a whole message (shards/shard_envelope.h)
+  kShardPiece = 22,      // a part of a message
+  kShardLastPiece = 23,  // the part that completes it
 };
+
+// The values of Handshake::group other than 0. Older releases ignore the field.
+inline constexpr std::uint64_t kShardLinkPurpose = 1;  // the link is one between shards
+inline constexpr std::uint64_t kMeetPurpose = 2;       // it becomes one if the peer belongs to another group
+
+// The reason for refusing a node of another group that runs an older release.
+inline constexpr std::string_view kPeerLacksShards = "belongs to another cluster, and its release has no shards";
 
 }  // namespace redraft::replica

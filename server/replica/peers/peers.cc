@@ -50,7 +50,7 @@ void Peers::set_configuration(const raft::Configuration& configuration, const ra
   addresses_.drop_removed(configuration);
   for (const LinkId id : table_.ids()) {
     PeerLink* link = table_.find(id);
-    if (link == nullptr || !link->proven || link->peer.node.value == 0) continue;
+    if (link == nullptr || !link->proven || link->between_shards || link->peer.node.value == 0) continue;
     if (const auto rejection = admission_.check_membership(link->peer)) {
       refuse(*link, rejection->code, rejection->reason);  // tells a node that it was removed (pitfall D4)
     } else {
@@ -112,6 +112,7 @@ void Peers::send_handshake(PeerLink& link, bool with_proof) {
   raft::Handshake own;
   own.features.highest = commands::kNewestLevel;
   own.cluster_id = cluster_hex(identity_);
+  own.group = link_purpose(link);
   own.node = raft::NodeId{identity_.node_id};
   own.expected_peer = raft::NodeId{link.dialled_node < kContactBase ? link.dialled_node : 0};
   own.incarnation = raft::Incarnation{identity_.incarnation};
@@ -119,7 +120,10 @@ void Peers::send_handshake(PeerLink& link, bool with_proof) {
   own.address = to_text(own_address());
   own.hostname = settings_.values().announce_hostname;
   own.nonce = link.nonce;
-  if (with_proof) own.proof = proof_of(link.peer_nonce, link.nonce, identity_.node_id);
+  if (with_proof) {
+    own.proof =
+        link.between_shards ? shard_proof(link, true) : proof_of(link.peer_nonce, link.nonce, identity_.node_id);
+  }
   Frame frame;
   frame.header.push_back(with_proof ? kProof : (link.lane == Lane::kControl ? kHelloControl : kHelloBulk));
   frame.header += raft::encode_handshake(own);
@@ -131,6 +135,10 @@ std::string Peers::proof_of(const std::string& to_nonce, const std::string& from
   text += to_nonce;
   text += from_nonce;
   append_little<std::uint64_t>(text, node);
+  return sign(text);
+}
+
+std::string Peers::sign(const std::string& text) const {
   const std::string& secret = settings_.values().cluster_secret;
   std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
   unsigned int size = 0;
@@ -157,6 +165,10 @@ void Peers::link_input(LinkId id, SharedBytes frame, Time now) {
     return;
   }
   if (!link->proven) return refuse(*link, "sent a frame before authenticating");
+  if (link->between_shards) {
+    if (!shard_links_.receive(*link, kind, body)) refuse(*link, "sent a frame that is not valid between shards");
+    return;
+  }
   if (channel_.receive(*link, kind, body)) return;
   if (kind == kCluster) {
     receive_cluster(*link, body);
@@ -218,6 +230,7 @@ void Peers::receive_hello(PeerLink& link, std::string_view bytes) {
   if (!peer) return refuse(link, "sent a malformed handshake");
   link.peer = std::move(*peer);
   link.peer_nonce = link.peer.nonce;
+  if (receive_shard_hello(link)) return;
   if (const std::string reason = admission_.check_handshake(link.peer); !reason.empty()) {
     // Answer before closing, so that the node that dialled can see the mismatch in this node's handshake.
     if (link.dialled_node == 0) send_handshake(link, false);
@@ -238,10 +251,15 @@ void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
       peer->cluster_id != link.peer.cluster_id || peer->incarnation != link.peer.incarnation) {
     return refuse(link, "sent an authentication frame that does not match its handshake");
   }
-  const std::string expected = proof_of(link.nonce, link.peer_nonce, peer->node.value);
+  const std::string expected =
+      link.between_shards ? shard_proof(link, false) : proof_of(link.nonce, link.peer_nonce, peer->node.value);
   if (peer->proof.size() != expected.size() ||
       CRYPTO_memcmp(peer->proof.data(), expected.data(), expected.size()) != 0) {
     return refuse(link, "has a different cluster-secret");
+  }
+  if (link.between_shards) {
+    link.proven = true;
+    return shard_link_ready(link);
   }
   if (const std::string reason = admission_.check_handshake(*peer); !reason.empty()) return refuse(link, reason);
   link.proven = true;
@@ -329,6 +347,7 @@ void Peers::refuse(PeerLink& link, const std::string& reason, bool timed_out) {
   link.dialled_node = 0;  // keeps link_down from also reporting the closed contact, without the reason
   host_.close_link(id);
   link_down(id, false);
+  shard_links_.link_closed(id, dialled);
   channel_.contact_closed(dialled, "it " + reason, !timed_out);
 }
 
@@ -340,6 +359,7 @@ void Peers::link_down(LinkId id, bool garbled) {
     log_refusal(link, "sent data that is not the peer protocol. Is a Redis client connecting to the peer port?");
   }
   table_.links.erase(found);
+  shard_links_.link_closed(id, link.dialled_node);
   channel_.contact_closed(link.dialled_node, {}, false);
   if (!link.ready) addresses_.dial_failed(link.dialled_node);
   if (link.refused) addresses_.refused_by(link.dialled_node);
@@ -354,6 +374,7 @@ void Peers::link_down(LinkId id, bool garbled) {
 
 void Peers::dial_failed(std::uint64_t node, Lane lane, bool refused) {
   if (lane != Lane::kControl) return;
+  if (node >= kShardDialBase) return shard_links_.link_closed({}, node);
   std::string reason = host_.dial_trouble(node);
   if (reason.empty()) reason = refused ? "connection refused" : "the connection failed or timed out";
   if (channel_.dial_failed(node, reason)) return;

@@ -24,6 +24,7 @@
 #include "server/replica/peers/member_address.h"
 #include "server/replica/peers/membership_channel.h"
 #include "server/replica/peers/peer_status.h"
+#include "server/replica/peers/shard_links.h"
 #include "server/replica/settings.h"
 #include "wal/data_directory.h"
 
@@ -105,6 +106,7 @@ class Peers {
   void send_halt_report(std::uint64_t node, std::string_view report);
 
   [[nodiscard]] MembershipChannel& membership_channel() { return channel_; }
+  [[nodiscard]] ShardLinks& shard_links() { return shard_links_; }
   // What a node's last handshake announced: its incarnation, address and hostname.
   struct Announcement {
     raft::Incarnation incarnation;
@@ -159,6 +161,14 @@ class Peers {
   void refuse(PeerLink& link, Refusal why, const std::string& reason);
   [[nodiscard]] std::string proof_of(const std::string& to_nonce, const std::string& from_nonce,
                                      std::uint64_t node) const;
+  [[nodiscard]] std::string sign(const std::string& text) const;
+
+  // shard_handshake.cc
+  [[nodiscard]] raft::GroupId link_purpose(const PeerLink& link) const;
+  [[nodiscard]] bool receive_shard_hello(PeerLink& link);
+  // Returns the proof that this node sends if `own` is true, and otherwise the one that it expects.
+  [[nodiscard]] std::string shard_proof(const PeerLink& link, bool own) const;
+  void shard_link_ready(PeerLink& link);
 
   Host& host_;
   const Settings& settings_;
@@ -171,6 +181,7 @@ class Peers {
   LinkErrors errors_{host_};
   Bootstrap bootstrap_{host_, settings_, identity_, table_, own_address_, addresses_, errors_};
   MembershipChannel channel_{identity_, table_, own_address_, addresses_};
+  ShardLinks shard_links_{host_, addresses_};
   raft::LeaderStatus leader_status_{raft::Role::kFollower, {}, {}};
   raft::WireFrame frame_;  // reused by every send
 };

@@ -29,7 +29,7 @@ enum class ShardChannel : std::uint8_t {
 class ShardNetwork {
  public:
   using Receive = std::function<void(ShardId from, std::string_view message)>;
-  // Receives the response to a call, or nothing if the call has timed out and its outcome is unknown.
+  // Receives the response to a call, or nothing if its outcome is unknown: it has timed out or lost its link.
   using Finish = std::function<void(std::optional<std::string_view> response)>;
   using Respond = std::function<void(std::string response)>;
   using Serve = std::function<void(std::string_view request, Respond respond)>;
@@ -43,6 +43,14 @@ class ShardNetwork {
     std::string node_name;  // the 40 digits of CLUSTER NODES
   };
 
+  // Carries the cluster-wide users and settings to a group that joins, and to a shard that becomes home.
+  struct CatalogTransfer {
+    std::function<std::string()> save;  // runs on home's leader
+    // Runs on the receiving leader, possibly more than once. It logs its entries, which the change of membership then
+    // follows, or returns false if the bytes are malformed.
+    std::function<bool(std::string_view)> load;
+  };
+
   virtual ~ShardNetwork() = default;
 
   // Sends a message from this shard's leader to the leader of `to`. Only a node that leads receives messages.
@@ -54,6 +62,8 @@ class ShardNetwork {
   virtual void call(ShardId to, ShardChannel channel, std::string request, std::uint64_t timeout_us, Finish finish) = 0;
   virtual void serve(ShardChannel channel, Serve serve) = 0;
 
+  virtual void transfer_catalog(CatalogTransfer transfer) = 0;
+
   // Returns the cluster's shards in ascending order, including this one.
   [[nodiscard]] virtual std::vector<ShardId> shards() const = 0;
   [[nodiscard]] virtual ShardId home() const = 0;
@@ -64,6 +74,8 @@ class ShardNetwork {
   [[nodiscard]] virtual std::optional<Endpoint> leader_of(ShardId shard) const = 0;
   // Returns how many slots the running jobs of all shards still have to move, as far as this node knows.
   [[nodiscard]] virtual std::uint32_t slots_moving() const = 0;
+  // Returns the shard's ShardState::last_job, as of the state that `slots_moving` counts.
+  [[nodiscard]] virtual std::uint64_t last_job_of(ShardId shard) const = 0;
 };
 
 }  // namespace redraft::replica

@@ -17,6 +17,7 @@
 #include "server/commands/waiters.h"
 #include "server/replica/state/logged_command.h"
 #include "server/replica/state/lookahead.h"
+#include "server/replica/state/map_changes.h"
 #include "server/replica/state/once.h"
 #include "server/replica/state/user_changes.h"
 #include "server/store/part.h"
@@ -187,6 +188,9 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
       break;
     case CommandId::kChangeUsers:
       change_users(context);
+      break;
+    case CommandId::kShardMap:
+      apply_map_change(*store_, applied_.value, context.arguments);
       break;
     case CommandId::kEvict:
       effects_.evicted_keys += commands::evict(context);

@@ -1,0 +1,144 @@
+"""Groups meet, share the slots, and leave again. All nodes show the same map."""
+
+import unittest
+
+from cluster import wait_for
+from shards.sharded import NO_SLOTS, Sharded, ask, call, cluster_info, listed, node_id, redis_cli
+
+OK = b"OK"
+
+
+def meet(node, other):
+    return call(node, "CLUSTER", "MEET", "127.0.0.1", other.port)
+
+
+class Meeting(unittest.TestCase):
+    def test_a_group_with_data_grows_and_survives_kills(self):
+        with Sharded(0, short_timeout=True) as cluster:
+            (first,) = cluster.start_group()
+            ask(first, "SET", "k", "v")
+            second = cluster.add_shard(3)
+            third = cluster.start_group(1, *NO_SLOTS)
+            follower = next(node for node in second if node is not cluster.leader(second))
+            self.assertEqual(meet(follower, third[0]), OK)
+            self.assertIn(third[0].port, listed(follower))
+            before = cluster.wait_agreed()
+            self.assertEqual(before[first.port].slots, ((0, 16383),))
+            info = cluster_info(follower)
+            self.assertEqual([info["cluster_" + name] for name in ("state", "known_nodes", "size", "slots_moving")],
+                             ["ok", "5", "1", "0"])
+            self.assertEqual(len(ask(follower, "CLUSTER", "SHARDS")), 3)
+            leader = cluster.leader(second)
+            self.assertEqual(len(ask(first, "CLUSTER", "REPLICAS", node_id(leader))), 2)
+
+            leader.kill()
+            successor = cluster.leader(second)
+            wait_for(lambda: "master" in listed(first)[successor.port].flags, "new master in the map")
+            ask(first, "SAVE")
+            for node in cluster.nodes:
+                node.kill()
+            for node in cluster.nodes:
+                node.start()
+            cluster.leaders()
+            after = cluster.wait_agreed()
+            self.assertEqual({line.id for line in after.values()}, {line.id for line in before.values()})
+            self.assertEqual(ask(first, "GET", "k"), b"v")
+            redis_cli("check", first)
+
+    def test_wrong_meetings_change_nothing(self):
+        with Sharded(0) as cluster:
+            (first,), (second,) = cluster.start_group(), cluster.start_group()
+            (part,) = cluster.start_group(1, *NO_SLOTS)
+            (stranger,) = cluster.start_group(1, *NO_SLOTS, "--cluster-secret", "other")
+            (held,) = cluster.start_group(1, "--feature-level-max", "2")
+            (plain,) = cluster.start_group(1, "--cluster-enabled", "no")
+            self.assertEqual(meet(first, second), "-ERR Slot 0 is already busy")
+            ask(part, "CLUSTER", "ADDSLOTS", 7, 9)
+            self.assertEqual(meet(first, part), "-ERR Slot 7 is already busy")
+            for node in first, second:
+                ask(node, "SET", "k", "v")
+            self.assertEqual(meet(first, second), "-ERR Both sides have keys or other shards")
+            self.assertIn("different cluster-secret", meet(first, stranger))
+            self.assertEqual(meet(part, held), "-ERR Not all nodes know shards yet")
+            self.assertEqual(meet(held, part), "-ERR Not all nodes know shards yet")
+            self.assertIn("cluster-enabled no", meet(part, plain))
+            self.assertEqual(call(first, "CLUSTER", "INFO"), "-ERR This instance has cluster support disabled")
+            self.assertEqual(list(listed(part)), [part.port])
+
+    def test_groups_that_meet_each_other_at_once_form_one_cluster(self):
+        with Sharded(0) as cluster:
+            nodes = [cluster.start_group(1, *NO_SLOTS)[0] for _ in range(2)]
+            connections = [node.connect() for node in nodes]
+            for connection, other in zip(connections, reversed(nodes)):
+                connection.send("CLUSTER", "MEET", "127.0.0.1", other.port)
+            for connection in connections:
+                with connection:
+                    self.assertEqual(connection.read().value, OK)
+            cluster.wait_agreed()
+
+    def test_a_slot_is_assigned_once(self):
+        with Sharded(0) as cluster:
+            home, second, third = [cluster.start_group(1, *NO_SLOTS)[0] for _ in range(3)]
+            self.assertEqual([meet(second, home), meet(third, second)], [OK, OK])
+            self.assertEqual(cluster_info(home)["cluster_state"], "fail")
+            connections = [node.connect() for node in cluster.nodes]
+            for connection in connections:
+                connection.send("CLUSTER", "ADDSLOTSRANGE", 0, 99)
+            replies = []
+            for connection in connections:
+                with connection:
+                    replies.append(connection.read().value)
+            self.assertEqual(sorted(replies), [b"ERR Slot 0 is already busy"] * 2 + [OK])
+            for words, error in [(("ADDSLOTS", 16384), "Invalid or out of range slot"),
+                                 (("ADDSLOTS", 200, 200), "Slot 200 specified multiple times"),
+                                 (("ADDSLOTSRANGE", 9, 8), "start slot number 9 is greater than end slot number 8"),
+                                 (("ADDSLOTS", 200, 50), "Slot 50 is already busy")]:
+                self.assertEqual(call(third, "CLUSTER", *words), "-ERR " + error)
+            ask(third, "CLUSTER", "ADDSLOTSRANGE", 100, 16383)
+            cluster.wait_agreed()
+            self.assertEqual(cluster_info(home)["cluster_state"], "ok")
+            self.assertEqual(ask(home, "CLUSTER", "SLOTS"), ask(second, "CLUSTER", "SLOTS"))
+
+
+class Leaving(unittest.TestCase):
+    def test_members_and_shards_are_forgotten_from_any_node(self):
+        with Sharded(0) as cluster:
+            (home,), (serving,) = cluster.start_group(1, *NO_SLOTS), cluster.start_group(1, *NO_SLOTS)
+            self.assertEqual(meet(serving, home), OK)
+            ask(serving, "CLUSTER", "ADDSLOTSRANGE", 0, 9999)
+            group = cluster.add_shard(3)
+            for force in (), ("FORCE",):
+                self.assertEqual(call(home, "CLUSTER", "FORGET", node_id(serving), *force), "-ERR The shard has slots")
+            self.assertEqual(call(home, "CLUSTER", "FORGET", "a" * 40), "-ERR Unknown node " + "a" * 40)
+            self.assertEqual(call(home, "CLUSTER", "FORGET", node_id(serving), node_id(group[0])),
+                             "-ERR The nodes belong to different shards")
+
+            leader = cluster.leader(group)
+            name = node_id(leader)
+            self.assertEqual([call(node, "CLUSTER", "FORGET", name) for node in (home, serving)], [OK, OK])
+            self.assertEqual(call(leader, "CLUSTER", "RESET"), OK)
+            cluster.drop(leader)
+            cluster.wait_agreed()
+
+            # The role of the home shard moves on, so slots can still be assigned and shards can still leave.
+            self.assertEqual(call(group[0], "CLUSTER", "FORGET", node_id(home)), OK)
+            self.assertEqual(call(home, "CLUSTER", "RESET"), OK)
+            cluster.drop(home)
+            self.assertEqual(call(serving, "CLUSTER", "FORGET", *map(node_id, group)), OK)
+            cluster.drop(*group)
+            ask(serving, "CLUSTER", "ADDSLOTSRANGE", 10000, 16383)
+            self.assertEqual(cluster.wait_agreed()[serving.port].slots, ((0, 16383),))
+
+    def test_a_lost_home_is_forgotten_by_force_and_stops_serving_when_it_returns(self):
+        with Sharded(3) as cluster:
+            home, second, third = cluster.nodes
+            name = node_id(home)
+            home.kill()
+            self.assertEqual(call(third, "CLUSTER", "FORGET", name, "FORCE"), OK)
+            cluster.drop(home)
+            cluster.wait_agreed()
+            self.assertEqual(cluster_info(second)["cluster_slots_assigned"], str(16384 - 5461))
+            ask(second, "CLUSTER", "ADDSLOTSRANGE", 0, 5460)
+            self.assertEqual(cluster.wait_agreed()[second.port].slots, ((0, 10921),))
+            home.start()
+            wait_for(lambda: "was removed" in str(call(home, "GET", "b")), "refusal by the lost shard")
