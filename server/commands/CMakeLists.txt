@@ -5,6 +5,7 @@ add_library(commands
   # what handlers share
   arguments.cc glob.cc keyspace.cc scan_options.cc set_options.cc string_condition.cc string_text.cc watch.cc
   memory_budget.cc memory_claims.cc memory_demand.cc
+  key_transfer.cc shard_access.cc
   # bits and serialized values
   bit_scan.cc bitfield.cc bitmaps.cc bitop.cc evict.cc hyperloglog.cc hyperloglogs.cc migrate.cc populate.cc
   rdb/crc64.cc rdb/dump_file.cc rdb/listpack.cc rdb/load.cc rdb/load_stream.cc rdb/lzf.cc rdb/old_forms.cc rdb/reader.cc rdb/save.cc

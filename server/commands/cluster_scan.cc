@@ -100,14 +100,22 @@ void clusterscan(Context& context) {
   if (!cursor) return context.reply.error("ERR invalid cursor");
   if (only && *only != cursor->slot) return context.reply.error("ERR Cursor slot mismatch");
 
+  // In a sharded cluster the page ends before the first slot of another shard, to which the next cursor leads.
+  std::uint32_t end_slot = store::kSlotCount;
+  if (const store::SlotTable& slots = context.store.shards().slots; slots.active()) {
+    for (end_slot = cursor->slot; end_slot < store::kSlotCount && slots.serves(end_slot);) ++end_slot;
+  }
+
   std::vector<std::string_view> keys;
   const std::uint64_t number = scan_keys(context, cursor->number(), options->count, [&](const auto& key) {
     if (options->type && !equals_ignoring_case(*options->type, store::type_name(key.type()))) return;
     if (only && store::slot_of(key.name()) != *only) return;
+    if (end_slot < store::kSlotCount && store::slot_of(key.name()) >= end_slot) return;
     if (options->matches(key.name())) keys.push_back(key.name());
   });
-  const ScanCursor next = ScanCursor::from(number);
-  const bool done = number == 0 || (only && next.slot != *only);
+  ScanCursor next = ScanCursor::from(number);
+  if (number == 0 || next.slot >= end_slot) next = {end_slot, 0};
+  const bool done = next.slot == store::kSlotCount || (only && next.slot != *only);
   answer_page(context, done ? "0" : cursor_text(kFingerprint, next), keys);
 }
 

@@ -5,6 +5,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
+#include "server/commands/shard_access.h"
 
 namespace redraft::commands {
 namespace {
@@ -35,7 +36,7 @@ std::uint64_t evict(Context& context) {
     const std::uint64_t db = entry_number(context, i);
     const std::uint64_t index = entry_number(context, i + 1);
     const std::string_view key = context.argument(i + 2);
-    if (db >= context.store.database_count()) continue;
+    if (db >= context.store.database_count() || !is_free_here(context.store.shards(), key)) continue;
     context.db = static_cast<std::uint32_t>(db);
     if (context.store.changed_since(context.db, key, index) || !remove_key(context, key)) continue;
     changed(context, key);

@@ -98,7 +98,7 @@ void fields_changed(Context& context, std::string_view key, const store::Hash& h
 
 namespace {
 
-enum Answer : std::int8_t { kNoField = -2, kNoTtl = -1, kNotMet = 0, kDone = 1, kDeleted = 2 };
+enum Answer : std::int8_t { kNoField = -2, kNoTtl = -1, kNotMet = 0, kDone = 1, kFieldDeleted = 2 };
 
 // Adds the argument at `i` to `conditions` if it is NX, XX, GT or LT.
 bool add_condition(const Context& context, std::size_t i, ExpiryConditions& conditions) {
@@ -148,7 +148,7 @@ Answer expire_field(Context& context, store::Hash& hash, std::string_view field,
   if (!present) return kNoField;
   if (!conditions.allow(*present == 0 ? std::nullopt : present, when)) return kNotMet;
   set_field_expiry(context, hash, field, when, changes);
-  return is_past(context, when) ? kDeleted : kDone;
+  return is_past(context, when) ? kFieldDeleted : kDone;
 }
 
 void expire_fields(Context& context, TimeKind kind) {

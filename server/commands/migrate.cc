@@ -9,6 +9,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/rdb/values.h"
+#include "server/commands/shard_access.h"
 #include "server/commands/table/generic.h"
 
 namespace redraft::commands {
@@ -169,7 +170,7 @@ void drop_migrated(Context& context) {
   for (std::size_t i = kFirstDropped; i + kDroppedWords <= context.argument_count(); i += kDroppedWords) {
     breaths.step();
     const std::string_view key = context.argument(i + 3);
-    if (is_as_copied(context, i)) {
+    if (is_free_here(context.store.shards(), key) && is_as_copied(context, i)) {
       leaving.push_back(key);
     } else {
       written.append(" '").append(key).append("'");

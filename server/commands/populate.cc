@@ -5,6 +5,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory_claims.h"
+#include "server/commands/shard_access.h"
 
 namespace redraft::commands {
 
@@ -18,7 +19,7 @@ void populate(Context& context) {
     breaths.step();
     const std::string number = std::to_string(i);
     key.assign(context.argument(1)).append(":").append(number);
-    if (key_exists(context, key)) continue;
+    if (!is_free_here(context.store.shards(), key) || key_exists(context, key)) continue;
     value.assign("value:").append(number);
     if (!claim_value(context, {context.db, key}, size != 0 ? size : value.size())) return;
     if (size != 0) value.resize(size, '\0');

@@ -10,6 +10,7 @@
 #include "server/commands/debug_protocol.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/memory_claims.h"
+#include "server/commands/shard_access.h"
 #include "server/store/breather.h"
 #include "server/store/store.h"
 
@@ -112,6 +113,10 @@ Called ScriptCalls::check(const Command& command, std::span<const std::string_vi
     if (why.starts_with("NOPERM ")) why.erase(0, 7);
     refusal_ = (context_.level >= kSecondLevel ? "-ERR" : "-NOPERM") + (" ACL failure in script: " + why);
     return refuse(refusal_);
+  }
+  if (const store::ShardState& shards = context_.store.shards(); shards.active()) {
+    if (const std::string_view why = shard_error_in_script(shards, command, arguments); !why.empty())
+      return refuse(why);
   }
   // PUBLISH too: it reaches the subscribers of every node as a part of the entry. PFCOUNT may change what it counted,
   // so Redis refuses it in read-only scripts.

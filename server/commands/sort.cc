@@ -11,6 +11,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory_claims.h"
+#include "server/commands/shard_access.h"
 #include "server/commands/string_text.h"
 #include "server/commands/text_pool.h"
 #include "server/commands/transient_memory.h"
@@ -47,7 +48,14 @@ bool take_limit(Context& context, std::size_t i, SortOptions& options) {
 
 // They name keys that the arguments do not: Redis wants the right to read all of them, also for GET #. A read needs it
 // whatever the entries' level is.
-bool may_look_up(Context& context, std::string_view option) {
+bool may_look_up(Context& context, std::string_view option, std::string_view pattern) {
+  const store::ShardState& shards = context.store.shards();
+  if (shards.several && !pattern_stays_in_slot(shards, pattern, context.argument(1))) {
+    context.reply.error("ERR " + std::string(option) +
+                        " option of SORT denied in Cluster mode when keys formed by the pattern may be in different "
+                        "slots.");
+    return false;
+  }
   if ((context.applying && context.level < kSecondLevel) ||
       context.surroundings.reads_every_key(context.user, context.db, *context.command, context.arguments)) {
     return true;
@@ -73,10 +81,10 @@ std::optional<SortOptions> parse_sort_options(Context& context, bool readonly) {
       options.store = context.argument(++i);
     } else if (option_is(context, i, "by") && left >= 1) {
       options.by = context.argument(++i);
-      if (options.sorts() && !may_look_up(context, "BY")) return std::nullopt;
+      if (options.sorts() && !may_look_up(context, "BY", context.argument(i))) return std::nullopt;
     } else if (option_is(context, i, "get") && left >= 1) {
       options.get.push_back(context.argument(++i));
-      if (!may_look_up(context, "GET")) return std::nullopt;
+      if (!may_look_up(context, "GET", context.argument(i))) return std::nullopt;
     } else {
       answer_syntax_error(context);
       return std::nullopt;

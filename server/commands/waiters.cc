@@ -9,6 +9,7 @@
 #include "resp/number.h"
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
+#include "server/commands/shard_access.h"
 #include "server/commands/streams.h"
 
 namespace redraft::commands {
@@ -50,6 +51,14 @@ bool is_ready(Context& context, const store::Waiter& waiter, std::string_view ke
   const store::Type type = (command->categories & kSortedSet) != 0 ? store::Type::kSortedSet : store::Type::kList;
   const store::Key* found = context.store.find(waiter.db, key);
   return found != nullptr && found->type() == type;
+}
+
+// Returns true if a cross-shard command or a slot move has locked one of the blocked client's keys.
+bool is_locked_out(const Context& context, const store::Waiter& waiter) {
+  const store::ShardState& shards = context.store.shards();
+  if (shards.locks.empty()) return false;
+  const std::vector<std::string_view> arguments(waiter.arguments.begin(), waiter.arguments.end());
+  return uses_locked_key(shards, *find_command(static_cast<CommandId>(waiter.command)), arguments);
 }
 
 // False when nobody can be served: so a push that is taken at once does not look at everybody who waits behind.
@@ -121,6 +130,10 @@ void serve_waiters(Context& context) {
       if (next == nullptr) break;
       breaths.step();
       if (!is_ready(context, *next, key)) continue;
+      if (is_locked_out(context, *next)) {
+        context.store.shards().postponed_keys.emplace(db, key);
+        continue;
+      }
       const store::Waiter waiter = *next;
       waiters.remove(waiter.id);
       if (!refuse(context, waiter)) serve(context, waiter);
@@ -150,7 +163,7 @@ bool serve_at_the_end(Context& context, const store::WaiterId& id) {
   const store::Waiter* const found = context.store.waiters().find(id);
   if (found == nullptr || found->command != static_cast<std::uint16_t>(CommandId::kXreadgroup)) return false;
   const std::vector<std::string_view> arguments(found->arguments.begin(), found->arguments.end());
-  if (!xreadgroup_claims(arguments) || context.store.follows()) return false;
+  if (!xreadgroup_claims(arguments) || context.store.follows() || is_locked_out(context, *found)) return false;
   const store::Waiter waiter = *found;
   context.store.waiters().remove(id);
   if (!refuse(context, waiter)) serve(context, waiter);

@@ -30,8 +30,8 @@ void Store::for_each_due(const std::function<void(std::uint32_t db, const Key&)>
 // Moves a slot's whole trie into an empty slot of `to`. The work is proportional to the number of keys, because their
 // expiry times move to the other database's index, and a snapshot in progress must first copy them.
 void Store::move_slot(Database& from, Database& to, std::uint32_t slot, bool index_expiry) {
-  if (std::as_const(from).slot(slot).empty()) return;
-  ensure(std::as_const(to).slot(slot).empty(), "a slot's keys move into an empty slot");
+  if (std::as_const(from).slot(slot).size() == 0) return;
+  ensure(std::as_const(to).slot(slot).size() == 0, "a slot's keys move into an empty slot");
   std::uint64_t cursor = 0;
   while (KeyTrie::Leaf* const leaf = from.slot(slot).leaf_from(cursor, cursor)) {
     before_change(from, slot, *leaf);

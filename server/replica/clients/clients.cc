@@ -8,20 +8,21 @@
 
 namespace redraft::replica {
 
-Clients::Clients(Settings& settings, Host& host, Group& group, Peers& peers, local::Actions& actions,
-                 Statistics& statistics, Timings& timings, const Self& self, const Time& now,
+Clients::Clients(Settings& settings, Host& host, Group& group, Peers& peers, CommitProtocol& commit_protocol,
+                 local::Actions& actions, Statistics& statistics, Timings& timings, const Self& self, const Time& now,
                  std::function<std::string()> no_leader_reason)
     : settings_(settings),
       host_(host),
       group_(group),
       state_(group.state()),
+      commit_protocol_(commit_protocol),
       actions_(actions),
       statistics_(statistics),
       self_(self),
       now_(now),
       output_(host, group, sessions_, monitors_, statistics, timings, self, now),
       services_{settings, host, group, state_, peers, statistics, self, now, sessions_, output_},
-      redirects_(services_, config_sync_, leader_wait_, std::move(no_leader_reason)) {
+      redirects_(services_, commit_protocol.network(), config_sync_, leader_wait_, std::move(no_leader_reason)) {
   state_.scripts().set_watcher(&scripts_);
 }
 
@@ -97,7 +98,15 @@ void Clients::end_waits() {
   pause_.end_if_due();
   proxied_.turn();
   startup_wait_.release();
+  const bool is_sharded = state_.store()->shards().active();
+  if (is_sharded) {
+    if (std::exchange(slots_have_left_, false)) blocked_reads_.restart();
+    gate_.release([this](Session& session) { reply_order_.drain(session); });
+    cross_shard_.turn();
+  }
   input_.process_resumed();
+  // Clients that have waited for a lock go first, before the next lock on their keys is proposed.
+  if (is_sharded) commit_protocol_.turn();
 }
 
 void Clients::serve_while_loading() {
@@ -116,7 +125,11 @@ void Clients::push_events() {
 
 std::uint64_t Clients::next_step_us() const {
   const bool polls = redis_replicas_.busy() || memory_.any_waiting();
-  const std::uint64_t next_us = std::min(leader_wait_.next_step_us(), proxied_.next_step_us());
+  std::uint64_t next_us = std::min(leader_wait_.next_step_us(), proxied_.next_step_us());
+  if (state_.store() != nullptr && state_.store()->shards().active() && !group_.diverged()) {
+    const std::uint64_t shards_us = std::min(commit_protocol_.next_step_us(), cross_shard_.next_step_us());
+    next_us = std::min(next_us, std::max(shards_us, now_.monotonic_us));
+  }
   return polls ? std::min(next_us, now_.monotonic_us + 1000) : next_us;
 }
 
@@ -253,6 +266,21 @@ void Clients::change_applied(const commands::Context& context, std::string_view 
   const Session* session =
       find_caller(self_, sessions_, {self_.node, context.origin.connection, context.origin.number});
   if (session != nullptr) forwarded_changes_.answer(session->id(), context.origin.number, reply);
+}
+
+void Clients::redirect_to_slot(const Caller& caller, std::uint32_t slot, resp::Writer& reply) {
+  Session* const session = find_caller(self_, sessions_, caller);
+  if (session == nullptr || session->pending.empty()) return reply.error("TRYAGAIN");  // no client reads this reply
+  const Pending& request = session->pending.front();
+  const bool would_lose_id = request.has_id && request.command->id != commands::CommandId::kExec;
+  would_lose_id ? reply.error(Redirects::kRetryWithId) : redirects_.redirect_to_slot(*session, slot, reply);
+}
+
+// This node no longer sees what happens to the slots' keys and channels.
+void Clients::slots_left(const store::SlotSet& slots) {
+  slots_have_left_ = true;
+  events_.forget_tracked();
+  pubsub_.end_shard_channels([&](std::string_view name) { return slots.contains(store::slot_of(name)); });
 }
 
 void Clients::poisoned(Arguments arguments) {

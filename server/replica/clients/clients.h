@@ -69,8 +69,9 @@ class Clients final : public GroupClients {
 
   // All references must outlive this object. `actions` is the interface for node-local commands. `no_leader_reason`
   // completes the sentence "The cluster ..." of a -CLUSTERDOWN error, or returns an empty string.
-  Clients(Settings& settings, Host& host, Group& group, Peers& peers, local::Actions& actions, Statistics& statistics,
-          Timings& timings, const Self& self, const Time& now, std::function<std::string()> no_leader_reason);
+  Clients(Settings& settings, Host& host, Group& group, Peers& peers, CommitProtocol& commit_protocol,
+          local::Actions& actions, Statistics& statistics, Timings& timings, const Self& self, const Time& now,
+          std::function<std::string()> no_leader_reason);
 
   // ---- Called by the host, through Replica
   [[nodiscard]] Session& connected(ClientAddress address);
@@ -104,7 +105,7 @@ class Clients final : public GroupClients {
   // returns true if they need one immediately.
   [[nodiscard]] std::uint64_t next_step_us() const;
   [[nodiscard]] bool work_is_left() const {
-    return !ready_.empty() || events_.work_is_left() || config_sync_.work_is_left();
+    return !ready_.empty() || events_.work_is_left() || config_sync_.work_is_left() || gate_.work_is_left();
   }
 
   // ---- Called by node-local commands
@@ -168,6 +169,8 @@ class Clients final : public GroupClients {
   void users_replaced(const std::set<std::string>& names) override;
   void change_applied(const commands::Context& context, std::string_view reply) override;
   void poisoned(Arguments arguments) override;
+  void redirect_to_slot(const Caller& caller, std::uint32_t slot, resp::Writer& reply) override;
+  void slots_left(const store::SlotSet& slots) override;
 
   // commands::Surroundings
   resp::Writer* waiting_client(const Caller& caller) override { return blocked_.serve(caller); }
@@ -205,6 +208,7 @@ class Clients final : public GroupClients {
   Host& host_;
   Group& group_;
   StateMachine& state_;
+  CommitProtocol& commit_protocol_;
   local::Actions& actions_;
   Statistics& statistics_;
   const Self& self_;
@@ -245,6 +249,7 @@ class Clients final : public GroupClients {
   WatchedKeys watched_keys_{services_, proxied_};
   Idempotency idempotency_{services_};
   Refusals refusals_{services_, watched_keys_, idempotency_};
+  ShardGate gate_{services_, commit_protocol_, ready_, redirects_};
 
   // Writes
   Proposer proposer_{services_};
@@ -255,8 +260,9 @@ class Clients final : public GroupClients {
 
   // Reads and replies
   ReadWaits read_waits_{state_.breather()};
-  ReadRunner read_runner_{services_,   running_,    users_,  pushes_,    monitors_,     events_,      proxied_,
-                          read_waits_, migrations_, closer_, redirects_, watched_keys_, idempotency_, writes_};
+  ReadRunner read_runner_{services_,  running_,      users_,       pushes_,     monitors_,
+                          events_,    proxied_,      read_waits_,  migrations_, closer_,
+                          redirects_, watched_keys_, idempotency_, writes_,     gate_};
   ReplyOrder reply_order_{services_, closer_, ready_, backpressure_, read_runner_};
   Reads reads_{services_, read_runner_, reply_order_};
   BlockedReads blocked_reads_{services_, read_waits_, redirects_, reply_order_};
@@ -271,12 +277,16 @@ class Clients final : public GroupClients {
                              memory_,   writes_,    reads_,        local_commands_};
   Scripts scripts_{services_,     running_,  tracking_, monitors_, events_, redirects_,
                    min_replicas_, refusals_, memory_,   writes_,   reads_};
+  CrossShardCommands cross_shard_{services_,    commit_protocol_, ready_,  events_, watched_keys_,
+                                  idempotency_, refusals_,        writes_, reads_};
+  KeyRouter key_router_{services_, redirects_, watched_keys_, idempotency_, refusals_, gate_, cross_shard_};
   Dispatcher dispatcher_{services_, users_,     config_sync_,    proxied_,      closer_,   startup_wait_,
                          pause_,    redirects_, min_replicas_,   idempotency_,  refusals_, memory_,
-                         writes_,   reads_,     local_commands_, transactions_, scripts_};
+                         writes_,   reads_,     local_commands_, transactions_, scripts_,  key_router_};
   ClientInput input_{services_, closer_, ready_, leader_wait_, backpressure_, memory_, scripts_, dispatcher_};
 
   std::vector<SessionId> waiting_for_snapshot_;
+  bool slots_have_left_ = false;  // since the blocked reads were last run
   // The number of databases that SELECT has allowed so far.
   std::uint32_t databases_ = settings_.values().databases;
 };

@@ -48,7 +48,7 @@ Dispatcher::Dispatcher(const ClientServices& services, Users& users, ConfigSync&
                        Closer& closer, StartupWait& startup_wait, ClientPause& pause, Redirects& redirects,
                        MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory,
                        Writes& writes, Reads& reads, LocalCommands& local_commands, Transactions& transactions,
-                       Scripts& scripts)
+                       Scripts& scripts, KeyRouter& key_router)
     : settings_(services.settings),
       host_(services.host),
       group_(services.group),
@@ -70,7 +70,8 @@ Dispatcher::Dispatcher(const ClientServices& services, Users& users, ConfigSync&
       reads_(reads),
       local_commands_(local_commands),
       transactions_(transactions),
-      scripts_(scripts) {}
+      scripts_(scripts),
+      key_router_(key_router) {}
 
 bool Dispatcher::dispatch(Session& session, Arguments arguments) {
   session.silent = session.options.reply_mode != ReplyMode::kOn;
@@ -138,6 +139,9 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
     if (const std::string_view why = idempotency_.check(session, *command); !why.empty()) {
       return refusals_.refuse(session, command, why);
     }
+  }
+  if (state_.store() != nullptr && state_.store()->shards().active()) {
+    if (const std::optional<bool> consumed = key_router_.route(session, *command, arguments)) return *consumed;
   }
   if (controls_transaction(command->id)) return transactions_.dispatch(session, *command, arguments);
   if (session.transaction.open && command->is(commands::kNoMulti)) {

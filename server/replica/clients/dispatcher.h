@@ -11,6 +11,7 @@
 #include "server/replica/clients/command_names.h"
 #include "server/replica/clients/config_sync.h"
 #include "server/replica/clients/idempotency.h"
+#include "server/replica/clients/key_router.h"
 #include "server/replica/clients/local_commands.h"
 #include "server/replica/clients/memory_admission.h"
 #include "server/replica/clients/min_replicas.h"
@@ -35,7 +36,8 @@ class Dispatcher {
   Dispatcher(const ClientServices& services, Users& users, ConfigSync& config_sync, ProxiedClients& proxied,
              Closer& closer, StartupWait& startup_wait, ClientPause& pause, Redirects& redirects,
              MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory,
-             Writes& writes, Reads& reads, LocalCommands& local_commands, Transactions& transactions, Scripts& scripts);
+             Writes& writes, Reads& reads, LocalCommands& local_commands, Transactions& transactions, Scripts& scripts,
+             KeyRouter& key_router);
 
   // Returns true if the request is consumed: answered, queued or pending. Returns false if the session is held; the
   // request is then parsed and dispatched again when the hold is released.
@@ -74,6 +76,7 @@ class Dispatcher {
   LocalCommands& local_commands_;
   Transactions& transactions_;
   Scripts& scripts_;
+  KeyRouter& key_router_;
 
   CommandNames command_names_ = CommandNames::of(settings_.values().renamed_commands).value();
   std::uint64_t http_logged_us_ = 0;

@@ -20,7 +20,7 @@ constexpr std::size_t kPrefetchScanMax = 128;  // the most pending requests that
 ReadRunner::ReadRunner(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes,
                        Monitors& monitors, Events& events, ProxiedClients& proxied, ReadWaits& read_waits,
                        Migrations& migrations, Closer& closer, Redirects& redirects, WatchedKeys& watched_keys,
-                       Idempotency& idempotency, Writes& writes)
+                       Idempotency& idempotency, Writes& writes, ShardGate& gate)
     : settings_(services.settings),
       host_(services.host),
       group_(services.group),
@@ -42,7 +42,8 @@ ReadRunner::ReadRunner(const ClientServices& services, RunningCommand& running, 
       redirects_(redirects),
       watched_keys_(watched_keys),
       idempotency_(idempotency),
-      writes_(writes) {}
+      writes_(writes),
+      gate_(gate) {}
 
 // A read may find a key that has expired by the leader's clock, but not by the clock of the last applied entry. An
 // expiry must be committed before a client sees it, so such a read waits for an entry that carries the leader's clock.
@@ -71,6 +72,8 @@ bool ReadRunner::run(Session& session) {
       // `answer_as_retry` has written the reply, based on an earlier attempt with the same CLIENT ONCE id.
     } else if (head.refused) {
       session.writer().error(arguments.front());
+    } else if (const auto passage = gate_.admit_read(session, head, arguments); passage != ShardGate::Passage::kPass) {
+      answered = passage != ShardGate::Passage::kWait;
     } else if (head.command->id == commands::CommandId::kWatch) {
       const std::uint64_t clock_ms = group_.clock_ms();
       host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), clock_ms});

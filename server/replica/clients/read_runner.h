@@ -16,6 +16,7 @@
 #include "server/replica/clients/read_waits.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/running_command.h"
+#include "server/replica/clients/shard_gate.h"
 #include "server/replica/clients/users.h"
 #include "server/replica/clients/watched_keys.h"
 #include "server/replica/clients/writes.h"
@@ -32,7 +33,8 @@ class ReadRunner {
 
   ReadRunner(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes, Monitors& monitors,
              Events& events, ProxiedClients& proxied, ReadWaits& read_waits, Migrations& migrations, Closer& closer,
-             Redirects& redirects, WatchedKeys& watched_keys, Idempotency& idempotency, Writes& writes);
+             Redirects& redirects, WatchedKeys& watched_keys, Idempotency& idempotency, Writes& writes,
+             ShardGate& gate);
 
   // Runs the session's oldest pending request, a read, and writes its reply. Returns false if the request stays
   // pending, because it waits for a stream, for the target of MIGRATE or for another read barrier, or has become a
@@ -70,6 +72,7 @@ class ReadRunner {
   WatchedKeys& watched_keys_;
   Idempotency& idempotency_;
   Writes& writes_;
+  ShardGate& gate_;
 
   std::vector<std::string_view> lookahead_arguments_;
   std::deque<std::vector<std::string_view>> read_commands_;  // the decoded arguments at each nesting depth

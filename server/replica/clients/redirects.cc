@@ -12,12 +12,13 @@ namespace redraft::replica {
 
 using commands::Command;
 
-Redirects::Redirects(const ClientServices& services, ConfigSync& config_sync, LeaderWait& leader_wait,
-                     std::function<std::string()> no_leader_reason)
+Redirects::Redirects(const ClientServices& services, const ShardNetwork& shard_network, ConfigSync& config_sync,
+                     LeaderWait& leader_wait, std::function<std::string()> no_leader_reason)
     : settings_(services.settings),
       group_(services.group),
       peers_(services.peers),
       output_(services.output),
+      shard_network_(shard_network),
       config_sync_(config_sync),
       leader_wait_(leader_wait),
       no_leader_reason_(std::move(no_leader_reason)) {}
@@ -48,6 +49,28 @@ bool Redirects::redirect_or_hold(Session& session, const Command& command, Argum
 
 void Redirects::redirect(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
   if (session.proxy.active && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
+  std::vector<std::uint32_t> positions;
+  if (!arguments.empty()) commands::find_key_positions(command, arguments, positions);
+  if (!positions.empty()) return redirect_to_slot(session, store::slot_of(arguments[positions.front()]), reply);
+  // A command without keys is for this shard, so the redirect names one of its slots.
+  const store::Store* const store = group_.state().store();
+  const bool has_own_slots = store != nullptr && !store->shards().slots.served().empty();
+  redirect_to_leader(session, has_own_slots ? store->shards().slots.served().ranges().front().first : 0, reply);
+}
+
+void Redirects::redirect_to_slot(Session& session, std::uint32_t slot, resp::Writer& reply) {
+  const store::Store* const store = group_.state().store();
+  if (store == nullptr || store->shards().slots.serves(slot) || group_.removed()) {
+    return redirect_to_leader(session, slot, reply);
+  }
+  if (session.proxy.active) return reply.error(kNoProxyForShards);
+  const ShardId owner = store->shards().slots.at(slot).owner;
+  const std::optional<ShardNetwork::Endpoint> leader =
+      owner == store::kNoShard ? std::nullopt : shard_network_.leader_of(owner);
+  leader ? write_moved(session, slot, *leader, reply) : reply.error("CLUSTERDOWN Hash slot not served");
+}
+
+void Redirects::redirect_to_leader(Session& session, std::uint32_t slot, resp::Writer& reply) {
   if (group_.removed()) {
     return reply.error("CLUSTERDOWN This node was removed from the cluster and no longer serves requests");
   }
@@ -66,32 +89,38 @@ void Redirects::redirect(Session& session, const Command& command, Arguments arg
     }
     return;
   }
-  const auto endpoint = [this, &session](const MemberAddress& address) -> std::string {
-    const std::string& type = *settings_.find("cluster-preferred-endpoint-type");
-    if (type == "ip" || session.proxy.active) return address.host;
-    const raft::Member* member = group_.raft()->configuration().find(group_.raft()->leader());
-    if (type != "hostname") return {};  // an empty host tells the client to use the host it is connected to
-    return member == nullptr || member->hostname.empty() ? "?" : member->hostname;
-  };
   const std::optional<MemberAddress> leader = group_.leader_address();
   if (!leader) {
     reply.error(cluster_down());
     return;
   }
-  std::vector<std::uint32_t> positions;
-  if (!arguments.empty()) commands::find_key_positions(command, arguments, positions);
-  const std::uint32_t slot = positions.empty() ? 0 : store::slot_of(arguments[positions.front()]);
   const std::uint16_t tls_port = peers_.tls_port_of(group_.raft()->leader().value);
-  const std::uint16_t port = session.address().tls && tls_port != 0 ? tls_port : leader->port;
-  if (standalone) return reply.error("REDIRECT " + leader->host + ":" + std::to_string(port));
-  reply.error("MOVED " + std::to_string(slot) + " " + endpoint(*leader) + ":" + std::to_string(port));
+  if (standalone) {
+    const std::uint16_t port = session.address().tls && tls_port != 0 ? tls_port : leader->port;
+    return reply.error("REDIRECT " + leader->host + ":" + std::to_string(port));
+  }
+  const raft::Member* const member = group_.raft()->configuration().find(group_.raft()->leader());
+  write_moved(session, slot, {leader->host, member->hostname, leader->port, tls_port, {}}, reply);
+}
+
+void Redirects::write_moved(const Session& session, std::uint32_t slot, const ShardNetwork::Endpoint& to,
+                            resp::Writer& reply) {
+  const std::string& type = *settings_.find("cluster-preferred-endpoint-type");
+  std::string host;  // an empty host tells the client to use the host it is connected to
+  if (type == "ip" || session.proxy.active) {
+    host = to.host;
+  } else if (type == "hostname") {
+    host = to.hostname.empty() ? "?" : to.hostname;
+  }
+  const std::uint16_t port = session.address().tls && to.tls_port != 0 ? to.tls_port : to.port;
+  reply.error("MOVED " + std::to_string(slot) + " " + host + ":" + std::to_string(port));
 }
 
 // A command with a CLIENT ONCE id gets -INDOUBT instead of a redirect. Client libraries resend only the redirected
 // command, so the next node would run it without its id.
 void Redirects::redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply) {
   if (!pending.has_id || session.proxy.active) return redirect(session, *pending.command, arguments, reply);
-  reply.error("INDOUBT outcome unknown: retry the command with the same CLIENT ONCE id");
+  reply.error(kRetryWithId);
 }
 
 std::string Redirects::cluster_down() const {

@@ -8,6 +8,7 @@
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/config_sync.h"
 #include "server/replica/clients/leader_wait.h"
+#include "server/replica/shards/shard_network.h"
 
 namespace redraft::replica {
 
@@ -17,8 +18,13 @@ class Redirects {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  Redirects(const ClientServices& services, ConfigSync& config_sync, LeaderWait& leader_wait,
-            std::function<std::string()> no_leader_reason);
+  static constexpr std::string_view kRetryWithId =
+      "INDOUBT outcome unknown: retry the command with the same CLIENT ONCE id";
+  static constexpr std::string_view kNoProxyForShards =
+      "ERR The proxy port does not support several shards yet: connect a cluster client to the main port";
+
+  Redirects(const ClientServices& services, const ShardNetwork& shard_network, ConfigSync& config_sync,
+            LeaderWait& leader_wait, std::function<std::string()> no_leader_reason);
 
   [[nodiscard]] bool cluster_enabled() const;
   // Returns true if this node serves the client's reads even as a follower, at the leader's read index. It does so
@@ -36,14 +42,20 @@ class Redirects {
   void redirect(Session& session, const commands::Command& command, Arguments arguments, resp::Writer& reply);
   // Writes the redirect for a pending request, or -INDOUBT if the request has an idempotency key.
   void redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply);
+  // Writes the redirect to the leader of the shard that serves the slot.
+  void redirect_to_slot(Session& session, std::uint32_t slot, resp::Writer& reply);
   // Returns the -CLUSTERDOWN error, with the reason if one is known.
   [[nodiscard]] std::string cluster_down() const;
 
  private:
+  void redirect_to_leader(Session& session, std::uint32_t slot, resp::Writer& reply);
+  void write_moved(const Session& session, std::uint32_t slot, const ShardNetwork::Endpoint& to, resp::Writer& reply);
+
   const Settings& settings_;
   Group& group_;
   Peers& peers_;
   ClientOutput& output_;
+  const ShardNetwork& shard_network_;
   ConfigSync& config_sync_;
   LeaderWait& leader_wait_;
 

@@ -45,8 +45,11 @@ std::string WatchedKeys::encode(const Session& session) {
   store::Steps steps(state_.breather());
   for (const Watched& watched : session.watched) {
     steps.step();
+    if (watched.shard != store::kNoShard) continue;  // that shard checks it
     const std::string_view key = watched.key;
-    const bool changed = watches_.changed(session.id(), watched.seen.db, key);
+    const store::SlotTable& slots = state_.store()->shards().slots;
+    const bool has_moved = slots.active() && slots.at(store::slot_of(key)).arrived > watched.seen.index;
+    const bool changed = has_moved || watches_.changed(session.id(), watched.seen.db, key);
     append_command(seen,
                    {.number = changed ? watched.seen.index : state_.applied().value,
                     .db = watched.seen.db,

@@ -51,7 +51,7 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
       proposer_(proposer),
       memory_(memory) {}
 
-bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments) {
+bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments, Arguments commit) {
   // Wait if an earlier script may still turn into a write, or the pending requests are too many or may have large
   // replies.
   if (session.writes.undecided != 0 || expects_large_replies(session) || session.pending.size() >= kPendingMax) {
@@ -82,13 +82,17 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
       .kind = Pending::Kind::kWrite, .silent = session.silent, .command = &command, .number = header.number};
   pending.db = session.db;
   pending.caching = session.consume_caching();
+  if (!commit.empty()) {
+    header.id = CommandId::kShardCommit;
+    arguments = commit;
+  }
   std::vector<std::string_view> with_id;
   if (!session.idempotency_key.empty()) {
     arguments = append_id(session, pending, header, arguments, with_id);
     idempotency_.proposed(session.idempotency_key.id());
   }
-  pending.may_wait =
-      command.is(commands::kBlocking) && (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));
+  pending.may_wait = commit.empty() && command.is(commands::kBlocking) &&
+                     (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));
   if (pending.may_wait) {
     // Keep the arguments, so that the command can be logged again and block again if its entry's term ends.
     keep_arguments(host_, session, pending, header, arguments);

@@ -25,7 +25,9 @@ class Writes {
 
   // Proposes or refuses the write and returns true, or holds the session and returns false. `id` is the command that is
   // logged, which differs from `command` for EXEC and for some EVALSHA.
-  bool propose(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments);
+  // For a cross-shard command, `commit` has the arguments of the kShardCommit that is logged in its place.
+  bool propose(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments,
+               Arguments commit = {});
   // Turns the read at the front of the session into a write, because its script wants to write. Returns true if the
   // request was answered with an error instead.
   bool promote_script(Session& session, Pending& head, Arguments arguments, const Once& once);

@@ -23,7 +23,7 @@ Node::Node(Settings& settings, Host& host, std::uint64_t seed, Time now)
       peers_(host, settings, *this),
       membership_(host, settings, peers_, member_),
       group_(settings, host, peers_, clients_, statistics_, timings_, member_.self(), now_, seed),
-      clients_(settings, host, group_, peers_, actions_, statistics_, timings_, member_.self(), now_,
+      clients_(settings, host, group_, peers_, commit_protocol_, actions_, statistics_, timings_, member_.self(), now_,
                [this] { return member_.no_leader_reason(); }) {
   statistics_.per_command.resize(commands::kCommandIdsEnd);
   statistics_.last_save_s = now.wall_ms / 1000;

@@ -19,6 +19,7 @@
 #include "server/replica/peers/peers.h"
 #include "server/replica/replica.h"
 #include "server/replica/settings.h"
+#include "server/replica/shards/commit_protocol.h"
 #include "server/replica/shards/control_plane.h"
 #include "server/replica/statistics.h"
 
@@ -124,6 +125,7 @@ class Node final : public Peers::Listener {
   Membership membership_;
   Group group_;
   ControlPlane control_plane_{settings_, host_, peers_, membership_, group_, member_.cluster(), now_};
+  CommitProtocol commit_protocol_{settings_, host_, group_, control_plane_.network(), now_};
   Clients clients_;
   LeaderPriority leader_priority_;
   Maintenance maintenance_{*this, actions_};

@@ -1,3 +1,9 @@
+# Two-phase commit between shards, cross-shard reads and slot moves.
+add_library(commit_protocol
+  attempts.cc commit_protocol.cc coordinator.cc fetched_values.cc participant.cc
+  remote_reads.cc slot_copy.cc slot_mover.cc step_channel.cc)
+target_link_libraries(commit_protocol PUBLIC group PRIVATE fmt::fmt)
+
 # This group as one shard of a larger cluster.
 add_library(shards
   admin_commands.cc control_calls.cc control_plane.cc home_shard.cc map_gossip.cc shard_envelope.cc shard_joining.cc

@@ -59,6 +59,10 @@ std::string_view logged_name(CommandId id) {
       return "debug|poison";
     case CommandId::kSkip:
       return "(skip)";
+    case CommandId::kShardStep:
+      return "(cross-shard step)";
+    case CommandId::kShardCommit:
+      return "(cross-shard commit)";
     case CommandId::kFragment:
       return "(fragment)";
     case CommandId::kEvict:

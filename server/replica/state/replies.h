@@ -13,6 +13,7 @@
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/once.h"
 #include "server/store/idempotency_table.h"
+#include "server/store/slot_set.h"
 
 namespace redraft::replica {
 
@@ -71,6 +72,12 @@ class Replies : public commands::Surroundings {
   // A change of settings or users was applied. Context::arguments[0] is the node that forwarded it to the leader for
   // one of its clients.
   virtual void change_applied(const commands::Context& context, std::string_view reply) = 0;
+  // Redirects a command that did not run to the shard that serves `slot`.
+  virtual void redirect_to_slot(const Caller& /*caller*/, std::uint32_t /*slot*/, resp::Writer& reply) {
+    reply.error("CLUSTERDOWN Hash slot not served");
+  }
+  // These slots have moved to another shard.
+  virtual void slots_left(const store::SlotSet& /*slots*/) {}
   // DEBUG POISON is being applied, with these arguments. Returns only if this node survives it.
   virtual void poisoned(std::span<const std::string_view> /*arguments*/) {}
 };

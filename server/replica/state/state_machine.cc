@@ -99,6 +99,7 @@ StateMachine::Effects& StateMachine::apply(const raft::Entry& entry, const Paylo
       store_->waiters().clear();
       if (applied_level() >= commands::kSecondLevel) store_->idempotency_table().end_all_waits();
       fragments_.clear();
+      shard_entries_.begin_term();
     }
     apply_commands(*payload, skips);
     if (store_->waiters().any_ready()) serve_expired(*payload);
@@ -176,9 +177,11 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
   context.user = command.header.user;
   context.applying = true;
   switch (command.header.id) {
-    case CommandId::kTransaction:
-      run_transaction(context);
-      ran.selected = context.db;
+    case CommandId::kShardStep:
+      shard_entries_.apply_step(context);
+      break;
+    case CommandId::kShardCommit:
+      shard_entries_.apply_commit(context, ran);
       break;
     case CommandId::kUnblockWaiter:
       commands::unblock_waiter_command(context);
@@ -220,8 +223,18 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
     case CommandId::kFragment:
       return add_fragment(context, command, ran);
     default:
-      execute_for_client(context, command.header.id, ran);
+      if (store_->shards().active() && !shard_entries_.admit(context, command.header.id)) {
+        ran.refused = true;
+        break;
+      }
+      run_unchecked(context, command.header.id, ran);
   }
+}
+
+void StateMachine::run_unchecked(commands::Context& context, CommandId id, Ran& ran) {
+  if (id != CommandId::kTransaction) return execute_for_client(context, id, ran);
+  run_transaction(context);
+  ran.selected = context.db;
 }
 
 // Executes a client's command, if its user has permission at this point in the log.
@@ -308,6 +321,7 @@ void StateMachine::skip(const Applied& command, const SkipDecision& decision, re
   const std::optional<LoggedCommand> whole = LoggedCommand::read(encoded, 0);
   const CommandHeader& header = whole ? whole->header : command.header;
   skipped_.add(*store_, decision, header, whole ? whole->arguments : command.arguments);
+  if (whole && header.id == CommandId::kShardStep) shard_entries_.skip_step(whole->arguments);
   effects_.skipped.push_back({decision, header.id, std::move(encoded)});
   ran.refused = true;
   reply.error("POISON This command crashed the nodes and was skipped");

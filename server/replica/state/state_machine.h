@@ -19,6 +19,7 @@
 #include "server/replica/state/fragments.h"
 #include "server/replica/state/lookahead.h"
 #include "server/replica/state/replies.h"
+#include "server/replica/state/shard_entries.h"
 #include "server/replica/state/skipped_commands.h"
 #include "server/store/breather.h"
 #include "server/store/store.h"
@@ -82,6 +83,10 @@ class StateMachine {
   [[nodiscard]] commands::Context context(resp::Writer& reply, Random& random);
   // Runs EXEC. Afterwards `context.db` is the database that the transaction left selected.
   void run_transaction(commands::Context& context);
+  // Runs a client's command or transaction without checking that this shard serves its keys.
+  void run_unchecked(commands::Context& context, commands::CommandId id, Ran& ran);
+  // Runs the queued commands of a transaction, starting in `db`, without checking the user's permissions.
+  void run_permitted_commands(commands::Context& context, std::uint32_t db);
   // Returns whether any key in `seen`, the first argument of a logged EXEC, has changed since it was watched.
   [[nodiscard]] bool watched_changed(std::string_view seen) const;
 
@@ -103,6 +108,7 @@ class StateMachine {
 
   [[nodiscard]] store::Store* store() { return store_.get(); }  // nullptr before `start`
   [[nodiscard]] const store::Store* store() const { return store_.get(); }
+  [[nodiscard]] ShardEntries& shard_entries() { return shard_entries_; }
   [[nodiscard]] const Fragments& fragments() const { return fragments_; }
   [[nodiscard]] commands::ScriptHost& scripts() { return scripts_; }
   [[nodiscard]] const commands::ScriptHost& scripts() const { return scripts_; }
@@ -162,6 +168,8 @@ class StateMachine {
   commands::MemoryBudget memory_budget_;
   commands::ScriptHost scripts_{&breather_};
   bool replicating_ = false;  // the running transaction is a batch from the source of REPLICAOF
+  bool permitted_ = false;    // the running transaction is part of a cross-shard command that has committed
+  ShardEntries shard_entries_{*this, replies_};
   std::optional<AuditRange> disputed_;
   SkippedCommands skipped_;
   ApplyRecord unshared_record_;  // used until `use_record` is called

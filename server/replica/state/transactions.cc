@@ -75,7 +75,7 @@ bool StateMachine::watched_changed(std::string_view seen) const {
     const auto [absent, deadline_ms] = header.details;
     const commands::WatchedKey watched{
         .db = header.db, .absent = absent != 0, .deadline_ms = deadline_ms, .index = header.number};
-    if (commands::watched_key_changed(*store_, watched, key[0])) return true;
+    if (header.db >= store_->database_count() || commands::watched_key_changed(*store_, watched, key[0])) return true;
   }
   return false;
 }
@@ -102,6 +102,12 @@ void StateMachine::run_transaction(commands::Context& context) {
   context.from_source = replicating_ && context.level >= commands::kThirdLevel;
   run_queued_commands(context, batch ? batch->db : context.db, lacks_memory);
   replicating_ = false;
+}
+
+void StateMachine::run_permitted_commands(commands::Context& context, std::uint32_t db) {
+  permitted_ = true;
+  run_queued_commands(context, db, false);
+  permitted_ = false;
 }
 
 void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory) {
@@ -173,7 +179,7 @@ void StateMachine::run_change_for_all(commands::Context& context, const Command&
 
 // Refuses a queued command if the user's permissions have changed since it was queued. The other commands still run.
 bool StateMachine::refuse_queued(commands::Context& context, const Command& command, Arguments arguments) {
-  if (replicating_) return false;
+  if (replicating_ || permitted_) return false;
   if (is_read_only(command)) return context.reply.error(kReadOnlyError), true;
   if (users_.unrestricted(context.user)) return false;
   const commands::AclUser* user = users_.find(context.user);

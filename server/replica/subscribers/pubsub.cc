@@ -68,6 +68,25 @@ const Subscriptions::Names& PubSub::names_of(const Session& session, Kind kind) 
   return session.subscriptions == nullptr ? kNone : names_in(*session.subscriptions, kind);
 }
 
+void PubSub::end_shard_channels(const std::function<bool(std::string_view)>& has_moved) {
+  std::vector<std::pair<std::string, Session*>> ended;
+  for (const auto& [name, sessions] : shard_channels_) {
+    pushes_.steps().step();
+    if (!has_moved(name)) continue;
+    for (const auto& [id, session] : sessions) ended.emplace_back(name, session);
+  }
+  for (const auto& [name, session] : ended) {
+    unsubscribe(*session, Kind::kShardChannel, name);
+    std::string bytes;
+    resp::Writer push(bytes, session->writer().protocol());
+    push.push(3);
+    push.bulk("sunsubscribe");
+    push.bulk(name);
+    push.integer(static_cast<std::int64_t>(names_of(*session, Kind::kShardChannel).size()));
+    pushes_.send(*session, bytes);
+  }
+}
+
 std::uint64_t PubSub::publish(std::string_view channel, std::string_view message, bool sharded) {
   return deliver(channel, message, sharded, std::nullopt);
 }

@@ -27,6 +27,9 @@ class PubSub {
   // A few hundred at a time: true while there may be more.
   [[nodiscard]] bool forget_some(Session& session);
 
+  // Unsubscribes all clients from the shard channels that `has_moved` accepts, and sends them "sunsubscribe".
+  void end_shard_channels(const std::function<bool(std::string_view)>& has_moved);
+
   // To this node's subscribers; returns how many got it. A client that listens to the channel and to a matching pattern
   // gets it twice and counts twice.
   std::uint64_t publish(std::string_view channel, std::string_view message, bool sharded);

@@ -1,0 +1,162 @@
+#include "server/commands/key_transfer.h"
+
+#include <algorithm>
+#include <limits>
+#include <memory>
+#include <string>
+
+#include "base/plain_text.h"
+#include "server/commands/rdb/values.h"
+#include "server/commands/serialization.h"
+#include "server/store/array.h"
+
+namespace redraft::commands {
+
+namespace {
+
+// Log entries and snapshots contain these numbers.
+enum class TransferForm : std::uint8_t {
+  kDeleted,
+  kString,
+  kRawString,     // a short string that OBJECT ENCODING reports as "raw"
+  kSmallObject,   // its type and its encoding in snapshots, which keeps the order of its elements
+  kExpiringHash,  // fields, values and expiry times
+  kRdb,
+};
+
+constexpr std::size_t kEmbeddedStringMax = 44;
+constexpr std::uint64_t kFieldExpiryMax_ms = (std::uint64_t{1} << 48) - 1;
+constexpr std::uint64_t kKeyExpiryMax_ms = std::numeric_limits<std::int64_t>::max();
+
+std::uint64_t expiry_to_wall(const store::Store& store, std::uint64_t deadline_ms) {
+  if (deadline_ms == 0) return 0;
+  const std::int64_t offset_ms = store.wall_offset_ms();
+  if (offset_ms >= 0) return std::min(deadline_ms + static_cast<std::uint64_t>(offset_ms), kKeyExpiryMax_ms);
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(store.to_wall_ms(deadline_ms), 1));
+}
+
+std::uint64_t expiry_from_wall(const store::Store& store, std::uint64_t wall_ms, std::uint64_t shift_ms,
+                               std::uint64_t max_ms) {
+  if (wall_ms == 0) return 0;
+  const std::uint64_t shifted_ms = std::min(wall_ms + std::min(shift_ms, max_ms), max_ms);
+  return static_cast<std::uint64_t>(store.from_wall_ms(static_cast<std::int64_t>(shifted_ms)));
+}
+
+std::string encode_expiring_hash(const store::Store& store, const store::Hash& hash, store::Breather& breather) {
+  store::Encoder to;
+  store::Steps steps(breather);
+  hash.for_each_with_deadline([&](std::string_view field, std::string_view value, std::uint64_t deadline_ms) {
+    steps.step(value.size());
+    to.bytes(field).bytes(value).number(expiry_to_wall(store, deadline_ms));
+  });
+  return to.take();
+}
+
+std::unique_ptr<store::Object> load_expiring_hash(store::Store& store, std::string_view bytes, std::uint64_t shift_ms,
+                                                  store::Breather& breather) {
+  auto hash = store.make_object<store::Hash>();
+  store::Decoder from(bytes);
+  store::Steps steps(breather);
+  while (from.more()) {
+    const std::string_view field = from.bytes();
+    const std::string_view value = from.bytes();
+    const std::uint64_t deadline_ms =
+        expiry_from_wall(store, from.number(kKeyExpiryMax_ms), shift_ms, kFieldExpiryMax_ms);
+    deadline_ms == 0 ? hash->set(field, value) : hash->set_until(field, value, deadline_ms);
+    steps.step(value.size());
+  }
+  if (!from.done() || hash->held() == 0) return nullptr;
+  return hash;
+}
+
+std::unique_ptr<store::Object> make_small_object(store::Store& store, store::Type type) {
+  switch (type) {
+    case store::Type::kList:
+      return store.make_object<store::List>();
+    case store::Type::kSet:
+      return store.make_object<store::Set>();
+    case store::Type::kHash:
+      return store.make_object<store::Hash>();
+    case store::Type::kSortedSet:
+      return store.make_object<store::SortedSet>();
+    case store::Type::kArray:
+      return store.make_object<store::Array>();
+    default:
+      return nullptr;
+  }
+}
+
+std::unique_ptr<store::Object> load_transferred_object(store::Store& store, TransferForm form, std::string_view bytes,
+                                                       std::uint64_t shift_ms, store::Breather& breather) {
+  if (bytes.empty()) return nullptr;
+  if (form == TransferForm::kExpiringHash) return load_expiring_hash(store, bytes, shift_ms, breather);
+  if (form == TransferForm::kSmallObject) {
+    std::unique_ptr<store::Object> object = make_small_object(store, static_cast<store::Type>(bytes.front()));
+    if (object == nullptr || !object->decode(bytes.substr(1))) return nullptr;
+    return object;
+  }
+  rdb::Reader reader(bytes, &breather);
+  const std::uint8_t type = reader.byte();
+  Result<rdb::Loaded> loaded = rdb::load_value(store, type, reader, breather, kThirdLevel);
+  if (!loaded || !reader.at_end()) return nullptr;
+  return std::move(loaded->object);
+}
+
+}  // namespace
+
+void encode_key(const store::Store& store, std::uint32_t db, std::string_view name, const store::Key* key,
+                store::Encoder& to, store::Breather& breather) {
+  const auto put = [&](TransferForm form, std::string_view bytes) {
+    to.number(db).bytes(name).number(static_cast<std::uint64_t>(form));
+    to.number(key == nullptr ? 0 : expiry_to_wall(store, key->deadline_ms())).bytes(bytes);
+  };
+  if (key == nullptr) return put(TransferForm::kDeleted, {});
+  std::string bytes;
+  if (key->is_string()) {
+    const std::string_view text = key->string(bytes);
+    const bool raw = text.size() <= kEmbeddedStringMax && key->encoding() == "raw";
+    return put(raw ? TransferForm::kRawString : TransferForm::kString, text);
+  }
+  const store::Object& object = *key->object();
+  if (object.expires()) {
+    return put(TransferForm::kExpiringHash,
+               encode_expiring_hash(store, static_cast<const store::Hash&>(object), breather));
+  }
+  if (object.small() && object.type() != store::Type::kStream) {
+    bytes.push_back(static_cast<char>(object.type()));
+    object.encode(bytes);
+    return put(TransferForm::kSmallObject, bytes);
+  }
+  static_cast<void>(rdb::save_value(store, *key, bytes, breather));
+  put(TransferForm::kRdb, bytes);
+}
+
+Status load_keys(store::Store& store, std::string_view bytes, const KeyLoading& loading, store::Breather& breather) {
+  store::Decoder from(bytes);
+  store::Steps steps(breather);
+  while (from.more()) {
+    std::uint32_t db = from.number32(store.database_count() - 1);
+    const std::string_view name = from.bytes();
+    const TransferForm form = from.enumerator(TransferForm::kRdb);
+    const std::uint64_t deadline_ms =
+        expiry_from_wall(store, from.number(kKeyExpiryMax_ms), loading.shift_ms, kKeyExpiryMax_ms);
+    const std::string_view value = from.bytes();
+    if (!from.ok() || !loading.accept(db, name)) return Error{ErrorCode::kCorrupt, "a key is malformed or unexpected"};
+    steps.step(value.size());
+    if (loading.staged) db = store.staged(db);
+    if (form == TransferForm::kDeleted) {
+      store.remove(db, name);
+    } else if (form == TransferForm::kString) {
+      store.set_string(db, name, value, deadline_ms);
+    } else if (form == TransferForm::kRawString) {
+      store.set_raw_string(db, name, value, deadline_ms);
+    } else if (auto object = load_transferred_object(store, form, value, loading.shift_ms, breather)) {
+      store.put_object(db, name, std::move(object), deadline_ms);
+    } else {
+      return Error{ErrorCode::kCorrupt, "cannot decode the value of key " + plain_text(name.substr(0, 64))};
+    }
+  }
+  return Done{};
+}
+
+}  // namespace redraft::commands

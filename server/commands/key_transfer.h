@@ -1,0 +1,31 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string_view>
+
+#include "base/result.h"
+#include "server/store/codec.h"
+#include "server/store/store.h"
+
+namespace redraft::commands {
+
+// The form in which keys travel between shards (docs/internals/shards.md, "Keys in transit"). It does not depend on the
+// sender's hash seed, and expiry times are wall-clock times.
+
+// Appends a key with its value, or its deletion if `key` is null.
+void encode_key(const store::Store& store, std::uint32_t db, std::string_view name, const store::Key* key,
+                store::Encoder& to, store::Breather& breather);
+
+struct KeyLoading {
+  std::uint64_t shift_ms = 0;  // added to every expiry time, because this shard's clock may be ahead of the sender's
+  bool staged = false;         // the keys go into the staged databases
+  // Called before each key is stored or deleted. Loading fails if it returns false.
+  std::function<bool(std::uint32_t db, std::string_view name)> accept;
+};
+
+// Stores or deletes the encoded keys, without events. On an error, the keys before the faulty one stay loaded.
+[[nodiscard]] Status load_keys(store::Store& store, std::string_view bytes, const KeyLoading& loading,
+                               store::Breather& breather);
+
+}  // namespace redraft::commands

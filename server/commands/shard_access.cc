@@ -1,0 +1,56 @@
+#include "server/commands/shard_access.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "server/commands/scripts.h"
+
+namespace redraft::commands {
+
+bool uses_whole_slots(const Command& command, std::span<const std::string_view> arguments) {
+  if (command.find_keys == nullptr) return false;
+  if (is_script_call(command)) return true;
+  return command.name.starts_with("sort") && std::ranges::any_of(arguments.subspan(2), [](std::string_view word) {
+           return word.find('*') != std::string_view::npos;
+         });
+}
+
+bool uses_locked_key(const store::ShardState& shards, const Command& command,
+                     std::span<const std::string_view> arguments) {
+  std::vector<std::uint32_t> positions;
+  find_key_positions(command, arguments, positions);
+  return std::ranges::any_of(positions, [&](std::uint32_t position) {
+    return shards.locks.blocks_key(arguments[position], store::slot_of(arguments[position]));
+  });
+}
+
+std::string_view shard_error_in_script(const store::ShardState& shards, const Command& command,
+                                       std::span<const std::string_view> arguments) {
+  constexpr std::string_view kLocked = "Script attempted to access a key that it did not declare and that is locked";
+  if (uses_all_keys(command)) {
+    if (!shards.borrowed_keys.empty()) return "A script with keys on several shards cannot use the whole keyspace";
+    return command.is(kWrite) && shards.locks.blocks_any() ? kLocked : std::string_view();
+  }
+  std::vector<std::uint32_t> positions;
+  find_key_positions(command, arguments, positions);
+  for (const std::uint32_t position : positions) {
+    const std::string_view key = arguments[position];
+    if (shards.borrowed_keys.contains(key)) continue;
+    const std::uint32_t slot = store::slot_of(key);
+    if (!shards.slots.serves(slot)) return "Script attempted to access a non local key in a cluster node";
+    if (shards.locks.blocks_key(key, slot)) return kLocked;
+  }
+  return {};
+}
+
+bool pattern_stays_in_slot(const store::ShardState& shards, std::string_view pattern, std::string_view key) {
+  const std::size_t star = pattern.find('*');
+  if (star == std::string_view::npos) return true;  // such a pattern looks up no key
+  const std::size_t open = pattern.find('{');
+  const std::size_t close = pattern.find('}', open);
+  if (close > star || close == open + 1) return false;
+  const std::uint32_t slot = store::slot_of(key);
+  return store::slot_of(pattern) == slot && shards.slots.serves(slot) && !shards.locks.blocks_part_of(slot);
+}
+
+}  // namespace redraft::commands

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "server/commands/command.h"
+#include "server/store/shard_state.h"
+
+namespace redraft::commands {
+
+// Which keys a command may use in a sharded cluster, where a key may be locked or belong to another shard. The
+// functions that take a ShardState require an active one.
+
+// Returns true for a command without keys that reads or changes the whole keyspace, such as DBSIZE and FLUSHALL.
+[[nodiscard]] inline bool uses_all_keys(const Command& command) {
+  return (command.categories & kKeyspace) != 0 && command.where == Where::kLeader && command.range.first == 0 &&
+         command.find_keys == nullptr;
+}
+
+// Returns true for a command that may use keys that it does not name: a script, or SORT with patterns.
+[[nodiscard]] bool uses_whole_slots(const Command& command, std::span<const std::string_view> arguments);
+
+// Returns whether this shard serves the key and it is not locked. The state need not be active.
+[[nodiscard]] inline bool is_free_here(const store::ShardState& shards, std::string_view key) {
+  if (!shards.active()) return true;
+  const std::uint32_t slot = store::slot_of(key);
+  return shards.slots.serves(slot) && !shards.locks.blocks_key(key, slot);
+}
+
+// Returns whether any key of the command is locked.
+[[nodiscard]] bool uses_locked_key(const store::ShardState& shards, const Command& command,
+                                   std::span<const std::string_view> arguments);
+
+// Returns the error for a command that a script may not call now, or an empty string.
+[[nodiscard]] std::string_view shard_error_in_script(const store::ShardState& shards, const Command& command,
+                                                     std::span<const std::string_view> arguments);
+
+// Returns whether all keys that a pattern of SORT can name lie in the slot of `key`, and are served and not locked.
+[[nodiscard]] bool pattern_stays_in_slot(const store::ShardState& shards, std::string_view pattern,
+                                         std::string_view key);
+
+}  // namespace redraft::commands

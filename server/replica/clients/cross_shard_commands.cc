@@ -1,0 +1,370 @@
+#include "server/replica/clients/cross_shard_commands.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/planted.h"
+#include "server/commands/scripts.h"
+#include "server/replica/clients/request_encoding.h"
+#include "server/replica/clients/shard_gate.h"
+#include "server/replica/shards/fetched_values.h"
+#include "server/replica/state/borrowed_keys.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+using commands::CommandId;
+using Form = CrossShardPlan::Form;
+
+namespace {
+
+constexpr std::uint32_t kLockFreeReadsMax = 2;  // after this many failures a read takes locks
+constexpr std::uint64_t kStaleMapPause_us = 5'000;
+// An attempt whose session does not continue within this time, for example during CLIENT PAUSE, releases its locks.
+constexpr std::uint64_t kIdleAttemptMax_us = 200'000;
+
+constexpr std::string_view kShardDownError = "CLUSTERDOWN A shard that serves one of the keys does not answer";
+constexpr std::string_view kUnassignedError = "CLUSTERDOWN Hash slot not served";
+constexpr std::string_view kTooLargeError =
+    "CROSSSLOT The values that the command needs from other shards exceed cross-shard-max-bytes";
+
+std::uint64_t fetched_bytes(const Attempts::Attempt& attempt) {
+  std::uint64_t bytes = 0;
+  for (const auto& [shard, part] : attempt.parts) bytes += part.answer->data.size();
+  return bytes;
+}
+
+}  // namespace
+
+CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready,
+                                       Events& events, WatchedKeys& watched_keys, Idempotency& idempotency,
+                                       Refusals& refusals, Writes& writes, Reads& reads)
+    : host_(services.host),
+      group_(services.group),
+      state_(services.state),
+      now_(services.now),
+      sessions_(services.sessions),
+      output_(services.output),
+      protocol_(protocol),
+      attempts_(protocol.attempts()),
+      ready_(ready),
+      events_(events),
+      watched_keys_(watched_keys),
+      idempotency_(idempotency),
+      refusals_(refusals),
+      writes_(writes),
+      reads_(reads) {}
+
+bool CrossShardCommands::in_progress(const Session& session) const {
+  const auto request = requests_.find(session.id());
+  return request != requests_.end() && request->second.number == session.command_number && request->second.attempt;
+}
+
+bool CrossShardCommands::dispatch(Session& session, const Command& command, Arguments arguments,
+                                  const RequestKeys& keys) {
+  if (!session.pending.empty()) {
+    session.hold(Hold::kOrder);
+    return false;
+  }
+  Request& request = requests_[session.id()];
+  if (request.number != session.command_number) {
+    end_attempt(request);
+    request = {session.command_number, &command, session.silent, now_.monotonic_us + ShardGate::kWaitMax_us};
+  }
+  request.wake_us = 0;
+  if (!request.attempt) return start(session, request, arguments, keys);
+  const Attempts::Attempt& attempt = attempts_.at(*request.attempt);
+  if (attempt.state == Attempts::State::kAsking) {
+    session.hold(Hold::kShards);
+    return false;
+  }
+  if (attempt.state == Attempts::State::kRefused) return handle_refusal(session, request, attempt.refusal);
+  if (attempt.state == Attempts::State::kSilent || !protocol_.serving()) return handle_refusal(session, request, {});
+  if (fetched_bytes(attempt) > cross_shard_max_bytes(*state_.store())) return fail(session, request, kTooLargeError);
+  if (request.plan.form == Form::kWatch) return finish_watch(session, request, arguments);
+  if (request.plan.form != Form::kRead) return commit(session, request, arguments);
+  return request.read_reply ? answer_read(session, request, arguments) : run_read(session, request, arguments);
+}
+
+bool CrossShardCommands::start(Session& session, Request& request, Arguments arguments, const RequestKeys& keys) {
+  const Command& command = *request.command;
+  if (const std::string_view why = CrossShardPlan::restriction(session, command, arguments, keys); !why.empty()) {
+    return fail(session, request, why);
+  }
+  if (!protocol_.serving()) return retry(session, request, kStaleMapPause_us, kShardDownError);
+  const bool may_write = command.id != CommandId::kWatch && !command.is(commands::kReadonly);
+  if (may_write && !group_.takes_writes()) {
+    if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+    end(session);
+    return refusals_.refuse_write(session, command);
+  }
+  const auto watched_shard_has_left = [this](const Watched& key) { return protocol_.network().has_left(key.shard); };
+  if (command.id == CommandId::kExec && std::ranges::any_of(session.watched, watched_shard_has_left)) {
+    return answer_nil(session, request);
+  }
+  request.plan = CrossShardPlan::of(session, command, arguments, keys, *state_.store(),
+                                    command.id == CommandId::kExec ? watched_keys_.encode(session) : std::string(),
+                                    request.read_failures < kLockFreeReadsMax);
+  if (request.plan.shares.contains(store::kNoShard)) return fail(session, request, kUnassignedError);
+  request.attempt =
+      attempts_.begin(session.id(), request.plan.requests(*state_.store(), session.db, request.contended));
+  session.hold(Hold::kShards);
+  return false;
+}
+
+// `refusal` is not set if a shard has not answered.
+bool CrossShardCommands::handle_refusal(Session& session, Request& request, std::optional<StepOutcome> refusal) {
+  if (!refusal) return retry(session, request, 0, request.contended ? kLockedError : kShardDownError);
+  switch (*refusal) {
+    case StepOutcome::kOutOfMemory:
+      return fail(session, request, "OOM command not allowed when used memory > 'maxmemory'.");
+    case StepOutcome::kTooLarge:
+      return fail(session, request, kTooLargeError);
+    case StepOutcome::kForeign:
+      return retry(session, request, kStaleMapPause_us, kShardDownError);
+    default:
+      break;
+  }
+  if (request.plan.form == Form::kRead) {
+    ++request.read_failures;
+  } else if (*refusal == StepOutcome::kChanged && !idempotency_.has_run(session)) {
+    return answer_nil(session, request);
+  } else {
+    request.contended = true;
+  }
+  return retry(session, request, 0, kLockedError);
+}
+
+// The request is dispatched again from the start, because its slots or this node's role may have changed.
+bool CrossShardCommands::retry(Session& session, Request& request, std::uint64_t pause_us, std::string_view error) {
+  if (now_.monotonic_us >= request.give_up_us) return fail(session, request, error);
+  end_attempt(request);
+  request.wake_us = now_.monotonic_us + pause_us;
+  session.hold(Hold::kShards);
+  return false;
+}
+
+bool CrossShardCommands::fail(Session& session, Request& request, std::string_view error) {
+  const Command& command = *request.command;
+  if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+  end(session);
+  refusals_.answer_error(session, command, error);
+  return true;
+}
+
+bool CrossShardCommands::answer_nil(Session& session, Request& request) {
+  output_.count(session, *request.command);
+  watched_keys_.end_transaction(session);
+  end(session);
+  output_.answer(session, [](resp::Writer& reply) { reply.null_array(); });
+  return true;
+}
+
+// ---- Writes, and reads that take locks
+
+bool CrossShardCommands::commit(Session& session, Request& request, Arguments arguments) {
+  const Command& command = *request.command;
+  const bool is_transaction = command.id == CommandId::kExec;
+  const bool is_mset = request.plan.split && command.name == "mset";
+  CommitPlan plan{.id = *request.attempt,
+                  .form = is_mset              ? CommitPlan::Form::kSplitMset
+                          : request.plan.split ? CommitPlan::Form::kSplit
+                                               : CommitPlan::Form::kGather,
+                  .command = is_transaction ? CommandId::kTransaction : command.id,
+                  .resp3 = session.writer().resp3()};
+  for (const auto& [shard, part] : attempts_.at(plan.id).parts) {
+    CommitPlan::Part& planned = plan.parts[shard];
+    planned = {part.answer->index, part.answer->token, part.answer->shift_ms};
+    planned.data = request.plan.split ? request.plan.split->commands_of(shard) : part.answer->data;
+    if (part.request.fetch) planned.keys = part.request.keys;
+  }
+
+  std::vector<std::string_view> replaced;
+  const std::array<std::string_view, 3> transaction{arguments[0], "", session.transaction.commands};
+  Arguments inner = is_transaction ? Arguments(transaction) : arguments;
+  if (commands::is_script_call(command)) inner = script_for_log(state_, command, arguments, plan.command, replaced);
+  const std::string encoded = plan.encode();
+  std::vector<std::string_view> logged{"commit", encoded};
+  if (!request.plan.split) logged.insert(logged.end(), inner.begin(), inner.end());
+
+  request.wake_us = now_.monotonic_us + kIdleAttemptMax_us;
+  if (!writes_.propose(session, is_transaction ? CommandId::kTransaction : command.id, command, inner, logged)) {
+    return false;
+  }
+  if (is_transaction) watched_keys_.end_transaction(session);
+  if (session.writes.pending == 0) {  // it was refused
+    end(session);
+    return true;
+  }
+  attempts_.mark_committing(plan.id);
+  request.earlier_write_index = session.writes.last_index;
+  request.wake_us = 0;
+  session.hold(Hold::kShards);
+  return true;
+}
+
+// The commit is the session's pending write. When that has ended, the client has its reply, except after the commit of
+// a split request.
+bool CrossShardCommands::follow_commit(Session& session, Request& request) {
+  if (!session.pending.empty()) return false;
+  const bool was_applied = session.writes.last_index != request.earlier_write_index;  // rather than reported as lost
+  const bool has_committed = attempts_.at(*request.attempt).state == Attempts::State::kCommitted;
+  if (was_applied && has_committed && request.plan.split && request.command->name != "mset") {
+    const auto has_replies = [](const auto& part) { return part.second.replies.has_value(); };
+    if (request.wake_us == 0) request.wake_us = now_.monotonic_us + Group::kDoubtAfter_us;
+    const bool complete = std::ranges::all_of(attempts_.at(*request.attempt).parts, has_replies);
+    if (!complete && now_.monotonic_us < request.wake_us) return false;
+    join_replies(session, request);
+  }
+  invalidate_foreign_keys(session, request);
+  ready_.resume(session, Hold::kShards);
+  return true;
+}
+
+void CrossShardCommands::join_replies(Session& session, const Request& request) {
+  std::map<ShardId, std::string_view> replies;
+  for (const auto& [shard, part] : attempts_.at(*request.attempt).parts) {
+    if (part.replies) replies[shard] = *part.replies;
+  }
+  const ClientOutput::Reply written(output_, session, request.silent);
+  if (!request.plan.split->join(replies, session.writer())) {
+    session.writer().error("INDOUBT The command has committed, but a shard has not delivered its reply");
+  }
+}
+
+// This node does not see changes to other shards' keys, so a client must not cache what it has read of them.
+void CrossShardCommands::invalidate_foreign_keys(const Session& session, const Request& request) {
+  if (session.tracking == nullptr) return;
+  for (const auto& [shard, share] : request.plan.shares) {
+    if (shard == request.attempt->shard) continue;
+    for (const std::string& key : share.keys) events_.key_changed(session.db, key);
+  }
+}
+
+// ---- Reads and WATCH
+
+// Runs the command on the fetched values and this shard's own, and asks all shards to confirm that nothing has changed.
+// All values were then current at one instant between the two rounds.
+bool CrossShardCommands::run_read(Session& session, Request& request, Arguments arguments) {
+  store::Store& store = *state_.store();
+  const AttemptId id = *request.attempt;
+  Attempts::Requests confirmations;
+  confirmations[id.shard] = {.type = ShardStep::Type::kConfirm,
+                             .watched = describe_for_watch(store, request.plan.shares.at(id.shard).keys, session.db,
+                                                           store.clock_ms(), state_.applied().value)};
+  std::string reply;
+  resp::Writer writer(reply, session.writer().protocol());
+  Random random(group_.next_seed());
+  commands::Context context = state_.context(writer, random);
+  context.command = request.command;
+  context.arguments = arguments;
+  context.db = session.db;
+  context.clock_ms = store.clock_ms();
+  context.user = session.login.user_id;
+  context.may_block = false;
+  {
+    BorrowedKeys borrowed(store, context.surroundings, state_.breather());
+    for (const auto& [shard, part] : attempts_.at(id).parts) {
+      if (!borrowed.borrow(part.request.keys, part.answer->data, part.answer->shift_ms)) {
+        return handle_refusal(session, request, StepOutcome::kChanged);
+      }
+      confirmations[shard] = {.type = ShardStep::Type::kConfirm, .watched = part.answer->watched};
+    }
+    store.begin_read(context.clock_ms);
+    try {
+      commands::execute(context);
+    } catch (const std::exception& error) {  // a read has changed nothing except this reply
+      reply.clear();
+      writer.error(std::string("ERR ") + error.what());
+    }
+    static_cast<void>(store.end_read());
+  }
+  request.read_reply = std::move(reply);
+  if (planted::is(planted::Bug::kReadWithoutConfirmation)) return answer_read(session, request, arguments);
+  attempts_.ask_again(id, std::move(confirmations));
+  session.hold(Hold::kShards);
+  return false;
+}
+
+bool CrossShardCommands::answer_read(Session& session, Request& request, Arguments arguments) {
+  const Command& command = *request.command;
+  output_.count(session, command);
+  output_.executed(session, command, arguments, host_.measure_ns(), *request.read_reply);
+  output_.answer(session, [&](resp::Writer& reply) { reply.raw(*request.read_reply); });
+  if (session.tracking != nullptr) events_.remember_read(session, command, arguments, session.consume_caching());
+  invalidate_foreign_keys(session, request);
+  end(session);
+  return true;
+}
+
+// The keys of this shard are watched in the usual way, after a read barrier.
+bool CrossShardCommands::finish_watch(Session& session, Request& request, Arguments arguments) {
+  std::vector<std::string_view> key;
+  for (const auto& [shard, part] : attempts_.at(*request.attempt).parts) {
+    CommandReader reader(part.answer->watched);
+    for (CommandHeader seen; reader.next(seen, key);) {
+      session.watched.push_back(
+          {std::string(key[0]),
+           {.db = seen.db, .absent = seen.details[0] != 0, .deadline_ms = seen.details[1], .index = seen.number},
+           shard});
+    }
+  }
+  std::vector<std::string_view> own{arguments[0]};
+  const std::vector<std::string>& own_keys = request.plan.shares.at(request.attempt->shard).keys;
+  own.insert(own.end(), own_keys.begin(), own_keys.end());
+  reads_.add(session, *request.command, own);
+  if (!session.pending.empty()) session.hold(Hold::kOrder);
+  end(session);
+  return true;
+}
+
+// ---- Each event loop iteration
+
+void CrossShardCommands::end_attempt(Request& request) {
+  if (request.attempt) attempts_.end(*std::exchange(request.attempt, std::nullopt));
+  request.read_reply.reset();
+}
+
+void CrossShardCommands::end(const Session& session) {
+  end_attempt(requests_.at(session.id()));
+  requests_.erase(session.id());
+}
+
+void CrossShardCommands::turn() {
+  for (const SessionId id : attempts_.take_changed()) {
+    const auto request = requests_.find(id);
+    Session* const session = sessions_.find(id);
+    if (request == requests_.end() || session == nullptr || request->second.number <= session->command_number) continue;
+    request->second.wake_us = now_.monotonic_us + kIdleAttemptMax_us;
+    ready_.resume(*session, Hold::kShards);
+  }
+  for (auto next = requests_.begin(); next != requests_.end();) {
+    Request& request = next->second;
+    Session* const session = sessions_.find(next->first);
+    const bool commits = request.attempt && attempts_.at(*request.attempt).state >= Attempts::State::kCommitting;
+    // A request that the dispatcher has consumed without a commit was refused, redirected, or ran on this shard alone.
+    const bool ended =
+        session == nullptr || (commits ? follow_commit(*session, request) : request.number <= session->command_number);
+    const bool is_due = !ended && !commits && request.wake_us != 0 && now_.monotonic_us >= request.wake_us;
+    if (ended || is_due) end_attempt(request);
+    if (is_due) {
+      request.wake_us = 0;
+      ready_.resume(*session, Hold::kShards);
+    }
+    next = ended ? requests_.erase(next) : std::next(next);
+  }
+}
+
+std::uint64_t CrossShardCommands::next_step_us() const {
+  std::uint64_t at_us = attempts_.any_changed() ? 0 : ~std::uint64_t{0};
+  for (const auto& [id, request] : requests_) {
+    const Session* const session = sessions_.find(id);
+    const bool is_consumed =
+        session == nullptr || (request.number <= session->command_number && session->pending.empty());
+    if (request.wake_us != 0 || is_consumed) at_us = std::min(at_us, request.wake_us);
+  }
+  return at_us;
+}
+
+}  // namespace redraft::replica

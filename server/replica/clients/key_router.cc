@@ -1,0 +1,115 @@
+#include "server/replica/clients/key_router.h"
+
+#include <algorithm>
+
+namespace redraft::replica {
+
+using commands::Command;
+using commands::CommandId;
+
+KeyRouter::KeyRouter(const ClientServices& services, Redirects& redirects, WatchedKeys& watched_keys,
+                     Idempotency& idempotency, Refusals& refusals, ShardGate& gate, CrossShardCommands& cross_shard)
+    : group_(services.group),
+      state_(services.state),
+      output_(services.output),
+      redirects_(redirects),
+      watched_keys_(watched_keys),
+      idempotency_(idempotency),
+      refusals_(refusals),
+      gate_(gate),
+      cross_shard_(cross_shard) {}
+
+std::optional<bool> KeyRouter::route(Session& session, const Command& command, Arguments arguments) {
+  if (gate_.hold_behind_reads(session)) return false;
+  const store::SlotTable& slots = state_.store()->shards().slots;
+  Transaction& transaction = session.transaction;
+  const bool is_exec = command.id == CommandId::kExec;
+  if (is_exec ? !transaction.open || transaction.aborted : command.id == CommandId::kWatch && transaction.open) {
+    return std::nullopt;  // an error
+  }
+  if (command.id == CommandId::kSunsubscribe) return std::nullopt;
+  const bool uses_data = command.where == commands::Where::kLeader || is_exec || command.id == CommandId::kWatch;
+  if (session.proxy.active && uses_data && slots.served().count() < store::kSlotCount) {
+    return refusals_.refuse(session, &command, Redirects::kNoProxyForShards);
+  }
+  collect_keys(session, command, arguments);
+  const RequestKeys::Key* const first = keys_.first();
+  if (transaction.open && !is_exec) {
+    if (first == nullptr || transaction.has_key || !session.watched.empty()) return std::nullopt;
+    // A slot that is about to arrive is locked. EXEC will wait for it.
+    const bool is_foreign = !slots.serves(first->slot) && !state_.store()->shards().locks.blocks_part_of(first->slot);
+    transaction.has_key = !is_foreign;
+    return is_foreign ? std::optional(redirect(session, command, first->slot)) : std::nullopt;
+  }
+  if (uses_data) return route_data(session, command, arguments);
+
+  // Shard channels
+  if (!keys_.any_foreign(slots)) return std::nullopt;
+  if (!slots.serves(first->slot)) return redirect(session, command, first->slot);
+  return refusals_.refuse(session, &command, "CROSSSLOT Keys in request don't hash to the same slot");
+}
+
+void KeyRouter::collect_keys(const Session& session, const Command& command, Arguments arguments) {
+  keys_.clear();
+  if (command.id != CommandId::kExec) return keys_.add_command(command, arguments);
+  keys_.add_queued(session.transaction.commands);
+  for (const Watched& watched : session.watched) {
+    if (watched.shard == store::kNoShard) keys_.add_watched_key(watched.key);
+  }
+}
+
+std::optional<bool> KeyRouter::route_data(Session& session, const Command& command, Arguments arguments) {
+  const store::ShardState& shards = state_.store()->shards();
+  if (group_.leading() && cross_shard_.in_progress(session)) {
+    return cross_shard_.dispatch(session, command, arguments, keys_);
+  }
+  const bool is_exec = command.id == CommandId::kExec;
+  const auto is_elsewhere = [](const Watched& watched) { return watched.shard != store::kNoShard; };
+  const bool watches_elsewhere = is_exec && std::ranges::any_of(session.watched, is_elsewhere);
+  if (!watches_elsewhere && !keys_.any_foreign(shards.slots)) return pass_gate(session, command);
+
+  const RequestKeys::Key* const first = keys_.first();
+  const bool is_chosen = (is_exec || command.id == CommandId::kWatch) && !session.watched.empty();
+  if (!is_chosen && !shards.slots.serves(first->slot)) {
+    if (shards.locks.blocks_part_of(first->slot)) return pass_gate(session, command);
+    return redirect(session, command, first->slot);
+  }
+  if (!group_.leading()) {
+    // The usual path redirects EXEC and WATCH. It would run a read here after READONLY.
+    if (is_exec || command.id == CommandId::kWatch) return std::nullopt;
+    return redirects_.redirect_or_hold(session, command, arguments);
+  }
+  if (!session.idempotency_key.empty() && idempotency_.has_run(session) && !command.is(commands::kReadonly)) {
+    return answer_locked(session, command);  // which repeats the stored reply instead
+  }
+  return cross_shard_.dispatch(session, command, arguments, keys_);
+}
+
+std::optional<bool> KeyRouter::pass_gate(Session& session, const Command& command) {
+  if (keys_.keys().empty() && !keys_.uses_all_keys()) return std::nullopt;
+  const ShardGate::Passage passage = gate_.admit(session, keys_);
+  if (passage == ShardGate::Passage::kWait) return false;
+  if (passage != ShardGate::Passage::kTimedOut) return std::nullopt;
+  return answer_locked(session, command);
+}
+
+bool KeyRouter::answer_locked(Session& session, const Command& command) {
+  if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+  refusals_.answer_error(session, command, kLockedError);
+  return true;
+}
+
+// A single command with a CLIENT ONCE id gets -INDOUBT, because its client would follow a redirect without sending the
+// id. A client repeats a redirected transaction as a whole.
+bool KeyRouter::redirect(Session& session, const Command& command, std::uint32_t slot) {
+  const bool has_id = !session.idempotency_key.empty() && !session.idempotency_key.refused() &&
+                      !command.is(commands::kReadonly) && !session.transaction.open;
+  if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+  if (session.transaction.open) session.transaction.aborted = true;
+  output_.answer(session, [&](resp::Writer& reply) {
+    has_id ? reply.error(Redirects::kRetryWithId) : redirects_.redirect_to_slot(session, slot, reply);
+  });
+  return true;
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,46 @@
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/cross_shard_commands.h"
+#include "server/replica/clients/redirects.h"
+#include "server/replica/clients/shard_gate.h"
+
+namespace redraft::replica {
+
+// Decides where a request runs in a sharded cluster. Its first key chooses the shard, and the other shards redirect it.
+// It runs as a cross-shard command if further keys lie elsewhere, and otherwise passes the gate and runs as usual.
+class KeyRouter {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  KeyRouter(const ClientServices& services, Redirects& redirects, WatchedKeys& watched_keys, Idempotency& idempotency,
+            Refusals& refusals, ShardGate& gate, CrossShardCommands& cross_shard);
+
+  // Returns nothing if the request is to be dispatched as in a cluster of one shard. Otherwise returns whether it is
+  // consumed.
+  [[nodiscard]] std::optional<bool> route(Session& session, const commands::Command& command, Arguments arguments);
+
+ private:
+  void collect_keys(const Session& session, const commands::Command& command, Arguments arguments);
+  [[nodiscard]] std::optional<bool> route_data(Session& session, const commands::Command& command, Arguments arguments);
+  [[nodiscard]] std::optional<bool> pass_gate(Session& session, const commands::Command& command);
+  bool answer_locked(Session& session, const commands::Command& command);
+  bool redirect(Session& session, const commands::Command& command, std::uint32_t slot);
+
+  Group& group_;
+  StateMachine& state_;
+  ClientOutput& output_;
+  Redirects& redirects_;
+  WatchedKeys& watched_keys_;
+  Idempotency& idempotency_;
+  Refusals& refusals_;
+  ShardGate& gate_;
+  CrossShardCommands& cross_shard_;
+  RequestKeys keys_;
+};
+
+}  // namespace redraft::replica

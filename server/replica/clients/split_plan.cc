@@ -1,0 +1,121 @@
+#include "server/replica/clients/split_plan.h"
+
+#include <algorithm>
+#include <array>
+
+#include "resp/number.h"
+#include "resp/reply_reader.h"
+#include "server/commands/scripts.h"
+#include "server/replica/state/entry_payload.h"
+
+namespace redraft::replica {
+
+namespace {
+
+// Returns the elements of an encoded array, or none if it is malformed.
+std::vector<std::string_view> elements_of_array(std::string_view array) {
+  std::vector<std::string_view> elements;
+  const std::size_t header_end = array.find('\n');
+  if (header_end == std::string_view::npos) return elements;
+  for (std::string_view rest = array.substr(header_end + 1); !rest.empty();) {
+    const resp::ReplyRead read = resp::read_reply(rest);
+    if (read.outcome != resp::ReplyRead::Outcome::kReply) return {};
+    elements.push_back(rest.substr(0, read.consumed));
+    rest.remove_prefix(read.consumed);
+  }
+  return elements;
+}
+
+}  // namespace
+
+std::optional<SplitPlan> SplitPlan::of_command(const commands::Command& command, Arguments arguments, std::uint32_t db,
+                                               const OwnerOf& owner_of) {
+  SplitPlan plan(db);
+  if (!plan.add(command, arguments, store::kNoShard, owner_of)) return std::nullopt;
+  return plan;
+}
+
+std::optional<SplitPlan> SplitPlan::of_transaction(std::string_view queued, std::uint32_t db, std::uint32_t db_count,
+                                                   store::ShardId home, const OwnerOf& owner_of) {
+  SplitPlan plan(db);
+  plan.is_transaction_ = true;
+  CommandReader reader(queued);
+  std::vector<std::string_view> arguments;
+  for (CommandHeader header; reader.next(header, arguments);) {
+    if (header.number != 0 || !plan.add(*commands::find_command(header.id), arguments, home, owner_of)) {
+      return std::nullopt;
+    }
+    if (header.id != commands::CommandId::kSelect) continue;
+    const std::int64_t selected = resp::parse_int64(arguments[1]).value_or(-1);
+    if (selected >= 0 && selected < db_count) plan.shares_[home].db = plan.db_ = static_cast<std::uint32_t>(selected);
+  }
+  return plan;
+}
+
+bool SplitPlan::add(const commands::Command& command, Arguments arguments, store::ShardId home,
+                    const OwnerOf& owner_of) {
+  // Scripts and SORT check permissions as they run, which only the coordinator can do.
+  if (commands::is_script_call(command) || command.name.starts_with("sort")) return false;
+  std::vector<std::uint32_t> positions;
+  commands::find_key_positions(command, arguments, positions);
+  std::map<store::ShardId, std::vector<std::uint32_t>> by_shard;
+  if (command.where == commands::Where::kLeader) {
+    for (const std::uint32_t position : positions) by_shard[owner_of(arguments[position])].push_back(position);
+  }
+  Source& source = sources_.emplace_back();
+  if (by_shard.size() <= 1) {
+    append(by_shard.empty() ? home : by_shard.begin()->first, command.id, arguments);
+    return true;
+  }
+  source.sum = command.name == "del" || command.name == "unlink";
+  const bool has_values = command.name == "mset" && arguments.size() % 2 == 1;
+  if (!source.sum && !has_values) return false;
+  for (const auto& [shard, own] : by_shard) {
+    std::vector<std::string_view> words{arguments[0]};
+    for (const std::uint32_t position : own) {
+      words.push_back(arguments[position]);
+      if (has_values) words.push_back(arguments[position + 1]);
+    }
+    append(shard, command.id, words);
+  }
+  return true;
+}
+
+void SplitPlan::append(store::ShardId shard, commands::CommandId id, Arguments arguments) {
+  Share& share = shares_.try_emplace(shard, Share{.commands = {}, .db = first_db_}).first->second;
+  if (share.db != db_) {
+    const std::string number = std::to_string(share.db = db_);
+    append_command(share.commands, {.id = commands::CommandId::kSelect, .db = db_},
+                   std::array<std::string_view, 2>{"select", number});
+    ++share.count;
+  }
+  append_command(share.commands, {.id = id, .db = db_}, arguments);
+  sources_.back().places.emplace_back(shard, share.count++);
+}
+
+std::string_view SplitPlan::commands_of(store::ShardId shard) const {
+  const auto share = shares_.find(shard);
+  return share == shares_.end() ? std::string_view() : share->second.commands;
+}
+
+bool SplitPlan::join(const std::map<store::ShardId, std::string_view>& replies, resp::Writer& reply) const {
+  std::map<store::ShardId, std::vector<std::string_view>> elements;
+  for (const auto& [shard, share] : shares_) {
+    const auto array = replies.find(shard);
+    if (array != replies.end()) elements[shard] = elements_of_array(array->second);
+    if (elements[shard].size() != share.count) return false;
+  }
+  if (is_transaction_) reply.array(sources_.size());
+  for (const Source& source : sources_) {
+    std::int64_t sum = 0;
+    std::string_view text;
+    for (const auto& [shard, position] : source.places) {
+      text = elements[shard][position];
+      if (source.sum) sum += resp::read_reply(text).reply.integer;
+    }
+    source.sum ? reply.integer(sum) : reply.raw(text);
+  }
+  return true;
+}
+
+}  // namespace redraft::replica

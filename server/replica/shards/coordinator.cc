@@ -1,0 +1,113 @@
+#include "server/replica/shards/coordinator.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/planted.h"
+
+namespace redraft::replica {
+
+namespace {
+
+constexpr std::uint64_t kUnlockRepeat_us = 200'000;
+constexpr std::uint64_t kUnlockBytesPerUs = 10;  // a large part is repeated only after it could have been sent
+
+}  // namespace
+
+AttemptId Coordinator::open() {
+  const AttemptId id{channel_.shards().self, channel_.serving_term(), ++last_number_};
+  open_.insert(id);
+  return id;
+}
+
+void Coordinator::close(const AttemptId& id, std::vector<ShardId> shards, bool commit_proposed) {
+  if (open_.erase(id) == 0) return;  // the term has ended, and the participants will ask the next leader
+  if (!commit_proposed) {
+    for (const ShardId shard : shards) send_abort(shard, id);
+    return;
+  }
+  send_abort(id.shard, id);
+  closing_.emplace(id, std::move(shards));
+  has_news_ = true;
+}
+
+void Coordinator::send_abort(ShardId to, const AttemptId& id, std::uint64_t index) {
+  channel_.send(to, {.type = ShardStep::Type::kAbort, .id = id, .index = index});
+}
+
+void Coordinator::send_unlock(ShardId to, const AttemptId& id, const store::Decision& decision) {
+  const store::Decision::Part& part = decision.parts.at(to);
+  channel_.send(to, {.type = ShardStep::Type::kUnlock,
+                     .id = id,
+                     .index = part.lock_index,
+                     .token = decision.token,
+                     .data = part.work});
+}
+
+// Only a leader that has applied all entries up to the attempt's term can tell that there is no decision. This function
+// is called on a leader that has applied its own term's first entry.
+void Coordinator::asked(ShardId from, const ShardStep& question) {
+  const store::ShardState& shards = channel_.shards();
+  if (question.id.shard != shards.self) return;
+  if (const auto decision = shards.decisions.find(question.id); decision != shards.decisions.end()) {
+    const auto part = decision->second.parts.find(from);
+    const bool counted = part != decision->second.parts.end() && part->second.lock_index == question.index;
+    if (!counted) send_abort(from, question.id, question.index);
+    return;  // otherwise `deliver` is repeating the Unlock
+  }
+  const bool is_stale = group_.raft()->term().value < question.id.term;
+  if (is_stale && !planted::is(planted::Bug::kAbortFromOlderTerm)) return;
+  const bool holds_lock = shards.locks.find(question.id) != nullptr;
+  if (holds_lock && planted::is(planted::Bug::kAbortWhileCommitting) && from != shards.self) {
+    return send_abort(from, question.id, question.index);
+  }
+  if (open_.contains(question.id)) return;
+  holds_lock ? send_abort(shards.self, question.id) : send_abort(from, question.id, question.index);
+}
+
+void Coordinator::finished(ShardId from, const AttemptId& id) {
+  const auto delivery = deliveries_.find(id);
+  const auto decision = channel_.shards().decisions.find(id);
+  if (delivery == deliveries_.end() || decision == channel_.shards().decisions.end()) return;
+  if (!delivery->second.finished.insert(from).second) return;
+  if (delivery->second.finished.size() < decision->second.parts.size()) return;
+  delivery->second.repeat_at_us = 0;
+  has_news_ = true;
+}
+
+void Coordinator::turn() {
+  has_news_ = false;
+  const store::ShardState& shards = channel_.shards();
+  std::erase_if(closing_, [&](const auto& closing) {
+    const auto& [id, participants] = closing;
+    if (shards.locks.find(id) != nullptr) return false;
+    if (shards.decisions.contains(id)) return true;
+    for (const ShardId shard : participants) send_abort(shard, id);
+    return true;
+  });
+  std::erase_if(deliveries_, [&](const auto& delivery) { return !shards.decisions.contains(delivery.first); });
+  for (const auto& [id, decision] : shards.decisions) deliver(id, decision);
+}
+
+void Coordinator::deliver(const AttemptId& id, const store::Decision& decision) {
+  Delivery& delivery = deliveries_[id];
+  if (channel_.now_us() < delivery.repeat_at_us) return;
+  delivery.repeat_at_us = channel_.now_us() + kUnlockRepeat_us;
+  bool complete = true;
+  for (const auto& [shard, part] : decision.parts) {
+    if (delivery.finished.contains(shard) || channel_.has_left(shard)) continue;
+    complete = false;
+    send_unlock(shard, id, decision);
+    delivery.repeat_at_us += part.work.size() / kUnlockBytesPerUs;
+  }
+  if (complete) channel_.log({.type = ShardStep::Type::kDone, .id = id});
+}
+
+void Coordinator::reset() {
+  open_.clear();
+  closing_.clear();
+  deliveries_.clear();
+  has_news_ = false;
+}
+
+}  // namespace redraft::replica

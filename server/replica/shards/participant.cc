@@ -1,0 +1,209 @@
+#include "server/replica/shards/participant.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/planted.h"
+#include "server/replica/shards/fetched_values.h"
+
+namespace redraft::replica {
+
+namespace {
+
+constexpr std::uint64_t kLockCheckInterval_us = 50'000;
+constexpr std::uint64_t kAskAfter_us = 500'000;
+constexpr std::uint64_t kQueuedMax_us = 1'000'000;     // a coordinator that still waits repeats its request sooner
+constexpr std::uint64_t kProposalLost_us = 3'000'000;  // a proposal that takes longer may be repeated
+constexpr std::size_t kKeptRepliesMax = std::size_t{8} << 20;  // bytes
+constexpr std::size_t kKeptReplyOverhead = 128;
+
+store::Lock lock_for(const ShardStep& step) {
+  return {.kind = step.slots.empty() ? store::Lock::Kind::kKeys : store::Lock::Kind::kExport,
+          .keys = step.keys,
+          .slots = step.slots};
+}
+
+}  // namespace
+
+void Participant::receive(ShardStep step) {
+  switch (step.type) {
+    case ShardStep::Type::kLock:
+      return request_lock(std::move(step));
+    case ShardStep::Type::kImport:
+      return request_import(step);
+    case ShardStep::Type::kUnlock:
+      return request_unlock(step);
+    default:
+      return request_abort(step);
+  }
+}
+
+void Participant::step_applied(const ShardStep& step, StepOutcome outcome, std::string_view result) {
+  queue_is_stale_ = true;
+  if (step.type == ShardStep::Type::kLock) {
+    proposed_us_.erase(step.id);
+    if (proposed_.find(step.id) != nullptr) proposed_.remove(step.id);
+  }
+  if (step.type == ShardStep::Type::kUnlock) {
+    proposed_us_.erase(step.id);
+    if (outcome == StepOutcome::kOk) keep_replies(step.id, result);
+    if (outcome == StepOutcome::kUnacceptable) {
+      host_.log(LogLevel::kWarning, fmt::format("Lost this shard's part of a write that shard {} has committed: {}",
+                                                step.id.shard, result));
+    }
+  }
+  if (channel_.serving_term() == 0) return;
+  if (step.type == ShardStep::Type::kLock || step.type == ShardStep::Type::kImport) grant(step, outcome, result);
+  if (step.type == ShardStep::Type::kUnlock && outcome != StepOutcome::kBusy) {
+    finish(step.id, outcome == StepOutcome::kOk ? result : std::string_view());
+  }
+}
+
+void Participant::turn() {
+  if (channel_.now_us() >= check_at_us_) {
+    check_at_us_ = channel_.now_us() + kLockCheckInterval_us;
+    queue_is_stale_ = true;
+    check_old_locks();
+  }
+  if (std::exchange(queue_is_stale_, false)) serve_queue();
+}
+
+void Participant::reset() {
+  queue_.clear();
+  queued_locks_ = {};
+  proposed_ = {};
+  proposed_us_.clear();
+  ask_at_us_.clear();
+}
+
+// ---- Taking locks
+
+bool Participant::is_blocked(const store::Lock& lock) const {
+  return channel_.now_us() < paused_until_us_ || channel_.shards().locks.conflicts_with(lock) ||
+         proposed_.conflicts_with(lock) || queued_locks_.conflicts_with(lock);
+}
+
+void Participant::request_lock(ShardStep step) {
+  if (channel_.shards().locks.find(step.id) != nullptr) return grant(step, StepOutcome::kOk);
+  if (proposed_.find(step.id) != nullptr) return;
+  const std::uint64_t until_us = channel_.now_us() + kQueuedMax_us;
+  if (queued_locks_.find(step.id) != nullptr) {
+    const auto queued = std::ranges::find(queue_, step.id, [](const Queued& one) { return one.step.id; });
+    if (queued != queue_.end()) queued->until_us = until_us;
+    return;
+  }
+  store::Lock lock = lock_for(step);
+  if (!is_blocked(lock)) return propose_lock(std::move(step), std::move(lock));
+  if (!step.wait) return grant(step, StepOutcome::kBusy);
+  queued_locks_.add(step.id, std::move(lock));
+  queue_.push_back({std::move(step), until_us});
+}
+
+void Participant::serve_queue() {
+  queued_locks_ = {};
+  for (Queued& queued : std::exchange(queue_, {})) {
+    if (channel_.now_us() >= queued.until_us) continue;
+    store::Lock lock = lock_for(queued.step);
+    if (is_blocked(lock)) {
+      queued_locks_.add(queued.step.id, std::move(lock));
+      queue_.push_back(std::move(queued));
+    } else {
+      propose_lock(std::move(queued.step), std::move(lock));
+    }
+  }
+}
+
+void Participant::propose_lock(ShardStep step, store::Lock lock) {
+  if (step.needs_memory && lacks_memory(0)) return grant(step, StepOutcome::kOutOfMemory);
+  if (group_.state().disputed() || !channel_.log(step)) return;  // the coordinator repeats its request or gives up
+  proposed_.add(step.id, std::move(lock));
+  proposed_us_[step.id] = channel_.now_us();
+  ++proposed_count_;
+}
+
+bool Participant::lacks_memory(std::uint64_t wanted) {
+  if (!group_.limits_memory()) return false;
+  group_.make_room(wanted);
+  return group_.lacks_memory();
+}
+
+void Participant::request_import(const ShardStep& step) {
+  if (!step.data.empty() && lacks_memory(step.data.size())) return grant(step, StepOutcome::kOutOfMemory);
+  channel_.log(step);
+}
+
+// The keys cannot change while they are locked, so a repeated request gets the same values.
+void Participant::grant(const ShardStep& request, StepOutcome outcome, std::string_view error) {
+  ShardStep answer{.type = ShardStep::Type::kGrant, .id = request.id, .outcome = outcome, .data = std::string(error)};
+  if (outcome == StepOutcome::kOk) {
+    const store::Lock& lock = *channel_.shards().locks.find(request.id);
+    answer.index = lock.index;
+    answer.piece = lock.pieces;
+    answer.token = group_.state().token();
+  }
+  if (outcome == StepOutcome::kOk && request.fetch) {
+    std::optional<std::string> values =
+        fetch_values(channel_.store(), request.keys, std::nullopt, request.max_bytes, group_.state().breather());
+    if (values) answer.data = std::move(*values);
+    if (!values) answer.outcome = StepOutcome::kTooLarge;
+  }
+  channel_.send(request.id.shard, answer);
+}
+
+// ---- Releasing locks
+
+void Participant::request_unlock(const ShardStep& step) {
+  const store::Lock* const lock = channel_.shards().locks.find(step.id);
+  if (lock != nullptr && (lock->index == step.index || planted::is(planted::Bug::kUnlockWithoutIndex))) {
+    if (!proposed_us_.contains(step.id) && channel_.log(step)) proposed_us_[step.id] = channel_.now_us();
+    return;
+  }
+  if (group_.state().applied().value < step.index) return;  // this node has been replaced as the leader
+  const auto replies = replies_.find(step.id);
+  finish(step.id, replies == replies_.end() ? std::string_view() : replies->second);
+}
+
+void Participant::request_abort(const ShardStep& step) {
+  if (std::erase_if(queue_, [&](const Queued& one) { return one.step.id == step.id; }) != 0) queue_is_stale_ = true;
+  if (channel_.shards().locks.find(step.id) != nullptr || proposed_.find(step.id) != nullptr) channel_.log(step);
+}
+
+void Participant::finish(const AttemptId& id, std::string_view replies) {
+  channel_.send(id.shard, {.type = ShardStep::Type::kFinished, .id = id, .data = std::string(replies)});
+}
+
+void Participant::keep_replies(const AttemptId& id, std::string_view replies) {
+  if (replies.empty() || replies.size() > kKeptRepliesMax || !replies_.emplace(id, replies).second) return;
+  replies_order_.push_back(id);
+  replies_bytes_ += replies.size() + kKeptReplyOverhead;
+  while (replies_bytes_ > kKeptRepliesMax) {
+    replies_bytes_ -= replies_.extract(replies_order_.front()).mapped().size() + kKeptReplyOverhead;
+    replies_order_.pop_front();
+  }
+}
+
+// No lock ends by a timeout. Only its coordinator knows whether the attempt has committed.
+void Participant::check_old_locks() {
+  const std::uint64_t now_us = channel_.now_us();
+  std::erase_if(proposed_us_, [&](const auto& proposal) {
+    const bool lost = now_us >= proposal.second + kProposalLost_us;
+    if (lost && proposed_.find(proposal.first) != nullptr) proposed_.remove(proposal.first);
+    return lost;
+  });
+  const store::LockTable& locks = channel_.shards().locks;
+  std::erase_if(ask_at_us_, [&](const auto& one) { return locks.find(one.first) == nullptr; });
+  for (const auto& [id, lock] : locks.all()) {
+    std::uint64_t& ask_at_us = ask_at_us_.try_emplace(id, now_us + kAskAfter_us).first->second;
+    if (now_us < ask_at_us) continue;
+    ask_at_us = now_us + kAskAfter_us / 2;
+    if (channel_.has_left(id.shard)) {
+      channel_.log({.type = ShardStep::Type::kAbort, .id = id, .index = lock.index});
+    } else {
+      channel_.send(id.shard, {.type = ShardStep::Type::kAsk, .id = id, .index = lock.index});
+    }
+  }
+}
+
+}  // namespace redraft::replica

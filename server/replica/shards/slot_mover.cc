@@ -1,0 +1,179 @@
+#include "server/replica/shards/slot_mover.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace redraft::replica {
+
+namespace {
+
+// One attempt moves whole slots with about this many keys. The hand-over takes time in proportion to them.
+constexpr std::uint64_t kKeysPerMove = 8192;
+constexpr std::uint32_t kSlotsPerMove = 1024;
+constexpr std::size_t kMovePieceBytes = std::size_t{128} << 10;
+constexpr std::uint64_t kPiecesInFlight = 4;
+// The slots are locked once fewer keys than this have changed, or after this many rounds of sending changed keys.
+constexpr std::size_t kChangedAtLock = 256;
+constexpr std::uint32_t kCatchUpRounds = 3;
+constexpr std::uint64_t kMovePatience_us = 1'000'000;
+constexpr std::uint64_t kMoveBytesPerUs = 5;  // a large piece gets more time
+constexpr std::uint64_t kMoveRetry_us = 100'000;
+
+}  // namespace
+
+void SlotMover::turn() {
+  if (move_ == nullptr) {
+    const store::MoveJob* const job = channel_.now_us() < begin_at_us_ ? nullptr : next_job();
+    if (job == nullptr) return;
+    last_job_ = job->id;
+    if (channel_.has_left(job->target)) return fail_job(job->id, "the target has left the cluster");
+    begin(*job);
+  }
+  const store::MoveJob* const job = channel_.shards().find_job(move_->job);
+  const bool is_running = job != nullptr && job->state == store::MoveJob::State::kRunning;
+  const bool is_idle = move_->phase == Phase::kCopying && move_->pieces_stored == move_->pieces_sent;
+  if (is_idle) extend_patience();  // only the rate limit holds the copy up
+  if (!is_running || move_->copy.spoiled() || channel_.now_us() >= move_->give_up_us) return end(false);
+  if (move_->phase == Phase::kCopying) copy();
+}
+
+void SlotMover::reset() {
+  if (move_ != nullptr) end(false);
+  once_cursors_.clear();
+}
+
+std::uint64_t SlotMover::next_step_us() const {
+  if (move_ == nullptr) return next_job() == nullptr ? ~std::uint64_t{0} : begin_at_us_;
+  return move_->phase == Phase::kCopying && may_send() && has_piece() ? piece_at_us_ : move_->give_up_us;
+}
+
+const store::MoveJob* SlotMover::next_job() const {
+  const store::MoveJob* first = nullptr;
+  for (const store::MoveJob& job : channel_.shards().jobs) {
+    if (job.state != store::MoveJob::State::kRunning) continue;
+    if (job.id > last_job_) return &job;
+    if (first == nullptr) first = &job;
+  }
+  return first;
+}
+
+store::SlotSet SlotMover::next_slots(const store::MoveJob& job) const {
+  const store::Store& store = channel_.store();
+  store::SlotSet slots;
+  std::uint64_t keys = 0;
+  std::uint32_t count = 0;
+  for (const std::uint32_t slot : job.remaining.slots()) {
+    for (std::uint32_t db = 0; db < store.database_count(); ++db) keys += store.count_keys_in_slot(db, slot);
+    if (count > 0 && (keys > kKeysPerMove || count == kSlotsPerMove)) break;
+    slots.add(slot);
+    ++count;
+  }
+  return slots;
+}
+
+void SlotMover::begin(const store::MoveJob& job) {
+  move_ = std::make_unique<Move>(Move{.id = coordinator_.open(),
+                                      .job = job.id,
+                                      .target = job.target,
+                                      .copy = SlotCopy(next_slots(job)),
+                                      .once_cursor = once_cursors_[job.target]});
+  channel_.store().observe_mutations(&move_->copy);
+}
+
+void SlotMover::end(bool committed) {
+  channel_.store().observe_mutations(nullptr);
+  const std::unique_ptr<Move> move = std::move(move_);
+  if (committed) {
+    once_cursors_[move->target] = std::move(move->once_cursor);
+    return coordinator_.forget(move->id);
+  }
+  coordinator_.close(move->id, {move->id.shard, move->target}, move->phase == Phase::kHandingOver);
+  begin_at_us_ = channel_.now_us() + kMoveRetry_us;
+}
+
+void SlotMover::fail_job(std::uint64_t job, std::string_view reason) {
+  host_.log(LogLevel::kWarning, fmt::format("Slot migration job {} has failed: {}", job, reason));
+  channel_.log({.type = ShardStep::Type::kFailJob, .job = job, .data = std::string(reason)});
+  begin_at_us_ = channel_.now_us() + kMoveRetry_us;
+}
+
+void SlotMover::extend_patience(std::uint64_t bytes) {
+  move_->give_up_us = std::max(move_->give_up_us, channel_.now_us() + kMovePatience_us) + bytes / kMoveBytesPerUs;
+}
+
+bool SlotMover::has_piece() const {
+  return !move_->once_ids_sent || !move_->copy.scanned() || move_->copy.resend_count() > 0;
+}
+
+bool SlotMover::may_send() const {
+  return move_->pieces_sent - move_->pieces_stored < kPiecesInFlight;
+}
+
+// Sends at most one piece per event loop iteration. The slots are locked only when the target has stored everything so
+// far, so that clients do not wait for a target that is slow or down.
+void SlotMover::copy() {
+  if (!has_piece()) {
+    if (move_->pieces_stored < move_->pieces_sent) return;
+    if (move_->copy.changed_count() < kChangedAtLock || move_->rounds == kCatchUpRounds) {
+      move_->phase = Phase::kLocking;
+      return channel_.send(
+          move_->id.shard,
+          {.type = ShardStep::Type::kLock, .id = move_->id, .wait = true, .slots = move_->copy.slots()});
+    }
+    ++move_->rounds;
+    move_->copy.begin_round();
+  }
+  if (may_send() && channel_.now_us() >= piece_at_us_) send_piece(false);
+}
+
+void SlotMover::send_piece(bool may_be_last) {
+  store::Store& store = channel_.store();
+  ShardStep piece{.type = ShardStep::Type::kImport, .id = move_->id, .piece = move_->pieces_sent++};
+  if (piece.piece == 0) piece.slots = move_->copy.slots();
+  if (!move_->once_ids_sent) {
+    piece.once_ids = store.idempotency_table().export_ids(move_->once_cursor, kMovePieceBytes, move_->once_ids_sent);
+  }
+  piece.data = move_->copy.next_piece(store, kMovePieceBytes, group_.state().breather());
+  piece.last = may_be_last && !has_piece();
+  channel_.send(move_->target, piece);
+
+  const std::uint64_t bytes = piece.data.size() + piece.once_ids.size();
+  extend_patience(bytes);
+  const std::uint64_t rate = settings_.values().slot_migration_rate;
+  piece_at_us_ = rate == 0 ? 0 : std::max(piece_at_us_, channel_.now_us()) + bytes * 1'000'000 / rate;
+}
+
+void SlotMover::granted(ShardId from, const ShardStep& grant) {
+  if (move_->phase == Phase::kHandingOver) return;
+  if (grant.outcome != StepOutcome::kOk) {
+    if (grant.outcome == StepOutcome::kOutOfMemory) fail_job(move_->job, "the target has reached maxmemory");
+    if (grant.outcome == StepOutcome::kUnacceptable) fail_job(move_->job, grant.data);
+    if (grant.outcome == StepOutcome::kForeign) fail_job(move_->job, "this shard does not serve all of the slots");
+    return end(false);
+  }
+  if (move_->copy.spoiled()) return end(false);
+  extend_patience();
+  if (from == move_->target) {
+    move_->pieces_stored = std::max(move_->pieces_stored, grant.piece);
+    if (move_->phase != Phase::kSendingRest || move_->pieces_stored < move_->pieces_sent) return;
+    move_->phase = Phase::kHandingOver;
+    channel_.log({.type = ShardStep::Type::kHandOver, .id = move_->id, .index = grant.index, .job = move_->job});
+  } else if (move_->phase == Phase::kLocking) {
+    move_->phase = Phase::kSendingRest;
+    move_->copy.note_expired(channel_.store(), group_.state().breather());
+    move_->copy.begin_round();
+    move_->once_ids_sent = false;
+    while (has_piece()) {
+      send_piece(true);
+      host_.pump();
+    }
+  }
+}
+
+void SlotMover::handed_over(const AttemptId& id, bool committed) {
+  if (owns(id)) end(committed);
+}
+
+}  // namespace redraft::replica

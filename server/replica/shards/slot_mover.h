@@ -1,0 +1,71 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "server/replica/shards/coordinator.h"
+#include "server/replica/shards/slot_copy.h"
+#include "server/replica/shards/step_channel.h"
+
+namespace redraft::replica {
+
+// Runs this shard's slot move jobs on its leader, a few slots at a time. Each batch of slots is one attempt: the leader
+// copies the keys while it serves them, locks the slots, sends what has changed meanwhile, and logs the hand-over. An
+// attempt that fails, for example in a failover, is simply repeated.
+class SlotMover {
+ public:
+  SlotMover(const Settings& settings, Host& host, Group& group, StepChannel& channel, Coordinator& coordinator)
+      : settings_(settings), host_(host), group_(group), channel_(channel), coordinator_(coordinator) {}
+
+  [[nodiscard]] bool owns(const AttemptId& id) const { return move_ != nullptr && move_->id == id; }
+  void granted(ShardId from, const ShardStep& grant);
+  void handed_over(const AttemptId& id, bool committed);
+  void turn();
+  void reset();
+  // Returns the time at which `turn` has work, or UINT64_MAX.
+  [[nodiscard]] std::uint64_t next_step_us() const;
+
+ private:
+  enum class Phase : std::uint8_t { kCopying, kLocking, kSendingRest, kHandingOver };
+  struct Move {
+    AttemptId id;
+    std::uint64_t job = 0;
+    ShardId target = store::kNoShard;
+    SlotCopy copy;
+    store::IdempotencyTable::ExportCursor once_cursor;
+    Phase phase = Phase::kCopying;
+    bool once_ids_sent = false;
+    std::uint32_t rounds = 0;  // how often the changed keys have been sent
+    std::uint64_t pieces_sent = 0;
+    std::uint64_t pieces_stored = 0;
+    std::uint64_t give_up_us = 0;
+  };
+
+  [[nodiscard]] const store::MoveJob* next_job() const;
+  [[nodiscard]] store::SlotSet next_slots(const store::MoveJob& job) const;
+  void begin(const store::MoveJob& job);
+  [[nodiscard]] bool has_piece() const;
+  [[nodiscard]] bool may_send() const;
+  void copy();
+  void send_piece(bool may_be_last);
+  void end(bool committed);
+  void fail_job(std::uint64_t job, std::string_view reason);
+  void extend_patience(std::uint64_t bytes = 0);
+
+  const Settings& settings_;
+  Host& host_;
+  Group& group_;
+  StepChannel& channel_;
+  Coordinator& coordinator_;
+  std::unique_ptr<Move> move_;
+  std::uint64_t last_job_ = 0;     // jobs take turns, so that an unreachable target holds up no other
+  std::uint64_t begin_at_us_ = 0;  // the pause after a failed attempt
+  std::uint64_t piece_at_us_ = 0;  // slot-migration-rate
+  // The CLIENT ONCE ids that each target is known to have.
+  std::map<ShardId, store::IdempotencyTable::ExportCursor> once_cursors_;
+};
+
+}  // namespace redraft::replica

@@ -1,0 +1,56 @@
+#include "server/replica/shards/step_channel.h"
+
+#include <algorithm>
+#include <array>
+#include <limits>
+
+namespace redraft::replica {
+
+namespace {
+
+constexpr std::uint64_t kOffsetWindow_us = 500'000;
+
+}  // namespace
+
+std::uint64_t StepChannel::serving_term() const {
+  const StateMachine& state = group_.state();
+  if (state.store() == nullptr || shards().self == store::kNoShard || !group_.leading()) return 0;
+  return state.applied_term() == group_.raft()->term() ? state.applied_term().value : 0;
+}
+
+void StepChannel::send(ShardId to, const ShardStep& step) {
+  if (!group_.leading()) return;
+  store::Encoder message;
+  message.number(group_.raft()->term().value).number(static_cast<std::uint64_t>(std::max<std::int64_t>(wall_ms(), 0)));
+  network_.send(to, ShardChannel::kCommit, message.bytes(step.encode()).take());
+}
+
+std::optional<ShardStep> StepChannel::open(ShardId from, std::string_view message) {
+  store::Decoder fields(message);
+  const std::uint64_t term = fields.number();
+  const auto sent_ms = static_cast<std::int64_t>(fields.number(std::numeric_limits<std::int64_t>::max() / 2));
+  std::optional<ShardStep> step = ShardStep::decode(fields.bytes());
+  if (!step || !fields.done()) return std::nullopt;
+  step->shift_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(note_offset(from, term, wall_ms() - sent_ms), 0));
+  return step;
+}
+
+std::int64_t StepChannel::note_offset(ShardId from, std::uint64_t term, std::int64_t offset_ms) {
+  Offset& offset = offsets_[from];
+  if (offset.term != term || now_us() >= offset.window_us + 2 * kOffsetWindow_us) {
+    offset = {term, now_us(), offset_ms, offset_ms};
+  } else if (now_us() >= offset.window_us + kOffsetWindow_us) {
+    offset = {term, now_us(), offset_ms, offset.current_ms};
+  }
+  offset.current_ms = std::min(offset.current_ms, offset_ms);
+  return std::min(offset.current_ms, offset.previous_ms);
+}
+
+bool StepChannel::log(const ShardStep& step) {
+  if (!group_.leading() || !group_.takes_writes()) return false;
+  const std::string encoded = step.encode();
+  group_.log({.id = commands::CommandId::kShardStep}, std::array<std::string_view, 2>{step.name(), encoded});
+  return true;
+}
+
+}  // namespace redraft::replica

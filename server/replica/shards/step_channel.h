@@ -1,0 +1,54 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string_view>
+
+#include "server/replica/group/group.h"
+#include "server/replica/shards/shard_network.h"
+#include "server/replica/state/shard_steps.h"
+
+namespace redraft::replica {
+
+// Carries the steps of the commit protocol to the leaders of other shards and into this shard's log. Each message also
+// has the sender's clock, from which the receiver learns by how much its own clock may be ahead.
+class StepChannel {
+ public:
+  StepChannel(Group& group, ShardNetwork& network, const Time& now) : group_(group), network_(network), now_(now) {}
+
+  // Returns this node's term if it leads a shard and has applied all entries of earlier terms, and otherwise 0.
+  [[nodiscard]] std::uint64_t serving_term() const;
+  [[nodiscard]] store::Store& store() const { return *group_.state().store(); }
+  [[nodiscard]] const store::ShardState& shards() const { return store().shards(); }
+  [[nodiscard]] std::uint64_t now_us() const { return now_.monotonic_us; }
+  [[nodiscard]] bool has_left(ShardId shard) const { return network_.has_left(shard); }
+
+  void send(ShardId to, const ShardStep& step);
+  // Decodes a message and sets its `shift_ms`. Returns nothing if the message is malformed.
+  [[nodiscard]] std::optional<ShardStep> open(ShardId from, std::string_view message);
+  // Proposes a step. Returns false if the log accepts no entries now.
+  bool log(const ShardStep& step);
+  // Call it when this node's term as the leader begins or ends.
+  void forget_clocks() { offsets_.clear(); }
+
+ private:
+  // The smallest recent difference between this shard's clock at a message's arrival and the clock in the message. Each
+  // difference is an upper bound of the true offset. Two windows are kept, because the clocks drift.
+  struct Offset {
+    std::uint64_t term = 0;  // the sender's
+    std::uint64_t window_us = 0;
+    std::int64_t current_ms = 0;
+    std::int64_t previous_ms = 0;
+  };
+
+  [[nodiscard]] std::int64_t wall_ms() const { return store().to_wall_ms(group_.clock_ms()); }
+  [[nodiscard]] std::int64_t note_offset(ShardId from, std::uint64_t term, std::int64_t offset_ms);
+
+  Group& group_;
+  ShardNetwork& network_;
+  const Time& now_;
+  std::map<ShardId, Offset> offsets_;
+};
+
+}  // namespace redraft::replica

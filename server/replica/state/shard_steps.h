@@ -1,0 +1,146 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/commands/command_id.h"
+#include "server/commands/context.h"
+#include "server/store/shard_state.h"
+
+namespace redraft::replica {
+
+// The messages and log entries of the two-phase commit between shards (docs/internals/shards.md). The enumerators'
+// numbers are part of the log format and the peer protocol.
+
+using store::AttemptId;
+using store::ShardId;
+
+inline constexpr std::string_view kLockedError = "TRYAGAIN A key is locked by a cross-shard command or a slot move";
+
+// How a participant answers a request.
+enum class StepOutcome : std::uint8_t {
+  kOk,
+  kBusy,          // another attempt holds a conflicting lock, or a piece of an import is missing
+  kForeign,       // the shard does not serve a key
+  kChanged,       // a watched key has changed
+  kOutOfMemory,   // the shard has reached maxmemory
+  kTooLarge,      // the values exceed cross-shard-max-bytes
+  kUnacceptable,  // the shard can never accept this import; `data` says why
+};
+
+// One message between the leaders of two shards. A leader logs the requests that change its shard's state, and the log
+// entry has the same form. Each type uses only the fields that its comment names, besides `id`.
+struct ShardStep {
+  enum class Type : std::uint8_t {
+    // Requests that a participant logs
+    kLock,    // keys or slots, watched, wait, fetch, max_bytes, needs_memory
+    kImport,  // piece, last, slots (in piece 0), data: keys, once_ids, shift_ms
+    kUnlock,  // index, token, data: a PartWork, shift_ms
+    kAbort,   // index, or 0 for whichever lock the attempt holds
+    // Entries that a coordinator logs
+    kHandOver,  // job, index: the target's lock
+    kFailJob,   // job, data: the reason
+    kDone,
+    // Messages that are never logged
+    kGrant,     // answers kLock and kImport: outcome, index, token, piece, data: values
+    kFinished,  // answers kUnlock: data: the replies of the part's commands, if they are still known
+    kAsk,       // index: a participant asks for the decision on its lock
+    kRead,      // db, keys, fetch, max_bytes
+    kValues,    // answers kRead: outcome, watched, data: values
+    kConfirm,   // watched
+    kConfirmed  // answers kConfirm: outcome
+  };
+
+  Type type = Type::kLock;
+  AttemptId id = {};
+  StepOutcome outcome = StepOutcome::kOk;
+  bool wait = false;
+  bool fetch = false;
+  bool needs_memory = false;
+  bool last = false;
+  std::uint32_t db = 0;
+  std::uint64_t index = 0;  // of the log entry that took a lock
+  std::uint64_t token = 0;  // a fencing token
+  std::uint64_t piece = 0;
+  std::uint64_t job = 0;
+  std::uint64_t max_bytes = 0;
+  std::uint64_t shift_ms = 0;  // set by the receiver: by how much its clock may be ahead of the sender's
+  std::vector<std::string> keys = {};
+  store::SlotSet slots = {};
+  std::string watched = {};  // encoded as in a logged EXEC
+  std::string data = {};
+  std::string once_ids = {};
+
+  // Returns the step's name, which is the first argument of its log entry.
+  [[nodiscard]] std::string_view name() const;
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<ShardStep> decode(std::string_view bytes);
+};
+
+// What a participant does when it learns that an attempt has committed.
+struct PartWork {
+  enum class Kind : std::uint8_t {
+    kCommands,  // runs `commands`
+    kValues,    // stores `values`, and raises `events`
+    kSlots,     // starts serving the imported slots, with `epochs`
+  };
+  struct Event {
+    commands::Event event = commands::Event::kGeneric;
+    std::string name;
+    std::uint32_t db = 0;
+    std::string key;
+  };
+
+  Kind kind = Kind::kCommands;
+  bool resp3 = false;
+  std::uint32_t db = 0;
+  std::string commands = {};  // encoded as the queued commands of a logged EXEC
+  std::string values = {};
+  std::vector<std::pair<std::uint32_t, std::string>> touched = {};  // the keys that count as changed for WATCH
+  std::vector<Event> events = {};
+  std::vector<std::uint32_t> epochs = {};  // one for each slot, in ascending order of the slots
+
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<PartWork> decode(std::string_view bytes);
+};
+
+// The second argument of the entry kShardCommit. In the gather form, the client's command follows as further arguments.
+struct CommitPlan {
+  enum class Form : std::uint8_t {
+    kGather,     // the coordinator runs the command on borrowed values, and replies
+    kSplit,      // each shard runs some commands, and the leader joins their replies later
+    kSplitMset,  // as kSplit, but the reply is known to be OK
+  };
+  struct Part {
+    std::uint64_t lock_index = 0;
+    std::uint64_t token = 0;
+    std::uint64_t shift_ms = 0;
+    std::vector<std::string> keys = {};  // in the gather form
+    std::string data = {};               // the values of these keys, or the part's commands
+  };
+
+  AttemptId id = {};
+  Form form = Form::kGather;
+  commands::CommandId command = commands::CommandId::kNone;
+  bool resp3 = false;
+  std::map<ShardId, Part> parts = {};  // including the coordinator's
+
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<CommitPlan> decode(std::string_view bytes);
+};
+
+// Is told what the entries of the commit protocol have done. The calls come from `StateMachine::apply` on every node.
+class ShardStepListener {
+ public:
+  virtual ~ShardStepListener() = default;
+  // `result` holds the replies of an Unlock's commands, or the reason why a step has failed.
+  virtual void step_applied(const ShardStep& step, StepOutcome outcome, std::string_view result) = 0;
+  // A cross-shard command has committed. In the split form, `replies` are those of this shard's part.
+  virtual void committed(const AttemptId& id, std::string_view replies) = 0;
+};
+
+}  // namespace redraft::replica
