@@ -5,6 +5,9 @@ endif()
 add_executable(bench_client bench_client.cc)
 target_link_libraries(bench_client PRIVATE warnings)
 
+add_executable(cluster_client EXCLUDE_FROM_ALL cluster_client.cc)
+target_link_libraries(cluster_client PRIVATE warnings basics resp store)
+
 add_executable(delay_relay EXCLUDE_FROM_ALL delay_relay.cc)
 target_link_libraries(delay_relay PRIVATE warnings basics Threads::Threads)
 
