@@ -153,12 +153,23 @@ Status Settings::check_ratios() const {
       return refuse("join must be host:port or host:port@peer-port of a member, or 'wait'");
     }
   }
+  if (!values_.meet.empty() && !parse_join(values_.meet)) {
+    return refuse("meet must be host:port or host:port@peer-port of a node in the cluster");
+  }
+  if (!values_.meet.empty() || *find("initial-slots") == "none") {
+    if (values_.cluster_enabled == "no")
+      return refuse("meet and 'initial-slots none' need cluster-enabled yes or auto");
+    if (*find("cluster-follower-slots") == "yes" || !find("replicaof")->empty()) {
+      return refuse("meet and 'initial-slots none' cannot be used with cluster-follower-slots or replicaof");
+    }
+  }
   if (values_.peer_port == 0 && values_.main_port() > 55535 && values_.node_id != 0) {
     return refuse("peer-port must be given, since port + 10000 is above 65535");
   }
   // requirepass alone would protect nothing when anybody could speak to the peer port (redis-semantics, "Access
   // control").
-  const bool has_peers = values_.initial_cluster.size() > 1 || values_.node_id != 0 || !values_.join.empty();
+  const bool has_peers =
+      values_.initial_cluster.size() > 1 || values_.node_id != 0 || !values_.join.empty() || !values_.meet.empty();
   if (has_peers && values_.cluster_secret.empty() && !loopback_only()) {
     return refuse("cluster-secret must be set on all nodes, since the peer port is not bound to loopback only");
   }

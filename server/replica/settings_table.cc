@@ -380,7 +380,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     integer("cluster-announce-client-tls-port", kNone, "0", 0, 65535),
     integer("cluster-blacklist-ttl", kNone, "60", 0, kLongMax),
     choice("cluster-config-save-behavior", kNone, "sync", "sync best-effort"),
-    integer("cluster-databases", kAtStart, "1", 1, kIntMax),
+    integer("cluster-databases", kAtStart, "16", 1, kIntMax),
     integer("cluster-manual-failover-timeout", kNone, "5000", 1, kIntMax),
     integer("cluster-slot-migration-log-max-len", kNone, "1000", 0, kLongMax),
     flag("dual-channel-replication-enabled", kNone, false),

@@ -2,30 +2,35 @@
 
 #include "server/commands/record.h"
 
-// Commands for cluster membership and slot ownership. A single Raft group owns all slots.
+// Commands for cluster membership and slot ownership.
 
 namespace redraft::replica::local {
 
 void asking(LocalContext& context);
 void cluster_audit(LocalContext& context);
 void cluster_bumpepoch(LocalContext& context);
+void cluster_cancelslotmigrations(LocalContext& context);
 void cluster_change(LocalContext& context);
 void cluster_count_failure_reports(LocalContext& context);
 void cluster_countkeysinslot(LocalContext& context);
 void cluster_failover(LocalContext& context);
 void cluster_getkeysinslot(LocalContext& context);
+void cluster_getslotmigrations(LocalContext& context);
 void cluster_help(LocalContext& context);
 void cluster_info(LocalContext& context);
 void cluster_keyslot(LocalContext& context);
 void cluster_links(LocalContext& context);
 void cluster_meet(LocalContext& context);
+void cluster_migrateslots(LocalContext& context);
 void cluster_myid(LocalContext& context);
 void cluster_myshardid(LocalContext& context);
 void cluster_nodes(LocalContext& context);
 void cluster_poison(LocalContext& context);
+void cluster_rebalance(LocalContext& context);
 void cluster_refuse(LocalContext& context);
 void cluster_replicas(LocalContext& context);
 void cluster_saveconfig(LocalContext& context);
+void cluster_setslot(LocalContext& context);
 void cluster_shards(LocalContext& context);
 void cluster_slot_stats(LocalContext& context);
 void cluster_slots(LocalContext& context);
@@ -76,20 +81,20 @@ inline constexpr Record kClusterCommands[] = {
      .flags = kAdmin | kStale | kNoAsyncLoading,
      .handler = replica::local::cluster_refuse,
      .since = "3.0.0",
-     .summary = "Returns an error instead of assigning hash slots, because one Raft group serves them all.",
+     .summary = "Assigns unassigned hash slots to this shard.",
      .complexity = "O(N), N: slots",
      .arguments = "slot*:integer",
-     .differs = "Returns an error, because one Raft group serves all slots."},
+     .differs = "Needs `initial-slots none` or several shards. Any member of the shard accepts it."},
     {.id = CommandId{153},
      .name = "cluster|addslotsrange",
      .arity = -4,
      .flags = kAdmin | kStale | kNoAsyncLoading,
      .handler = replica::local::cluster_refuse,
      .since = "7.0.0",
-     .summary = "Returns an error instead of assigning hash slot ranges, because one Raft group serves them all.",
+     .summary = "Assigns ranges of unassigned hash slots to this shard.",
      .complexity = "O(N), N: slots",
      .arguments = "range*:block{start-slot:integer end-slot:integer}",
-     .differs = "Returns an error, because one Raft group serves all slots."},
+     .differs = "Needs `initial-slots none` or several shards. Any member of the shard accepts it."},
     {.id = CommandId{482},
      .name = "cluster|audit",
      .arity = 2,
@@ -109,6 +114,16 @@ inline constexpr Record kClusterCommands[] = {
      .complexity = "O(1)",
      .tips = "nondeterministic_output",
      .differs = "Changes nothing. The epoch is the Raft term, and the reply is `STILL` with the current term."},
+    {.id = CommandId{567},
+     .name = "cluster|cancelslotmigrations",
+     .arity = 2,
+     .flags = kAdmin | kStale | kNoScript | kNoAsyncLoading,
+     .handler = replica::local::cluster_cancelslotmigrations,
+     .since = "9.0.0",
+     .summary = "Cancels the jobs that move slots from this shard to others.",
+     .complexity = "O(N), N: jobs",
+     .differs = "A command of Valkey 9 that Redis lacks. Slots that have already moved stay with their target.",
+     .level = kThirdLevel},
     {.id = CommandId{155},
      .name = "cluster|count-failure-reports",
      .arity = 3,
@@ -134,20 +149,20 @@ inline constexpr Record kClusterCommands[] = {
      .flags = kAdmin | kStale | kNoAsyncLoading,
      .handler = replica::local::cluster_refuse,
      .since = "3.0.0",
-     .summary = "Returns an error instead of unassigning hash slots, because one Raft group serves them all.",
+     .summary = "Returns an error instead of unassigning hash slots.",
      .complexity = "O(N), N: slots",
      .arguments = "slot*:integer",
-     .differs = "Returns an error, because one Raft group serves all slots."},
+     .differs = "Returns an error. A slot leaves a shard only by moving to another."},
     {.id = CommandId{158},
      .name = "cluster|delslotsrange",
      .arity = -4,
      .flags = kAdmin | kStale | kNoAsyncLoading,
      .handler = replica::local::cluster_refuse,
      .since = "7.0.0",
-     .summary = "Returns an error instead of unassigning hash slot ranges, because one Raft group serves them all.",
+     .summary = "Returns an error instead of unassigning hash slot ranges.",
      .complexity = "O(N), N: slots",
      .arguments = "range*:block{start-slot:integer end-slot:integer}",
-     .differs = "Returns an error, because one Raft group serves all slots."},
+     .differs = "Returns an error. A slot leaves a shard only by moving to another."},
     {.id = CommandId{480},
      .name = "cluster|demote",
      .arity = -3,
@@ -174,19 +189,20 @@ inline constexpr Record kClusterCommands[] = {
      .flags = kAdmin | kStale | kNoAsyncLoading,
      .handler = replica::local::cluster_refuse,
      .since = "3.0.0",
-     .summary = "Returns an error instead of clearing a node's hash slots, because one Raft group serves them all.",
+     .summary = "Returns an error instead of clearing a node's hash slots.",
      .complexity = "O(1)",
-     .differs = "Returns an error, because one Raft group serves all slots."},
+     .differs = "Returns an error. A slot leaves a shard only by moving to another."},
     {.id = CommandId::kClusterForget,
      .name = "cluster|forget",
      .arity = -3,
      .flags = kAdmin | kStale | kNoAsyncLoading,
      .handler = replica::local::cluster_change,
      .since = "3.0.0",
-     .summary = "Removes nodes from the cluster with a Raft membership change.",
+     .summary = "Removes nodes from their shard, or a whole shard from the cluster.",
      .complexity = "O(1)",
      .arguments = "node-id*:string options?:oneof{force:pure-token=FORCE}",
-     .differs = "Removes a member from the whole cluster with a Raft membership change."},
+     .differs = "Removes members for all nodes, with a Raft membership change. Naming all members of a shard [removes "
+                "the shard](../operate/shards.md#remove-a-shard)."},
     {.id = CommandId{162},
      .name = "cluster|getkeysinslot",
      .arity = 4,
@@ -197,6 +213,17 @@ inline constexpr Record kClusterCommands[] = {
      .complexity = "O(N), N: keys asked for",
      .tips = "nondeterministic_output",
      .arguments = "slot:integer count:integer"},
+    {.id = CommandId{568},
+     .name = "cluster|getslotmigrations",
+     .arity = 2,
+     .flags = kAdmin | kStale | kNoScript | kNoAsyncLoading,
+     .handler = replica::local::cluster_getslotmigrations,
+     .since = "9.0.0",
+     .summary = "Lists the last 100 jobs that move slots from this shard to others.",
+     .complexity = "O(N), N: jobs",
+     .tips = "nondeterministic_output",
+     .differs = "A command of Valkey 9 that Redis lacks. Only the source of a job lists it.",
+     .level = kThirdLevel},
     {.id = CommandId{163},
      .name = "cluster|help",
      .arity = 2,
@@ -238,11 +265,23 @@ inline constexpr Record kClusterCommands[] = {
      .flags = kAdmin | kStale | kNoAsyncLoading,
      .handler = replica::local::cluster_meet,
      .since = "3.0.0",
-     .summary = "Adds a node to the cluster as a learner, which becomes a voter when it has caught up.",
+     .summary = "Adds a node to this shard, or joins two groups as shards of one cluster.",
      .complexity = "O(1)",
      .arguments = "ip:string port:integer cluster-bus-port?:integer>4.0.0",
      .history = "4.0.0 The bus port may be given.",
-     .differs = "Adds the node at this address as a learner, which is promoted to voter when it has caught up."},
+     .differs = "A node that waits to join becomes a learner, and a voter when it has caught up. A node of another "
+                "group makes that group [a shard](../operate/shards.md#add-a-shard)."},
+    {.id = CommandId{569},
+     .name = "cluster|migrateslots",
+     .arity = -4,
+     .flags = kAdmin | kStale | kNoScript | kNoAsyncLoading,
+     .handler = replica::local::cluster_migrateslots,
+     .since = "9.0.0",
+     .summary = "Starts jobs that move slots from this shard to others.",
+     .complexity = "O(N), N: slots",
+     .arguments = "migration*:block{range*:block=SLOTSRANGE{start-slot:integer end-slot:integer} node-id:string=NODE}",
+     .differs = "A command of Valkey 9 that Redis lacks. A [job](../operate/shards.md#move-slots) survives failovers.",
+     .level = kThirdLevel},
     {.id = CommandId{168},
      .name = "cluster|myid",
      .arity = 2,
@@ -290,6 +329,17 @@ inline constexpr Record kClusterCommands[] = {
      .complexity = "O(1)",
      .arguments = "node-id*:string options?:oneof{force:pure-token=FORCE}",
      .differs = "Specific to redraft. Turns learners into voters."},
+    {.id = CommandId{570},
+     .name = "cluster|rebalance",
+     .arity = -2,
+     .flags = kAdmin | kStale | kNoScript | kNoAsyncLoading,
+     .handler = replica::local::cluster_rebalance,
+     .since = "8.2.0",
+     .summary = "Starts the jobs that give each shard its share of the slots.",
+     .complexity = "O(N), N: slots and shards",
+     .arguments = "share?*+:block=WEIGHT{node-id:string weight:integer}",
+     .differs = "Specific to redraft. [Evens out the slots](../operate/shards.md#rebalance) of all shards.",
+     .level = kThirdLevel},
     {.id = CommandId{171},
      .name = "cluster|replicas",
      .arity = 3,
@@ -306,10 +356,11 @@ inline constexpr Record kClusterCommands[] = {
      .flags = kAdmin | kStale | kNoAsyncLoading,
      .handler = replica::local::cluster_refuse,
      .since = "3.0.0",
-     .summary = "Returns an error instead of making this node a replica, because Raft elects the leader.",
+     .summary = "Moves this node from a shard without slots to the shard of another node.",
      .complexity = "O(1)",
      .arguments = "target:oneof{node-id:string no-one:block>9.0.0{no:pure-token=NO one:pure-token=ONE}}",
-     .differs = "Returns an error, because Raft elects the leader."},
+     .differs = "The node becomes a learner of that shard, and a voter when it has caught up. Returns an error if its "
+                "own shard has slots."},
     {.id = CommandId::kClusterReplicated,
      .name = "cluster|replicated",
      .arity = -2,
@@ -328,10 +379,11 @@ inline constexpr Record kClusterCommands[] = {
      .flags = kAdmin | kNoScript | kStale,
      .handler = replica::local::cluster_refuse,
      .since = "3.0.0",
-     .summary = "Returns an error instead of resetting this node, because Raft manages the membership.",
+     .summary = "Does nothing on a node that was removed, and returns an error on any other.",
      .complexity = "O(N), N: nodes",
      .arguments = "reset-type?:oneof{hard:pure-token=HARD soft:pure-token=SOFT}",
-     .differs = "Returns an error, because Raft manages the membership."},
+     .differs = "Does nothing on a node that was removed from a sharded cluster. Otherwise returns an error, because "
+                "Raft manages the membership."},
     {.id = CommandId{174},
      .name = "cluster|saveconfig",
      .arity = 2,
@@ -355,20 +407,21 @@ inline constexpr Record kClusterCommands[] = {
      .name = "cluster|setslot",
      .arity = -4,
      .flags = kAdmin | kStale | kNoAsyncLoading,
-     .handler = replica::local::cluster_refuse,
+     .handler = replica::local::cluster_setslot,
      .since = "3.0.0",
-     .summary = "Returns an error, because hash slots cannot be migrated.",
-     .complexity = "O(1)",
+     .summary = "Moves a hash slot with its keys to another shard.",
+     .complexity = "O(N), N: keys in the slot",
      .arguments = "slot:integer subcommand:oneof{importing:string=IMPORTING|node-id migrating:string=MIGRATING|node-id "
                   "node:string=NODE|node-id stable:pure-token=STABLE} timeout?:integer=TIMEOUT>8.0.0",
-     .differs = "Returns an error, because slots cannot be migrated."},
+     .differs = "MIGRATING and NODE move the whole slot before they answer. IMPORTING and STABLE do nothing. A "
+                "cluster that was never sharded returns an error."},
     {.id = CommandId{177},
      .name = "cluster|shards",
      .arity = 2,
      .flags = kLoading | kStale,
      .handler = replica::local::cluster_shards,
      .since = "7.0.0",
-     .summary = "Returns the cluster's single shard, with its hash slots and nodes.",
+     .summary = "Returns the cluster's shards, with their hash slots and nodes.",
      .complexity = "O(N), N: nodes",
      .tips = "nondeterministic_output"},
     {.id = CommandId{178},
@@ -402,7 +455,7 @@ inline constexpr Record kClusterCommands[] = {
      .flags = kLoading | kStale,
      .handler = replica::local::cluster_slots,
      .since = "3.0.0",
-     .summary = "Returns the range of hash slots with the nodes that serve it.",
+     .summary = "Returns the ranges of hash slots with the nodes that serve them.",
      .complexity = "O(N), N: nodes",
      .tips = "nondeterministic_output",
      .history = "4.0.0 Node ids in the reply.\n7.0.0 Host names and the like in the reply.",

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/replica/clients/other_shards.h"
 #include "server/replica/clients/request_encoding.h"
+#include "server/replica/state/admin_reply.h"
 #include "server/replica/state/debug_poison.h"
 
 namespace redraft::replica {
@@ -68,6 +70,12 @@ void Clients::call_done(const ServerCallDone& done) {
 }
 
 // ---- Called by the node
+
+void Clients::reach_other_shards(OtherShards& shards) {
+  other_shards_ = &shards;
+  events_.reach_other_shards(shards);
+  config_sync_.reach_other_shards(shards);
+}
 
 void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) {
   events_.attach_store();
@@ -261,6 +269,7 @@ void Clients::users_replaced(const std::set<std::string>& names) {
 // Passes the reply of an applied change to settings or users to its requester on this node: ConfigSync, or a client
 // whose change was forwarded to the leader. The command's first argument is the id of the requesting node.
 void Clients::change_applied(const commands::Context& context, std::string_view reply) {
+  if (context.arguments[0] == kAdminRequester) return other_shards_->admin_entry_applied(context.origin, reply);
   if (context.arguments[0] != std::to_string(self_.node)) return;
   config_sync_.applied(context.origin, reply);
   const Session* session =

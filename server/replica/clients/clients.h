@@ -82,6 +82,8 @@ class Clients final : public GroupClients {
   void call_done(const ServerCallDone& done);
 
   // ---- Called by the node
+  // Must be called before any client connects. `shards` must outlive the clients' last request.
+  void reach_other_shards(OtherShards& shards);
   // Called once the data directory is loaded.
   void start(std::span<const UserChange> user_changes, bool has_cluster);
   // Called after committed entries were applied. Runs the reads whose barrier has now passed.
@@ -213,6 +215,7 @@ class Clients final : public GroupClients {
   Statistics& statistics_;
   const Self& self_;
   const Time& now_;
+  OtherShards* other_shards_ = nullptr;
 
   // Each component below calls only components that are declared before it. The exceptions are the callbacks that
   // `users_`, `pushes_` and `tracking_` are given.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/replica/clients/other_shards.h"
 #include "server/replica/state/connection_id.h"
 #include "server/replica/state/entry_payload.h"
 
@@ -93,10 +94,18 @@ void ConfigSync::send_changes() {
   step_ = Step::kSent;
   term_ = group_.raft()->term().value;
   retry_us_ = now_.monotonic_us + Group::kDoubtAfter_us;
+  if (send_to_home(planned.changes)) return;
   unconfirmed_ = planned.changes.size();
   for (const UserChange& change : planned.changes) {
     if (!send(change)) return;
   }
+}
+
+// Sends all changes as one request to the home shard. Returns false if the cluster has no other shards.
+bool ConfigSync::send_to_home(std::span<const UserChange> changes) {
+  unconfirmed_ = 1;
+  const Caller origin{self_.node, own_connection(self_), round_};
+  return other_shards_->change_catalog(changes, [this, origin](std::string_view reply) { applied(origin, reply); });
 }
 
 // Proposes one change, or forwards it to the leader. Returns false if that is not possible now and must be retried.
@@ -126,6 +135,8 @@ bool ConfigSync::send(const UserChange& change) {
 
 void ConfigSync::applied(const Caller& origin, std::string_view reply) {
   if (step_ != Step::kSent || origin.connection != own_connection(self_) || origin.number != round_) return;
+  // In a sharded cluster a change may fail for a while. The next attempt finds out what is still missing.
+  if (reply.starts_with("-TRYAGAIN") || reply.starts_with("-INDOUBT") || reply.starts_with("-CLUSTERDOWN")) return;
   ensure(unconfirmed_ > 0, "each change of an attempt is logged at most once");
   --unconfirmed_;
   if (!reply.starts_with('-')) return;

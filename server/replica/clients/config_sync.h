@@ -16,6 +16,8 @@
 
 namespace redraft::replica {
 
+class OtherShards;
+
 // Applies the cluster-wide settings and users from this node's configuration to the cluster, once per start. After a
 // read barrier this class plans the changes, proposes them or forwards them to the leader like a CONFIG SET, and waits
 // until they are applied on this node. Only then does it save the configuration lines in the record file, so a node
@@ -26,6 +28,8 @@ class ConfigSync {
   ConfigSync(const Settings& settings, Host& host, Group& group, Peers& peers, Users& users, const Self& self,
              const Time& now)
       : settings_(settings), host_(host), group_(group), peers_(peers), users_(users), self_(self), now_(now) {}
+
+  void reach_other_shards(OtherShards& shards) { other_shards_ = &shards; }
 
   // Starts the synchronization. Also initializes `Users` with the users that will exist once the unapplied changes in
   // `log` and this node's own changes are applied.
@@ -54,6 +58,7 @@ class ConfigSync {
 
   void send_changes();
   [[nodiscard]] bool send(const UserChange& change);
+  [[nodiscard]] bool send_to_home(std::span<const UserChange> changes);
   void retry_after(std::uint64_t delay_us);
   void finish();
   void read_record();
@@ -67,6 +72,7 @@ class ConfigSync {
   Users& users_;
   const Self& self_;
   const Time& now_;
+  OtherShards* other_shards_ = nullptr;  // set before the node starts
 
   ConfigLines lines_;
   std::optional<ConfigRecord> recorded_;  // the content of the record file, if it is known

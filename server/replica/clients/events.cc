@@ -4,6 +4,7 @@
 
 #include "server/commands/scripts.h"
 #include "server/replica/clients/keyspace_events.h"
+#include "server/replica/clients/other_shards.h"
 #include "server/replica/slice.h"
 
 namespace redraft::replica {
@@ -47,12 +48,14 @@ std::uint64_t Events::publish(std::string_view channel, std::string_view message
       static_cast<void>(peers_.send_relay(member.id.value, header, bytes));
     }
   });
+  if (!sharded) other_shards_->publish(channel, message, false);
   return pubsub_.publish(channel, message, sharded);
 }
 
 std::uint64_t Events::publish_applied(std::string_view channel, std::string_view message, bool sharded) {
   if (group_.state().replaying()) return 0;
   recent_channels_.published(channel, now_.monotonic_us);
+  if (!sharded) other_shards_->publish(channel, message, true);
   return pubsub_.publish(channel, message, sharded);
 }
 
@@ -61,6 +64,7 @@ void Events::relay_ready(std::uint64_t node) {
 }
 
 void Events::relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame) {
+  if (other_shards_->receive_relayed(from, boot, frame.view())) return;
   const auto keep = [this](const Relay::Message& message) { keep_relayed(message); };
   if (relay_.receive(from, boot, frame.view(), keep)) return;
   host_.log(LogLevel::kNotice, fmt::format("Missed pub/sub messages that were published on node {}: disconnecting the "

@@ -23,6 +23,8 @@
 
 namespace redraft::replica {
 
+class OtherShards;
+
 // Sends push messages to this node's clients about events on any node: published messages, keyspace events and
 // invalidations of client-side caches (redis-semantics, "Pub/sub, keyspace events, tracking"). If this node may have
 // missed an event, it disconnects its subscribers or tells tracking clients to drop their caches.
@@ -30,6 +32,8 @@ class Events final : public store::Observer {
  public:
   Events(const ClientServices& services, const RunningCommand& running, PubSub& pubsub, Tracking& tracking,
          Closer& closer, RedisReplicas& redis_replicas);
+
+  void reach_other_shards(OtherShards& shards) { other_shards_ = &shards; }
 
   // Handles PUBLISH without a log entry: sends the message to the subscribers on all nodes, and returns the number of
   // receivers on this node. The connection's earlier writes are already committed, because node-local commands wait for
@@ -42,6 +46,7 @@ class Events final : public store::Observer {
   // Queues a message that another node has published. The frame may arrive while a command yields to Raft, when nothing
   // may be sent to clients. `publish_relayed` delivers the queue, for one time slice per event loop iteration.
   void relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame);
+  void keep_relayed(const Relay::Message& message);
   void publish_relayed();
   [[nodiscard]] bool work_is_left() const { return !relayed_.empty(); }
 
@@ -92,7 +97,6 @@ class Events final : public store::Observer {
     [[nodiscard]] std::size_t memory() const { return sizeof(Relayed) + channel.size() + text.size(); }
   };
 
-  void keep_relayed(const Relay::Message& message);
   [[nodiscard]] bool quorum_is_reachable() const;
 
   Group& group_;
@@ -108,6 +112,7 @@ class Events final : public store::Observer {
   Tracking& tracking_;
   Closer& closer_;
   RedisReplicas& redis_replicas_;
+  OtherShards* other_shards_ = nullptr;  // set before the node starts
   Relay relay_;
   RecentChannels recent_channels_;
   std::deque<Relayed> relayed_;

@@ -85,6 +85,9 @@ bool Transactions::dispatch_watch(Session& session, const Command& command, Argu
 bool Transactions::queue(Session& session, const Command& command, Arguments arguments) {
   Transaction& transaction = session.transaction;
   const std::vector<std::string> change = local_commands_.cluster_change(session, command, arguments);
+  if (!change.empty() && command.id != CommandId::kDebug && state_.store()->shards().several) {
+    return refusals_.refuse(session, &command, "ERR Command not allowed inside a transaction with several shards");
+  }
   if ((command.where != commands::Where::kLocal || !change.empty()) && !group_.leading()) {
     return redirects_.redirect_or_hold(session, command, arguments);
   }

@@ -34,6 +34,7 @@ namespace redraft::replica::local {
 
 class AclLog;
 class LatencyMonitor;
+class ShardCommands;
 
 enum class PauseMode : std::uint8_t { kNone, kWrite, kAll };
 
@@ -86,6 +87,9 @@ class Actions {
   [[nodiscard]] virtual HotKeys& hot_keys() = 0;
   // The replicated value of a setting with Scope::kCluster; nothing while the store has none, then the file's counts.
   [[nodiscard]] virtual std::optional<std::string> cluster_setting(std::string_view name) const = 0;
+
+  // Returns nullptr unless this group is a member of a sharded cluster.
+  [[nodiscard]] virtual ShardCommands* shard_commands() { return nullptr; }
 
   // For loops that a client can make long.
   [[nodiscard]] virtual store::Breather& breather() = 0;

@@ -5,6 +5,7 @@
 
 #include "server/commands/table/server.h"
 #include "server/replica/local/handlers.h"
+#include "server/replica/local/shard_commands.h"
 #include "server/replica/metrics/latency_monitor.h"
 #include "server/replica/settings_file.h"
 #include "server/replica/settings_table.h"
@@ -23,11 +24,20 @@ std::string file_line(const Directive& directive, const std::string& text) {
   return line + " " + replica::quoted(text);
 }
 
+// Returns the value that CONFIG GET shows for a directive whose value in this node's configuration is `own`.
+std::string shown_value(LocalContext& context, std::string_view name, const std::string& own) {
+  const Directive& directive = *find_directive(name);
+  // Valkey's tools ask how many databases a slot has keys in.
+  if (directive.name == "cluster-databases") return setting_text(context, "databases");
+  return directive.is(Directive::kCluster) ? context.actions.cluster_setting(directive.name).value_or(own) : own;
+}
+
 // A tool may send back all that CONFIG GET returned. A directive that needs a restart is accepted if it stays the same.
-bool keeps_value(const Settings& settings, const Directive& directive, std::string_view text) {
+bool keeps_value(LocalContext& context, const Directive& directive, std::string_view text) {
   if (directive.is(Directive::kCluster)) return false;
+  const Settings& settings = context.actions.settings();
   const Result<std::string> canonical = settings.canonical_form(directive.name, text);
-  return canonical.ok() && *canonical == *settings.find(directive.name);
+  return canonical.ok() && *canonical == shown_value(context, directive.name, *settings.find(directive.name));
 }
 
 // Returns the changed directive that most likely caused an error of Actions::try_settings.
@@ -37,6 +47,22 @@ std::string_view directive_to_blame(std::span<const std::string_view> changed, c
     return name == "maxclients" || name == "port" || name == "bind" || name.starts_with("tls-");
   });
   return found != changed.end() ? *found : changed.back();
+}
+
+// Returns why the cluster cannot use this canonical value now, or an empty string if it can.
+std::string_view why_unusable(LocalContext& context, std::string_view name, std::string_view value) {
+  if (name == "import-mode" && value == "yes" && context.actions.view().applied_level < commands::kThirdLevel) {
+    return "it needs feature level 3";
+  }
+  // A leader of an older release would evict nothing.
+  if (name == "maxmemory-policy" && value.ends_with("-lrm") &&
+      std::max(context.actions.view().applied_level, context.actions.view().proposed_level) < commands::kThirdLevel) {
+    return "this policy needs feature level 3";
+  }
+  if (name == "cluster-follower-slots" && value == "yes" && has_several_shards(context.actions)) {
+    return "it cannot be used with several shards";
+  }
+  return {};
 }
 
 }  // namespace
@@ -51,10 +77,7 @@ void config_get(LocalContext& context) {
   context.reply.map(found.size());
   for (const auto& [name, text] : found) {
     context.reply.bulk(name);
-    const std::optional<std::string> replicated = context.actions.settings().scope(name) == Settings::Scope::kCluster
-                                                      ? context.actions.cluster_setting(find_directive(name)->name)
-                                                      : std::nullopt;
-    context.reply.bulk(replicated ? *replicated : text);
+    context.reply.bulk(shown_value(context, name, text));
   }
 }
 
@@ -75,7 +98,7 @@ void config_set(LocalContext& context) {
       return context.reply.error("ERR Unknown option or number of arguments for CONFIG SET - '" +
                                  std::string(arguments[i]) + "'");
     }
-    if (directive->is(Directive::kImmutable) && !keeps_value(settings, *directive, arguments[i + 1])) {
+    if (directive->is(Directive::kImmutable) && !keeps_value(context, *directive, arguments[i + 1])) {
       return failed(arguments[i], "can't set immutable config");
     }
     if (directive->is(Directive::kProtected) &&
@@ -92,14 +115,8 @@ void config_set(LocalContext& context) {
   for (std::size_t n = 0; n < directives.size(); ++n) {
     Result<std::string> text = settings.canonical_form(directives[n]->name, arguments[2 * n + 3]);
     if (!text) return failed(directives[n]->name, text.error().message);
-    if (directives[n]->name == "import-mode" && *text == "yes" &&
-        context.actions.view().applied_level < commands::kThirdLevel) {
-      return failed(directives[n]->name, "it needs feature level 3");
-    }
-    // A leader of an older release would evict nothing.
-    if (directives[n]->name == "maxmemory-policy" && text->ends_with("-lrm") &&
-        std::max(context.actions.view().applied_level, context.actions.view().proposed_level) < commands::kThirdLevel) {
-      return failed(directives[n]->name, "this policy needs feature level 3");
+    if (const std::string_view why = why_unusable(context, directives[n]->name, *text); !why.empty()) {
+      return failed(directives[n]->name, why);
     }
     if (directives[n]->is(Directive::kCluster)) replicated.emplace_back(directives[n]->name, *text);
   }

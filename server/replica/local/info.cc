@@ -9,6 +9,7 @@
 #include "server/replica/local/acl_log.h"
 #include "server/replica/local/info_page.h"
 #include "server/replica/local/node_names.h"
+#include "server/replica/local/shard_commands.h"
 #include "server/replica/metrics/latency_monitor.h"
 #include "server/replica/subscribers/pubsub.h"
 #include "server/replica/subscribers/tracking.h"
@@ -483,6 +484,7 @@ void Info::latencystats() {
 void Info::cluster() {
   section("Cluster");
   field("cluster_enabled", view_.cluster_enabled ? "1" : "0");
+  if (has_several_shards(context_.actions)) number("cluster_shards", context_.actions.shard_commands()->shard_count());
 }
 
 void Info::keyspace() {

@@ -7,6 +7,7 @@
 #include "server/commands/letter_case.h"
 #include "server/commands/table/server.h"
 #include "server/replica/local/handlers.h"
+#include "server/replica/local/shard_commands.h"
 #include "server/store/store.h"
 
 namespace redraft::replica::local {
@@ -25,6 +26,9 @@ void replicaof(LocalContext& context) {
   const std::string present = context.actions.cluster_setting(store::Store::kSource).value_or("");
   if (source == present) {
     return source.empty() ? context.reply.ok() : context.reply.simple("OK Already connected to specified master");
+  }
+  if (has_several_shards(context.actions)) {
+    return context.reply.error("ERR REPLICAOF is not supported with several shards: replicate first, then add shards");
   }
   if (context.actions.view().applied_level < commands::kSecondLevel) {
     return context.reply.error("ERR REPLICAOF needs feature level 2 on all members");

@@ -114,6 +114,7 @@ void Node::end_turn() {
   if (!slice_is_spent) apply_committed();
   follow_source();
   group_.replicated_log().plan_spread(now_);
+  shard_services_.turn();
   clients_.push_events();
   actions_.check_replica_waits();
   membership_.turn(now_, member_.cluster());
@@ -183,7 +184,8 @@ void Node::ask_to_wake() {
   const bool busy = !group_.diverged() && (group_.work_is_left() || clients_.work_is_left());
   const std::uint64_t sample_us = now_.monotonic_us + kSampleInterval_us;
   const bool serves_shards = phase_ != Phase::kLoading && !group_.applying() && !group_.diverged();
-  const std::uint64_t shards_us = serves_shards ? control_plane_.next_step_us() : sample_us;
+  const std::uint64_t shards_us =
+      serves_shards ? std::min(control_plane_.next_step_us(), shard_services_.next_step_us()) : sample_us;
   host_.wake_at(busy ? now_.monotonic_us
                      : std::min({sample_us, group_.next_step_us(), clients_.next_step_us(), shards_us}));
 }

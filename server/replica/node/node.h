@@ -14,6 +14,7 @@
 #include "server/replica/node/leader_priority.h"
 #include "server/replica/node/maintenance.h"
 #include "server/replica/node/node_actions.h"
+#include "server/replica/node/shard_services.h"
 #include "server/replica/node/skip_requests.h"
 #include "server/replica/peers/membership.h"
 #include "server/replica/peers/peers.h"
@@ -66,6 +67,7 @@ class Node final : public Peers::Listener {
   [[nodiscard]] ControlPlane& control_plane() { return control_plane_; }
   [[nodiscard]] ShardNetwork& shard_network() { return control_plane_.network(); }
   [[nodiscard]] Clients& clients() { return clients_; }
+  [[nodiscard]] ShardServices& shard_services() { return shard_services_; }
   [[nodiscard]] SkipRequests& skip_requests() { return skip_requests_; }
 
   // Called when a setting has changed this node's advertised address or hostname.
@@ -130,6 +132,7 @@ class Node final : public Peers::Listener {
   LeaderPriority leader_priority_;
   Maintenance maintenance_{*this, actions_};
   SkipRequests skip_requests_{group_.poison(), clients_};
+  ShardServices shard_services_{*this};
 
   std::string source_;     // the source of REPLICAOF that the host was told to connect to
   bool diverged_ = false;  // the state has diverged, and the clients were closed

@@ -51,6 +51,10 @@ std::optional<std::string> NodeActions::cluster_setting(std::string_view name) c
   return node_.group().state().store()->setting(name);
 }
 
+local::ShardCommands* NodeActions::shard_commands() {
+  return node_.shard_services().job_commands();
+}
+
 void NodeActions::kill(Session& session) {
   node_.clients().closer().kill(session);
 }
@@ -144,6 +148,7 @@ void NodeActions::change_users(Session& session, std::span<const std::string_vie
   const std::string node = std::to_string(node_.self().node);
   std::vector<std::string_view> arguments{node};
   arguments.insert(arguments.end(), change.begin(), change.end());
+  if (node_.shard_services().change_catalog_for(session, kAclChange.id, arguments)) return;
   node_.clients().forwarded_changes().propose_or_forward(session, kAclChange, arguments);
 }
 
@@ -156,6 +161,7 @@ void NodeActions::set_cluster_settings(Session& session,
     arguments.push_back(name);
     arguments.push_back(value);
   }
+  if (node_.shard_services().change_catalog_for(session, kConfigSet.id, arguments)) return;
   node_.clients().forwarded_changes().propose_or_forward(session, kConfigSet, arguments);
 }
 

@@ -37,6 +37,7 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] local::LatencyMonitor& latency() override;
   [[nodiscard]] local::HotKeys& hot_keys() override;
   [[nodiscard]] std::optional<std::string> cluster_setting(std::string_view name) const override;
+  [[nodiscard]] local::ShardCommands* shard_commands() override;
   [[nodiscard]] store::Breather& breather() override;
   void each_session(const std::function<void(Session&)>& visit) override;
   [[nodiscard]] Session* find_session(std::uint64_t id) override;

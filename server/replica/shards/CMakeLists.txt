@@ -9,3 +9,9 @@ add_library(shards
   admin_commands.cc control_calls.cc control_plane.cc home_shard.cc map_gossip.cc shard_envelope.cc shard_joining.cc
   shard_leaving.cc shard_map.cc shard_router.cc shard_routes.cc)
 target_link_libraries(shards PUBLIC group PRIVATE fmt::fmt)
+
+# What spans all shards but involves no keys: users and settings, PUBLISH, and the requests that start slot moves.
+add_library(shard_services
+  admin_requests.cc catalog_service.cc job_messages.cc job_service.cc rebalance_plan.cc rebalancer.cc
+  shard_publisher.cc)
+target_link_libraries(shard_services PUBLIC group PRIVATE fmt::fmt)

@@ -51,6 +51,10 @@ std::string_view logged_name(CommandId id) {
       return "config|set";
     case CommandId::kChangeUsers:
       return "acl";
+    case CommandId::kCatalog:
+      return "(catalog)";
+    case CommandId::kMoveJobs:
+      return "(slot moves)";
     case CommandId::kDropMigrated:
       return "migrate";
     case CommandId::kPopulate:

@@ -15,9 +15,11 @@
 #include "server/commands/replicated.h"
 #include "server/commands/scripts.h"
 #include "server/commands/waiters.h"
+#include "server/replica/state/catalog.h"
 #include "server/replica/state/logged_command.h"
 #include "server/replica/state/lookahead.h"
 #include "server/replica/state/map_changes.h"
+#include "server/replica/state/move_jobs.h"
 #include "server/replica/state/once.h"
 #include "server/replica/state/user_changes.h"
 #include "server/store/part.h"
@@ -195,6 +197,12 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
     case CommandId::kShardMap:
       apply_map_change(*store_, applied_.value, context.arguments);
       break;
+    case CommandId::kCatalog:
+      adopt_catalog(context, users_, replies_, [this](commands::Context& settings) { change_settings(settings); });
+      break;
+    case CommandId::kMoveJobs:
+      replies_.change_applied(context, apply_job_change(store_->shards(), context.arguments, wall_ms()).encode());
+      break;
     case CommandId::kEvict:
       effects_.evicted_keys += commands::evict(context);
       effects_.evicted_bytes += commands::evicted_bytes(context);
@@ -352,6 +360,7 @@ void StateMachine::poison(commands::Context& context, Arguments arguments) {
 
 // The settings that determine state are part of the state, so they change on every node at this entry.
 void StateMachine::change_settings(commands::Context& context) {
+  if (refuse_outside_home(context, replies_)) return;
   for (std::size_t i = 1; i + 1 < context.arguments.size(); i += 2) {
     if (context.arguments[i] == store::Store::kSource && !follow(context, context.arguments[i + 1])) return;
     store_->set_setting(context.arguments[i], context.arguments[i + 1]);
@@ -377,6 +386,7 @@ void StateMachine::set_default_password(std::string_view password) {
 }
 
 void StateMachine::change_users(commands::Context& context) {
+  if (refuse_outside_home(context, replies_)) return;
   const Arguments change = context.arguments.subspan(1);
   std::set<std::string> replaced;
   if (change[0] == "load") {

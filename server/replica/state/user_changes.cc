@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "server/replica/state/catalog.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/password_hash.h"
 #include "server/replica/state/queued_changes.h"
@@ -45,6 +46,17 @@ void add_queued_changes(std::string_view queued, std::uint8_t level, std::vector
   }
 }
 
+// Adds the settings of a kCatalog entry, and then its users, which override the effect of requirepass.
+void add_catalog(std::span<const std::string_view> arguments, std::uint8_t level, std::vector<UserChange>& changes) {
+  const std::optional<Catalog> catalog = arguments.size() == 2 ? Catalog::decode(arguments[1]) : std::nullopt;
+  if (!catalog) return;
+  std::vector<std::string_view> settings{arguments[0]};
+  for (const auto& [name, value] : catalog->settings) settings.insert(settings.end(), {name, value});
+  add_change({.id = commands::CommandId::kSetSetting}, settings, level, changes);
+  const std::vector<std::string_view> load = catalog->user_load();
+  changes.push_back({.settings = false, .words = {load.begin(), load.end()}, .level = level});
+}
+
 // Copies only the users of `store` into `copy`, so that `copy` assigns the same ids to new users.
 void copy_users(const store::Store& store, store::Store& copy) {
   std::map<std::uint32_t, std::string_view> names;
@@ -81,6 +93,7 @@ std::vector<UserChange> user_changes(std::span<const raft::Entry> entries) {
     CommandReader reader(payload->commands);
     while (reader.next(header, arguments)) {
       add_change(header, arguments, payload->header.feature_level, changes);
+      if (header.id == commands::CommandId::kCatalog) add_catalog(arguments, payload->header.feature_level, changes);
       if (header.id == commands::CommandId::kTransaction)
         add_queued_changes(arguments[2], payload->header.feature_level, changes);
     }

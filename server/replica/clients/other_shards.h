@@ -1,0 +1,32 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string_view>
+
+#include "server/replica/state/replies.h"
+#include "server/replica/state/user_changes.h"
+
+namespace redraft::replica {
+
+// The part of this node through which users, settings and published messages reach the cluster's other shards.
+class OtherShards {
+ public:
+  virtual ~OtherShards() = default;
+
+  // Sends changes of users and settings to the home shard, and later passes the encoded reply to `finish`. Returns
+  // false, and does nothing, if the cluster has no other shards.
+  virtual bool change_catalog(std::span<const UserChange> changes,
+                              std::function<void(std::string_view reply)> finish) = 0;
+  // Reports the reply of an applied command whose first argument is kAdminRequester.
+  virtual void admin_entry_applied(const Caller& origin, std::string_view reply) = 0;
+
+  // Sends a message to the subscribers of the other shards, if there are any. `applied` is true if the message comes
+  // from a log entry, which every member reports.
+  virtual void publish(std::string_view channel, std::string_view message, bool applied) = 0;
+  // Returns true if this relay frame from another member carries messages between shards, and consumes it.
+  virtual bool receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) = 0;
+};
+
+}  // namespace redraft::replica

@@ -1,0 +1,48 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string_view>
+#include <vector>
+
+#include "server/replica/clients/clients.h"
+#include "server/replica/local/shard_commands.h"
+#include "server/replica/shards/admin_requests.h"
+#include "server/replica/shards/job_messages.h"
+
+namespace redraft::replica {
+
+// Passes the commands that move slots to the responsible leader, and answers their clients. It runs on the node that
+// the client is connected to.
+class JobCommands final : public local::ShardCommands {
+ public:
+  JobCommands(AdminRequests& requests, Clients& clients) : requests_(requests), clients_(clients) {}
+
+  // local::ShardCommands
+  [[nodiscard]] std::size_t shard_count() const override { return requests_.network().shards().size(); }
+  [[nodiscard]] ShardId shard_of_node(std::string_view name) const override {
+    return requests_.network().shard_of_node(name);
+  }
+  void migrate_slots(Session& session, std::vector<SlotMove> moves) override;
+  void list_migrations(Session& session) override;
+  void cancel_migrations(Session& session) override;
+  void rebalance(Session& session, std::map<ShardId, std::uint32_t> weights) override;
+  void place_slot(Session& session, std::uint32_t slot, ShardId target) override;
+
+ private:
+  using Write = std::function<void(resp::Writer&)>;
+
+  // Sends the request, and answers the client unless it succeeds. Otherwise `succeeded` gets the result.
+  void call(SessionId session, AdminRequests::Call request, std::function<void(std::string_view result)> succeeded);
+  void answer(SessionId session, const Write& write);
+  void fail(SessionId session, const AdminReply& reply);
+  void answer_when_known(SessionId session, StartedJobs jobs, Write write);
+  void write_job(const store::MoveJob& job, resp::Writer& reply) const;
+  void ask_owner(SessionId session, ShardId owner, SlotPlacement placement);
+
+  AdminRequests& requests_;
+  Clients& clients_;
+};
+
+}  // namespace redraft::replica

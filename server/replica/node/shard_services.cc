@@ -1,0 +1,147 @@
+#include "server/replica/node/shard_services.h"
+
+#include <fmt/core.h>
+
+#include <utility>
+#include <vector>
+
+#include "server/replica/node/node.h"
+
+namespace redraft::replica {
+namespace {
+
+// The first byte of a relay frame with messages between shards. The frames of Relay begin with a lower number.
+constexpr char kShardRelayFrame = 3;
+// A batch is not sent to a member while this many bytes are waiting to be sent to it. The member detects the gap.
+constexpr std::size_t kShardRelayUnsentMax = std::size_t{64} << 20;
+constexpr int kBadConfigurationStatus = 1;  // net::ExitStatus::kConfiguration
+
+}  // namespace
+
+ShardServices::ShardServices(Node& node)
+    : node_(node),
+      requests_(node.group(), node.shard_network(), node.self(), node.now()),
+      job_commands_(requests_, node.clients()),
+      catalog_(requests_, node.host(), node.cluster()) {
+  node.shard_network().listen(ShardChannel::kPublish,
+                              [this](ShardId, std::string_view batch) { publisher_.receive_from_shard(batch); });
+  node.clients().reach_other_shards(*this);
+}
+
+bool ShardServices::several() const {
+  return node_.group().state().store() != nullptr && requests_.shard().several;
+}
+
+void ShardServices::turn() {
+  requests_.turn();
+  catalog_.turn();
+  const raft::Raft* const raft = node_.group().raft();
+  if (several() && !std::exchange(settings_checked_, true)) check_settings();
+  starting_ = starting_ && node_.group().state().applied() < node_.group().state().log_end();
+  if (raft == nullptr || !several()) return publisher_.stop();
+  if (node_.group().leading()) led_term_ = raft->term().value;
+  publisher_.turn(
+      {requests_.shard().self, node_.self().node, node_.self().boot, raft->leader().value, node_.now().monotonic_us});
+}
+
+// Refuses to start with a node setting that hides the other shards from clients. A node that was already running when
+// its group met another only warns, because stopping it could cost the group its quorum.
+void ShardServices::check_settings() {
+  const bool standalone = node_.settings().values().cluster_enabled == "no";
+  if (!standalone && *node_.settings().find("cluster-follower-slots") != "yes") return;
+  node_.host().log(LogLevel::kWarning,
+                   fmt::format("'{}' cannot be used with several shards. Remove it from this node's configuration, {}",
+                               standalone ? "cluster-enabled no" : "cluster-follower-slots yes",
+                               starting_ ? "and start the node again" : "or the node will not start next time"));
+  if (starting_) node_.terminate(kBadConfigurationStatus);
+}
+
+local::ShardCommands* ShardServices::job_commands() {
+  if (node_.group().state().store() == nullptr) return nullptr;
+  const store::ShardState& shard = requests_.shard();
+  const bool member =
+      shard.active() && shard.self != store::kNoShard && shard.phase != store::ShardState::Phase::kJoining;
+  return member ? &job_commands_ : nullptr;
+}
+
+// ---- Users and settings
+
+bool ShardServices::change_catalog(std::span<const UserChange> changes,
+                                   std::function<void(std::string_view reply)> finish) {
+  if (!several()) return false;
+  catalog_.change(changes, std::move(finish));
+  return true;
+}
+
+bool ShardServices::change_catalog_for(Session& session, commands::CommandId id,
+                                       std::span<const std::string_view> arguments) {
+  if (!several()) return false;
+  const UserChange change{id == commands::CommandId::kSetSetting, {arguments.begin() + 1, arguments.end()}};
+  const bool loads = !change.settings && change.words.front() == "load";
+  const auto finish = [this, client = session.id(), silent = session.silent, loads](std::string_view reply) {
+    if (loads && !reply.starts_with('-')) node_.clients().config_sync().acl_load_applied();
+    node_.clients().answer_later(client,
+                                 [&](resp::Writer& writer) { writer.raw(silent ? std::string_view() : reply); });
+  };
+  session.hold(Hold::kBlocked);
+  catalog_.change(std::span(&change, 1), finish);
+  return true;
+}
+
+void ShardServices::admin_entry_applied(const Caller& origin, std::string_view reply) {
+  requests_.applied(origin, reply);
+  catalog_.note_change();
+}
+
+// ---- PUBLISH
+
+void ShardServices::publish(std::string_view channel, std::string_view message, bool applied) {
+  // Of all the members that apply an entry, the one that proposed it forwards its messages.
+  if (!several() || (applied && node_.group().state().applied_term().value != led_term_)) return;
+  publisher_.publish(channel, message);
+}
+
+bool ShardServices::receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) {
+  if (!frame.starts_with(kShardRelayFrame)) return false;
+  // The batches have their own numbers. Those of the relay have gaps, because not every batch is for every member.
+  static_cast<void>(relay_.receive(from, boot, frame.substr(1), [this](const Relay::Message& message) {
+    if (several()) publisher_.receive_from_member(message.text);
+  }));
+  return true;
+}
+
+void ShardServices::relay(std::string_view batch, std::span<const std::uint64_t> nodes) {
+  relay_.send({false, {}, batch}, [&](const std::string& header, const SharedBytes& bytes) {
+    for (const std::uint64_t node : nodes) {
+      if (node_.peers().unsent_bulk(node) > kShardRelayUnsentMax) continue;
+      static_cast<void>(node_.peers().send_relay(node, kShardRelayFrame + header, bytes));
+    }
+  });
+}
+
+void ShardServices::send_to_members(std::string_view batch) {
+  std::vector<std::uint64_t> nodes;
+  for (const raft::Member& member : node_.group().raft()->configuration().members()) {
+    if (member.id.value != node_.self().node) nodes.push_back(member.id.value);
+  }
+  if (!nodes.empty()) relay(batch, nodes);
+}
+
+void ShardServices::send_to_other_shards(std::string_view batch) {
+  for (const ShardId shard : node_.shard_network().shards()) {
+    if (shard != requests_.shard().self) node_.shard_network().send(shard, ShardChannel::kPublish, std::string(batch));
+  }
+}
+
+void ShardServices::deliver(std::string_view channel, std::string_view text) {
+  node_.clients().events().keep_relayed({false, channel, text});
+}
+
+void ShardServices::missed(ShardId shard) {
+  node_.host().log(LogLevel::kNotice, fmt::format("Missed pub/sub messages that were published on shard {}: "
+                                                  "disconnecting the subscribers of this node so that they notice",
+                                                  shard));
+  node_.clients().events().miss_messages();
+}
+
+}  // namespace redraft::replica

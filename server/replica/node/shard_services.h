@@ -1,0 +1,68 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string_view>
+
+#include "server/replica/clients/clients.h"
+#include "server/replica/clients/other_shards.h"
+#include "server/replica/clients/relay.h"
+#include "server/replica/node/job_commands.h"
+#include "server/replica/shards/catalog_service.h"
+#include "server/replica/shards/job_service.h"
+#include "server/replica/shards/shard_publisher.h"
+
+namespace redraft::replica {
+
+class Node;
+
+// Owns the services that span all shards but involve no keys: the commands that move slots, the catalog of users and
+// settings, and PUBLISH. It connects them to this node's clients and peers.
+class ShardServices final : public OtherShards, private ShardPublisher::Owner {
+ public:
+  explicit ShardServices(Node& node);
+
+  // Call it in each event loop iteration, after committed entries were applied.
+  void turn();
+  [[nodiscard]] std::uint64_t next_step_us() const {
+    return publisher_.work_is_left() ? requests_.now_us() : requests_.next_step_us();
+  }
+
+  // Returns nullptr unless this group is a member of a sharded cluster.
+  [[nodiscard]] local::ShardCommands* job_commands();
+  // Sends a client's kSetSetting or kChangeUsers to the home shard, and answers the client later. Returns false, and
+  // does nothing, if the cluster has no other shards.
+  bool change_catalog_for(Session& session, commands::CommandId id, std::span<const std::string_view> arguments);
+
+  // OtherShards
+  bool change_catalog(std::span<const UserChange> changes, std::function<void(std::string_view reply)> finish) override;
+  void admin_entry_applied(const Caller& origin, std::string_view reply) override;
+  void publish(std::string_view channel, std::string_view message, bool applied) override;
+  bool receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) override;
+
+ private:
+  [[nodiscard]] bool several() const;
+  void check_settings();
+  void relay(std::string_view batch, std::span<const std::uint64_t> nodes);
+
+  // ShardPublisher::Owner
+  void send_to_member(std::uint64_t node, std::string_view batch) override { relay(batch, std::span(&node, 1)); }
+  void send_to_members(std::string_view batch) override;
+  void send_to_other_shards(std::string_view batch) override;
+  void deliver(std::string_view channel, std::string_view text) override;
+  void missed(ShardId shard) override;
+
+  Node& node_;
+  AdminRequests requests_;
+  JobService job_service_{requests_};
+  JobCommands job_commands_;
+  CatalogService catalog_;
+  ShardPublisher publisher_{*this};
+  Relay relay_;           // splits the publisher's batches into frames for the members of this shard
+  bool starting_ = true;  // entries that were in the log at startup remain to be applied
+  bool settings_checked_ = false;
+  std::uint64_t led_term_ = 0;  // the latest term in which this node was the leader
+};
+
+}  // namespace redraft::replica

@@ -1,0 +1,72 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/store/shard_state.h"
+
+// The requests on ShardChannel::kJobs, and their results.
+
+namespace redraft::replica {
+
+// The first byte of a request. The numbers are part of the peer protocol.
+enum class JobRequest : char {
+  kChange = 1,     // a JobChange
+  kList = 2,       // has no body; the result is a JobList
+  kRebalance = 3,  // ShardWeights, for the home shard; the result is StartedJobs
+  kPlaceSlot = 4,  // a SlotPlacement; the result is a SlotLocation
+};
+
+[[nodiscard]] inline std::string job_request(JobRequest kind, const std::string& body = {}) {
+  return static_cast<char>(kind) + body;
+}
+
+struct JobList {
+  std::vector<store::MoveJob> jobs = {};  // newest first, without their remaining slots
+
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<JobList> decode(std::string_view bytes);
+};
+
+struct ShardWeights {
+  std::map<store::ShardId, std::uint32_t> weights = {};  // a shard that is not listed has the weight 1
+
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<ShardWeights> decode(std::string_view bytes);
+};
+
+struct StartedJobs {
+  std::uint32_t slots = 0;
+  std::map<store::ShardId, std::uint64_t> last_jobs = {};  // by source
+
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<StartedJobs> decode(std::string_view bytes);
+};
+
+// Asks the presumed owner of a slot to move it to `target`.
+struct SlotPlacement {
+  std::uint32_t slot = 0;
+  store::ShardId target = store::kNoShard;
+  std::uint32_t epoch = 0;  // the epoch at which the receiver is said to own the slot
+  std::uint64_t job = 0;    // the receiver's job that is moving the slot for this request, or 0
+
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<SlotPlacement> decode(std::string_view bytes);
+};
+
+// Says that the slot has reached the target, or else which shard to ask next.
+struct SlotLocation {
+  bool placed = false;
+  store::ShardId owner = store::kNoShard;
+  std::uint32_t epoch = 0;
+  std::uint64_t job = 0;  // the owner's job that is moving the slot, or 0
+
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<SlotLocation> decode(std::string_view bytes);
+};
+
+}  // namespace redraft::replica

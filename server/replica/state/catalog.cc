@@ -1,0 +1,187 @@
+#include "server/replica/state/catalog.h"
+
+#include <map>
+
+#include "server/replica/settings_table.h"
+#include "server/replica/state/admin_reply.h"
+#include "server/replica/state/map_records.h"
+#include "server/replica/state/replies.h"
+
+namespace redraft::replica {
+namespace {
+
+// The record that holds the adopted version, followed by the name and the home id of each user.
+constexpr std::string_view kCatalogRecord = "catalog";
+// The first argument of a change that no client has requested, such as a new group's initial users and settings.
+constexpr std::string_view kOwnRequester = "0";
+
+std::string_view catalog_record(const store::Store& store) {
+  const auto record = store.shards().records.find(kCatalogRecord);
+  return record == store.shards().records.end() ? std::string_view() : std::string_view(record->second);
+}
+
+void write_catalog_record(store::Store& store, const Catalog& catalog) {
+  store::Encoder to;
+  catalog.version.encode(to);
+  for (const Catalog::User& user : catalog.users) to.bytes(user.name).number(user.home_id);
+  store.shards().records[std::string(kCatalogRecord)] = to.take();
+}
+
+bool belongs_to_catalog(const Directive& directive) {
+  return directive.is(Directive::kCluster) && directive.name != store::Store::kSource;
+}
+
+std::optional<store::Scripts> decode_catalog_scripts(std::string_view bytes) {
+  store::Scripts scripts;
+  if (!scripts.decode(bytes) || !bytes.empty()) return std::nullopt;
+  return scripts;
+}
+
+// Returns the argument for AclUsers::change that deletes the users who only share a name with a user of the catalog, so
+// that their connections are closed. Either home has deleted and recreated them, or they were this group's own.
+std::vector<std::string_view> delete_namesakes(const store::Store& store, const Catalog& catalog) {
+  store::Decoder record(catalog_record(store));
+  const bool same_home = CatalogVersion::decode(record).home == catalog.version.home;
+  std::map<std::string_view, std::uint32_t> home_ids;
+  while (record.more()) {
+    const std::string_view name = record.bytes();
+    home_ids[name] = record.number32();
+  }
+  std::vector<std::string_view> change{"deluser"};
+  for (const Catalog::User& user : catalog.users) {
+    const auto present = store.users().find(user.name);
+    if (present == store.users().end() || user.name == "default") continue;
+    const bool same = same_home ? home_ids[user.name] == user.home_id : present->second.rules == user.rules;
+    if (!same) change.emplace_back(user.name);
+  }
+  return change;
+}
+
+// Returns false, without a change, if a user's rules are invalid.
+bool adopt_catalog_users(const commands::Context& context, const Catalog& catalog, commands::AclUsers& users,
+                         Replies& replies) {
+  store::Store& store = context.store;
+  const std::vector<std::string_view> load = catalog.user_load();
+  if (!users.check(load, false, context.level)) return false;
+  const store::Store::Users before = store.users();
+  if (!users.change(delete_namesakes(store, catalog), store, context.level)) return false;
+  if (!users.change(load, store, context.level)) return false;
+  for (const auto& [name, user] : before) {
+    const auto now = store.users().find(name);
+    if (now == store.users().end() || now->second.id != user.id || now->second.rules != user.rules) {
+      replies.user_changed(name);
+    }
+  }
+  return true;
+}
+
+}  // namespace
+
+CatalogVersion CatalogVersion::adopted(const store::Store& store) {
+  store::Decoder record(catalog_record(store));
+  return decode(record);
+}
+
+Catalog Catalog::of(const store::Store& store, CatalogVersion version, bool with_scripts) {
+  Catalog catalog{.version = std::move(version)};
+  for (const Directive& directive : all_directives()) {
+    if (!belongs_to_catalog(directive)) continue;
+    // A cluster that an earlier release has created lacks the newer settings, and uses their defaults.
+    catalog.settings.emplace_back(directive.name, store.setting(directive.name).value_or(std::string(directive.text)));
+  }
+  for (const auto& [name, user] : store.users()) catalog.users.push_back({name, user.id, user.rules});
+  if (with_scripts) store.scripts().encode(catalog.scripts);
+  return catalog;
+}
+
+std::string Catalog::encode() const {
+  store::Encoder to;
+  version.encode(to);
+  to.number(settings.size());
+  for (const auto& [name, value] : settings) to.bytes(name).bytes(value);
+  to.number(users.size());
+  for (const User& user : users) to.bytes(user.name).number(user.home_id).bytes(user.rules);
+  return to.bytes(scripts).take();
+}
+
+std::optional<Catalog> Catalog::decode(std::string_view bytes) {
+  store::Decoder from(bytes);
+  Catalog catalog{.version = CatalogVersion::decode(from)};
+  for (std::size_t left = from.count(); left > 0; --left) {
+    const std::string_view name = from.bytes();
+    catalog.settings.emplace_back(name, from.bytes());
+  }
+  for (std::size_t left = from.count(); left > 0; --left) {
+    catalog.users.push_back({std::string(from.bytes()), from.number32(), std::string(from.bytes())});
+  }
+  catalog.scripts = from.bytes();
+  if (!from.done() || catalog.version.home.empty()) return std::nullopt;
+  return catalog;
+}
+
+Result<Catalog> Catalog::receive(std::string_view bytes) {
+  std::optional<Catalog> catalog = decode(bytes);
+  if (!catalog || (!catalog->scripts.empty() && !decode_catalog_scripts(catalog->scripts))) {
+    return Error{ErrorCode::kInvalid, "ERR The catalog of users and settings is malformed"};
+  }
+  std::erase_if(catalog->settings, [](const auto& setting) { return find_directive(setting.first) == nullptr; });
+  for (const auto& [name, value] : catalog->settings) {
+    if (!is_catalog_setting(name, value)) return Error{ErrorCode::kInvalid, "ERR Invalid value of " + name};
+  }
+  if (const Status valid = commands::AclUsers().check(catalog->user_load(), false); !valid) return valid.error();
+  return *std::move(catalog);
+}
+
+std::vector<std::string_view> Catalog::user_load() const {
+  std::vector<std::string_view> change{"load"};
+  for (const User& user : users) change.insert(change.end(), {user.name, user.rules});
+  return change;
+}
+
+bool is_catalog_setting(std::string_view name, std::string_view value) {
+  const Directive* const directive = find_directive(name);
+  if (directive == nullptr || directive->name != name || !belongs_to_catalog(*directive)) return false;
+  const std::string word(value);
+  const Result<std::string> canonical = canonical_text(*directive, std::span(&word, 1), directive->text);
+  return canonical.ok() && *canonical == value;
+}
+
+bool refuse_outside_home(commands::Context& context, Replies& replies) {
+  using Phase = store::ShardState::Phase;
+  const store::ShardState& shard = context.store.shards();
+  const std::string_view requester = context.arguments[0];
+  const bool refused =
+      requester == kAdminRequester ? shard.phase != Phase::kMember : shard.several || shard.phase == Phase::kJoining;
+  if (!refused || requester == kOwnRequester) return false;
+  context.reply.error("TRYAGAIN Users and cluster settings cannot change while this shard joins or leaves a cluster");
+  replies.change_applied(context, context.reply.out());
+  return true;
+}
+
+void adopt_catalog(commands::Context& context, commands::AclUsers& users, Replies& replies,
+                   const std::function<void(commands::Context&)>& change_settings) {
+  store::Store& store = context.store;
+  const std::optional<Catalog> catalog =
+      context.arguments.size() == 2 ? Catalog::decode(context.arguments[1]) : std::nullopt;
+  if (!catalog || !store.shards().active()) return;
+  replies.change_applied(context, "+OK\r\n");
+  if (store.shards().phase == store::ShardState::Phase::kJoining) {
+    if (auto scripts = decode_catalog_scripts(catalog->scripts)) store.scripts() = *std::move(scripts);
+  } else if (home_shard(store.shards()) == store.shards().self) {
+    return;  // a late copy from the previous home
+  }
+  if (CatalogVersion::adopted(store).includes(catalog->version)) return;
+  if (!adopt_catalog_users(context, *catalog, users, replies)) return;
+  write_catalog_record(store, *catalog);
+  std::vector<std::string_view> settings{kOwnRequester};
+  for (const auto& [name, value] : catalog->settings) {
+    // kSetSetting would replace the passwords of the default user, which the catalog's users already determine.
+    if (name == "requirepass") store.set_setting(name, value);
+    if (store.setting(name) != value) settings.insert(settings.end(), {name, value});
+  }
+  const std::span<const std::string_view> entry = std::exchange(context.arguments, settings);
+  change_settings(context);
+  context.arguments = entry;
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,73 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/commands/acl.h"
+#include "server/commands/context.h"
+#include "server/store/store.h"
+
+namespace redraft::replica {
+
+class Replies;
+
+// Identifies one state of the catalog. Versions with different homes cannot be compared.
+struct CatalogVersion {
+  std::string home;         // the Raft cluster id of the home shard
+  std::uint64_t index = 0;  // in the home shard's log
+
+  // Returns the version that this shard has adopted last. Its `home` is empty if there is none.
+  [[nodiscard]] static CatalogVersion adopted(const store::Store& store);
+  [[nodiscard]] bool includes(const CatalogVersion& other) const { return home == other.home && index >= other.index; }
+
+  void encode(store::Encoder& to) const { to.bytes(home).number(index); }
+  [[nodiscard]] static CatalogVersion decode(store::Decoder& from) {
+    return {std::string(from.bytes()), from.number()};
+  }
+};
+
+// The users and settings that all shards share. The home shard changes them, and every other shard adopts a whole copy
+// with a kCatalog entry, whose arguments are kAdminRequester and the encoded catalog.
+struct Catalog {
+  struct User {
+    std::string name;
+    std::uint32_t home_id = 0;  // its id in the home shard, which changes when the user is deleted and created again
+    std::string rules;
+
+    friend bool operator==(const User&, const User&) = default;
+  };
+
+  CatalogVersion version = {};
+  std::vector<std::pair<std::string, std::string>> settings = {};
+  std::vector<User> users = {};
+  std::string scripts = {};  // encoded store::Scripts; only a shard that joins adopts them
+
+  [[nodiscard]] static Catalog of(const store::Store& store, CatalogVersion version, bool with_scripts = false);
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<Catalog> decode(std::string_view bytes);
+  // Decodes and validates a catalog from another shard. Settings that this release does not know are left out.
+  [[nodiscard]] static Result<Catalog> receive(std::string_view bytes);
+
+  // Returns the argument for AclUsers::change that replaces all users with those of the catalog.
+  [[nodiscard]] std::vector<std::string_view> user_load() const;
+};
+
+// Returns true if `name` is a directive that belongs to the catalog, and `value` is in its canonical form.
+[[nodiscard]] bool is_catalog_setting(std::string_view name, std::string_view value);
+
+// Refuses a logged change of users or settings, and returns true, if the other shards would not get it. That is so if
+// the group has begun to join a cluster, or to leave one, since the change was accepted.
+[[nodiscard]] bool refuse_outside_home(commands::Context& context, Replies& replies);
+
+// Applies a kCatalog entry, unless the shard has a later version. The settings that differ are passed to
+// `change_settings` as the arguments of a kSetSetting entry.
+void adopt_catalog(commands::Context& context, commands::AclUsers& users, Replies& replies,
+                   const std::function<void(commands::Context&)>& change_settings);
+
+}  // namespace redraft::replica
