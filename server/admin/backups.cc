@@ -77,6 +77,7 @@ Status export_data(const Arguments& arguments, Console& console) {
   if (!summary) return summary.error();
   console.print(summary->text());
   console.json().name("bytes").number(summary->bytes);
+  if (summary->shards > 1) console.json().name("shards").number(summary->shards);
   return Done{};
 }
 

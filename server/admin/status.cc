@@ -136,6 +136,10 @@ Health Health::of(const Cluster& cluster) {
     health.problems.push_back(
         {Severity::kNote, "The node that was asked has been removed from this cluster.", "Stop it."});
   }
+  if (const std::string_view shards = view.text("cluster_shards"); !shards.empty()) {
+    health.problems.push_back({Severity::kNote, fmt::format("These nodes are only one of {} shards.", shards),
+                               "Run this command for a node of each shard. CLUSTER NODES lists them."});
+  }
   for (const Node& node : cluster.nodes()) add_node_problems(cluster, node, health.problems);
   // Before the bootstrap there are no members, and the error of the read says whom the node waits for.
   const std::string error = cluster.leader() != nullptr || cluster.nodes().empty() ? read_error(cluster) : "";

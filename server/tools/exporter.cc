@@ -57,18 +57,20 @@ Status receive_rdb(redis_link::BlockingClient& client, const ExportOptions& opti
 }  // namespace
 
 std::string ExportSummary::text() const {
-  return fmt::format("Export complete: {} bytes, checksum verified", bytes);
+  const std::string text = fmt::format("Export complete: {} bytes, checksum verified", bytes);
+  return shards == 1 ? text : fmt::format("{}. The file has the keys of only 1 of the {} shards", text, shards);
 }
 
 Result<ExportSummary> export_rdb(const ToolOptions& login, const ExportOptions& options) {
   redis_link::BlockingClient client(login.tls.get());
   OutputFile target(options.path);
   Status done = login.log_in(client, options.server);
+  const std::uint64_t shards = done ? count_shards(client) : 1;
   if (done) done = target.open();
   if (done) done = receive_rdb(client, options, target);
   if (done) done = target.finish();
   if (!done) return Error{done.error().code, "Export failed: " + done.error().message};
-  return ExportSummary{target.size()};
+  return ExportSummary{target.size(), shards};
 }
 
 std::optional<int> run_export_tool(std::span<const std::string> arguments) {

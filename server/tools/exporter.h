@@ -19,6 +19,7 @@ struct ExportOptions {
 
 struct ExportSummary {
   std::uint64_t bytes = 0;
+  std::uint64_t shards = 1;  // of the cluster; the file has the keys of one
   [[nodiscard]] std::string text() const;
 };
 

@@ -86,6 +86,11 @@ Status Importer::check_server(const Items& items) {
     restart(connected.error().message);
     if (std::chrono::steady_clock::now() - last_answer_ > options_.patience) return give_up();
   }
+  if (const std::uint64_t shards = count_shards(client_); shards > 1) {
+    return Error{ErrorCode::kInvalid, fmt::format("the cluster has {} shards, and an import needs a cluster with one. "
+                                                  "Nothing was imported. Import first, then add shards",
+                                                  shards)};
+  }
   request_max_ = std::min(setting("proto-max-bulk-len").value_or(request_max_),
                           setting("client-query-buffer-limit").value_or(request_max_));
   // If the user may not run CONFIG GET, a missing database is detected later, when SELECT fails.

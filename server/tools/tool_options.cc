@@ -5,6 +5,9 @@
 #include <string_view>
 #include <utility>
 
+#include "resp/number.h"
+#include "server/redis_link/info_field.h"
+
 namespace redraft::tools {
 
 Result<ToolOptions> ToolOptions::parse(std::span<const std::string> arguments, ValueOptions values, Flags flags) {
@@ -48,6 +51,11 @@ Status ToolOptions::log_in(redis_link::BlockingClient& client, const redis_link:
   if (!reply) return reply.error();
   if (reply->type != resp::Reply::Type::kError) return Done{};
   return Error{ErrorCode::kInvalid, fmt::format("the server refused AUTH (check --user and --pass): {}", reply->text)};
+}
+
+std::uint64_t count_shards(redis_link::BlockingClient& client) {
+  const Result<resp::Reply> reply = client.call({"INFO", "cluster"});
+  return reply ? resp::parse_uint64(redis_link::info_field(reply->text, "cluster_shards")).value_or(1) : 1;
 }
 
 }  // namespace redraft::tools

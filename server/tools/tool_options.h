@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <span>
@@ -28,5 +29,8 @@ struct ToolOptions {
   // Connects and logs in. Returns kInvalid if the server refuses.
   [[nodiscard]] Status log_in(redis_link::BlockingClient& client, const redis_link::ServerAddress& address) const;
 };
+
+// Returns the number of shards in the server's cluster. A server that does not tell counts as one.
+[[nodiscard]] std::uint64_t count_shards(redis_link::BlockingClient& client);
 
 }  // namespace redraft::tools

@@ -64,6 +64,9 @@ void RedisReplicas::configure(Session& session, std::span<const std::string_view
       replica.functions_only = commands::equals_ignoring_case(value, "functions");
       if (!replica.functions_only) return reply.error("ERR Unsupported rdb-filter-only option: " + std::string(value));
     } else if (is("snapshot-only")) {
+      if (const store::Store* const store = group_.state().store(); store != nullptr && store->shards().several) {
+        return reply.error("ERR Backups of a cluster with several shards are not supported. Export each shard instead");
+      }
       replica.dump_only = value == "1";
       replica.form = replica.dump_only ? SnapshotDump::Form::kOwn : SnapshotDump::Form::kRdb;
     } else if (is("rdb-for")) {
