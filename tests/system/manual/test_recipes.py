@@ -60,6 +60,7 @@ NOT_RUN = {
         "cryptsetup": "needs root and a block device",
         "gpg --encrypt": "needs GnuPG and a key; test_object_stores_and_restore sends a backup through a pipe",
     },
+    "shards.md": {"": "they start clusters of their own on fixed ports; the suite shards runs the same commands"},
     "sizing.md": {"snapshot size": "a formula"},
     "tls.md": {"./quickstart --tls": "installs packages, builds, and uses fixed ports"},
     "upgrade.md": {
