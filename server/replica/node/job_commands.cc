@@ -24,9 +24,9 @@ void write_job_ok(resp::Writer& reply) {
 
 }  // namespace
 
-void JobCommands::call(SessionId session, AdminRequests::Call request,
+void JobCommands::call(SessionId session, const AdminRequests::Call& request,
                        std::function<void(std::string_view result)> succeeded) {
-  requests_.call(std::move(request), [this, session, succeeded = std::move(succeeded)](const AdminReply& reply) {
+  requests_.call(request, [this, session, succeeded = std::move(succeeded)](const AdminReply& reply) {
     reply.ok() ? succeeded(reply.body) : fail(session, reply);
   });
 }

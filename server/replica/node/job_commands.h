@@ -34,7 +34,8 @@ class JobCommands final : public local::ShardCommands {
   using Write = std::function<void(resp::Writer&)>;
 
   // Sends the request, and answers the client unless it succeeds. Otherwise `succeeded` gets the result.
-  void call(SessionId session, AdminRequests::Call request, std::function<void(std::string_view result)> succeeded);
+  void call(SessionId session, const AdminRequests::Call& request,
+            std::function<void(std::string_view result)> succeeded);
   void answer(SessionId session, const Write& write);
   void fail(SessionId session, const AdminReply& reply);
   void answer_when_known(SessionId session, StartedJobs jobs, Write write);

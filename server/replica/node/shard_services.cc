@@ -40,6 +40,8 @@ void ShardServices::turn() {
   starting_ = starting_ && node_.group().state().applied() < node_.group().state().log_end();
   if (raft == nullptr || !several()) return publisher_.stop();
   if (node_.group().leading()) led_term_ = raft->term().value;
+  // CLUSTER REPLICATE may have moved this node to a group whose terms it has never led.
+  if (node_.group().leader_known() && raft->term().value <= led_term_) led_term_ = 0;
   publisher_.turn(
       {requests_.shard().self, node_.self().node, node_.self().boot, raft->leader().value, node_.now().monotonic_us});
 }

@@ -9,6 +9,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kAdminRetryPause_us = 20'000;
+constexpr std::uint64_t kAdminProbeRepeat_us = 1'000'000;
 // A leader whose log makes no progress gives up on a command after this time.
 constexpr std::uint64_t kAdminLogTimeout_us = 5'000'000;
 
@@ -20,8 +21,14 @@ bool AdminRequests::leads() const {
 
 // ---- Calls
 
-void AdminRequests::call(Call call, Finish finish) {
-  attempt(call, now_us() + call.timeout_us, false, finish);
+void AdminRequests::call(const Call& call, const Finish& finish) {
+  if (call.repeat_us != 0) return attempt(call, now_us() + call.timeout_us, false, finish);
+  // The network cannot tell whether a request without a response was ever sent. Find the leader with an empty request
+  // first, so that a shard without one causes a definite error.
+  const Call probe{.to = call.to, .channel = call.channel, .repeat_us = kAdminProbeRepeat_us};
+  attempt(probe, now_us() + probe.timeout_us, false, [this, call, finish](const AdminReply& reply) {
+    reply.ok() ? attempt(call, now_us() + call.timeout_us, false, finish) : finish({AdminReply::Kind::kNotRun});
+  });
 }
 
 void AdminRequests::attempt(const Call& call, std::uint64_t until_us, bool may_have_run, const Finish& finish) {
@@ -42,7 +49,7 @@ void AdminRequests::serve(ShardChannel channel, Serve serve) {
   network_.serve(channel, [this, serve = std::move(serve)](std::string_view request, ShardNetwork::Respond respond) {
     const Finish finish = [respond = std::move(respond)](const AdminReply& reply) { respond(reply.encode()); };
     if (!leads() || !group_.takes_writes() || !shard().active()) return finish({AdminReply::Kind::kNotRun});
-    serve(request, finish);
+    request.empty() ? finish(AdminReply::done()) : serve(request, finish);
   });
 }
 

@@ -38,8 +38,8 @@ class AdminRequests {
       : group_(group), network_(network), self_(self), now_(now) {}
 
   // Sends a request from any node. A request that no leader could serve is sent again until the timeout.
-  void call(Call call, Finish finish);
-  // Passes a channel's requests to `serve` while `leads` is true.
+  void call(const Call& call, const Finish& finish);
+  // Passes a channel's requests to `serve` while `leads` is true. No request is empty.
   void serve(ShardChannel channel, Serve serve);
 
   // Proposes an internal command whose arguments are kAdminRequester and `words`. `finish` gets the reply that the

@@ -20,7 +20,7 @@ enum class CatalogRequest : std::uint8_t {
 
 // A change is answered with -INDOUBT if a shard has not confirmed it within this time.
 constexpr std::uint64_t kCatalogCopyWait_us = 2'000'000;
-constexpr std::uint64_t kCatalogSendTimeout_us = 1'000'000;
+constexpr std::uint64_t kCatalogSendTimeout_us = 2'000'000;
 constexpr std::uint64_t kCatalogRefusedPause_us = 1'000'000;
 constexpr std::uint64_t kCatalogCheckInterval_us = 100'000;
 
@@ -208,6 +208,7 @@ void CatalogService::refresh() {
   const bool new_term = std::exchange(term_, requests_.term()) != requests_.term();
   if (!std::exchange(stale_, false) && !new_term) return;
   Catalog applied = present(false);
+  if (applied.version.home != catalog_.version.home) copies_.clear();  // this node has changed its group
   if (!new_term && applied.settings == catalog_.settings && applied.users == catalog_.users) return;
   catalog_ = std::move(applied);
   check_at_us_ = 0;
@@ -232,11 +233,12 @@ void CatalogService::send(ShardId to) {
   copies_[to].sending = true;
   store::Encoder request;
   request.number(static_cast<std::uint64_t>(CatalogRequest::kAdopt)).number(requests_.shard().self);
-  const auto responded = [this, to, index = catalog_.version.index](const AdminReply& reply) {
+  const auto responded = [this, to, version = catalog_.version](const AdminReply& reply) {
+    if (version.home != catalog_.version.home) return;
     Copy& copy = copies_[to];
     copy.sending = false;
     check_at_us_ = 0;
-    if (reply.ok()) copy = {.index = index};
+    if (reply.ok()) copy = {.index = version.index};
     if (reply.kind != AdminReply::Kind::kError) return;
     copy.send_at_us = requests_.now_us() + kCatalogRefusedPause_us;
     if (std::exchange(copy.last_error, reply.body) == reply.body) return;
@@ -248,7 +250,8 @@ void CatalogService::send(ShardId to) {
   requests_.call({.to = to,
                   .channel = ShardChannel::kCatalog,
                   .request = request.bytes(catalog_.encode()).take(),
-                  .timeout_us = kCatalogSendTimeout_us},
+                  .timeout_us = kCatalogSendTimeout_us,
+                  .repeat_us = kCatalogSendTimeout_us},
                  responded);
 }
 

@@ -23,7 +23,6 @@ JobService::JobService(AdminRequests& requests) : requests_(requests) {
 }
 
 void JobService::serve(std::string_view request, const Finish& finish) {
-  if (request.empty()) return finish(AdminReply::malformed());
   const std::string_view body = request.substr(1);
   switch (static_cast<JobRequest>(request.front())) {
     case JobRequest::kChange:

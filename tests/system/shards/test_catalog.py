@@ -196,6 +196,11 @@ class NewHome(unittest.TestCase):
             ask(third, "ACL", "SETUSER", "before")
             name = node_id(home)
             home.kill()
+            with second.connect() as one, third.connect() as other:
+                one.send("ACL", "SETUSER", "refused")
+                other.send("CLUSTER", "REBALANCE")
+                for connection in (one, other):
+                    self.assertRegex(connection.read().value, b"^CLUSTERDOWN ")
             ask(second, "CLUSTER", "FORGET", name, "FORCE")
             cluster.drop(home)
             cluster.wait_agreed()
