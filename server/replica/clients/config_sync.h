@@ -36,6 +36,7 @@ class ConfigSync {
   void start(std::span<const UserChange> log, bool has_cluster);
   void turn();
   [[nodiscard]] bool work_is_left() const;
+  [[nodiscard]] bool awaits_leader() const { return step_ == Step::kSent; }
   // Reports that a change of settings or users from this node has been applied.
   void applied(const Caller& origin, std::string_view reply);
 

@@ -206,6 +206,14 @@ void Users::join_cluster() {
   });
 }
 
+void Users::keep_current() {
+  if (state_ == State::kApplied) {
+    expected_ = users_;
+    state_ = State::kExpected;
+  }
+  provisional_ = true;
+}
+
 void Users::settle(const store::Store& store) {
   if (!provisional_ && !store.users().empty()) become(State::kApplied);
 }

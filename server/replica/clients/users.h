@@ -71,6 +71,8 @@ class Users {
   // Called when this node joins a cluster that another node bootstrapped. The users become unknown until the cluster's
   // state arrives.
   void join_cluster();
+  // Keeps the current users in force until `end_provisional`, while the state of another group replaces this one's.
+  void keep_current();
   // Switches from the expected users to the applied users. Called between two entries, once all entries that were in
   // the log at startup are applied.
   void settle(const store::Store& store);

@@ -35,6 +35,13 @@ class LogRetention {
     segment_size_ = segment_size;
   }
 
+  // Forgets all positions, because the log and the snapshots were deleted. `attach` follows.
+  void forget_log() {
+    log_ = nullptr;
+    snapshot_ = older_snapshot_ = needed_from_ = {};
+    hard_state_record_ = wal::Sequence{0};
+    bounded_segment_ = room_ = 0;
+  }
   // Records that the snapshot at `index` is durable in `directory`.
   [[nodiscard]] Status note_snapshot(FileSystem& files, const std::string& directory, raft::LogIndex index);
   // Raft needs no entries before `index`.

@@ -51,6 +51,7 @@ Result<std::unique_ptr<Storage>> Storage::open(FileSystem& files, const std::str
   if (!opened) return opened.error();
   std::unique_ptr<Storage> storage(new Storage(files, std::move(*opened), options));
   wal::DataDirectory& data = storage->directory_;
+  if (Status resumed = storage->resume_group_change(); !resumed) return resumed.error();
   if (!data.identity()) {
     Result<bool> has_log = data.has_log();
     if (!has_log) return has_log.error();
@@ -305,16 +306,6 @@ Status Storage::begin_repair(Recovered& recovered, const LogContents& contents, 
   return synced;
 }
 
-// Deletes all snapshots of a node whose state has diverged, so that it fetches the whole state from a peer.
-Status Storage::forget_state() {
-  Result<std::vector<snapshot::SnapshotFile>> snapshots = snapshot::list_snapshots(files_, snapshot_directory_);
-  if (!snapshots) return snapshots.error();
-  for (const snapshot::SnapshotFile& file : *snapshots) {
-    if (Status removed = files_.remove(file.path); !removed) return removed;
-  }
-  return files_.sync_directory(snapshot_directory_);
-}
-
 // Creates the first log segment if there is none, as when the disk was full at the first start. A directory with a vote
 // or a cluster id but no segment would look as if it had lost its log (see mark_lost_log).
 Status Storage::begin_log() {
@@ -356,6 +347,8 @@ Status Storage::write_metadata(const DiskRequest& request) {
 Result<std::vector<DiskDone>> Storage::execute(std::vector<DiskRequest> requests) {
   std::vector<DiskRequest> all = std::exchange(stalled_, {});
   all.insert(all.end(), std::make_move_iterator(requests.begin()), std::make_move_iterator(requests.end()));
+  // Requests for a group that this node is leaving are dropped without a result.
+  if (!all.empty() && all.back().change_group) all.erase(all.begin(), all.end() - 1);
   Status written = write(all);
   if (!written && written.error().code == ErrorCode::kNoSpace) {
     const std::uint64_t before = log_->size_on_disk();
@@ -373,7 +366,7 @@ Result<std::vector<DiskDone>> Storage::execute(std::vector<DiskRequest> requests
   for (const DiskRequest& request : all) {
     DiskDone& one = done.emplace_back(report());
     one.ticket = request.raft.ticket;
-    one.bootstrapped = request.bootstrap.has_value();
+    one.bootstrapped = request.bootstrap || request.change_group;
     one.repaired = request.repaired && mark_->repair() == Repair::kNone;
     one.diverged = request.mark_diverged;
     if (Status finished = finish(request, one); !finished) return finished.error();
@@ -405,6 +398,7 @@ Status Storage::end() {
 }
 
 Status Storage::write(const std::vector<DiskRequest>& requests) {
+  if (!requests.empty() && requests.back().change_group) return change_group(*requests.back().change_group);
   for (const DiskRequest& request : requests) {
     if (Status written = write_metadata(request); !written) return written;
   }
@@ -455,7 +449,7 @@ std::vector<DiskDone> Storage::stall(std::vector<DiskRequest> requests) {
       request.release_below.reset();
     }
     const bool waits = request.raft.wanted() || request.bootstrap || request.repaired || request.mark_diverged;
-    if (waits) stalled_.push_back(std::move(request));
+    if (waits || request.change_group) stalled_.push_back(std::move(request));
   }
   return done;
 }

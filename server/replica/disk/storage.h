@@ -40,7 +40,11 @@ struct DiskRequest {
   // Forms the cluster: the identity becomes durable.
   std::optional<ClusterId> bootstrap;
   std::uint64_t assigned_node = 0;  // with it, if the cluster gave this directory its id
-  bool bootstraps_alone = false;        // with it, if nobody else was asked
+  bool bootstraps_alone = false;    // with it, if nobody else was asked
+  // Deletes the log, the vote and the snapshots, and gives the directory this identity in another group. The writes of
+  // earlier requests are discarded too. No later request may be submitted before the result, which has `bootstrapped`
+  // set.
+  std::optional<wal::Identity> change_group;
   // Read entries anew for a follower that lags behind what is in memory.
   std::optional<raft::LogRead> load;
   // This node's own snapshot of that index is durable.
@@ -58,9 +62,9 @@ struct DiskRequest {
 
 struct DiskDone {
   raft::Ticket ticket;
-  bool no_space = false;   // nothing of it is durable; it is tried again by itself, and reported again when done
-  bool low_space = false;  // durable, but on the reserve: no new writes until there is room for it again
-  bool unsolicited = false;    // answers no request: news of the disk's room alone
+  bool no_space = false;     // nothing of it is durable; it is tried again by itself, and reported again when done
+  bool low_space = false;    // durable, but on the reserve: no new writes until there is room for it again
+  bool unsolicited = false;  // answers no request: news of the disk's room alone
   bool repaired = false;
   bool diverged = false;
   std::optional<std::string> unreadable;  // `load` met damaged records; what and where
@@ -80,7 +84,7 @@ struct Recovered {
   Fragments fragments;
   std::vector<UserChange> user_changes;  // in `restored.entries`
   std::uint64_t log_bytes = 0;
-  std::uint64_t log_room = 0;  // for LogBounds::grown_within
+  std::uint64_t log_room = 0;         // for LogBounds::grown_within
   Repair repair = Repair::kNone;      // with restored.may_vote == false
   std::vector<std::string> warnings;  // what was damaged, for the operator
 };
@@ -147,7 +151,6 @@ class Storage {
   [[nodiscard]] Result<bool> recover_vote(const LogContents& contents, std::vector<std::string>& warnings);
   [[nodiscard]] bool has_peers(const Recovered& recovered, const LogContents& contents) const;
   [[nodiscard]] Status begin_repair(Recovered& recovered, const LogContents& contents, bool vote_known);
-  [[nodiscard]] Status forget_state();
   [[nodiscard]] Status read_extent(LogContents& contents);
   // After each sync, before anything is reported: a segment that holds acknowledged records is known to exist.
   [[nodiscard]] Status note_extent();
@@ -163,6 +166,13 @@ class Storage {
   void load(const raft::LogRead& read, DiskDone& done);
   [[nodiscard]] Status write(const std::vector<DiskRequest>& requests);
   [[nodiscard]] DiskDone report();
+
+  // storage_reset.cc
+  [[nodiscard]] Status forget_state();
+  [[nodiscard]] Status change_group(const wal::Identity& identity);
+  [[nodiscard]] Status resume_group_change();
+  [[nodiscard]] Status replace_contents(const wal::Identity& identity);
+  void close_files();
 
   FileSystem& files_;
   wal::DataDirectory directory_;

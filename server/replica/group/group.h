@@ -131,6 +131,9 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] bool seeded() const { return seeding_; }
   // Marks this node as removed from the cluster. From now on the node only tells clients that it was removed.
   void leave() { removed_ = true; }
+  // Discards the log and the state after `leave`, because this node becomes a member of another group under `identity`.
+  // Requires that the group is settled and that no snapshot is being taken or transferred. `start` follows.
+  void start_over(const wal::Identity& identity);
   [[nodiscard]] bool removed() const { return removed_; }
   // A node that is shutting down does not ask for leadership.
   void set_stopping(bool stopping) { stopping_ = stopping; }

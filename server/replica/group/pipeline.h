@@ -79,6 +79,8 @@ class Pipeline {
   [[nodiscard]] Batch take_newest();
   // Reports a new commit index. The rule for closing depends on the uncommitted batches and on the commit time.
   void committed(raft::LogIndex commit_index, std::uint64_t now_us);
+  // Called when this node moves to another group, whose log has other indexes.
+  void forget_commit_index() { commit_index_ = {}; }
 
  private:
   // A batch that is not closed yet.

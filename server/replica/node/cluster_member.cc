@@ -62,7 +62,9 @@ void ClusterMember::cluster_id_saved() {
   peers_.set_identity(identity_);
   membership_.joined();
   begin_raft();
-  if (!forming_.empty()) {
+  if (changes_group()) {
+    peers_.set_members(std::exchange(next_members_, {}));
+  } else if (!forming_.empty()) {
     group_.mark_bootstrapping();
     group_.feed(raft::Bootstrap{std::exchange(forming_, {})});
   } else {
@@ -271,13 +273,41 @@ void ClusterMember::must_join(const std::string& sentence) {
 // the removal (pitfall D4). Its data directory is kept for the operator to inspect.
 void ClusterMember::was_removed(const std::string& sentence) {
   if (group_.removed()) return;
-  group_.leave();
-  removal_due_ = true;
-  group_.raft_changes().role = true;
+  retire();
   host_.log(LogLevel::kWarning,
             fmt::format("This node was removed from its cluster: {}. It no longer serves requests. To add the machine "
                         "again, stop the node, empty its data directory and start it with --join.",
                         sentence));
+}
+
+// ---- GroupChange::Node
+
+void ClusterMember::retire() {
+  if (group_.removed()) return;
+  group_.leave();
+  removal_due_ = true;
+  group_.raft_changes().role = true;
+}
+
+bool ClusterMember::is_retired() const {
+  return !removal_due_ && group_.settled() && !group_.snapshots().busy() && !clients_.config_sync().awaits_leader();
+}
+
+void ClusterMember::enter_group(const GroupChange::Destination& destination) {
+  // The node-id directive keeps naming the id that the directory had first.
+  if (identity_.claimed_node == 0) identity_.claimed_node = identity_.node_id;
+  identity_.cluster_id = cluster_ = destination.group;
+  identity_.node_id = self_.node = destination.node;
+  incarnation_ = destination.incarnation;
+  identity_.incarnation = incarnation_.value;
+  identity_.founded_alone = false;
+  next_members_ = destination.members;
+  clients_.users().keep_current();
+  group_.start_over(identity_);
+  peers_.leave_group();
+  DiskRequest request;
+  request.change_group = identity_;
+  host_.submit(std::move(request));
 }
 
 }  // namespace redraft::replica

@@ -12,13 +12,14 @@
 #include "server/replica/peers/membership.h"
 #include "server/replica/peers/peers.h"
 #include "server/replica/settings.h"
+#include "server/replica/shards/group_change.h"
 
 namespace redraft::replica {
 
 // This node as a member of its cluster. It owns the node's identity, bootstraps or joins a cluster, keeps the peer
 // links in line with the Raft configuration, and notices the node's removal. `Membership` makes the configuration
 // changes.
-class ClusterMember final : public Membership::Node {
+class ClusterMember final : public Membership::Node, public GroupChange::Node {
  public:
   // All arguments must outlive this object. The constructor only stores them, so they may be constructed later.
   ClusterMember(const Settings& settings, Host& host, Peers& peers, Membership& membership, Group& group,
@@ -57,6 +58,14 @@ class ClusterMember final : public Membership::Node {
   void was_removed(const std::string& sentence) override;
   void must_join(const std::string& sentence) override;
 
+  // GroupChange::Node
+  void retire() override;
+  [[nodiscard]] bool is_retired() const override;
+  void enter_group(const GroupChange::Destination& destination) override;
+  void group_entered() override { clients_.users().end_provisional(*group_.state().store()); }
+  // Returns true between `enter_group` and `cluster_id_saved`.
+  [[nodiscard]] bool changes_group() const { return !next_members_.empty(); }
+
  private:
   void begin_raft();
   void form_cluster();
@@ -76,8 +85,9 @@ class ClusterMember final : public Membership::Node {
   raft::Incarnation incarnation_;
   ClusterId cluster_{};
   wal::Identity identity_;
-  raft::Configuration forming_;  // the initial configuration, if this node bootstraps the cluster
-  bool removal_due_ = false;     // this node was removed from the cluster, and its clients have yet to be told
+  raft::Configuration forming_;            // the initial configuration, if this node bootstraps the cluster
+  std::vector<PeerAddress> next_members_;  // of the group that this node is entering
+  bool removal_due_ = false;  // this node was removed from the cluster, and its clients have yet to be told
 };
 
 }  // namespace redraft::replica

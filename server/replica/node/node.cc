@@ -44,6 +44,7 @@ void Node::start(std::unique_ptr<Recovered> recovered) {
 
 void Node::disk_done(DiskDone done) {
   const bool bootstrapped = done.bootstrapped && !done.no_space;
+  if (member_.changes_group() && !bootstrapped) return;  // the result is about the log of the old group
   group_.disk_done(std::move(done));
   if (bootstrapped) member_.cluster_id_saved();
 }

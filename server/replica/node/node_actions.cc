@@ -4,7 +4,6 @@
 #include <array>
 
 #include "server/commands/populate.h"
-#include "server/replica/cluster_errors.h"
 #include "server/replica/node/node.h"
 
 namespace redraft::replica {
@@ -284,8 +283,8 @@ void NodeActions::change_named_members(Session& session, local::MemberChange cha
   node_.control_plane().commands().change_members(raft_change_kind(change), names, force, block(session));
 }
 
-void NodeActions::replicate(Session& session, std::string_view /*name*/) {
-  session.writer().error(kMembersAreRafts);
+void NodeActions::replicate(Session& session, std::string_view name) {
+  node_.control_plane().group_change().replicate(name, block(session));
 }
 
 void NodeActions::reset_removed_node(Session& session) {

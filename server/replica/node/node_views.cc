@@ -104,7 +104,10 @@ local::ClusterLayout NodeViews::layout(const local::NodeView& view) const {
   const ShardMap& map = node_.control_plane().map();
   std::map<ShardId, local::Shard> shards;
   for (const auto& [id, description] : map.others()) shards[id] = shown_shard(description);
-  shards[map.self()] = local::shards_of(view, false).front();
+  local::Shard& own = shards[map.self()];
+  own = map.carried() != nullptr ? shown_shard(*map.carried()) : local::shards_of(view, false).front();
+  own.own = true;
+  for (local::ShardNode& member : own.members) member.self = member.node == view.node;
   std::map<ShardId, store::SlotSet> owned = map.slots_by_owner();
   local::ClusterLayout layout{.slots_moving = map.slots_moving()};
   for (auto& [id, shard] : shards) {

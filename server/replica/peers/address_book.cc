@@ -33,6 +33,15 @@ void AddressBook::set_members(std::span<const PeerAddress> members, std::uint64_
   dial();
 }
 
+void AddressBook::forget_members() {
+  members_.clear();
+  adopted_.clear();
+  shared_.clear();
+  dialled_.clear();
+  backoffs_.clear();
+  dial();
+}
+
 void AddressBook::drop_removed(const raft::Configuration& configuration) {
   const std::size_t removed = std::erase_if(adopted_, [&](const auto& one) {
     return one.first <= configuration.highest_id().value && !configuration.contains(raft::NodeId{one.first});

@@ -23,6 +23,8 @@ class AddressBook {
 
   // Sets the members to dial. `self` is this node's id, which is left out.
   void set_members(std::span<const PeerAddress> members, std::uint64_t self);
+  // Forgets everything about the members, because this node moves to another group.
+  void forget_members();
   // Returns the members other than this node.
   [[nodiscard]] const std::vector<PeerAddress>& members() const { return members_; }
   // Stops dialling the nodes that have been removed from `configuration`.

@@ -252,15 +252,16 @@ void Membership::join_asked(LinkId link, const raft::Handshake& joiner) {
   join.member.promote = true;
 }
 
-std::string Membership::add_learner(raft::Member member) {
+std::string Membership::reason_to_refuse_learner(const raft::Member& member) const {
   const raft::Raft& raft = *node_.raft();
-  const auto is_it = [&](const Join& known) { return known.member.incarnation == member.incarnation; };
   const bool added = find_incarnation(raft.configuration(), member.incarnation) != nullptr;
-  if (added || raft.configuration().is_joint() || std::ranges::any_of(joins_, is_it)) return {};
+  return added || raft.configuration().is_joint() ? std::string() : reason_not_to_add(raft, addition_of(raft, member));
+}
+
+void Membership::add_learner(raft::Member member) {
+  const auto is_it = [&](const Join& known) { return known.member.incarnation == member.incarnation; };
   member.promote = true;
-  std::string why = reason_not_to_add(raft, addition_of(raft, member));
-  if (why.empty() && joins_.size() < kJoinsMax) joins_.push_back({LinkId{}, std::move(member)});
-  return why;
+  if (joins_.size() < kJoinsMax && std::ranges::none_of(joins_, is_it)) joins_.push_back({LinkId{}, std::move(member)});
 }
 
 void Membership::join_answered(std::uint64_t contact, const JoinAnswer& answer) {

@@ -52,9 +52,10 @@ class Membership final : public MembershipChannel::Listener {
   // Like `change`, for a requester that is not a client. `answer` receives the error, or an empty string.
   using Answer = std::function<void(const std::string& error)>;
   void change(ChangeRequest request, Answer answer);
-  // On the leader: adds a node that comes from another shard as a learner. Returns why that is impossible, or an empty
-  // string. The caller repeats the request until the committed configuration has the node.
-  [[nodiscard]] std::string add_learner(raft::Member member);
+  // On the leader, for a node that comes from another shard. The first function returns why it cannot be added, or an
+  // empty string. The caller repeats the second until the committed configuration has the node.
+  [[nodiscard]] std::string reason_to_refuse_learner(const raft::Member& member) const;
+  void add_learner(raft::Member member);
   // Once a turn, after what is committed was applied.
   void turn(Time now, const ClusterId& cluster);
   // Entries that a learner still lacks of its present round and that round's number; nothing for others.

@@ -45,6 +45,14 @@ void Peers::set_identity(const wal::Identity& identity) {
   }
 }
 
+void Peers::leave_group() {
+  set_identity({});
+  addresses_.forget_members();
+  admission_.set_configuration({}, {});
+  table_.peers.clear();
+  set_leader_status({raft::Role::kFollower, {}, {}});
+}
+
 void Peers::set_configuration(const raft::Configuration& configuration, const raft::Configuration& committed) {
   admission_.set_configuration(configuration, committed);
   addresses_.drop_removed(configuration);

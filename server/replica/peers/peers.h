@@ -64,6 +64,8 @@ class Peers {
   // Sets this node's identity from the data directory. Call it before any link comes up, and again after joining a
   // cluster.
   void set_identity(const wal::Identity& identity);
+  // Closes all links and forgets the members. No link is accepted until `set_identity` names this node's next group.
+  void leave_group();
   // Sets the address that this node advertises in handshakes. `guessed` means that no setting names the host, so the
   // local address of a link may replace it.
   void set_own_address(const MemberAddress& address, bool guessed) { own_address_.configure(address, guessed); }

@@ -56,6 +56,7 @@ class ControlCalls {
   // How long a client waits for an operation, and a leader for another leader.
   static constexpr std::uint64_t kOperation_us = 10'000'000;
   static constexpr std::uint64_t kStep_us = 2'000'000;
+  static constexpr std::uint64_t kForever_us = std::uint64_t{1} << 62U;
 
   ControlCalls(ShardRouter& router, const ShardMap& map, Group& group, const Time& now);
 

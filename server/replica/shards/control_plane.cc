@@ -8,7 +8,7 @@
 namespace redraft::replica {
 
 ControlPlane::ControlPlane(const Settings& settings, Host& host, Peers& peers, Membership& membership, Group& group,
-                           const ClusterId& group_id, const Time& now)
+                           GroupChange::Node& node, const ClusterId& group_id, const Time& now)
     : host_(host),
       map_(group, peers, group_id, now),
       router_(peers.shard_links(), map_, group, peers, now),
@@ -17,7 +17,8 @@ ControlPlane::ControlPlane(const Settings& settings, Host& host, Peers& peers, M
       home_(host, map_, router_, calls_, group),
       joining_(settings, host, peers, map_, router_, calls_, home_, group),
       leaving_(host, membership, map_, router_, calls_),
-      commands_(settings, host, membership, map_, calls_, group) {
+      commands_(settings, host, membership, map_, calls_, group),
+      group_change_(settings, host, peers, membership, map_, calls_, group, node) {
   router_.on_expelled([this] {
     MapUpdate update{map_.cluster()};
     update.cluster.left.insert(map_.self());

@@ -4,6 +4,7 @@
 
 #include "server/replica/shards/admin_commands.h"
 #include "server/replica/shards/control_calls.h"
+#include "server/replica/shards/group_change.h"
 #include "server/replica/shards/home_shard.h"
 #include "server/replica/shards/map_gossip.h"
 #include "server/replica/shards/shard_joining.h"
@@ -19,7 +20,7 @@ class ControlPlane {
  public:
   // All arguments must outlive this object.
   ControlPlane(const Settings& settings, Host& host, Peers& peers, Membership& membership, Group& group,
-               const ClusterId& group_id, const Time& now);
+               GroupChange::Node& node, const ClusterId& group_id, const Time& now);
 
   // Runs the callbacks of ShardNetwork and continues operations. Call it early in each event loop iteration, after
   // committed entries were applied.
@@ -31,6 +32,7 @@ class ControlPlane {
   [[nodiscard]] ShardNetwork& network() { return router_; }
   [[nodiscard]] const ShardMap& map() const { return map_; }
   [[nodiscard]] AdminCommands& commands() { return commands_; }
+  [[nodiscard]] GroupChange& group_change() { return group_change_; }
 
  private:
   void continue_phase();
@@ -44,6 +46,7 @@ class ControlPlane {
   ShardJoining joining_;
   ShardLeaving leaving_;
   AdminCommands commands_;
+  GroupChange group_change_;
   bool warned_of_copy_ = false;
 };
 

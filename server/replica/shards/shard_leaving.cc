@@ -39,8 +39,12 @@ ShardLeaving::ShardLeaving(Host& host, Membership& membership, ShardMap& map, Sh
 
 void ShardLeaving::leave(store::Decoder& request, const Answer& answer) {
   const store::ShardState& state = map_.state();
+  const bool last_member = request.more() && request.flag();  // the only member is moving to another shard
   if (!request.done() || !map_.attached()) return answer(ControlReply::malformed());
   if (map_.left()) return answer(ControlReply::done());
+  if (last_member && state.phase == LeavingPhase::kMember && map_.describe(true).members.size() > 1) {
+    return answer(ControlReply::failed("TRYAGAIN The members of this shard have changed"));
+  }
   if (!state.slots.served().empty()) return answer(ControlReply::failed("ERR The shard has slots"));
   if (!state.several) return answer(ControlReply::failed("ERR The last shard of a cluster cannot leave it"));
   if (state.phase == LeavingPhase::kLeaving) {

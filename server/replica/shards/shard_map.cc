@@ -16,6 +16,7 @@ const store::ShardState kNoShardState;
 }  // namespace
 
 const store::ShardState& ShardMap::state() const {
+  if (carried_) return carried_->state;
   const store::Store* const store = group_.state().store();
   return store == nullptr ? kNoShardState : store->shards();
 }
@@ -25,11 +26,11 @@ std::string_view ShardMap::group_id() const {
 }
 
 bool ShardMap::leads() const {
-  return group_.leading() && group_.state().applied_term() == group_.raft()->term();
+  return group_.leading() && !carried_ && group_.state().applied_term() == group_.raft()->term();
 }
 
 void ShardMap::refresh() {
-  if (!sharded() || group_.raft() == nullptr) return;
+  if (!sharded() || group_.raft() == nullptr || carried_) return;
   if (configuration_index_ != group_.raft()->configuration_index()) follow_own_members();
   if (std::exchange(refreshed_at_, group_.state().applied()) == group_.state().applied()) return;
   const std::string_view revision = find_record(state(), map_record::kRevision);
@@ -39,15 +40,31 @@ void ShardMap::refresh() {
   follow_own_members();
 }
 
-void ShardMap::clear() {
-  refreshed_at_ = configuration_index_ = {};
-  revision_.clear();
-  cluster_ = {};
-  copied_ = left_ = false;
-  others_.clear();
+void ShardMap::carry_to(const ShardDescription& target) {
+  Carried carried{.state = {}, .own = target};
+  carried.state.slots = state().slots;
+  carried.state.records = state().records;
+  carried.state.phase = store::ShardState::Phase::kMember;
+  carried.state.self = target.shard;
+  carried.state.several = true;
+  for (const SlotRun& run : target.served) {
+    for (std::uint32_t slot = run.range.first; slot <= run.range.last; ++slot) {
+      carried.state.slots.serve(slot, run.epoch, 0);
+    }
+  }
+  carried_ = std::move(carried);
+  others_.erase(target.shard);
   own_members_.clear();
   own_ = {};
+  left_ = false;
   ++changes_;
+}
+
+void ShardMap::end_carrying() {
+  carried_.reset();
+  refreshed_at_ = configuration_index_ = {};
+  revision_.clear();
+  refresh();
 }
 
 void ShardMap::read_records() {
@@ -113,12 +130,18 @@ void ShardMap::follow_own_members() {
 }
 
 std::string ShardMap::name_of(const raft::Member& member) const {
+  const ShardDescription::Member* const described = carried_ ? carried_->own.find(member.id.value) : nullptr;
+  if (described != nullptr) return described->name;
   const std::string_view kept = find_record(state(), numbered_record(map_record::kName, member.incarnation.value));
   return kept.empty() ? forty_digits("node", group_id(), member.id.value) : std::string(kept);
 }
 
 std::map<std::uint64_t, std::string> ShardMap::kept_names() const {
   std::map<std::uint64_t, std::string> names;
+  if (carried_) {
+    for (const ShardDescription::Member& member : carried_->own.members) names[member.node] = member.name;
+    return names;
+  }
   if (!sharded() || group_.raft() == nullptr) return names;
   // A removed node is no longer in the configuration, but keeps its name.
   raft::Member own;

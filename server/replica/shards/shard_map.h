@@ -27,8 +27,11 @@ class ShardMap {
 
   // Catches up with the applied state. Call it after entries were applied.
   void refresh();
-  // Forgets everything, because this node has moved to another group.
-  void clear();
+  // Keeps the map while this node, which becomes a member of `target`, replays that shard's log. Until `end_carrying`,
+  // the map ignores the applied state, and `carried` returns the target's description.
+  void carry_to(const ShardDescription& target);
+  void end_carrying();
+  [[nodiscard]] const ShardDescription* carried() const { return carried_ ? &carried_->own : nullptr; }
 
   // ---- This shard
   // Returns an empty state while the node is loading.
@@ -77,6 +80,11 @@ class ShardMap {
   [[nodiscard]] std::uint64_t changes() const { return changes_; }
 
  private:
+  struct Carried {
+    store::ShardState state;
+    ShardDescription own;
+  };
+
   void read_records();
   void follow_own_members();
   void note_removed(const std::vector<ShardDescription::Member>& before,
@@ -88,6 +96,7 @@ class ShardMap {
   const ClusterId& group_id_;
   const Time& now_;
 
+  std::optional<Carried> carried_;
   raft::LogIndex refreshed_at_;
   std::string revision_;
   ClusterRecord cluster_;

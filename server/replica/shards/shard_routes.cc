@@ -152,10 +152,4 @@ void ShardRoutes::advance() {
   for (auto& [destination, route] : routes_) advance(destination, route);
 }
 
-void ShardRoutes::close_all() {
-  for (const auto& [destination, route] : std::exchange(routes_, {})) {
-    if (route.dialled != 0) links_.drop(route.dialled);
-  }
-}
-
 }  // namespace redraft::replica

@@ -43,7 +43,6 @@ class ShardRoutes {
   // Probes, redials and closes routes. Call it at `next_step_us`.
   void advance();
   [[nodiscard]] std::uint64_t next_step_us() const { return next_step_us_; }
-  void close_all();
 
  private:
   struct Route {
