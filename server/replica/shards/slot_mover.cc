@@ -46,7 +46,7 @@ void SlotMover::reset() {
 
 std::uint64_t SlotMover::next_step_us() const {
   if (move_ == nullptr) return next_job() == nullptr ? ~std::uint64_t{0} : begin_at_us_;
-  return move_->phase == Phase::kCopying && may_send() && has_piece() ? piece_at_us_ : move_->give_up_us;
+  return move_->phase == Phase::kCopying && may_send() && has_piece() ? next_piece_us() : move_->give_up_us;
 }
 
 const store::MoveJob* SlotMover::next_job() const {
@@ -111,6 +111,12 @@ bool SlotMover::may_send() const {
   return move_->pieces_sent - move_->pieces_stored < kPiecesInFlight;
 }
 
+// Uses the present slot-migration-rate, so that raising it ends a long pause.
+std::uint64_t SlotMover::next_piece_us() const {
+  const std::uint64_t rate = settings_.values().slot_migration_rate;
+  return rate == 0 ? 0 : last_piece_us_ + last_piece_bytes_ * 1'000'000 / rate;
+}
+
 // Sends at most one piece per event loop iteration. The slots are locked only when the target has stored everything so
 // far, so that clients do not wait for a target that is slow or down.
 void SlotMover::copy() {
@@ -125,7 +131,7 @@ void SlotMover::copy() {
     ++move_->rounds;
     move_->copy.begin_round();
   }
-  if (may_send() && channel_.now_us() >= piece_at_us_) send_piece(false);
+  if (may_send() && channel_.now_us() >= next_piece_us()) send_piece(false);
 }
 
 void SlotMover::send_piece(bool may_be_last) {
@@ -141,8 +147,8 @@ void SlotMover::send_piece(bool may_be_last) {
 
   const std::uint64_t bytes = piece.data.size() + piece.once_ids.size();
   extend_patience(bytes);
-  const std::uint64_t rate = settings_.values().slot_migration_rate;
-  piece_at_us_ = rate == 0 ? 0 : std::max(piece_at_us_, channel_.now_us()) + bytes * 1'000'000 / rate;
+  last_piece_us_ = channel_.now_us();
+  last_piece_bytes_ = bytes;
 }
 
 void SlotMover::granted(ShardId from, const ShardStep& grant) {

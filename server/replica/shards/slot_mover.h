@@ -49,6 +49,7 @@ class SlotMover {
   void begin(const store::MoveJob& job);
   [[nodiscard]] bool has_piece() const;
   [[nodiscard]] bool may_send() const;
+  [[nodiscard]] std::uint64_t next_piece_us() const;
   void copy();
   void send_piece(bool may_be_last);
   void end(bool committed);
@@ -63,7 +64,8 @@ class SlotMover {
   std::unique_ptr<Move> move_;
   std::uint64_t last_job_ = 0;     // jobs take turns, so that an unreachable target holds up no other
   std::uint64_t begin_at_us_ = 0;  // the pause after a failed attempt
-  std::uint64_t piece_at_us_ = 0;  // slot-migration-rate
+  std::uint64_t last_piece_us_ = 0;
+  std::uint64_t last_piece_bytes_ = 0;
   // The CLIENT ONCE ids that each target is known to have.
   std::map<ShardId, store::IdempotencyTable::ExportCursor> once_cursors_;
 };
