@@ -60,6 +60,7 @@ void ShardPublisher::stop() {
   if (shard_ == store::kNoShard && received_.empty()) return;
   shard_ = store::kNoShard;
   unsent_ = {};
+  number_ = 0;
   received_.clear();
   received_bytes_ = 0;
   sources_.clear();

@@ -77,11 +77,12 @@ class Jobs(unittest.TestCase):
         # Data and a low rate keep the first of two rebalances running.
         leader = self.cluster.leader(self.shards[0])
         ask(leader, "DEBUG", "POPULATE", 2000, "key", 1000)
-        ask(leader, "CONFIG", "SET", "slot-migration-rate", 1)
+        ask(leader, "CONFIG", "SET", "slot-migration-rate", "500kb")
         with node.connect() as one, self.shards[2][0].connect() as other:
             for connection in (one, other):
                 connection.send("CLUSTER", "REBALANCE")
-            self.assertCountEqual([one.read().value, other.read().value], [10922, b"ERR Slots are being moved already"])
+            self.assertCountEqual([one.read().value, other.read().value],
+                                  [b"10922", b"ERR Slots are being moved already"])
         wait_for(lambda: cluster_info(node)["cluster_slots_moving"] != "0", "news of the jobs")
         ask(leader, "CONFIG", "SET", "slot-migration-rate", 0)
         wait_until_moved(node)
