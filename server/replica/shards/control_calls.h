@@ -25,6 +25,7 @@ enum class ControlRequest : std::uint8_t {
   kTakeHome = 9,
   kChangeMembers = 10,
   kAddLearner = 11,
+  kConfirmLoss = 12,
 };
 
 struct ControlReply {

@@ -39,7 +39,7 @@ void ControlPlane::continue_phase() {
   if (map_.copied() && !std::exchange(warned_of_copy_, true)) {
     host_.log(LogLevel::kWarning,
               "This group is a restored copy of a shard. It serves that shard's slots, but does not connect to the "
-              "other shards");
+              "other shards. If the original is lost, send this group CLUSTER MEET with a node of another shard");
   }
   const Phase phase = map_.state().phase;
   if (phase == Phase::kJoining && map_.leads()) joining_.ask_to_join();

@@ -15,6 +15,9 @@ namespace {
 using JoiningPhase = store::ShardState::Phase;
 
 constexpr std::uint64_t kAskToJoinAgain_us = 20'000;
+constexpr std::uint64_t kLossCheck_us = 4'000'000;  // a shard without a leader for this long counts as lost
+// Another shard may know a later term of a lost group than the shard that was asked.
+constexpr std::uint64_t kTermsSkipped = 1000;
 
 }  // namespace
 
@@ -66,6 +69,7 @@ ShardJoining::ShardJoining(const Settings& settings, Host& host, Peers& peers, S
       group_(group) {
   calls_.handle(ControlRequest::kMeet, std::bind_front(&ShardJoining::meet, this));
   calls_.handle(ControlRequest::kJoin, std::bind_front(&ShardJoining::serve_join, this));
+  calls_.handle(ControlRequest::kConfirmLoss, std::bind_front(&ShardJoining::confirm_loss, this));
   calls_.handle(ControlRequest::kInquire, [this](store::Decoder& request, const Answer& answer) {
     answer(ControlReply::done(own_standing(request.bytes()).encode()));
   });
@@ -84,7 +88,7 @@ ShardJoining::Standing ShardJoining::own_standing(std::string_view asker) const 
     if (!own.left) own.assigned.add(slots);
   }
   if (map_.copied()) {
-    own.obstacle = "ERR A restored copy of a shard cannot meet other groups";
+    own.obstacle = "ERR A restored shard joins only its own cluster, and only by a CLUSTER MEET that is sent to it";
   } else if (store.follows()) {
     own.obstacle = "ERR A group that replicates from a Redis cannot be sharded: run REPLICAOF NO ONE first";
   } else if (settings_.values().cluster_enabled == "no") {
@@ -127,6 +131,9 @@ void ShardJoining::decide(const MemberAddress& address, Cause cause, const Stand
   // A directive must not undo the removal of a shard.
   const bool obsolete = cause == Cause::kDirective && (own.left || other.left);
   if (own.group == other.group || obsolete) return answer(ControlReply::done(own.group));
+  if (map_.copied() && cause == Cause::kCommand && other.cluster == own.cluster && other.obstacle.empty()) {
+    return reattach(address, answer);
+  }
   for (const Standing* side : {&own, &other}) {
     if (!side->obstacle.empty()) return answer(ControlReply::failed(side->obstacle));
   }
@@ -167,6 +174,45 @@ void ShardJoining::finish_meeting(const MemberAddress& address, Cause cause, con
   calls_.commit(map_change::note_met(to_text(address)), [answer, group = other.group](bool applied) {
     answer(applied ? ControlReply::done(group) : ControlReply::retry("the leader has changed"));
   });
+}
+
+// ---- A shard that was recovered after it lost its quorum
+
+void ShardJoining::reattach(const MemberAddress& address, const Answer& answer) {
+  store::Encoder request;
+  map_.state().slots.served().encode(request.number(map_.cluster().id).number(map_.self()));
+  const auto confirmed = [this, answer](const ControlReply& reply) {
+    if (!reply.is_done()) return answer(reply);
+    store::Decoder from(reply.text);
+    const std::uint64_t lost_term = from.number();
+    if (!from.done()) return answer(ControlReply::malformed());
+    host_.log(LogLevel::kWarning, fmt::format("This group takes the place of the lost shard {}", map_.self()));
+    calls_.commit(map_change::reattach(map_.group_id(), lost_term + kTermsSkipped),
+                  [answer](bool) { answer(ControlReply::retry("the map is still spreading")); });
+  };
+  calls_.call(router_.routes().group_at(address), ControlRequest::kConfirmLoss, request.take(), confirmed,
+              kLossCheck_us + ControlCalls::kStep_us);
+}
+
+// Checks that a shard does not answer, and that its copy has the same slots. The result is the shard's last known term.
+void ShardJoining::confirm_loss(store::Decoder& request, const Answer& answer) {
+  const std::uint64_t cluster = request.number();
+  const ShardId shard = request.number32(kShardIdMax);
+  const store::SlotSet slots = store::SlotSet::decode(request);
+  if (!request.done() || cluster != map_.cluster().id) return answer(ControlReply::malformed());
+  const auto judge = [this, shard, slots, answer](const ControlReply& reply) {
+    const ShardDescription* const lost = map_.find(shard);
+    if (reply.kind != ControlReply::Kind::kRetry) {
+      answer(ControlReply::failed("ERR The original of this shard is still running"));
+    } else if (lost == nullptr) {
+      answer(ControlReply::failed("ERR This shard was removed from the cluster"));
+    } else if (map_.slots_by_owner()[shard] != slots) {
+      answer(ControlReply::failed("ERR Slots have moved to or from this shard since its data was saved"));
+    } else {
+      answer(ControlReply::done(store::Encoder().number(lost->version.term).take()));
+    }
+  };
+  calls_.repeat(shard, ControlRequest::kInquire, store::Encoder().bytes({}).take(), kLossCheck_us, judge);
 }
 
 // ---- The group that joins

@@ -29,6 +29,10 @@ bool ShardMap::leads() const {
   return group_.leading() && !carried_ && group_.state().applied_term() == group_.raft()->term();
 }
 
+std::uint64_t ShardMap::term() const {
+  return term_base_ + group_.raft()->term().value;
+}
+
 void ShardMap::refresh() {
   if (!sharded() || group_.raft() == nullptr || carried_) return;
   if (configuration_index_ != group_.raft()->configuration_index()) follow_own_members();
@@ -72,6 +76,7 @@ void ShardMap::read_records() {
   if (cluster.id != cluster_.id || (left_ && !cluster.left.contains(self()))) others_.clear();
   cluster_ = std::move(cluster);
   left_ = has_left(self());
+  term_base_ = store::Decoder(find_record(state(), map_record::kTermBase)).number();
   copied_ = cluster_.id != 0 && find_record(state(), map_record::kGroup) != group_id();
   ++changes_;
   std::erase_if(others_, [this](const auto& other) {
@@ -164,25 +169,25 @@ std::vector<ShardDescription::Member> ShardMap::describe_members() const {
   std::vector<ShardDescription::Member> members;
   for (const raft::Member& member : group_.raft()->configuration().members()) {
     const bool reachable = member.id == group_.raft()->id() || peers_.view(member.id.value).up;
-    members.push_back({member.id.value, name_of(member), member.address, member.hostname,
+    members.push_back({member.id.value, name_of(member), member.address,
+                       is_address_text(member.hostname) ? member.hostname : std::string(),
                        peers_.tls_port_of(member.id.value), reachable});
   }
   return members;
 }
 
 const ShardDescription& ShardMap::describe(bool thorough) {
-  const std::uint64_t term = group_.raft()->term().value;
   store::SlotSet all_slots;
   if (!sharded()) all_slots.add({0, store::kSlotCount - 1});
   const store::SlotSet& served = sharded() ? state().slots.served() : all_slots;
   store::SlotSet moving = state().moving_slots();
-  const bool slots_changed = served != own_slots_ || own_.version.term != term || own_.shard != self();
+  const bool slots_changed = served != own_slots_ || own_.version.term != term() || own_.shard != self();
   if (!thorough && !slots_changed && !own_is_stale_ && moving == own_.moving && own_.last_job == state().last_job) {
     return own_;
   }
   own_is_stale_ = false;
   own_slots_ = served;
-  ShardDescription next{.version = {term, own_.version.count},
+  ShardDescription next{.version = {term(), own_.version.count},
                         .shard = self(),
                         .group = std::string(group_id()),
                         .level = group_.feature_level(),

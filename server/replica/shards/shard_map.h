@@ -41,8 +41,10 @@ class ShardMap {
   [[nodiscard]] std::string_view group_id() const;
   // Returns true if this node is the leader and has applied the first entry of its term.
   [[nodiscard]] bool leads() const;
+  // Returns the term under which the leader speaks to other shards.
+  [[nodiscard]] std::uint64_t term() const;
   // Returns true if this group is a shard of a cluster. That is false for a copy of a shard that was restored under a
-  // new group id: the copy must not speak for the original.
+  // new group id: the copy must not speak for the original until an operator has reattached it.
   [[nodiscard]] bool attached() const { return cluster_.id != 0 && !copied_; }
   [[nodiscard]] bool copied() const { return copied_; }
   [[nodiscard]] bool left() const { return left_; }
@@ -100,6 +102,7 @@ class ShardMap {
   raft::LogIndex refreshed_at_;
   std::string revision_;
   ClusterRecord cluster_;
+  std::uint64_t term_base_ = 0;
   bool copied_ = false;
   bool left_ = false;
   std::map<ShardId, ShardDescription> others_;

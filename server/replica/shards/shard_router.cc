@@ -46,7 +46,7 @@ ShardEnvelope ShardRouter::envelope(EnvelopeKind kind, ShardId destination) cons
           .cluster = map_.attached() ? map_.cluster().id : 0,
           .from = map_.attached() ? map_.self() : store::kNoShard,
           .to = destination > kShardIdMax ? store::kNoShard : destination,
-          .term = map_.leads() ? group_.raft()->term().value : 0,
+          .term = map_.leads() ? map_.term() : 0,
           .level = group_.feature_level()};
 }
 

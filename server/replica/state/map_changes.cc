@@ -20,6 +20,7 @@ enum class MapChangeKind : std::uint8_t {
   kResume = 9,
   kAdmit = 10,
   kAssign = 11,
+  kReattach = 12,
 };
 
 store::Encoder begin_map_change(MapChangeKind kind) {
@@ -35,7 +36,7 @@ class MapChanger {
       : store_(store), state_(store.shards()), index_(index), from_(change), cluster_(cluster_record(state_)) {}
 
   void apply() {
-    switch (from_.enumerator(MapChangeKind::kAssign)) {
+    switch (from_.enumerator(MapChangeKind::kReattach)) {
       case MapChangeKind::kStartWithoutSlots:
         if (from_.done() && !state_.active() && !store_.has_data()) state_.slots.activate(false);
         return;
@@ -59,6 +60,8 @@ class MapChanger {
         return admit();
       case MapChangeKind::kAssign:
         return assign();
+      case MapChangeKind::kReattach:
+        return reattach();
     }
   }
 
@@ -185,6 +188,14 @@ class MapChanger {
     merge(update);
   }
 
+  void reattach() {
+    const std::string_view group = from_.bytes();
+    const std::uint64_t term_base = from_.number();
+    if (!from_.done() || cluster_.id == 0 || group == find_record(state_, map_record::kGroup)) return;
+    put(map_record::kGroup, group);
+    put(map_record::kTermBase, store::Encoder().number(term_base).take());
+  }
+
   void begin_leave() {
     if (!from_.done() || state_.phase != Phase::kMember || !state_.several) return;
     if (state_.slots.served().empty() && state_.locks.empty() && state_.decisions.empty()) {
@@ -303,6 +314,10 @@ std::string join(std::string_view address, ShardId self, std::uint64_t hash_seed
   to.bytes(address).number(self).number(hash_seed);
   update.encode(to);
   return to.take();
+}
+
+std::string reattach(std::string_view group, std::uint64_t term_base) {
+  return begin_map_change(MapChangeKind::kReattach).bytes(group).number(term_base).take();
 }
 
 std::string begin_leave() {

@@ -33,6 +33,9 @@ namespace map_change {
 // Completes the join that began with `address`. The update contains this shard's description, with its slots.
 [[nodiscard]] std::string join(std::string_view address, ShardId self, std::uint64_t hash_seed,
                                const MapUpdate& update);
+// Lets a group that was recovered under a new id take its shard's place. `term_base` is added to its terms from now on,
+// so that its descriptions supersede those of the lost group.
+[[nodiscard]] std::string reattach(std::string_view group, std::uint64_t term_base);
 // Enters phase kLeaving. The shard must have no slots, locks or decisions.
 [[nodiscard]] std::string begin_leave();
 // Gives up joining, or leaving if this is the cluster's last shard.

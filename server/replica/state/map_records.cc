@@ -13,8 +13,7 @@ constexpr std::size_t kAddressTextMax = 1024;
 
 std::string decode_address_text(store::Decoder& from) {
   const std::string_view text = from.bytes();
-  const bool printable = std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
-  if (!printable || text.size() > kAddressTextMax) from.fail();
+  if (!is_address_text(text)) from.fail();
   return std::string(text);
 }
 
@@ -158,6 +157,10 @@ MapUpdate MapUpdate::decode(store::Decoder& from) {
 
 bool is_node_name(std::string_view text) {
   return text.size() == kNameDigits && text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+}
+
+bool is_address_text(std::string_view text) {
+  return text.size() <= kAddressTextMax && std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
 }
 
 std::string_view find_record(const store::ShardState& state, std::string_view name) {

@@ -19,12 +19,13 @@ using store::ShardId;
 // The names of the records. Those that end with a slash are prefixes.
 namespace map_record {
 inline constexpr std::string_view kCluster = "map/cluster";
-inline constexpr std::string_view kGroup = "map/group";        // the id of the Raft group that became this shard
-inline constexpr std::string_view kJoining = "map/joining";    // the address at which this group has asked to join
-inline constexpr std::string_view kMet = "map/met/";           // by the value of a `meet` directive that has succeeded
-inline constexpr std::string_view kName = "map/name/";         // by incarnation: the name that a member brought along
-inline constexpr std::string_view kRevision = "map/revision";  // counts the changes to these records
-inline constexpr std::string_view kShard = "map/shard/";       // by number: the description of another shard
+inline constexpr std::string_view kGroup = "map/group";         // the id of the Raft group that became this shard
+inline constexpr std::string_view kJoining = "map/joining";     // the address at which this group has asked to join
+inline constexpr std::string_view kMet = "map/met/";            // by the value of a `meet` directive that has succeeded
+inline constexpr std::string_view kName = "map/name/";          // by incarnation: the name that a member brought along
+inline constexpr std::string_view kRevision = "map/revision";   // counts the changes to these records
+inline constexpr std::string_view kTermBase = "map/term-base";  // added to the Raft term of a recovered group
+inline constexpr std::string_view kShard = "map/shard/";        // by number: the description of another shard
 }  // namespace map_record
 
 inline constexpr ShardId kShardIdMax = (ShardId{1} << 31U) - 1;
@@ -105,6 +106,9 @@ struct MapUpdate {
 
 // Returns true for exactly 40 lowercase hexadecimal digits.
 [[nodiscard]] bool is_node_name(std::string_view text);
+
+// Returns true if the text may stand in a description as an address or a hostname.
+[[nodiscard]] bool is_address_text(std::string_view text);
 
 // Returns the value of a record, which is empty if there is none.
 [[nodiscard]] std::string_view find_record(const store::ShardState& state, std::string_view name);
