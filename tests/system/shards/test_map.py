@@ -1,9 +1,12 @@
 """Groups meet, share the slots, and leave again. All nodes show the same map."""
 
+import subprocess
 import unittest
 
-from cluster import wait_for
+from cluster import SERVER, wait_for
+from released.test_released import unpack_server
 from shards.sharded import NO_SLOTS, Sharded, ask, call, cluster_info, listed, node_id, redis_cli
+from tls.certificates import Authority
 
 OK = b"OK"
 
@@ -64,6 +67,26 @@ class Meeting(unittest.TestCase):
             self.assertIn("cluster-enabled no", meet(part, plain))
             self.assertEqual(call(first, "CLUSTER", "INFO"), "-ERR This instance has cluster support disabled")
             self.assertEqual(list(listed(part)), [part.port])
+
+    def test_an_older_release_is_not_met(self):
+        with Sharded(1) as cluster:
+            (new,) = cluster.nodes
+            (old,) = cluster.start_group(1, server=unpack_server("e6c4ab9", cluster.directory))
+            self.assertEqual(meet(new, old), "-ERR Not all nodes know shards yet")
+            self.assertIn("belongs to cluster", meet(old, new))
+            self.assertEqual(list(listed(new)), [new.port])
+
+    def test_a_large_catalog_crosses_encrypted_links(self):
+        with Sharded(0) as cluster:
+            authority = Authority(cluster.directory)
+            authority.sign("server")
+            options = [*authority.server_options(), "--tls-cluster", "yes", "--cluster-secret", "s"]
+            (home,) = cluster.start_group(1, *options)
+            ask(home, "SET", "k", "v")
+            code = "#!lua name=big\nredis.register_function('f', function() return 1 end)\n--" + "x" * 5_000_000
+            ask(home, "FUNCTION", "LOAD", code)
+            (joiner,) = cluster.add_shard(1, *options)
+            self.assertEqual(ask(joiner, "FUNCTION", "DUMP"), ask(home, "FUNCTION", "DUMP"))
 
     def test_groups_that_meet_each_other_at_once_form_one_cluster(self):
         with Sharded(0) as cluster:
@@ -142,3 +165,20 @@ class Leaving(unittest.TestCase):
             self.assertEqual(cluster.wait_agreed()[second.port].slots, ((0, 10921),))
             home.start()
             wait_for(lambda: "was removed" in str(call(home, "GET", "b")), "refusal by the lost shard")
+
+    def test_a_recovered_shard_takes_its_place_only_when_told(self):
+        with Sharded(2) as cluster:
+            home, shard = cluster.nodes
+            ask(shard, "SET", "a", "kept")
+            shard.stop()
+            subprocess.run([SERVER, "--recover", shard.directory, "--yes-abandon-the-lost-majority"], check=True,
+                           capture_output=True)
+            old_name = listed(home)[shard.port].id
+            shard.start()
+            cluster.leader([shard])
+            self.assertIn("sent to it", meet(home, shard))
+            self.assertEqual(listed(home)[shard.port].id, old_name)
+            self.assertEqual(meet(shard, home), OK)
+            self.assertEqual(cluster.wait_agreed()[shard.port].id, node_id(shard))
+            self.assertEqual(cluster.call("MSET", "b", 1, "{a}2", 2), OK)
+            self.assertEqual(cluster.call("MGET", "b", "a"), [b"1", b"kept"])

@@ -65,9 +65,12 @@ class Replicate(unittest.TestCase):
             self.assertEqual(call(mover, "CLUSTER", "REPLICATE", name), "-ERR Can't replicate myself")
             self.assertEqual(call(mover, "CLUSTER", "REPLICATE", "b" * 40), "-ERR Unknown node " + "b" * 40)
             ask(mover, "SAVE")
+            ask(master, "ACL", "SETUSER", "operator", "on", ">secret", "+@all", "~*", "&*")
             with mover.connect() as connection:
+                wait_for(lambda: connection.ask("AUTH", "operator", "secret"), "user on the follower")
                 self.assertEqual(connection.ask("CLUSTER", "REPLICATE", node_id(master)), b"OK")
                 self.assertEqual(connection.ask("CLUSTER", "MYID").decode(), name)
+                self.assertEqual(connection.ask("ACL", "WHOAMI"), b"operator")
                 connection.ask("READONLY")
                 self.assertEqual(connection.ask("GET", "k7"), b"7")
             view = cluster.wait_agreed()
