@@ -53,7 +53,10 @@ std::optional<SlotMove> slot_move_argument(LocalContext& context, std::size_t& a
     context.reply.error(error);
     return std::nullopt;
   };
-  if (!argument_is(context, at++, "slotsrange")) return refuse(kSyntaxError);
+  // valkey-cli 9.1 sends this word with its terminating null byte.
+  std::string_view keyword = context.arguments[at++];
+  if (keyword.ends_with('\0')) keyword.remove_suffix(1);
+  if (!equals_ignoring_case(keyword, "slotsrange")) return refuse(kSyntaxError);
   SlotMove move;
   for (; at + 1 < context.arguments.size() && !argument_is(context, at, "node"); at += 2) {
     if (argument_is(context, at + 1, "node")) return refuse("ERR No end slot for final slot range");

@@ -52,7 +52,8 @@ class Jobs(unittest.TestCase):
         self.assertEqual(self.slot_counts(source), [15383, 1001, 0])
 
         self.shards[2][0].signal(signal.SIGSTOP)
-        ask(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 2000, 2009, "NODE", third)
+        # valkey-cli sends the null byte.
+        ask(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE\0", 2000, 2009, "NODE", third)
         self.assertEqual(cluster_info(source)["cluster_slots_moving"], "10")
         self.assertEqual(call(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 2009, 2010, "NODE", second),
                          "-ERR Slot 2009 is being moved already")
