@@ -90,7 +90,7 @@ Catalog CatalogService::present(bool with_scripts) const {
 
 // Logs the catalog that this shard gets when it joins a cluster or becomes its home.
 bool CatalogService::log_transferred(std::string_view encoded) {
-  const Result<Catalog> catalog = Catalog::receive(encoded);
+  const Result<Catalog> catalog = Catalog::receive(encoded, *requests_.group().state().store());
   if (!catalog) {
     host_.log(LogLevel::kWarning, "Cannot adopt the users and settings of the home shard: " + catalog.error().message);
     return false;
@@ -143,7 +143,7 @@ void CatalogService::serve(std::string_view request, const Finish& finish) {
 }
 
 void CatalogService::adopt(std::string_view encoded, const Finish& finish) {
-  const Result<Catalog> catalog = Catalog::receive(encoded);
+  const Result<Catalog> catalog = Catalog::receive(encoded, *requests_.group().state().store());
   if (!catalog) return finish(AdminReply::error(catalog.error().message));
   if (has_version(catalog->version)) return finish(AdminReply::done());
   requests_.log(commands::CommandId::kCatalog, std::array{catalog->encode()},

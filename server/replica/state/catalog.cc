@@ -1,10 +1,13 @@
 #include "server/replica/state/catalog.h"
 
 #include <map>
+#include <set>
 
+#include "base/check.h"
 #include "server/replica/settings_table.h"
 #include "server/replica/state/admin_reply.h"
 #include "server/replica/state/map_records.h"
+#include "server/replica/state/own_users.h"
 #include "server/replica/state/replies.h"
 
 namespace redraft::replica {
@@ -37,9 +40,10 @@ std::optional<store::Scripts> decode_catalog_scripts(std::string_view bytes) {
   return scripts;
 }
 
-// Returns the argument for AclUsers::change that deletes the users who only share a name with a user of the catalog, so
-// that their connections are closed. Either home has deleted and recreated them, or they were this group's own.
-std::vector<std::string_view> delete_namesakes(const store::Store& store, const Catalog& catalog) {
+// Returns the arguments for AclUsers::change that turn the users of `store` into those of the catalog. A user who only
+// shares a name with one of the catalog is deleted first, which closes its connections. Either home has deleted and
+// recreated that user, or it was this group's own.
+std::vector<std::vector<std::string>> catalog_user_changes(const store::Store& store, const Catalog& catalog) {
   store::Decoder record(catalog_record(store));
   const bool same_home = CatalogVersion::decode(record).home == catalog.version.home;
   std::map<std::string_view, std::uint32_t> home_ids;
@@ -47,32 +51,29 @@ std::vector<std::string_view> delete_namesakes(const store::Store& store, const 
     const std::string_view name = record.bytes();
     home_ids[name] = record.number32();
   }
-  std::vector<std::string_view> change{"deluser"};
+  std::vector<std::vector<std::string>> changes;
+  std::set<std::string_view> kept{"default"};
   for (const Catalog::User& user : catalog.users) {
     const auto present = store.users().find(user.name);
-    if (present == store.users().end() || user.name == "default") continue;
-    const bool same = same_home ? home_ids[user.name] == user.home_id : present->second.rules == user.rules;
-    if (!same) change.emplace_back(user.name);
+    const bool same_rules = present != store.users().end() && present->second.rules == user.rules;
+    if (same_home ? home_ids[user.name] == user.home_id : same_rules) kept.insert(user.name);
+    if (!same_rules || !kept.contains(user.name)) changes.push_back(user_definition(user.name, user.rules, {}));
   }
-  return change;
+  std::vector<std::string> deletion{"deluser"};
+  for (const auto& [name, user] : store.users()) {
+    if (!kept.contains(name)) deletion.push_back(name);
+  }
+  changes.insert(changes.begin(), std::move(deletion));
+  return changes;
 }
 
-// Returns false, without a change, if a user's rules are invalid.
-bool adopt_catalog_users(const commands::Context& context, const Catalog& catalog, commands::AclUsers& users,
-                         Replies& replies) {
-  store::Store& store = context.store;
-  const std::vector<std::string_view> load = catalog.user_load();
-  if (!users.check(load, false, context.level)) return false;
-  const store::Store::Users before = store.users();
-  if (!users.change(delete_namesakes(store, catalog), store, context.level)) return false;
-  if (!users.change(load, store, context.level)) return false;
-  for (const auto& [name, user] : before) {
-    const auto now = store.users().find(name);
-    if (now == store.users().end() || now->second.id != user.id || now->second.rules != user.rules) {
-      replies.user_changed(name);
-    }
+Status check_catalog_users(const std::vector<std::vector<std::string>>& changes, std::uint8_t level) {
+  const commands::AclUsers none;
+  for (const std::vector<std::string>& words : changes) {
+    const std::vector<std::string_view> change(words.begin(), words.end());
+    if (Status valid = none.check(change, false, level); !valid) return valid;
   }
-  return true;
+  return Done{};
 }
 
 }  // namespace
@@ -119,7 +120,7 @@ std::optional<Catalog> Catalog::decode(std::string_view bytes) {
   return catalog;
 }
 
-Result<Catalog> Catalog::receive(std::string_view bytes) {
+Result<Catalog> Catalog::receive(std::string_view bytes, const store::Store& store) {
   std::optional<Catalog> catalog = decode(bytes);
   if (!catalog || (!catalog->scripts.empty() && !decode_catalog_scripts(catalog->scripts))) {
     return Error{ErrorCode::kInvalid, "ERR The catalog of users and settings is malformed"};
@@ -128,14 +129,28 @@ Result<Catalog> Catalog::receive(std::string_view bytes) {
   for (const auto& [name, value] : catalog->settings) {
     if (!is_catalog_setting(name, value)) return Error{ErrorCode::kInvalid, "ERR Invalid value of " + name};
   }
-  if (const Status valid = commands::AclUsers().check(catalog->user_load(), false); !valid) return valid.error();
+  const Status valid = check_catalog_users(catalog_user_changes(store, *catalog), commands::kNewestLevel);
+  if (!valid) return valid.error();
   return *std::move(catalog);
 }
 
-std::vector<std::string_view> Catalog::user_load() const {
-  std::vector<std::string_view> change{"load"};
-  for (const User& user : users) change.insert(change.end(), {user.name, user.rules});
-  return change;
+std::optional<std::vector<std::string>> Catalog::adopt_users(commands::AclUsers& present, store::Store& store,
+                                                             std::uint8_t level) const {
+  if (CatalogVersion::adopted(store).includes(version)) return std::nullopt;
+  const std::vector<std::vector<std::string>> changes = catalog_user_changes(store, *this);
+  if (!check_catalog_users(changes, level)) return std::nullopt;
+  std::vector<std::string> changed(changes.front().begin() + 1, changes.front().end());
+  for (const std::vector<std::string>& words : changes) {
+    const std::vector<std::string_view> change(words.begin(), words.end());
+    ensure(present.change(change, store, level).ok(), "the catalog's users were checked");
+    if (words[0] == "setuser") changed.push_back(words[1]);
+  }
+  write_catalog_record(store, *this);
+  return changed;
+}
+
+void copy_catalog_record(const store::Store& from, store::Store& to) {
+  to.shards().records[std::string(kCatalogRecord)] = catalog_record(from);
 }
 
 bool is_catalog_setting(std::string_view name, std::string_view value) {
@@ -170,9 +185,9 @@ void adopt_catalog(commands::Context& context, commands::AclUsers& users, Replie
   } else if (home_shard(store.shards()) == store.shards().self) {
     return;  // a late copy from the previous home
   }
-  if (CatalogVersion::adopted(store).includes(catalog->version)) return;
-  if (!adopt_catalog_users(context, *catalog, users, replies)) return;
-  write_catalog_record(store, *catalog);
+  const std::optional<std::vector<std::string>> changed = catalog->adopt_users(users, store, context.level);
+  if (!changed) return;
+  for (const std::string& name : *changed) replies.user_changed(name);
   std::vector<std::string_view> settings{kOwnRequester};
   for (const auto& [name, value] : catalog->settings) {
     // kSetSetting would replace the passwords of the default user, which the catalog's users already determine.

@@ -51,12 +51,17 @@ struct Catalog {
   [[nodiscard]] static Catalog of(const store::Store& store, CatalogVersion version, bool with_scripts = false);
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static std::optional<Catalog> decode(std::string_view bytes);
-  // Decodes and validates a catalog from another shard. Settings that this release does not know are left out.
-  [[nodiscard]] static Result<Catalog> receive(std::string_view bytes);
+  // Decodes and validates a catalog that `store` is to adopt. Settings that this release does not know are left out.
+  [[nodiscard]] static Result<Catalog> receive(std::string_view bytes, const store::Store& store);
 
-  // Returns the argument for AclUsers::change that replaces all users with those of the catalog.
-  [[nodiscard]] std::vector<std::string_view> user_load() const;
+  // Gives `store` the catalog's users and version, and returns the names of the users that have changed. Returns
+  // nothing, and changes nothing, if the store has this or a later version or if a user's rules are invalid.
+  [[nodiscard]] std::optional<std::vector<std::string>> adopt_users(commands::AclUsers& present, store::Store& store,
+                                                                    std::uint8_t level) const;
 };
+
+// Copies what `adopt_users` needs to know of the catalog that `from` has adopted last.
+void copy_catalog_record(const store::Store& from, store::Store& to);
 
 // Returns true if `name` is a directive that belongs to the catalog, and `value` is in its canonical form.
 [[nodiscard]] bool is_catalog_setting(std::string_view name, std::string_view value);

@@ -13,6 +13,8 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::string_view kChannelsSetting = "acl-pubsub-default";
+// The first word of a UserChange whose second word is a well-formed catalog.
+constexpr std::string_view kCatalogChange = "catalog";
 
 // Adds a kSetSetting or kChangeUsers command to `changes` if it affects logins or SELECT. The command's first argument,
 // the node whose client requested the change, is skipped.
@@ -46,15 +48,16 @@ void add_queued_changes(std::string_view queued, std::uint8_t level, std::vector
   }
 }
 
-// Adds the settings of a kCatalog entry, and then its users, which override the effect of requirepass.
+// Adds the users and settings of a kCatalog entry. Its users already show the effect of requirepass.
 void add_catalog(std::span<const std::string_view> arguments, std::uint8_t level, std::vector<UserChange>& changes) {
   const std::optional<Catalog> catalog = arguments.size() == 2 ? Catalog::decode(arguments[1]) : std::nullopt;
   if (!catalog) return;
+  changes.push_back({.words = {std::string(kCatalogChange), std::string(arguments[1])}, .level = level});
   std::vector<std::string_view> settings{arguments[0]};
-  for (const auto& [name, value] : catalog->settings) settings.insert(settings.end(), {name, value});
+  for (const auto& [name, value] : catalog->settings) {
+    if (name != "requirepass") settings.insert(settings.end(), {name, value});
+  }
   add_change({.id = commands::CommandId::kSetSetting}, settings, level, changes);
-  const std::vector<std::string_view> load = catalog->user_load();
-  changes.push_back({.settings = false, .words = {load.begin(), load.end()}, .level = level});
 }
 
 // Copies only the users of `store` into `copy`, so that `copy` assigns the same ids to new users.
@@ -72,10 +75,12 @@ void copy_users(const store::Store& store, store::Store& copy) {
     copy.set_user("default", user->second.rules);
   }
   copy.set_setting(kChannelsSetting, store.setting(kChannelsSetting).value_or(""));
+  copy_catalog_record(store, copy);
 }
 
 // Errors are ignored: a change that fails here also fails when it is applied.
 void apply(std::span<const std::string> words, std::uint8_t level, commands::AclUsers& users, store::Store& store) {
+  if (words[0] == kCatalogChange) return static_cast<void>(Catalog::decode(words[1])->adopt_users(users, store, level));
   const std::vector<std::string_view> views(words.begin(), words.end());
   static_cast<void>(users.change(views, store, level));
 }

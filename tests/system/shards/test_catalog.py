@@ -189,7 +189,30 @@ class Shared(unittest.TestCase):
             self.assertEqual(ended.returncode, status)
 
 
-class NewHome(unittest.TestCase):
+class Small(unittest.TestCase):
+    def test_the_limit_for_fetched_values_holds_on_every_shard(self):
+        with Sharded(2) as cluster:
+            first, second = cluster.nodes
+            ask(first, "SET", "b", "x" * 2000)
+            ask(first, "CONFIG", "SET", "cross-shard-max-bytes", 1000)
+            self.assertRegex(call(second, "BITOP", "NOT", "a", "b"), "^-CROSSSLOT ")
+            ask(first, "CONFIG", "SET", "cross-shard-max-bytes", "1mb")
+            self.assertEqual(call(second, "BITOP", "NOT", "a", "b"), 2000)
+
+    def test_a_restarted_node_without_a_leader_knows_the_users_of_its_log(self):
+        with Sharded(1) as cluster:
+            home, shard = cluster.nodes[0], cluster.add_shard(2)
+            for change in (("SETUSER", "gone", "on", "nopass"), ("SETUSER", "app", "on", ">old"), ("DELUSER", "gone"),
+                           ("SETUSER", "app", "resetpass", ">new")):
+                ask(home, "ACL", *change)
+            ask(home, "CONFIG", "SET", "requirepass", "secret")
+            for node in shard:
+                node.kill()
+            shard[0].start()
+            wait_for(lambda: call(shard[0], "PING").startswith("-NOAUTH"), "request for a password")
+            logins = (("default", "secret"), ("app", "new"), ("app", "old"), ("gone", "any"))
+            self.assertEqual([call(shard[0], "AUTH", *login) == b"OK" for login in logins], [True, True, False, False])
+
     def test_changes_continue_after_the_home_shard_is_lost(self):
         with Sharded(3) as cluster:
             home, second, third = cluster.nodes
