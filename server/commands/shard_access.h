@@ -15,7 +15,7 @@ namespace redraft::commands {
 // Returns true for a command without keys that reads or changes the whole keyspace, such as DBSIZE and FLUSHALL.
 [[nodiscard]] inline bool uses_all_keys(const Command& command) {
   return (command.categories & kKeyspace) != 0 && command.where == Where::kLeader && command.range.first == 0 &&
-         command.find_keys == nullptr;
+         command.find_keys == nullptr && command.name != "object|help";
 }
 
 // Returns true for a command that may use keys that it does not name: a script, or SORT with patterns.
