@@ -115,7 +115,10 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
 
 // `refusal` is not set if a shard has not answered.
 bool CrossShardCommands::handle_refusal(Session& session, Request& request, std::optional<StepOutcome> refusal) {
-  if (!refusal) return retry(session, request, 0, request.contended ? kLockedError : kShardDownError);
+  // After a silence, the lock that an attempt meets is usually that of the previous attempt.
+  request.met_silence = request.met_silence || (!refusal && !request.contended);
+  const std::string_view timeout_error = request.met_silence ? kShardDownError : kLockedError;
+  if (!refusal) return retry(session, request, 0, timeout_error);
   switch (*refusal) {
     case StepOutcome::kOutOfMemory:
       return fail(session, request, "OOM command not allowed when used memory > 'maxmemory'.");
@@ -133,7 +136,7 @@ bool CrossShardCommands::handle_refusal(Session& session, Request& request, std:
   } else {
     request.contended = true;
   }
-  return retry(session, request, 0, kLockedError);
+  return retry(session, request, 0, timeout_error);
 }
 
 // The request is dispatched again from the start, because its slots or this node's role may have changed.

@@ -51,7 +51,8 @@ class CrossShardCommands {
     std::uint64_t give_up_us = 0;
     std::uint64_t wake_us = 0;  // when to try again, or to give up an attempt that the session does not continue
     std::uint32_t read_failures = 0;
-    bool contended = false;  // an attempt has met a lock, so the next ones wait for their locks
+    bool contended = false;    // an attempt has met a lock, so the next ones wait for their locks
+    bool met_silence = false;  // a shard has not answered an attempt that did not wait for locks
     std::optional<AttemptId> attempt = {};
     CrossShardPlan plan = {};
     std::optional<std::string> read_reply = {};  // waits for the second round of a read
