@@ -1,0 +1,81 @@
+"""A cluster that a released version has made grows into a sharded one, but only after all of its nodes are upgraded."""
+
+import tempfile
+import unittest
+from pathlib import Path
+
+from cluster import SERVER, Cluster, wait_for
+from released.content import content, differences
+from released.test_released import RELEASES, Stored, setUpModule, unpack_server  # noqa: F401
+from shards.sharded import NO_SLOTS, Sharded, ask, call, cluster_info
+
+EXPIRY_GROWTH_MAX_MS = 2000
+
+
+def upgrade(cluster, node):
+    node.stop()
+    node.command[0] = str(SERVER)
+    cluster.start()
+
+
+def content_of(leader):
+    with leader.connect() as connection:
+        return content(connection)
+
+
+def address_of(node):
+    """Returns the arguments of CLUSTER MEET for a node of a stored cluster."""
+    return "127.0.0.1", node.port, node.port + 3
+
+
+class Growth(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="released-")))
+
+    def assert_same_content(self, before, leaders):
+        parts = [content_of(leader) for leader in leaders]
+        keys = [{name for name in part if isinstance(name, tuple)} for part in parts]
+        self.assertTrue(all(keys))
+        self.assertFalse(set.intersection(*keys))
+        after = parts[0] | parts[1]  # the users, functions and settings are those of the new shard
+        for key in keys[1] & before.keys():
+            kind, expiry, value = after[key]
+            if 0 <= expiry - before[key][1] < EXPIRY_GROWTH_MAX_MS:
+                after[key] = kind, before[key][1], value
+        self.assertEqual(differences(before, after), [])
+
+    def test_stored_data_is_divided_among_shards(self):
+        for release in RELEASES:
+            with (self.subTest(release), Stored(release, unpack_server(release, self.directory)) as old,
+                  Sharded(0) as new):
+                joiner, = new.start_group(1, *NO_SLOTS)
+                for node in old.nodes[:2]:
+                    upgrade(old, node)
+                old.hand_over(old.nodes[0])
+                for asked, met in ((joiner, address_of(old.nodes[0])), (old.nodes[0], ("127.0.0.1", joiner.port))):
+                    self.assertEqual(call(asked, "CLUSTER", "MEET", *met), "-ERR Not all nodes know shards yet")
+
+                upgrade(old, old.nodes[2])
+                before = content_of(old.wait_leader())
+                wait_for(lambda: ask(joiner, "CLUSTER", "MEET", *address_of(old.nodes[2])), "meeting")
+                self.assertEqual(ask(joiner, "CLUSTER", "REBALANCE"), 8192)
+                wait_for(lambda: cluster_info(joiner)["cluster_slots_moving"] == "0", "end of the rebalance", 60)
+                self.assert_same_content(before, (old.wait_leader(), joiner))
+                old.wait_equal()
+
+                # The released version would serve slots that are gone.
+                node = old.followers()[0]
+                node.stop()
+                node.command[0] = str(self.directory / f"redraft-server-{release}")
+                node.start()
+                self.assertNotEqual(node.process.wait(60), 0)
+
+    def test_a_released_server_cannot_be_met(self):
+        with (Cluster(1, ("--cluster-enabled", "yes"), server=unpack_server("e6c4ab9", self.directory)) as old,
+              Sharded(0) as new):
+            new.start_group(1, *NO_SLOTS)
+            ask(old.nodes[0], "SET", "key", "value")
+            self.assertRegex(call(new.nodes[0], "CLUSTER", "MEET", "127.0.0.1", old.nodes[0].port), "^-ERR")
+            self.assertEqual(ask(old.nodes[0], "INCR", "counter"), 1)
+            for node in (*old.nodes, *new.nodes):
+                self.assertEqual(cluster_info(node)["cluster_known_nodes"], "1")
