@@ -162,11 +162,11 @@ bool is_catalog_setting(std::string_view name, std::string_view value) {
 }
 
 bool refuse_outside_home(commands::Context& context, Replies& replies) {
-  using Phase = store::ShardState::Phase;
+  using ShardPhase = store::ShardState::Phase;
   const store::ShardState& shard = context.store.shards();
   const std::string_view requester = context.arguments[0];
-  const bool refused =
-      requester == kAdminRequester ? shard.phase != Phase::kMember : shard.several || shard.phase == Phase::kJoining;
+  const bool refused = requester == kAdminRequester ? shard.phase != ShardPhase::kMember
+                                                    : shard.several || shard.phase == ShardPhase::kJoining;
   if (!refused || requester == kOwnRequester) return false;
   context.reply.error("TRYAGAIN Users and cluster settings cannot change while this shard joins or leaves a cluster");
   replies.change_applied(context, context.reply.out());
