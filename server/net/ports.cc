@@ -13,6 +13,7 @@
 #include "server/net/process.h"
 #include "server/net/say.h"
 #include "server/net/tls/directives.h"
+#include "server/replica/peer_port.h"
 
 namespace redraft::net {
 
@@ -200,7 +201,8 @@ Status Ports::listen_to_peers() {
   const replica::Values& values = settings_.values();
   // Check for cluster-secret again, because the data directory may list peers that no setting names
   // (redis-semantics, "Access control").
-  if (values.cluster_secret.empty() && !settings_.loopback_only()) {
+  const std::vector<std::string> addresses = replica::peer_bind_addresses(settings_);
+  if (addresses.empty() && values.cluster_secret.empty() && !settings_.loopback_only()) {
     return Error{ErrorCode::kInvalid,
                  "cluster-secret must be set on all nodes, since the peer port is not bound to loopback only"};
   }
@@ -208,7 +210,7 @@ Status Ports::listen_to_peers() {
   if (port > std::numeric_limits<std::uint16_t>::max()) {
     return Error{ErrorCode::kInvalid, "The peer port (port + 10000) exceeds 65535: choose another port or --peer-port"};
   }
-  for (const std::string& word : values.bind) {
+  for (const std::string& word : addresses) {
     const Result<ListenAddress> address = parse_listen_address(word, static_cast<std::uint16_t>(port));
     if (!address.ok()) return address.error();
     const Status listening = peers_.listen(*address, values.tcp_backlog);
@@ -218,6 +220,9 @@ Status Ports::listen_to_peers() {
                  fmt::format("Failed listening on peer port {} ({}), aborting.", port, listening.error().message)};
   }
   peer_port_ = static_cast<std::uint16_t>(port);
+  if (addresses != values.bind) {
+    say::notice("Without a cluster-secret, the peer port accepts only nodes on this machine");
+  }
   return Done{};
 }
 

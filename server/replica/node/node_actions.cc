@@ -5,6 +5,7 @@
 
 #include "server/commands/populate.h"
 #include "server/replica/node/node.h"
+#include "server/replica/peer_port.h"
 
 namespace redraft::replica {
 
@@ -251,6 +252,12 @@ bool NodeActions::answer_replica_wait(Session& session, const ReplicaWait& waiti
 // ---- Members
 
 void NodeActions::meet(Session& session, const std::string& host, std::uint16_t port, std::uint16_t peer_port) {
+  // The host ends the process if it has peers and cannot open its peer port.
+  const Settings& settings = node_.settings();
+  if (!settings.loopback_only() && peer_bind_addresses(settings).empty()) {
+    return session.writer().error(
+        "ERR This node has no peer port: restart it with a cluster-secret, or with only loopback addresses in bind");
+  }
   session.hold(Hold::kBlocked);
   node_.membership().meet(session.id(), {host, port, peer_port});
 }

@@ -1,9 +1,10 @@
 """Groups meet, share the slots, and leave again. All nodes show the same map."""
 
+import socket
 import subprocess
 import unittest
 
-from cluster import SERVER, wait_for
+from cluster import PEER_PORT_OFFSET, SERVER, wait_for
 from released.test_released import unpack_server
 from shards.sharded import NO_SLOTS, Sharded, ask, call, cluster_info, listed, node_id, redis_cli
 from tls.certificates import Authority
@@ -67,6 +68,16 @@ class Meeting(unittest.TestCase):
             self.assertIn("cluster-enabled no", meet(part, plain))
             self.assertEqual(call(first, "CLUSTER", "INFO"), "-ERR This instance has cluster support disabled")
             self.assertEqual(list(listed(part)), [part.port])
+
+    def test_without_a_secret_the_peer_port_stays_on_loopback(self):
+        with Sharded(0, options=("--bind", "*")) as cluster:
+            first, second = [cluster.start_group(1, *NO_SLOTS)[0] for _ in range(2)]
+            self.assertEqual(meet(second, first), OK)
+            socket.create_connection(("127.0.0.2", first.port)).close()
+            self.assertRaises(ConnectionRefusedError, socket.create_connection,
+                              ("127.0.0.2", first.port + PEER_PORT_OFFSET))
+            (plain,) = cluster.start_group()
+            self.assertIn("has no peer port", meet(plain, first))
 
     def test_an_older_release_is_not_met(self):
         with Sharded(1) as cluster:
