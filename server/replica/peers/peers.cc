@@ -337,6 +337,16 @@ void Peers::offer_cluster(PeerLink& link) {
 }
 
 void Peers::log_refusal(const PeerLink& link, const std::string& reason) {
+  // CLUSTER REPLICATE adds a node as a learner just before it changes groups, so the first links to it are refused.
+  const raft::Configuration& durable = admission_.configuration();
+  const raft::NodeId dialled{link.dialled_node < kContactBase && !durable.empty() ? link.dialled_node : 0};
+  const bool adds = dialled > durable.highest_id() || (durable.contains(dialled) && durable.find(dialled)->promote);
+  const bool is_added = link.dialled_node == 0 && link.peer.expected_peer.value != 0 && addresses_.members().empty() &&
+                        *settings_.find("initial-slots") == "none";
+  const std::string& group = link.peer.cluster_id;
+  if ((adds || is_added) && has_cluster() && !group.empty() && group != cluster_hex(identity_)) {
+    return host_.log(LogLevel::kVerbose, fmt::format("Peer link refused: node {} {}", link.peer.node.value, reason));
+  }
   errors_.refused(link, reason, identity_.node_id == 0, has_cluster());
 }
 

@@ -25,6 +25,7 @@ class RedisCli(unittest.TestCase):
             cluster.regroup()
             self.assertEqual([len(group) for group in cluster.groups], [3, 3, 3])
             wait_for(lambda: all(map(votes, nodes)), "promotion of all replicas")
+            self.assertNotIn("Peer link refused", "".join(node.log.read_text() for node in nodes))
             for key in "abc":
                 ask(cluster.owner(key), "SET", key, key)
 
