@@ -99,7 +99,10 @@ void ShardGate::release(const std::function<void(Session&)>& run_reads) {
     if (Session* const session = sessions_.find(id)) run_reads(*session);
   }
   for (const SessionId id : std::exchange(held_, {})) {
-    if (Session* const session = sessions_.find(id)) ready_.resume(*session, Hold::kShards);
+    Session* const session = sessions_.find(id);
+    // If the request has been consumed meanwhile, the hold is that of a cross-shard command which is committing.
+    const bool still_waits = session != nullptr && session->shard_wait.next.request > session->command_number;
+    if (still_waits) ready_.resume(*session, Hold::kShards);
   }
 }
 
