@@ -459,6 +459,11 @@ void Server::each_second() {
 void Server::set_peers(std::span<const replica::PeerAddress> peers) {
   if (!peers.empty()) {
     if (const Status listening = ports_.listen_to_peers(); !listening.ok()) {
+      // A running single node has peers only because of CLUSTER MEET, which then fails instead of ending the process.
+      const raft::Raft* const raft = replica_ == nullptr ? nullptr : replica_->raft();
+      if (raft != nullptr && raft->configuration().members().size() == 1 && !replica_->store()->shards().several) {
+        return say::warning("Cannot connect to other nodes: {}", listening.error().message);
+      }
       say::fatal("{}", listening.error().message);
       stop(static_cast<int>(ExitStatus::kConfiguration));
       return;

@@ -79,6 +79,12 @@ class Meeting(unittest.TestCase):
             (plain,) = cluster.start_group()
             self.assertIn("has no peer port", meet(plain, first))
 
+    def test_meet_fails_without_a_crash_if_the_peer_port_is_in_use(self):
+        with Sharded(1) as cluster, socket.create_server(("127.0.0.1", 0)) as taken:
+            (node,) = cluster.start_group(1, *NO_SLOTS, "--peer-port", taken.getsockname()[1])
+            self.assertRegex(meet(node, cluster.nodes[0]), "^-ERR ")
+            self.assertEqual(call(node, "PING"), b"PONG")
+
     def test_an_older_release_is_not_met(self):
         with Sharded(1) as cluster:
             (new,) = cluster.nodes
