@@ -57,7 +57,8 @@ TEST(MapChanges, AFailedJoinLeavesAGroupUnsharded) {
 
 TEST(MapChanges, JoiningAdoptsTheSeedAndEndsASnapshotIteration) {
   MapOfShard group;
-  const MapUpdate update{{77, 1, 1, 2}, {described_shard(1, 1, {{{5, 9}, 1, 1}}), described_shard(2, 0, {})}};
+  const ClusterRecord cluster{77, 1, 1, 2};
+  const MapUpdate update{cluster, {described_shard(1, 1, {{{5, 9}, 1, 1}}), described_shard(2, 0, {})}};
   group.apply(map_change::begin_join("a:1@2"));
   group.store.begin_walk();
   group.apply(map_change::join("b:1@2", 2, 1234, update));
