@@ -32,7 +32,8 @@ class Resharding(unittest.TestCase):
     def setUp(self):
         self.rng, self.faults = random.Random(SEED), collections.Counter()
         self.cluster = self.enterContext(Movable(0, options=OPTIONS))
-        ask(self.cluster.leader(self.cluster.start_group(3)), "DEBUG", "POPULATE", KEYS, "key", VALUE_BYTES)
+        with self.cluster.leader(self.cluster.start_group(3)).connect(timeout=PHASE_LIMIT_S) as connection:
+            connection.ask("DEBUG", "POPULATE", KEYS, "key", VALUE_BYTES)
         settings = [(self.cluster, SEED * 10 + number, 0.002 if IS_LARGE else 0.02) for number in range(6)]
         self.workloads = [kind(*settings.pop()) for kind in (Counters, Appender, Bank, Bank, Expirer)]
         self.workloads.append(Reader(self.workloads[0], *settings.pop()))
