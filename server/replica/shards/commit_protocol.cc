@@ -16,7 +16,9 @@ CommitProtocol::CommitProtocol(const Settings& settings, Host& host, Group& grou
       channel_(group, network, now),
       mover_(settings, host, group, channel_, coordinator_) {
   group.state().shard_entries().set_listener(*this);
-  network.listen(ShardChannel::kCommit, [this](ShardId from, std::string_view message) { receive(from, message); });
+  for (const ShardChannel channel : {ShardChannel::kCommit, ShardChannel::kImport}) {
+    network.listen(channel, [this](ShardId from, std::string_view message) { receive(from, message); });
+  }
 }
 
 void CommitProtocol::follow_term() {

@@ -16,9 +16,10 @@ constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
 constexpr std::uint64_t kWaitingPoll_us = 20'000;
 constexpr std::uint64_t kQueuePoll_us = 1'000;  // while a link's buffers are full
 
-// Published messages always take the bulk lane, which keeps their order.
+// Published messages and the pieces of an import always take the bulk lane, which keeps their order.
 Lane lane_for(ShardChannel channel, std::size_t size) {
-  return channel == ShardChannel::kPublish || size > ShardLinks::kPieceSize / 2 ? Lane::kBulk : Lane::kControl;
+  const bool is_ordered = channel == ShardChannel::kPublish || channel == ShardChannel::kImport;
+  return is_ordered || size > ShardLinks::kPieceSize / 2 ? Lane::kBulk : Lane::kControl;
 }
 
 ShardNetwork::Endpoint endpoint_at(std::string_view address_text, const std::string& hostname, std::uint16_t tls_port,

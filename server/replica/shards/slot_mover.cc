@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 namespace redraft::replica {
@@ -13,12 +14,13 @@ namespace {
 constexpr std::uint64_t kKeysPerMove = 8192;
 constexpr std::uint32_t kSlotsPerMove = 1024;
 constexpr std::size_t kMovePieceBytes = std::size_t{128} << 10;
-constexpr std::uint64_t kPiecesInFlight = 4;
+constexpr std::uint64_t kBytesInFlight = 4 * kMovePieceBytes;
 // The slots are locked once fewer keys than this have changed, or after this many rounds of sending changed keys.
 constexpr std::size_t kChangedAtLock = 256;
 constexpr std::uint32_t kCatchUpRounds = 3;
 constexpr std::uint64_t kMovePatience_us = 1'000'000;
-constexpr std::uint64_t kMoveBytesPerUs = 5;  // a large piece gets more time
+constexpr std::uint64_t kMoveBytesPerUs = 5;  // a large piece gets more time, and twice as much after each timeout
+constexpr std::uint32_t kPatienceDoublingsMax = 5;
 constexpr std::uint64_t kMoveRetry_us = 100'000;
 
 }  // namespace
@@ -33,10 +35,20 @@ void SlotMover::turn() {
   }
   const store::MoveJob* const job = channel_.shards().find_job(move_->job);
   const bool is_running = job != nullptr && job->state == store::MoveJob::State::kRunning;
-  const bool is_idle = move_->phase == Phase::kCopying && move_->pieces_stored == move_->pieces_sent;
+  const bool is_idle = move_->phase == Phase::kCopying && move_->in_flight.empty();
   if (is_idle) extend_patience();  // only the rate limit holds the copy up
-  if (!is_running || move_->copy.spoiled() || channel_.now_us() >= move_->give_up_us) return end(false);
+  if (!is_running || move_->copy.spoiled()) return end(false);
+  if (channel_.now_us() >= move_->give_up_us) return give_up();
   if (move_->phase == Phase::kCopying) copy();
+  if (move_->phase == Phase::kSendingRest && may_send() && has_piece()) send_piece();
+}
+
+void SlotMover::give_up() {
+  host_.log(timeouts_ == 0 ? LogLevel::kNotice : LogLevel::kVerbose,
+            fmt::format("Slot migration job {}: an attempt to move slots to shard {} has timed out; retrying",
+                        move_->job, move_->target));
+  ++timeouts_;
+  end(false);
 }
 
 void SlotMover::reset() {
@@ -46,7 +58,8 @@ void SlotMover::reset() {
 
 std::uint64_t SlotMover::next_step_us() const {
   if (move_ == nullptr) return next_job() == nullptr ? ~std::uint64_t{0} : begin_at_us_;
-  return move_->phase == Phase::kCopying && may_send() && has_piece() ? next_piece_us() : move_->give_up_us;
+  if (!may_send() || !has_piece()) return move_->give_up_us;
+  return move_->phase == Phase::kCopying ? next_piece_us() : 0;
 }
 
 const store::MoveJob* SlotMover::next_job() const {
@@ -86,6 +99,7 @@ void SlotMover::end(bool committed) {
   channel_.store().observe_mutations(nullptr);
   const std::unique_ptr<Move> move = std::move(move_);
   if (committed) {
+    timeouts_ = 0;
     once_cursors_[move->target] = std::move(move->once_cursor);
     return coordinator_.forget(move->id);
   }
@@ -100,7 +114,8 @@ void SlotMover::fail_job(std::uint64_t job, std::string_view reason) {
 }
 
 void SlotMover::extend_patience(std::uint64_t bytes) {
-  move_->give_up_us = std::max(move_->give_up_us, channel_.now_us() + kMovePatience_us) + bytes / kMoveBytesPerUs;
+  const std::uint64_t transfer_us = (bytes / kMoveBytesPerUs) << std::min(timeouts_, kPatienceDoublingsMax);
+  move_->give_up_us = std::max(move_->give_up_us, channel_.now_us() + kMovePatience_us) + transfer_us;
 }
 
 bool SlotMover::has_piece() const {
@@ -108,7 +123,7 @@ bool SlotMover::has_piece() const {
 }
 
 bool SlotMover::may_send() const {
-  return move_->pieces_sent - move_->pieces_stored < kPiecesInFlight;
+  return std::accumulate(move_->in_flight.begin(), move_->in_flight.end(), std::uint64_t{0}) < kBytesInFlight;
 }
 
 // Uses the present slot-migration-rate, so that raising it ends a long pause.
@@ -121,7 +136,7 @@ std::uint64_t SlotMover::next_piece_us() const {
 // far, so that clients do not wait for a target that is slow or down.
 void SlotMover::copy() {
   if (!has_piece()) {
-    if (move_->pieces_stored < move_->pieces_sent) return;
+    if (!move_->in_flight.empty()) return;
     if (move_->copy.changed_count() < kChangedAtLock || move_->rounds == kCatchUpRounds) {
       move_->phase = Phase::kLocking;
       return channel_.send(
@@ -131,10 +146,10 @@ void SlotMover::copy() {
     ++move_->rounds;
     move_->copy.begin_round();
   }
-  if (may_send() && channel_.now_us() >= next_piece_us()) send_piece(false);
+  if (may_send() && channel_.now_us() >= next_piece_us()) send_piece();
 }
 
-void SlotMover::send_piece(bool may_be_last) {
+void SlotMover::send_piece() {
   store::Store& store = channel_.store();
   ShardStep piece{.type = ShardStep::Type::kImport, .id = move_->id, .piece = move_->pieces_sent++};
   if (piece.piece == 0) piece.slots = move_->copy.slots();
@@ -142,10 +157,11 @@ void SlotMover::send_piece(bool may_be_last) {
     piece.once_ids = store.idempotency_table().export_ids(move_->once_cursor, kMovePieceBytes, move_->once_ids_sent);
   }
   piece.data = move_->copy.next_piece(store, kMovePieceBytes, group_.state().breather());
-  piece.last = may_be_last && !has_piece();
+  piece.last = move_->phase == Phase::kSendingRest && !has_piece();
   channel_.send(move_->target, piece);
 
   const std::uint64_t bytes = piece.data.size() + piece.once_ids.size();
+  move_->in_flight.push_back(bytes);
   extend_patience(bytes);
   last_piece_us_ = channel_.now_us();
   last_piece_bytes_ = bytes;
@@ -162,8 +178,10 @@ void SlotMover::granted(ShardId from, const ShardStep& grant) {
   if (move_->copy.spoiled()) return end(false);
   extend_patience();
   if (from == move_->target) {
-    move_->pieces_stored = std::max(move_->pieces_stored, grant.piece);
-    if (move_->phase != Phase::kSendingRest || move_->pieces_stored < move_->pieces_sent) return;
+    while (!move_->in_flight.empty() && move_->pieces_sent - move_->in_flight.size() < grant.piece) {
+      move_->in_flight.pop_front();
+    }
+    if (move_->phase != Phase::kSendingRest || has_piece() || !move_->in_flight.empty()) return;
     move_->phase = Phase::kHandingOver;
     channel_.log({.type = ShardStep::Type::kHandOver, .id = move_->id, .index = grant.index, .job = move_->job});
   } else if (move_->phase == Phase::kLocking) {
@@ -171,10 +189,6 @@ void SlotMover::granted(ShardId from, const ShardStep& grant) {
     move_->copy.note_expired(channel_.store(), group_.state().breather());
     move_->copy.begin_round();
     move_->once_ids_sent = false;
-    while (has_piece()) {
-      send_piece(true);
-      host_.pump();
-    }
   }
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -40,7 +41,7 @@ class SlotMover {
     bool once_ids_sent = false;
     std::uint32_t rounds = 0;  // how often the changed keys have been sent
     std::uint64_t pieces_sent = 0;
-    std::uint64_t pieces_stored = 0;
+    std::deque<std::uint64_t> in_flight = {};  // the sizes of the pieces that the target has not stored yet
     std::uint64_t give_up_us = 0;
   };
 
@@ -51,7 +52,8 @@ class SlotMover {
   [[nodiscard]] bool may_send() const;
   [[nodiscard]] std::uint64_t next_piece_us() const;
   void copy();
-  void send_piece(bool may_be_last);
+  void send_piece();
+  void give_up();
   void end(bool committed);
   void fail_job(std::uint64_t job, std::string_view reason);
   void extend_patience(std::uint64_t bytes = 0);
@@ -64,6 +66,7 @@ class SlotMover {
   std::unique_ptr<Move> move_;
   std::uint64_t last_job_ = 0;     // jobs take turns, so that an unreachable target holds up no other
   std::uint64_t begin_at_us_ = 0;  // the pause after a failed attempt
+  std::uint32_t timeouts_ = 0;     // of consecutive attempts
   std::uint64_t last_piece_us_ = 0;
   std::uint64_t last_piece_bytes_ = 0;
   // The CLIENT ONCE ids that each target is known to have.

@@ -22,7 +22,8 @@ void StepChannel::send(ShardId to, const ShardStep& step) {
   if (!group_.leading()) return;
   store::Encoder message;
   message.number(group_.raft()->term().value).number(static_cast<std::uint64_t>(std::max<std::int64_t>(wall_ms(), 0)));
-  network_.send(to, ShardChannel::kCommit, message.bytes(step.encode()).take());
+  const ShardChannel channel = step.type == ShardStep::Type::kImport ? ShardChannel::kImport : ShardChannel::kCommit;
+  network_.send(to, channel, message.bytes(step.encode()).take());
 }
 
 std::optional<ShardStep> StepChannel::open(ShardId from, std::string_view message) {
