@@ -104,8 +104,11 @@ class Libraries(WithShards):
     def test_cluster_clients_follow_moves_and_failovers(self):
         install()
         directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        drivers = [Driver(library, "cluster", directory, [node.port for node in self.cluster.nodes], None)
-                   for library in LIBRARIES if "cluster" in library.ways and library.installed(LONG)]
+        libraries = [library for library in LIBRARIES if "cluster" in library.ways and library.installed(LONG)]
+        for library in libraries:
+            library.command(directory)  # compiles now, so that no driver runs while its timeouts go unrecorded
+        ports = [node.port for node in self.cluster.nodes]
+        drivers = [Driver(library, "cluster", directory, ports, None) for library in libraries]
         with OutputReader(drivers):
             self.wait_for_progress(drivers)
             moves_began = time.monotonic()
