@@ -239,6 +239,7 @@ void Store::discard(Object* object) {
 }
 
 void Store::put(std::uint32_t db, std::string_view name, const KeyBlock::Value& value, std::uint64_t deadline_ms) {
+  note_mutation(db, name);
   Place found = place(db, name);
   const std::uint32_t access = access_clock_.of_value(found ? found.key() : nullptr);
   if (!found) {

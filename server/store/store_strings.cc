@@ -27,6 +27,7 @@ void Store::set_string(std::uint32_t db, std::string_view name, std::string_view
   if (found && found.key()->is_inline() && found.key()->inline_bytes().size() == bytes.size() &&
       found.key()->deadline_ms() == 0 && deadline_ms == 0 && (found.key()->flags_ & Key::kRaw) == 0) {
     before_change(*found.database, found.slot, *found.at.leaf);
+    note_mutation(db, name);
     KeyBlock::set_inline(*found.key(), bytes);
     return;
   }
@@ -45,6 +46,7 @@ void Store::set_integer(std::uint32_t db, std::string_view name, std::int64_t va
   Place found = place(db, name);
   if (found && found.key()->is_integer() && found.key()->deadline_ms() == deadline_ms) {
     before_change(*found.database, found.slot, *found.at.leaf);
+    note_mutation(db, name);
     KeyBlock::set_integer(*found.key(), value);
     return;
   }

@@ -143,6 +143,23 @@ TEST(MovingSlots, SnapshotHoldsTheStateAtItsStart) {
   }
 }
 
+// Some commands, such as PFDEBUG, store a value without touching the key for WATCH.
+TEST(MovingSlots, EveryStoredValueIsReportedAsAMutation) {
+  struct Counter final : MutationObserver {
+    void key_mutated(std::uint32_t, std::string_view, bool) override { ++count; }
+    void database_mutated() override {}
+    int count = 0;
+  } counter;
+  Store store({});
+  store.observe_mutations(&counter);
+  store.set_string(0, "key", "first", 0);
+  store.set_string(0, "key", "other", 0);
+  store.set_raw_string(0, "key", "raw", 0);
+  store.set_integer(0, "key", 1, 0);
+  store.set_integer(0, "key", 2, 0);
+  EXPECT_EQ(counter.count, 5);
+}
+
 TEST(MovingSlots, OnceIdsAreExportedInPiecesAndOnlyOnce) {
   IdempotencyTable source;
   IdempotencyTable target;

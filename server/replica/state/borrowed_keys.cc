@@ -30,7 +30,10 @@ Status BorrowedKeys::borrow(std::span<const std::string> keys, std::string_view 
     uses_[std::string(name)][db].loaded = true;
     return true;
   };
-  return commands::load_keys(store_, values, {.shift_ms = shift_ms, .accept = accept}, breather_);
+  store_.observe_mutations(nullptr);  // loading a value is no change to it
+  Status loaded = commands::load_keys(store_, values, {.shift_ms = shift_ms, .accept = accept}, breather_);
+  store_.observe_mutations(this);
+  return loaded;
 }
 
 PartWork BorrowedKeys::changes_to(std::span<const std::string> keys) {

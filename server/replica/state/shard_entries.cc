@@ -162,7 +162,6 @@ Status ShardEntries::store_values(const PartWork& work, const store::Lock& lock,
   const std::set<std::string_view> locked(lock.keys.begin(), lock.keys.end());
   const auto accept = [&](std::uint32_t db, std::string_view name) {
     if (!locked.contains(name)) return false;
-    static_cast<void>(store.find_for_change(db, name));  // reports the key to a slot move, even if it is not touched
     if (commands::Effects* const effects = replies_.effects()) effects->key_changed(db, name);
     return true;
   };
