@@ -225,6 +225,16 @@ void Network::repeat(std::uint64_t number, int end, const SharedBytes& frame, st
   });
 }
 
+void Network::deliver_copy(std::uint64_t from, std::uint64_t to, std::string_view frame) {
+  if (is_cut(from, to)) return;
+  for (const auto& [number, connection] : connections_) {
+    if (connection.node[0] != to || connection.node[1] != from || connection.dialled.lane != Lane::kControl) continue;
+    SharedBytesBuilder copy(frame.size());
+    copy.append(frame);
+    return repeat(number, 0, copy.finish(), delay(from, to));
+  }
+}
+
 std::size_t Network::unsent_bytes(LinkId link) const {
   const auto found = ends_.find(link.value);
   if (found == ends_.end()) return 0;

@@ -50,6 +50,8 @@ class Network {
   void heal(std::uint64_t from, std::uint64_t to);
   void heal_all();
   void reset_links(std::uint64_t a, std::uint64_t b);
+  // Delivers the frame on a control link that `to` has dialled to `from`, if there is one.
+  void deliver_copy(std::uint64_t from, std::uint64_t to, std::string_view frame);
   // One of so many of Raft's messages comes once more, later than those behind it; 0: none.
   std::uint64_t repeat_one_of = 0;
   // Of the frames for which `applies` holds, one of so many is lost, late or repeated; 0 means none.

@@ -10,6 +10,7 @@ namespace redraft::sim::shards {
 namespace {
 
 constexpr std::uint64_t kPoll_us = 10'000;
+constexpr std::uint32_t kStubbornTimeout_ms = 3'000;
 constexpr std::uint64_t kFirstPort = 7000;
 constexpr std::uint64_t kFirstPeerPort = 17000;
 
@@ -88,6 +89,10 @@ replica::Settings Shard::settings_of(std::uint64_t member) const {
   values.log_segment_size = std::uint64_t{64} << 10;
   values.election_timeout_ms = plan.election_timeout_ms;
   values.heartbeat_interval_ms = plan.election_timeout_ms / 4;
+  if (plan.stubborn_leaders && member == 1) {
+    values.election_timeout_ms = kStubbornTimeout_ms;
+    values.leader_priority = 1;
+  }
   if (plan.leases) values.read_mode = replica::ReadMode::kLease;
   return settings;
 }
@@ -160,6 +165,7 @@ void Shard::cannot_start(Node& node, const Error& error) {
 
 void Shard::frame_sent(Node& node, const replica::Frame& frame) {
   report(observer_.frame_sent(node, frame));
+  if (cluster_.listener != nullptr) cluster_.listener->frame_sent(node, frame);
 }
 
 void Shard::turn_over(Node& node) {

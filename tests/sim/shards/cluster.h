@@ -89,6 +89,7 @@ class Cluster {
     // `step` names a kind of entry that only sharded clusters have.
     virtual void proposed(Shard& shard, Node& leader, raft::LogIndex index, const std::string& step) = 0;
     virtual void turn_over(Node& node) = 0;
+    virtual void frame_sent(Node& node, const replica::Frame& frame) = 0;
   };
 
   explicit Cluster(const ShardPlan& shard_plan);

@@ -1,13 +1,22 @@
 #include "tests/sim/shards/faults.h"
 
 #include "raft/raft.h"
+#include "server/replica/peers/peer_frames.h"
+#include "server/replica/shards/shard_envelope.h"
 
 namespace redraft::sim::shards {
 namespace {
 
-// Returns whether the frame is one whole message between shards, which may be lost, late or repeated.
+// Returns the frame's envelope if it is a whole one-way message between shards. Such a message may be lost, late or
+// repeated, or reach a node that no longer leads.
+std::optional<replica::ShardEnvelope> shard_message_in(std::string_view frame) {
+  if (frame.empty() || frame.front() != replica::kShardMessage) return std::nullopt;
+  const std::optional<replica::ShardEnvelope> envelope = replica::ShardEnvelope::decode(frame.substr(1));
+  return envelope && envelope->kind == replica::ShardEnvelope::Kind::kMessage ? envelope : std::nullopt;
+}
+
 bool is_shard_message(std::string_view frame) {
-  return frame.empty();
+  return shard_message_in(frame).has_value();
 }
 
 }  // namespace
@@ -148,6 +157,19 @@ void Faults::turn_over(Node& node) {
   count(FaultKind::kAfterStep, node);
   strike_leader(*doomed_->shard, node);
   doomed_.reset();
+}
+
+// A deposed leader that still believes it leads gets copies of the messages for its successor.
+void Faults::frame_sent(Node& node, const replica::Frame& frame) {
+  const std::optional<replica::ShardEnvelope> message = shard_message_in(frame.header);
+  if (!message || !cluster_.plan.stubborn_leaders) return;
+  for (const auto& shard : cluster_.shards()) {
+    if (shard->newest().id != message->to) continue;
+    for (const auto& other : shard->nodes()) {
+      if (!other->leads() || other.get() == shard->leader() || random_.chance(1, 4)) continue;
+      cluster_.network.deliver_copy(node.id(), other->id(), frame.header);
+    }
+  }
 }
 
 // A cut also holds back what the leader has just sent, so the cuts decide who learns of its last step.

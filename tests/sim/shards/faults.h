@@ -26,6 +26,7 @@ class Faults final : public Cluster::Listener {
   void elected(Shard& shard) override;
   void proposed(Shard& shard, Node& leader, raft::LogIndex index, const std::string& step) override;
   void turn_over(Node& node) override;
+  void frame_sent(Node& node, const replica::Frame& frame) override;
 
  private:
   using Paths = std::vector<std::pair<std::uint64_t, std::uint64_t>>;

@@ -51,6 +51,8 @@ void draw_node_tuning(Random& random, ShardPlan& plan) {
   if (random.chance(1, 2))
     plan.migration_rate = std::max<std::uint64_t>(plan.cold_bytes, 1'000) * random.between(5, 50);
   plan.leases = random.chance(1, 5);
+  plan.stubborn_leaders = !plan.leases && plan.nodes_per_shard > 1 && random.chance(1, 6);
+  if (plan.stubborn_leaders) plan.fault_ms[FaultKind::kPartition] = 1'000;
 }
 
 void enlarge(ShardPlan& plan) {
@@ -64,6 +66,7 @@ void enlarge(ShardPlan& plan) {
   plan.cold_bytes = 200;
   plan.load_us = 15'000'000;
   plan.election_timeout_ms = 1'000;
+  plan.stubborn_leaders = false;
   for (const FaultKind kind :
        {FaultKind::kKill, FaultKind::kPower, FaultKind::kShardPartition, FaultKind::kAfterStep}) {
     plan.fault_ms.emplace(kind, 1'000);
@@ -104,6 +107,7 @@ std::string ShardPlan::describe() const {
   say("snapshot entries", snapshot_entries);
   say("migration rate", migration_rate);
   say("leases", leases ? 1 : 0);
+  say("stubborn leaders", stubborn_leaders ? 1 : 0);
   return text;
 }
 

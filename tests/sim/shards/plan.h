@@ -50,6 +50,9 @@ struct ShardPlan {
   std::uint64_t tail_entries = 10'000;
   std::uint64_t migration_rate = 0;
   bool leases = false;
+  // Each shard's first node is its preferred leader, and has such a long election timeout that it goes on leading for
+  // seconds after the others have replaced it.
+  bool stubborn_leaders = false;
 
   bool print_trace = false;
 
