@@ -18,6 +18,7 @@ include(sanitizers)
 include(dependencies)
 include(testing)
 include(unity)
+include(planted)
 
 # One directory, one module; the link lines inside are the permitted arrows of ARCHITECTURE.md.
 add_subdirectory(base)
@@ -33,5 +34,3 @@ if(BUILD_TESTING)
 endif()
 include(compiled_alone)
 include(precompiled)
-
-include(planted)

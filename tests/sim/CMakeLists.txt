@@ -20,6 +20,9 @@ target_link_libraries(sim_runner PUBLIC sim sim_shards PRIVATE warnings)
 
 add_executable(redraft-sim main.cc)
 target_link_libraries(redraft-sim PRIVATE sim_runner warnings $<$<CONFIG:RelWithDebInfo>:${JEMALLOC_LIBRARY}>)
+if(REDRAFT_PLANTED)
+  set_target_properties(redraft-sim PROPERTIES OUTPUT_NAME redraft-sim-planted)
+endif()
 
 redraft_test(sim_test history_test.cc replay_test.cc sim_test.cc crash_test.cc deadline_test.cc shards/history_test.cc
   LINK sim_runner)
