@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/planted.h"
+
 namespace redraft::replica {
 
 using commands::Command;
@@ -87,6 +89,7 @@ std::optional<bool> KeyRouter::route_data(Session& session, const Command& comma
 
 std::optional<bool> KeyRouter::pass_gate(Session& session, const Command& command) {
   if (keys_.keys().empty() && !keys_.uses_all_keys()) return std::nullopt;
+  if (planted::is(planted::Bug::kReadOfLockedKey) && command.is(commands::kReadonly)) return std::nullopt;
   const ShardGate::Passage passage = gate_.admit(session, keys_);
   if (passage == ShardGate::Passage::kWait) return false;
   if (passage != ShardGate::Passage::kTimedOut) return std::nullopt;

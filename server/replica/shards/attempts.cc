@@ -71,7 +71,9 @@ void Attempts::answered(ShardId from, ShardStep answer) {
   const auto part = attempt.parts.find(from);
   if (part == attempt.parts.end() || part->second.answer) return;
   if (answer.type != answer_type_of(part->second.request.type)) return;
-  if (answer.outcome != StepOutcome::kOk) {
+  const bool skips_own_lock =
+      planted::is(planted::Bug::kCommitWithoutLock) && from == answer.id.shard && answer.outcome == StepOutcome::kBusy;
+  if (answer.outcome != StepOutcome::kOk && !skips_own_lock) {
     attempt.refusal = answer.outcome;
     return settle(attempt, State::kRefused);
   }

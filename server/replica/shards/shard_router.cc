@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/planted.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/group/group.h"
 
@@ -222,7 +223,10 @@ bool ShardRouter::is_addressee(const ShardLinks::Event& event, const ShardEnvelo
 
 void ShardRouter::receive_addressed(const ShardLinks::Event& event, const ShardEnvelope& received) {
   if (!is_addressee(event, received)) return answer(event.link, EnvelopeKind::kWrongShard, received.call);
-  if (!map_.leads()) {
+  const bool serves_early =
+      planted::is(planted::Bug::kAbortBeforeTermStart) && group_.raft_leads() &&
+      (received.kind == EnvelopeKind::kProbe || received.channel == static_cast<std::uint8_t>(ShardChannel::kCommit));
+  if (!map_.leads() && !serves_early) {
     const std::optional<MemberAddress> leader = group_.leader_known() ? group_.leader_address() : std::nullopt;
     return answer(event.link, EnvelopeKind::kFollower, received.call, leader ? to_text(*leader) : std::string());
   }
