@@ -1,5 +1,7 @@
 #include "tests/sim/shards/faults.h"
 
+#include <algorithm>
+
 #include "raft/raft.h"
 #include "server/replica/peers/peer_frames.h"
 #include "server/replica/shards/shard_envelope.h"
@@ -26,6 +28,16 @@ void Faults::start() {
   cluster_.listener = this;
   cluster_.network.disorder = {cluster_.plan.disorder_one_of, is_shard_message};
   for (const auto& [kind, mean_ms] : cluster_.plan.fault_ms) recur(kind, mean_ms);
+  if (cluster_.plan.disorder_one_of != 0) echo_later();
+}
+
+void Faults::echo_later() {
+  cluster_.schedule.after(random_.between(200'000, 2'000'000), [this] {
+    if (!cluster_.faults_on) return;
+    echo_until_us_ = cluster_.now_us() + random_.between(20'000, 200'000);
+    echo_us_ = random_.between(30'000, 400'000);
+    echo_later();
+  });
 }
 
 void Faults::heal() {
@@ -141,6 +153,9 @@ void Faults::elected(Shard& shard) {
 }
 
 void Faults::proposed(Shard& shard, Node& leader, raft::LogIndex index, const std::string& step) {
+  // The participants then ask about their locks, and the deposed leader hears that too.
+  const auto leaders = std::ranges::count_if(shard.nodes(), [](const auto& node) { return node->leads(); });
+  if (step == "commit" && leaders > 1 && random_.chance(1, 2)) return slow_down_commits(shard);
   // A rare step is hit more readily than a frequent one, so that all kinds get their share.
   if (!random_.chance(2, 3 + steps_[step]++)) return;
   if (armed_.erase(FaultKind::kBeforeStep) != 0) {
@@ -159,15 +174,19 @@ void Faults::turn_over(Node& node) {
   doomed_.reset();
 }
 
-// A deposed leader that still believes it leads gets copies of the messages for its successor.
+// Repeats messages, and gives a deposed leader that still believes it leads copies of those for its successor.
 void Faults::frame_sent(Node& node, const replica::Frame& frame) {
   const std::optional<replica::ShardEnvelope> message = shard_message_in(frame.header);
-  if (!message || !cluster_.plan.stubborn_leaders) return;
+  const bool echoes = cluster_.now_us() < echo_until_us_ && cluster_.shards().size() <= ShardPlan::kSmallMax;
+  if (!message || (!echoes && !cluster_.plan.stubborn_leaders)) return;
   for (const auto& shard : cluster_.shards()) {
     if (shard->newest().id != message->to) continue;
     for (const auto& other : shard->nodes()) {
-      if (!other->leads() || other.get() == shard->leader() || random_.chance(1, 4)) continue;
-      cluster_.network.deliver_copy(node.id(), other->id(), frame.header);
+      const bool is_deposed = other.get() != shard->leader();
+      if (!other->leads() || (!is_deposed && !echoes)) continue;
+      cluster_.schedule.after(is_deposed ? 0 : echo_us_, [this, from = node.id(), to = other->id(), frame] {
+        cluster_.network.deliver_copy(from, to, frame.header);
+      });
     }
   }
 }
@@ -175,6 +194,7 @@ void Faults::frame_sent(Node& node, const replica::Frame& frame) {
 // A cut also holds back what the leader has just sent, so the cuts decide who learns of its last step.
 void Faults::strike_leader(Shard& shard, Node& leader) {
   const std::uint64_t time_us = duration_us();
+  if (cluster_.plan.fault_ms.contains(FaultKind::kSlowTermStart)) armed_.insert(FaultKind::kSlowTermStart);
   const bool cut_from_own = random_.chance(1, 2);
   if (cut_from_own) cut(paths_between(leader, shard), time_us);
   if (random_.chance(1, 2)) cut(paths_to_other_shards(leader, shard), time_us);

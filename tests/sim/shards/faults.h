@@ -41,6 +41,7 @@ class Faults final : public Cluster::Listener {
   void count(FaultKind kind, const Node& node);
   void inject(FaultKind kind, Shard& shard, Node& node);
   void inject_in_network(FaultKind kind, Shard& shard, Node& node);
+  void echo_later();
   void strike_leader(Shard& shard, Node& leader);
 
   [[nodiscard]] Shard& any_shard() { return *cluster_.shards()[random_.below(cluster_.shards().size())]; }
@@ -63,6 +64,9 @@ class Faults final : public Cluster::Listener {
   std::set<FaultKind> armed_;                   // aimed faults that wait for their event
   std::map<std::string, std::uint64_t> steps_;  // how often each step was proposed
   std::optional<Doomed> doomed_;
+  // Until `echo_until_us_`, every message between shards arrives again after `echo_us_`.
+  std::uint64_t echo_until_us_ = 0;
+  std::uint64_t echo_us_ = 0;
 };
 
 }  // namespace redraft::sim::shards

@@ -15,7 +15,7 @@ constexpr std::size_t kUnknownWritesMax = 3;
 constexpr std::size_t kRiskyWritesMax = 5;  // including the unknown ones
 constexpr std::size_t kPipelineMax = 4;
 constexpr std::uint64_t kLoadPatience_us = 30'000'000;
-constexpr std::size_t kColdKeysPerSlot = 4;
+constexpr std::uint64_t kColdValueBytes = 2'000;  // at most
 
 const Command kLastIndex{"CLIENT", "LASTINDEX"};
 
@@ -153,7 +153,7 @@ void Load::hang_up_one() {
 void Load::continue_later(ClusterClient& client, bool failed) {
   const std::uint64_t burst_us = cluster_.plan.burst_ms * kMillisecond_us;
   std::uint64_t pause_us = random_.skewed(1, 4'000);
-  if (!calm_ && random_.chance(1, failed && client.redirected() ? 20 : 4)) {
+  if (!calm_ && random_.chance(1, failed && client.redirected() ? 20 : 5)) {
     pause_us += burst_us - cluster_.now_us() % burst_us;
   }
   cluster_.schedule.after(pause_us, [this, &client] { step(client); });
@@ -336,9 +336,9 @@ std::vector<Answer> Load::insist(const std::string& key, const std::vector<Comma
 
 std::vector<std::pair<std::string, std::string>> Load::cold_keys(const std::string& tag) const {
   std::vector<std::pair<std::string, std::string>> keys;
-  for (std::size_t i = 0; i < kColdKeysPerSlot && cluster_.plan.cold_bytes != 0; ++i) {
-    const std::string key = tag + "cold" + std::to_string(i);
-    keys.emplace_back(key, key + std::string(cluster_.plan.cold_bytes / kColdKeysPerSlot, '.'));
+  for (std::uint64_t left = cluster_.plan.cold_bytes; left > 0; left -= std::min(left, kColdValueBytes)) {
+    const std::string key = tag + "cold" + std::to_string(keys.size());
+    keys.emplace_back(key, key + std::string(std::min(left, kColdValueBytes), '.'));
   }
   return keys;
 }

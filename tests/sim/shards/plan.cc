@@ -25,18 +25,24 @@ void draw_load(Random& random, ShardPlan& plan) {
   plan.reads_in_ten = random.between(2, 6);
   plan.follower_reads = random.chance(1, 4);
   if (random.chance(1, 2)) plan.cold_bytes = random.skewed(200, 20'000);
+  if (!random.chance(1, 8)) return;
+  // A move then takes several pieces.
+  plan.cold_bytes = random.between(200'000, 400'000);
+  plan.slots = 3;
 }
 
 void draw_faults(Random& random, ShardPlan& plan) {
-  // Few kinds of faults at a time leave the cluster enough time to get into interesting states.
+  // Few kinds of faults at a time leave the cluster enough time to get into interesting states. Races between clients
+  // are most likely where no node fails at all.
+  const std::uint64_t severity = random.below(4);
   for (const FaultKind kind : {FaultKind::kKill, FaultKind::kPower, FaultKind::kPowerOfMany, FaultKind::kPause,
                                FaultKind::kTerminate, FaultKind::kPartition, FaultKind::kOneWay, FaultKind::kReset,
                                FaultKind::kSlowLink, FaultKind::kDiskStall, FaultKind::kDiskError, FaultKind::kHangUp,
                                FaultKind::kShardPartition, FaultKind::kNoQuorum, FaultKind::kShardClocks}) {
-    if (random.chance(1, 5)) plan.fault_ms[kind] = random.skewed(600, 4'000);
+    if (random.chance(severity, 10)) plan.fault_ms[kind] = random.skewed(600, 4'000);
   }
   for (const FaultKind kind : {FaultKind::kBeforeStep, FaultKind::kAfterStep, FaultKind::kSlowTermStart}) {
-    if (random.chance(1, 2)) plan.fault_ms[kind] = random.skewed(300, 2'000);
+    if (random.chance(severity > 0 ? 1 : 0, 2)) plan.fault_ms[kind] = random.skewed(300, 2'000);
   }
   if (random.chance(1, 2)) plan.disorder_one_of = random.skewed(4, 100);
   if (random.chance(1, 3)) plan.shard_skew_ms = random.chance(1, 8) ? 3'600'000 : random.skewed(200, 20'000);
@@ -52,7 +58,7 @@ void draw_node_tuning(Random& random, ShardPlan& plan) {
     plan.migration_rate = std::max<std::uint64_t>(plan.cold_bytes, 1'000) * random.between(5, 50);
   plan.leases = random.chance(1, 5);
   plan.stubborn_leaders = !plan.leases && plan.nodes_per_shard > 1 && random.chance(1, 6);
-  if (plan.stubborn_leaders) plan.fault_ms[FaultKind::kPartition] = 1'000;
+  if (plan.stubborn_leaders) plan.fault_ms[FaultKind::kPartition] = 1'500;
 }
 
 void enlarge(ShardPlan& plan) {
