@@ -70,5 +70,18 @@ TEST(Simulation, ANewLeadersClockIsBehindNoEntry) {
   EXPECT_TRUE(run(2400147, 1, Aim::kMembers).failures.empty());
 }
 
+// The short last piece of a slot's keys overtook the long ones on the other lane, and the move restarted for ever.
+TEST(Simulation, SlotsOfSeveralPiecesMove) {
+  RunOptions options;
+  options.shards = {1, 5};
+  options.seeds = 1;
+  for (const std::uint64_t seed : {1002U, 1014U, 1052U}) {
+    options.first = seed;
+    const RunSummary summary = run_seeds(options);
+    EXPECT_TRUE(summary.failures.empty()) << summary.describe();
+    EXPECT_GT(summary.total.moves, 0U);
+  }
+}
+
 }  // namespace
 }  // namespace redraft::sim
