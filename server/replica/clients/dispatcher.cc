@@ -25,6 +25,17 @@ constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset
 // an unauthenticated client than the LOADING error would.
 constexpr std::string_view kLoadingInfo = "# Persistence\r\nloading:1\r\n";
 
+// A new group logs its empty slot table just before its first users. Until then its store would serve all slots.
+bool starts_without_slots(const store::Store* store, const Settings& settings) {
+  return store != nullptr && store->users().empty() && *settings.find("initial-slots") == "none";
+}
+
+bool names_any_key(const Command& command, Arguments arguments) {
+  std::vector<std::uint32_t> positions;
+  commands::find_key_positions(command, arguments, positions);
+  return !positions.empty();
+}
+
 // Detects cross-protocol scripting, as Redis does. A browser that was tricked into posting a form to this port sends
 // lines that begin with these words, and the lines after them must not be run.
 bool speaks_http(std::string_view first_word) {
@@ -142,6 +153,8 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
   }
   if (state_.store() != nullptr && state_.store()->shards().active()) {
     if (const std::optional<bool> consumed = key_router_.route(session, *command, arguments)) return *consumed;
+  } else if (starts_without_slots(state_.store(), settings_) && names_any_key(*command, arguments)) {
+    return refusals_.refuse(session, command, "CLUSTERDOWN Hash slot not served");
   }
   if (controls_transaction(command->id)) return transactions_.dispatch(session, *command, arguments);
   if (session.transaction.open && command->is(commands::kNoMulti)) {
