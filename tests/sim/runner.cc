@@ -77,7 +77,9 @@ void write_all(int file, const void* bytes, std::size_t size) {
 }
 
 [[noreturn]] void run_child(const RunOptions& options, std::uint64_t seed, int report_to) {
-  const rlimit hangs{kHangs_s, kHangs_s};  // of the processor's time, however little of it this process is given
+  // The limit is one of CPU time, however little of it this process is given.
+  const rlim_t limit_s = options.shards.high > shards::ShardPlan::kSmallMax ? 10 * kHangs_s : kHangs_s;
+  const rlimit hangs{limit_s, limit_s};
   setrlimit(RLIMIT_CPU, &hangs);
   // Nothing goes back to the system before the end: pages that come and go were an eighth of a seed's time.
   mallopt(M_MMAP_THRESHOLD, 1 << 30);
