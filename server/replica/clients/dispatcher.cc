@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <span>
 #include <vector>
 
 #include "server/commands/feature_level.h"
@@ -30,7 +31,7 @@ bool starts_without_slots(const store::Store* store, const Settings& settings) {
   return store != nullptr && store->users().empty() && *settings.find("initial-slots") == "none";
 }
 
-bool names_any_key(const Command& command, Arguments arguments) {
+bool names_any_key(const Command& command, std::span<const std::string_view> arguments) {
   std::vector<std::uint32_t> positions;
   commands::find_key_positions(command, arguments, positions);
   return !positions.empty();
