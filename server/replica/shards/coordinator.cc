@@ -10,6 +10,8 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kUnlockRepeat_us = 200'000;
+// Nobody waits for Done, so those of this interval share one log entry.
+constexpr std::uint64_t kDoneInterval_us = 20'000;
 constexpr std::uint64_t kUnlockBytesPerUs = 10;  // a large part is repeated only after it could have been sent
 
 }  // namespace
@@ -71,8 +73,7 @@ void Coordinator::finished(ShardId from, const AttemptId& id) {
   if (delivery == deliveries_.end() || decision == channel_.shards().decisions.end()) return;
   if (!delivery->second.finished.insert(from).second) return;
   if (delivery->second.finished.size() < decision->second.parts.size()) return;
-  delivery->second.repeat_at_us = 0;
-  has_news_ = true;
+  delivery->second.repeat_at_us = (channel_.now_us() / kDoneInterval_us + 1) * kDoneInterval_us;
 }
 
 void Coordinator::turn() {

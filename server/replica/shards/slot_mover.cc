@@ -13,8 +13,8 @@ namespace {
 // One attempt moves whole slots with about this many keys. The hand-over takes time in proportion to them.
 constexpr std::uint64_t kKeysPerMove = 8192;
 constexpr std::uint32_t kSlotsPerMove = 1024;
-constexpr std::size_t kMovePieceBytes = std::size_t{128} << 10;
-constexpr std::uint64_t kBytesInFlight = 4 * kMovePieceBytes;
+constexpr std::size_t kMovePieceBytes = std::size_t{32} << 10;
+constexpr std::uint64_t kBytesInFlight = 2 * kMovePieceBytes;
 // The slots are locked once fewer keys than this have changed, or after this many rounds of sending changed keys.
 constexpr std::size_t kChangedAtLock = 256;
 constexpr std::uint32_t kCatchUpRounds = 3;
