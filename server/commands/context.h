@@ -121,6 +121,7 @@ class Context {
   bool applying = false;              // false at a read: nothing replicated may change
   bool may_block = true;              // false in EXEC and scripts: blocking commands act as if timed out
   bool from_script = false;
+  bool scans_all_shards = false;  // SCAN stops at the next slot of another shard, where the proxy continues it
   // A Redis has already accepted the command: it comes from the source of REPLICAOF or from an append-only file. Limits
   // and syntax rules for clients are waived (docs/operate/migrate.md, "Commands of the source").
   bool from_source = false;

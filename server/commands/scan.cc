@@ -12,6 +12,7 @@
 #include "server/commands/table/hashes.h"
 #include "server/commands/table/sets.h"
 #include "server/commands/table/sorted_sets.h"
+#include "server/store/scan_cursor.h"
 
 namespace redraft::commands {
 
@@ -45,6 +46,14 @@ class Page {
   std::size_t count_ = 0;
 };
 
+// Returns the slot before which a SCAN that starts at `cursor` must stop.
+std::uint32_t end_of_scan(const Context& context, std::uint64_t cursor) {
+  if (!context.scans_all_shards) return store::kSlotCount;
+  std::uint32_t slot = store::ScanCursor::from(cursor).slot;
+  while (slot < store::kSlotCount && context.store.shards().slots.serves(slot)) ++slot;
+  return slot;
+}
+
 }  // namespace
 
 void scan(Context& context) {
@@ -56,11 +65,15 @@ void scan(Context& context) {
   std::uint64_t next = 0;
   if (*cursor < kCursorEnd) {
     const auto matches = [&](std::string_view name) { return options->matches(name); };
+    const std::uint32_t end = end_of_scan(context, *cursor);
     const auto visit = [&](const store::Key& key) {
+      if (end < store::kSlotCount && store::slot_of(key.name()) >= end) return;
       if (options->type && !equals_ignoring_case(*options->type, store::type_name(key.type()))) return;
       if (matches(key.name())) page.add(key.name());
     };
     next = scan_keys(context, *cursor, options->count, visit, matches);
+    const std::uint64_t end_cursor = store::ScanCursor{end, 0}.number();
+    if (end < store::kSlotCount && (next == 0 || next > end_cursor)) next = end_cursor;
   }
   page.answer(next);
 }

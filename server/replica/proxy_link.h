@@ -12,6 +12,8 @@ inline constexpr std::string_view kDismissed = "CLOSED by the server";
 // An empty RESP3 attribute that a node sends before redirecting a script. It lets the proxy distinguish the redirect
 // from an error that the script itself returned.
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
+// The error, always after kNodeSpeaks, for a request that another shard must run. The slot and that shard follow.
+inline constexpr std::string_view kMisrouted = "MISROUTED";
 // The first element of a note: a push message that is meant for the proxy and never reaches its client.
 inline constexpr std::string_view kProxyNote = "proxy-note";
 

@@ -41,11 +41,15 @@ struct Login {
 };
 
 // The state of a connection that came through a node's proxy port. Its client must see a single standalone Redis, so
-// only the leader answers it. `Dispatcher` and `Redirects` write the flags, and `Sessions::link` sets `link`.
+// only the leader answers it. The classes in `clients/` write the flags, and `Sessions::link` sets `link`.
 struct ProxyState {
   bool active = false;
   // One request was redirected, so all later ones are too, which keeps them in order.
   bool redirected = false;
+  // One request was for another shard, so all later ones that use data are refused too, until the proxy resumes.
+  bool misrouted = false;
+  // The client may be active on other shards, so the proxy applies the idle timeout instead of this node.
+  bool sharded = false;
   std::unique_ptr<ProxyLink> link;
 };
 

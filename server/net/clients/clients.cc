@@ -450,7 +450,7 @@ void Clients::sweep(std::uint64_t now_us) {
     if (client->finished() || is_stuck(*client)) {
       leaving_.push_back(number);
     } else if (timeout_ms != 0 && !session.held(replica::Hold::kBlocked) && !session.monitor && !session.subscribed() &&
-               session.pending.empty() && session.active_ms + timeout_ms < now_ms) {
+               !session.proxy.sharded && session.pending.empty() && session.active_ms + timeout_ms < now_ms) {
       say::verbose("Closing idle client");
       leaving_.push_back(number);
     }

@@ -281,7 +281,8 @@ void Clients::redirect_to_slot(const Caller& caller, std::uint32_t slot, resp::W
   Session* const session = find_caller(self_, sessions_, caller);
   if (session == nullptr || session->pending.empty()) return reply.error("TRYAGAIN");  // no client reads this reply
   const Pending& request = session->pending.front();
-  const bool would_lose_id = request.has_id && request.command->id != commands::CommandId::kExec;
+  const bool would_lose_id =
+      request.has_id && request.command->id != commands::CommandId::kExec && !session->proxy.active;
   would_lose_id ? reply.error(Redirects::kRetryWithId) : redirects_.redirect_to_slot(*session, slot, reply);
 }
 

@@ -244,7 +244,7 @@ class Clients final : public GroupClients {
   // Redis replicas, push messages and proxies
   RedisReplicas redis_replicas_{services_, actions_, closer_};
   Events events_{services_, running_, pubsub_, tracking_, closer_, redis_replicas_};
-  ProxiedClients proxied_{services_, pushes_, events_, closer_, ready_};
+  ProxiedClients proxied_{services_, commit_protocol_.network(), pushes_, events_, closer_, ready_};
 
   // Checks and error replies
   Redirects redirects_;

@@ -22,6 +22,7 @@ KeyRouter::KeyRouter(const ClientServices& services, Redirects& redirects, Watch
       cross_shard_(cross_shard) {}
 
 std::optional<bool> KeyRouter::route(Session& session, const Command& command, Arguments arguments) {
+  session.proxy.sharded = session.proxy.active && state_.store()->shards().several;
   if (gate_.hold_behind_reads(session)) return false;
   const store::SlotTable& slots = state_.store()->shards().slots;
   Transaction& transaction = session.transaction;
@@ -31,11 +32,11 @@ std::optional<bool> KeyRouter::route(Session& session, const Command& command, A
   }
   if (command.id == CommandId::kSunsubscribe) return std::nullopt;
   const bool uses_data = command.where == commands::Where::kLeader || is_exec || command.id == CommandId::kWatch;
-  if (session.proxy.active && uses_data && slots.served().count() < store::kSlotCount) {
-    return refusals_.refuse(session, &command, Redirects::kNoProxyForShards);
-  }
+  // The proxy keeps shard channels with all other channels, and moves a transaction to its shard at EXEC.
+  if (session.proxy.active && (!uses_data || (transaction.open && !is_exec))) return std::nullopt;
   collect_keys(session, command, arguments);
   const RequestKeys::Key* const first = keys_.first();
+  if (session.proxy.misrouted) return refuse_after_misrouted(session, command);
   if (transaction.open && !is_exec) {
     if (first == nullptr || transaction.has_key || !session.watched.empty()) return std::nullopt;
     // A slot that is about to arrive is locked. EXEC will wait for it.
@@ -102,11 +103,23 @@ bool KeyRouter::answer_locked(Session& session, const Command& command) {
   return true;
 }
 
+// The proxy sends the request again once it has passed the misrouted one to its shard.
+bool KeyRouter::refuse_after_misrouted(Session& session, const Command& command) {
+  if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+  session.consume_caching();
+  output_.answer(session, [](resp::Writer& reply) {
+    reply.raw(kNodeSpeaks);
+    reply.error(kMisrouted);
+  });
+  return true;
+}
+
 // A single command with a CLIENT ONCE id gets -INDOUBT, because its client would follow a redirect without sending the
 // id. A client repeats a redirected transaction as a whole.
 bool KeyRouter::redirect(Session& session, const Command& command, std::uint32_t slot) {
   const bool has_id = !session.idempotency_key.empty() && !session.idempotency_key.refused() &&
-                      !command.is(commands::kReadonly) && !session.transaction.open;
+                      !command.is(commands::kReadonly) && !session.transaction.open && !session.proxy.active;
+  session.consume_caching();
   if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
   if (session.transaction.open) session.transaction.aborted = true;
   output_.answer(session, [&](resp::Writer& reply) {

@@ -29,6 +29,7 @@ class KeyRouter {
   [[nodiscard]] std::optional<bool> route_data(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] std::optional<bool> pass_gate(Session& session, const commands::Command& command);
   bool answer_locked(Session& session, const commands::Command& command);
+  bool refuse_after_misrouted(Session& session, const commands::Command& command);
   bool redirect(Session& session, const commands::Command& command, std::uint32_t slot);
 
   Group& group_;

@@ -1,5 +1,7 @@
 #include "server/replica/clients/proxied_clients.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -15,6 +17,9 @@ namespace {
 // A proxied client's id is this base, plus the term of its first leader times 2^32, plus a counter. So it is unique in
 // the cluster, above the ids of other connections, and exact as a JavaScript number.
 constexpr std::uint64_t kProxiedIdBase = std::uint64_t{1} << 48;
+// With several shards a client uses its id on all of them. The base is doubled, and each shard gives out the ids that
+// equal its number modulo this stride.
+constexpr std::uint64_t kShardedIdStride = 1024;
 
 // A new leader assumes that all proxied connections have moved to it once none has arrived for `kReturnPause_us`.
 // Commands that concern other connections also wait until `kReturnMin_us` into the term, because after a crash the
@@ -46,9 +51,11 @@ std::uint64_t earlier_by(std::uint64_t from_us, std::uint64_t milliseconds) {
 
 }  // namespace
 
-ProxiedClients::ProxiedClients(const ClientServices& services, Pushes& pushes, const Events& events, Closer& closer,
-                               ReadyQueue& ready)
-    : group_(services.group),
+ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Pushes& pushes,
+                               const Events& events, Closer& closer, ReadyQueue& ready)
+    : settings_(services.settings),
+      shard_network_(shard_network),
+      group_(services.group),
       peers_(services.peers),
       now_(services.now),
       sessions_(services.sessions),
@@ -71,8 +78,12 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   };
   if (is("leader", 0)) return name_leader(session, reply);
   if (session.proxy.link == nullptr) {
+    if (is("shards", 0) && session.address().unix_socket) return describe_shards(session, reply);
     const bool is_handshake = is("local", 3) || is("remote", 3) || is("local", 4) || is("remote", 4);
     if (is_handshake && group_.leading()) return handshake(session, numbers, reply);
+  } else if (is("resume", 0)) {
+    session.proxy.misrouted = false;
+    return reply.ok();
   } else if (is("missed", 1)) {
     return missed_messages(session, numbers[0]) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
   } else if (is("watched", 2)) {
@@ -89,9 +100,7 @@ void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> 
   ProxyLink link{.client_id = numbers[0], .handshake_us = now_.monotonic_us};
   link.client_uses_tls = numbers.size() > 3 && numbers[3] == 1;
   if (link.client_id == 0) {
-    next_client_id_ = std::max(next_client_id_, kProxiedIdBase + (term << 32));
-    while (sessions_.find_client(next_client_id_) != nullptr) ++next_client_id_;
-    link.client_id = next_client_id_++;
+    link.client_id = new_client_id();
   } else if (link.client_id < kProxiedIdBase || sessions_.find_client(link.client_id) != nullptr) {
     return reply.error("ERR The client id is not available");
   } else {
@@ -103,6 +112,42 @@ void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> 
   sessions_.link(session, link);
   reply.simple(std::to_string(term) + ' ' + std::to_string(link.client_id) + (session.authenticated ? " 1" : " 0"));
   if (transferring_) note(session, {"transfer"});
+}
+
+std::uint64_t ProxiedClients::new_client_id() {
+  const store::Store* const store = group_.state().store();
+  const bool sharded = store != nullptr && store->shards().several;
+  const std::uint64_t stride = sharded ? kShardedIdStride : 1;
+  const std::uint64_t base = sharded ? 2 * kProxiedIdBase + store->shards().self % stride : kProxiedIdBase;
+  next_client_id_ = std::max(next_client_id_, base + (group_.raft()->term().value << 32));
+  while (sessions_.find_client(next_client_id_) != nullptr) next_client_id_ += stride;
+  return std::exchange(next_client_id_, next_client_id_ + stride);
+}
+
+// Handles CLIENT PROXIED SHARDS. The reply is null without other shards. Otherwise it is a line of words: this shard,
+// the home shard, proxy-pipeline-order, timeout and the number of shards; then each shard's number, term and leader;
+// then the last slot and the owner of each run of slots.
+void ProxiedClients::describe_shards(const Session& session, resp::Writer& reply) const {
+  const store::Store* const store = group_.state().store();
+  if (store == nullptr || !store->shards().several) return reply.null();
+  const store::ShardState& state = store->shards();
+  const std::vector<ShardId> shards = shard_network_.shards();
+  std::string text = fmt::format("{} {} {} {} {}", state.self, shard_network_.home(),
+                                 *settings_.find("proxy-pipeline-order"), settings_.values().timeout_s, shards.size());
+  for (const ShardId shard : shards) {
+    const ShardNetwork::Endpoint leader = shard_network_.leader_of(shard).value_or(ShardNetwork::Endpoint{});
+    const std::uint16_t port = session.address().tls && leader.tls_port != 0 ? leader.tls_port : leader.port;
+    text += fmt::format(" {} {} {}:{}", shard, leader.term, leader.host, port);
+  }
+  const auto owner_of = [&](std::uint32_t slot) {
+    return state.slots.serves(slot) ? state.self : state.slots.at(slot).owner;
+  };
+  for (std::uint32_t slot = 0; slot < store::kSlotCount; ++slot) {
+    if (slot + 1 == store::kSlotCount || owner_of(slot + 1) != owner_of(slot)) {
+      text += fmt::format(" {} {}", slot, owner_of(slot));
+    }
+  }
+  reply.bulk(text);
 }
 
 // Handles CLIENT PROXIED LEADER, which any node answers at once. The reply holds the term, 1 or 0 for whether this node
@@ -136,6 +181,10 @@ bool ProxiedClients::watched_keys_changed(const Session& session, std::uint64_t 
   store::Steps steps(group_.state().breather());
   return std::ranges::any_of(session.watched, [&](const Watched& watched) {
     steps.step();
+    // `index` says nothing about a key that another shard serves, or has served since.
+    const store::SlotTable& slots = group_.state().store()->shards().slots;
+    if (watched.shard != store::kNoShard) return true;
+    if (slots.active() && slots.at(store::slot_of(watched.key)).arrived > index) return true;
     if (expiry_ms != 0 && expiry_ms <= group_.clock_ms()) return true;
     return commands::watched_key_changed(*group_.state().store(), {.db = watched.seen.db, .index = index}, watched.key);
   });

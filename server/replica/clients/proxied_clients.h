@@ -13,6 +13,7 @@
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/session.h"
+#include "server/replica/shards/shard_network.h"
 #include "server/replica/subscribers/pushes.h"
 
 namespace redraft::replica {
@@ -25,10 +26,10 @@ class ProxiedClients {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  ProxiedClients(const ClientServices& services, Pushes& pushes, const Events& events, Closer& closer,
-                 ReadyQueue& ready);
+  ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Pushes& pushes,
+                 const Events& events, Closer& closer, ReadyQueue& ready);
 
-  // Runs the forms of CLIENT PROXIED that have to do with a change of leader.
+  // Runs the forms of CLIENT PROXIED that have to do with shards or a change of leader.
   void serve(Session& session, Arguments arguments, resp::Writer& reply);
   // Holds the session and returns true if its next command must wait until the other proxied connections have moved to
   // this new leader.
@@ -51,6 +52,8 @@ class ProxiedClients {
 
  private:
   void handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply);
+  [[nodiscard]] std::uint64_t new_client_id();
+  void describe_shards(const Session& session, resp::Writer& reply) const;
   void name_leader(const Session& session, resp::Writer& reply) const;
   [[nodiscard]] bool missed_messages(const Session& session, std::uint64_t gap_ms) const;
   [[nodiscard]] bool watched_keys_changed(const Session& session, std::uint64_t index, std::uint64_t expiry_ms) const;
@@ -58,6 +61,8 @@ class ProxiedClients {
   void note(Session& session, std::initializer_list<std::string_view> words);
   void release();
 
+  const Settings& settings_;
+  const ShardNetwork& shard_network_;
   Group& group_;
   Peers& peers_;
   const Time& now_;

@@ -74,6 +74,8 @@ bool ReadRunner::run(Session& session) {
       session.writer().error(arguments.front());
     } else if (const auto passage = gate_.admit_read(session, head, arguments); passage != ShardGate::Passage::kPass) {
       answered = passage != ShardGate::Passage::kWait;
+    } else if (session.proxy.sharded && redirects_.redirect_scan(session, *head.command, arguments)) {
+      // The proxy continues the scan at another shard.
     } else if (head.command->id == commands::CommandId::kWatch) {
       const std::uint64_t clock_ms = group_.clock_ms();
       host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), clock_ms});
@@ -120,6 +122,7 @@ bool ReadRunner::execute(Session& session, Pending& head, Arguments arguments, c
   context.db = head.db;
   context.clock_ms = clock_ms;
   context.may_block = false;
+  context.scans_all_shards = session.proxy.sharded && head.command->name == "scan";
   commands::ReadWait wait;
   if (head.command->is(commands::kBlocking) && !head.settled) context.read_wait = &wait;
   context.migration = migrations_.wanted();

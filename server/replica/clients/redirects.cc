@@ -5,7 +5,9 @@
 #include <optional>
 #include <vector>
 
+#include "resp/number.h"
 #include "server/commands/scripts.h"
+#include "server/store/scan_cursor.h"
 #include "server/store/slot.h"
 
 namespace redraft::replica {
@@ -51,7 +53,11 @@ void Redirects::redirect(Session& session, const Command& command, Arguments arg
   if (session.proxy.active && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
   std::vector<std::uint32_t> positions;
   if (!arguments.empty()) commands::find_key_positions(command, arguments, positions);
-  if (!positions.empty()) return redirect_to_slot(session, store::slot_of(arguments[positions.front()]), reply);
+  if (!positions.empty()) {
+    const std::uint32_t slot = store::slot_of(arguments[positions.front()]);
+    // A proxy's connection follows the leader of one shard.
+    return session.proxy.active ? redirect_to_leader(session, slot, reply) : redirect_to_slot(session, slot, reply);
+  }
   // A command without keys is for this shard, so the redirect names one of its slots.
   const store::Store* const store = group_.state().store();
   const bool has_own_slots = store != nullptr && !store->shards().slots.served().empty();
@@ -60,14 +66,31 @@ void Redirects::redirect(Session& session, const Command& command, Arguments arg
 
 void Redirects::redirect_to_slot(Session& session, std::uint32_t slot, resp::Writer& reply) {
   const store::Store* const store = group_.state().store();
+  if (session.proxy.active && store != nullptr && !group_.removed()) return write_misrouted(session, slot, reply);
   if (store == nullptr || store->shards().slots.serves(slot) || group_.removed()) {
     return redirect_to_leader(session, slot, reply);
   }
-  if (session.proxy.active) return reply.error(kNoProxyForShards);
   const ShardId owner = store->shards().slots.at(slot).owner;
   const std::optional<ShardNetwork::Endpoint> leader =
       owner == store::kNoShard ? std::nullopt : shard_network_.leader_of(owner);
   leader ? write_moved(session, slot, *leader, reply) : reply.error("CLUSTERDOWN Hash slot not served");
+}
+
+bool Redirects::redirect_scan(Session& session, const Command& command, Arguments arguments) {
+  if (command.name != "scan") return false;
+  const std::uint32_t slot = store::ScanCursor::from(resp::parse_uint64(arguments[1]).value_or(0)).slot;
+  if (slot >= store::kSlotCount || group_.state().store()->shards().slots.serves(slot)) return false;
+  write_misrouted(session, slot, session.writer());
+  return true;
+}
+
+void Redirects::write_misrouted(Session& session, std::uint32_t slot, resp::Writer& reply) {
+  const store::ShardState& shards = group_.state().store()->shards();
+  const ShardId owner = shards.slots.serves(slot) ? shards.self : shards.slots.at(slot).owner;
+  if (owner == store::kNoShard) return reply.error("CLUSTERDOWN Hash slot not served");
+  session.proxy.misrouted = true;
+  reply.raw(kNodeSpeaks);
+  reply.error(std::string(kMisrouted) + ' ' + std::to_string(slot) + ' ' + std::to_string(owner));
 }
 
 void Redirects::redirect_to_leader(Session& session, std::uint32_t slot, resp::Writer& reply) {

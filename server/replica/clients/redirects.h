@@ -20,8 +20,6 @@ class Redirects {
 
   static constexpr std::string_view kRetryWithId =
       "INDOUBT outcome unknown: retry the command with the same CLIENT ONCE id";
-  static constexpr std::string_view kNoProxyForShards =
-      "ERR The proxy port does not support several shards yet: connect a cluster client to the main port";
 
   Redirects(const ClientServices& services, const ShardNetwork& shard_network, ConfigSync& config_sync,
             LeaderWait& leader_wait, std::function<std::string()> no_leader_reason);
@@ -44,11 +42,14 @@ class Redirects {
   void redirect(Session& session, const Pending& pending, Arguments arguments, resp::Writer& reply);
   // Writes the redirect to the leader of the shard that serves the slot.
   void redirect_to_slot(Session& session, std::uint32_t slot, resp::Writer& reply);
+  // If this is a proxied client's SCAN whose cursor is in another shard's slot, redirects it and returns true.
+  [[nodiscard]] bool redirect_scan(Session& session, const commands::Command& command, Arguments arguments);
   // Returns the -CLUSTERDOWN error, with the reason if one is known.
   [[nodiscard]] std::string cluster_down() const;
 
  private:
   void redirect_to_leader(Session& session, std::uint32_t slot, resp::Writer& reply);
+  void write_misrouted(Session& session, std::uint32_t slot, resp::Writer& reply);
   void write_moved(const Session& session, std::uint32_t slot, const ShardNetwork::Endpoint& to, resp::Writer& reply);
 
   const Settings& settings_;

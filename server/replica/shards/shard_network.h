@@ -41,7 +41,8 @@ class ShardNetwork {
     std::string hostname;
     std::uint16_t port = 0;
     std::uint16_t tls_port = 0;
-    std::string node_name;  // the 40 digits of CLUSTER NODES
+    std::string node_name;   // the 40 digits of CLUSTER NODES
+    std::uint64_t term = 0;  // in which it leads; 0 if unknown
   };
 
   // Carries the cluster-wide users and settings to a group that joins, and to a shard that becomes home.

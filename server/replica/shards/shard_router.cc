@@ -271,7 +271,9 @@ ShardId ShardRouter::shard_of_node(std::string_view node_name) const {
 std::optional<ShardNetwork::Endpoint> ShardRouter::leader_of(ShardId shard) const {
   if (const ShardDescription* const description = map_.find(shard)) {
     const ShardDescription::Member& leader = *description->find(description->leader);
-    return endpoint_at(leader.address, leader.hostname, leader.tls_port, leader.name);
+    Endpoint endpoint = endpoint_at(leader.address, leader.hostname, leader.tls_port, leader.name);
+    endpoint.term = description->version.term;
+    return endpoint;
   }
   if (shard != map_.self() || group_.raft() == nullptr) return std::nullopt;
   const raft::NodeId known = group_.raft()->leader();

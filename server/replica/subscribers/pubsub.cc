@@ -73,7 +73,9 @@ void PubSub::end_shard_channels(const std::function<bool(std::string_view)>& has
   for (const auto& [name, sessions] : shard_channels_) {
     pushes_.steps().step();
     if (!has_moved(name)) continue;
-    for (const auto& [id, session] : sessions) ended.emplace_back(name, session);
+    for (const auto& [id, session] : sessions) {
+      if (!session->proxy.active) ended.emplace_back(name, session);  // a proxy's channels do not move with slots
+    }
   }
   for (const auto& [name, session] : ended) {
     unsubscribe(*session, Kind::kShardChannel, name);
