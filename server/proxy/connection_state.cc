@@ -182,7 +182,8 @@ void ConnectionState::track(Arguments arguments) {
   const bool on = equals_ignoring_case(arguments[2], "on");
   caching_.clear();
   redirects_tracking_ = on && has_word(arguments, "redirect");
-  if (!on || !has_word(arguments, "bcast")) tracking_.clear();
+  broadcasts_ = on && has_word(arguments, "bcast");
+  if (!broadcasts_) tracking_.clear();
   if (on) remember(tracking_, resp::encode_request(arguments));
 }
 

@@ -18,6 +18,8 @@ namespace redraft::proxy {
 // Stands for any request that is not in the command table: a renamed command, one of a newer release, or a mistake.
 inline constexpr commands::Command kUnknownCommand{.name = "unknown", .flags = commands::kWrite};
 
+enum class ReplyMode : std::uint8_t { kOn, kOff, kSkip };
+
 // The state that a client's commands have given its connection: user, database, name, reply mode, subscriptions,
 // tracking, watched keys and open transaction. The proxy uses it to restore that state at a new leader.
 class ConnectionState {
@@ -109,6 +111,24 @@ class ConnectionState {
   // watch as broken, so that the next EXEC runs nothing.
   [[nodiscard]] std::vector<Step> rebuild(const Move& move);
 
+  // ---- Several shards, each with its own connection for the client
+  // Returns the mode of CLIENT REPLY, and turns replies on.
+  [[nodiscard]] ReplyMode take_reply_mode();
+  [[nodiscard]] bool is_watching() const { return watch_.active || watch_.broken; }
+  // Returns true if earlier requests determine how the next one runs.
+  [[nodiscard]] bool is_prepared() const { return transaction_.open || !once_.empty() || !caching_.empty(); }
+  // Returns those requests, or nothing if they were too long to keep.
+  [[nodiscard]] std::optional<Step> preparation() const;
+  [[nodiscard]] bool subscribes_to(std::string_view name, bool is_pattern) const;
+  // Returns true for keyspace subscriptions, broadcast tracking and MONITOR.
+  [[nodiscard]] bool needs_events_of_all_shards() const;
+  // Copies the user, the protocol, the database and settings such as the name.
+  void copy_login(const ConnectionState& from);
+  // Returns the requests that give this connection the login, the tracking and the MONITOR mode of `wanted`.
+  [[nodiscard]] std::vector<std::string> requests_to_match(const ConnectionState& wanted) const;
+  // Appends the requests that leave this connection with those subscriptions of `wanted` that can match events.
+  void match_event_subscriptions(const ConnectionState& wanted, std::vector<std::string>& requests) const;
+
  private:
   enum Kind : std::uint8_t { kChannels, kPatterns, kShardChannels, kKinds };
   using Names = std::set<std::string, std::less<>>;
@@ -132,6 +152,7 @@ class ConnectionState {
     std::uint64_t expiry_ms = 0;         // the earliest expiry time of a watched key; 0: none
   };
 
+  [[nodiscard]] std::vector<std::string_view> event_subscriptions(Kind kind) const;
   void hello(Arguments arguments);
   void client(std::string_view subcommand, Arguments arguments);
   void track(Arguments arguments);
@@ -164,6 +185,7 @@ class ConnectionState {
   std::vector<std::string> tracking_;
   std::string caching_;  // a CLIENT CACHING request that applies to the next command
   bool redirects_tracking_ = false;
+  bool broadcasts_ = false;              // tracking is in BCAST mode
   bool receives_invalidations_ = false;  // the connection receives the invalidations of another connection
 
   bool has_id_ = false;

@@ -1,11 +1,9 @@
 #include "server/proxy/handshake.h"
 
-#include <algorithm>
 #include <array>
 #include <utility>
 #include <vector>
 
-#include "resp/number.h"
 #include "resp/request.h"
 #include "server/proxy/node_protocol.h"
 
@@ -51,11 +49,7 @@ Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionS
 bool Handshake::accept(std::string_view reply, const ConnectionState& state) {
   std::array<std::uint64_t, 3> numbers{};
   std::string_view rest = reply.substr(1);
-  for (std::uint64_t& number : numbers) {
-    const std::size_t end = std::min(rest.find_first_of(" \r"), rest.size());
-    number = resp::parse_uint64(rest.substr(0, end)).value_or(0);
-    rest.remove_prefix(std::min(end + 1, rest.size()));
-  }
+  for (std::uint64_t& number : numbers) number = take_number(rest);
   const auto [term, client_id, authenticated] = numbers;
   const bool kept_id = sends_notes_ && reply.front() == '+';
   is_first_release_ = reply.front() == '-';

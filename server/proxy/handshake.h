@@ -38,6 +38,8 @@ class Handshake {
   // Handles the node's reply to the handshake. `still_waits` is true if the client's interrupted blocking command is
   // still unanswered.
   [[nodiscard]] Outcome on_reply(std::string_view reply, const ConnectionState& state, bool still_waits);
+  // Makes the first handshake ask for the id that the same client has on another shard.
+  void share_id(const Handshake& other) { client_id_ = other.client_id_; }
   void abandon() { pending_ = false; }
   // Records that the leader closed the connection. If the next handshake finds the same term, the leader meant to
   // disconnect the client.
@@ -46,6 +48,7 @@ class Handshake {
   [[nodiscard]] bool pending() const { return pending_; }
   // These describe the node that last accepted a handshake. The term is 0 if it is not known.
   [[nodiscard]] std::uint64_t term() const { return term_; }
+  [[nodiscard]] bool needs_no_password() const { return needs_no_password_; }
   [[nodiscard]] bool sends_notes() const { return sends_notes_; }
   // Returns true if the node runs release 76a1af7, which has neither CLIENT PROXIED nor CLIENT ONCE.
   [[nodiscard]] bool is_first_release() const { return is_first_release_; }

@@ -40,9 +40,13 @@ void LeaderWatch::ask() {
   upstream_.node_is_busy = link_.waits() && now_ms >= asked_ms_ + kBusyAfter_ms;
   if (link_.waits()) return;
   asked_ms_ = now_ms;
-  link_.ask({{"CLIENT", "PROXIED", "LEADER"}}, node_link::Clock::time_point::max(),
+  link_.ask({{"CLIENT", "PROXIED", "LEADER"}, {"CLIENT", "PROXIED", "SHARDS"}}, node_link::Clock::time_point::max(),
             [this](std::vector<node_link::Reply> replies) {
-              if (!replies.empty()) upstream_.leader = leader_in(*replies.front());
+              if (replies.empty()) return;
+              upstream_.leader = leader_in(*replies.front());
+              const redisReply& shards = *replies.back();
+              if (shards.type == REDIS_REPLY_NIL) upstream_.routes.update({});
+              if (shards.type == REDIS_REPLY_STRING) upstream_.routes.update({shards.str, shards.len});
             });
   read_reply_soon();
 }

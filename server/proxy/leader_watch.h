@@ -10,7 +10,8 @@
 
 namespace redraft::proxy {
 
-// Keeps `Upstream::leader` up to date by asking this process's node. Lives on the proxy's thread.
+// Keeps `Upstream::leader` and `Upstream::routes` up to date by asking this process's node. Lives on the proxy's
+// thread.
 class LeaderWatch {
  public:
   // `upstream` outlives this object.

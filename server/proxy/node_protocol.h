@@ -1,5 +1,7 @@
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -27,8 +29,48 @@ inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
   return reply.starts_with('>') && kind_of(reply) == "proxy-note";
 }
 
+// Returns true if the node refuses a request because it is not the leader. The errors about other shards are final.
 [[nodiscard]] inline bool is_redirect(std::string_view reply) {
-  return reply.starts_with("-MOVED ") || reply.starts_with("-CLUSTERDOWN ");
+  constexpr std::string_view kDown = "-CLUSTERDOWN ";
+  if (!reply.starts_with(kDown)) return reply.starts_with("-MOVED ");
+  reply.remove_prefix(kDown.size());
+  constexpr std::array<std::string_view, 4> kFinal{"Hash slot", "A shard", "The shard", "The home shard"};
+  return std::ranges::none_of(kFinal, [reply](std::string_view text) { return reply.starts_with(text); });
+}
+
+// Removes the first word of a line, and returns it.
+inline std::string_view take_word(std::string_view& text) {
+  const std::string_view word = text.substr(0, text.find_first_of(" \r"));
+  text.remove_prefix(std::min(word.size() + 1, text.size()));
+  return word;
+}
+
+// Like `take_word`, but returns the word's value, or 0 if it is not a number.
+inline std::uint64_t take_number(std::string_view& text) {
+  return resp::parse_uint64(take_word(text)).value_or(0);
+}
+
+// Returns true if the leader has not run a request because it, or an earlier one, is for another shard.
+[[nodiscard]] inline bool is_misrouted(std::string_view reply) {
+  return reply.starts_with("|0\r\n-MISROUTED");
+}
+
+struct Misrouted {
+  std::uint32_t slot = 0;
+  std::uint32_t shard = 0;
+};
+
+// Returns the slot and its owner if the reply names them. The requests after a misrouted one get neither.
+[[nodiscard]] inline std::optional<Misrouted> parse_misrouted(std::string_view reply) {
+  constexpr std::string_view kPrefix = "|0\r\n-MISROUTED ";
+  if (!reply.starts_with(kPrefix)) return std::nullopt;
+  reply.remove_prefix(kPrefix.size());
+  return Misrouted{static_cast<std::uint32_t>(take_number(reply)), static_cast<std::uint32_t>(take_number(reply))};
+}
+
+// Returns true for the channels on which each shard publishes only its own events.
+[[nodiscard]] inline bool is_event_channel(std::string_view channel) {
+  return channel.starts_with("__key") || channel.starts_with("__subkey") || channel == "__redis__:invalidate";
 }
 
 // Returns the address of "-MOVED 1234 host:port". Other refusals name no leader.

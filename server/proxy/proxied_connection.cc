@@ -13,18 +13,11 @@ namespace {
 
 using commands::CommandId;
 
-constexpr std::size_t kUnreadMax = std::size_t{1} << 20;
-constexpr std::size_t kSharedReadsMax = 64;
-constexpr std::size_t kSharedBytesMax = std::size_t{8} << 10;
-
 constexpr std::string_view kInDoubt =
     "-INDOUBT outcome unknown: the connection to the leader was lost, and the write may or may not take effect\r\n";
 constexpr std::string_view kOvertaken =
     "-INDOUBT outcome unknown: the leader changed, and a later command of the pipeline may have run\r\n";
 constexpr std::string_view kTooLate = "The command did not run: the leader changed after the client had disconnected";
-
-// A client that disconnects within this time of its last request is assumed not to have waited for a reply.
-constexpr std::uint64_t kImmediateClose_ms = 20;
 
 }  // namespace
 
@@ -201,7 +194,7 @@ bool ProxiedConnection::begin_reply(char type) {
 
 // Starts forwarding a long, incomplete reply to the client, unless it is for the proxy or earlier replies are missing.
 void ProxiedConnection::begin_passing() {
-  if (is_note(partial_)) return;
+  if (routed_ || is_note(partial_)) return;
   if (is_push(partial_)) {
     to_client_.append(partial_);
     passing_shown_ = true;
@@ -220,7 +213,7 @@ void ProxiedConnection::take(std::string_view reply) {
   } else if (is_note(reply)) {
     on_note(Note(reply));
   } else if (is_push(reply)) {
-    to_client_.append(reply);
+    push(reply);
   } else if (handshake_.pending()) {
     on_handshake_reply(reply);
   } else if (!steps_.empty()) {
@@ -244,6 +237,7 @@ bool ProxiedConnection::is_push(std::string_view reply) const {
 // Returns true if the request must be resent to the next leader, which knows whether a CLIENT ONCE command has run.
 // A script can return any error, even after writing, so its redirects count only if marked with kNodeSpeaks.
 bool ProxiedConnection::refuses(const Request& request, std::string_view reply) const {
+  if (is_misrouted(reply)) return !routed_;  // the next connection will be handed over to a router
   if (reply.front() != '-') return reply.starts_with(kNodeSpeaks) && is_redirect(reply.substr(kNodeSpeaks.size()));
   if (!is_redirect(reply)) return request.has_id && reply.starts_with("-INDOUBT ");
   return handshake_.is_first_release() || !commands::is_script_call(*request.command);
@@ -259,8 +253,11 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
     over_ = true;  // the user may not run DISCARD, so the transaction is still open at the leader
   }
   const bool changes_state = answered_.concerns(*request.command);
+  const bool misrouted = is_misrouted(reply);
+  if (misrouted && !oldest_.retry_as.empty()) outputs_.push_back({Output::Kind::kRetryAs, oldest_.retry_as});
   const ReplyMatcher::Verdict verdict =
-      matcher_.take(answered_, *request.command, std::string_view(requests_).substr(done_, request.size), reply);
+      matcher_.take(answered_, *request.command, std::string_view(requests_).substr(done_, request.size),
+                    reply.substr(misrouted ? kNodeSpeaks.size() : 0));
   if (verdict.shown) to_client_.append(reply);
   // If CLIENT REPLY suppresses this reply, only a disconnect can tell the client that a write may be lost.
   if (!verdict.shown && (request.discards || reply.starts_with("-INDOUBT "))) over_ = true;
@@ -270,6 +267,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
     login_.request.clear();
   }
   if (matcher_.incomplete()) return verdict.shown;
+  end_output(Output::Kind::kReply);
   note_own_reply(request, reply);
   if (request.command->id == CommandId::kQuit && !verdict.failed) over_ = true;
   if (is_unsupported_id(request)) over_ = true;
@@ -281,6 +279,11 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   oldest_.rank = 0;
   oldest_.retry_as.clear();
   return verdict.shown;
+}
+
+void ProxiedConnection::push(std::string_view message) {
+  to_client_.append(message);
+  if (!message.empty()) end_output(Output::Kind::kPush);
 }
 
 void ProxiedConnection::drop_answered() {
@@ -298,52 +301,6 @@ void ProxiedConnection::check_invariants() const {
   ensure(settled_ == 0 || settled_ < queue_.size(), "the connection is left once all its requests have an outcome");
   ensure(queue_.empty() || (open_ && steps_.empty()), "requests go only to a leader that has the connection's state");
   ensure(!matcher_.incomplete() || !queue_.empty(), "a request is kept until its reply is complete");
-}
-
-// ---- Reads over a shared connection. The client's own connection is idle meanwhile, so its requests stay in order.
-
-// Allows shared reads once a short reply on the client's own connection shows that the leader permits its reads.
-void ProxiedConnection::note_own_reply(const Request& request, std::string_view reply) {
-  if (!request.quick_read) return;
-  may_share_ = reply.front() != '-' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
-  if (!may_share_ || !login_.request.empty()) return;
-  login_ = answered_.login();
-  login_.request.insert(0, handshake_.basic_request());
-  ++login_.replies;
-}
-
-bool ProxiedConnection::may_share_reads() const {
-  if (!may_share_ || queue_.empty() || queue_.size() > kSharedReadsMax || !may_send()) return false;
-  if (raw_ || handshake_.is_first_release() || half_closed_ || ahead_ > 0 || passing_ || to_client_.size() > kWholeMax)
-    return false;
-  const bool none_has_left = to_leader_.size() == parsed_ - done_;
-  return none_has_left && to_leader_.size() <= kSharedBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
-}
-
-std::size_t ProxiedConnection::share_reads(ReadCarrier& shared_reads) {
-  ensure(shared_reads_ == nullptr && !queue_.empty(), "reads are given to one shared connection at a time");
-  shared_reads_ = &shared_reads;
-  to_leader_.clear();
-  return queue_.size();
-}
-
-void ProxiedConnection::answer_shared_read(std::string_view reply) {
-  ensure(shared_reads_ != nullptr && queue_.front().quick_read,
-         "a shared connection answers only the reads it was given");
-  to_client_.append(reply);
-  done_ += queue_.front().size;
-  queue_.pop_front();
-  if (queue_.empty()) shared_reads_ = nullptr;
-}
-
-void ProxiedConnection::unshare_reads() {
-  shared_reads_ = nullptr;
-  may_share_ = false;
-  to_leader_.assign(requests_, done_, parsed_ - done_);
-}
-
-void ProxiedConnection::leave_shared_reads() {
-  if (shared_reads_ != nullptr) std::exchange(shared_reads_, nullptr)->forget(*this);
 }
 
 // ---- Arriving at a leader
@@ -370,7 +327,7 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
       note_leader(reply);
       return leave_leader();
     case Handshake::Outcome::kRejected:
-      to_client_.append(reply);
+      push(reply);
       [[fallthrough]];
     case Handshake::Outcome::kClose:
       over_ = true;
@@ -389,6 +346,7 @@ void ProxiedConnection::rebuild() {
 
 void ProxiedConnection::on_step_reply(std::string_view reply) {
   if (is_redirect(reply) || reply.starts_with(kNodeSpeaks)) {
+    if (is_misrouted(reply)) answered_.break_watch();  // a watched key has moved to another shard
     note_leader(reply);
     return leave_leader();
   }
@@ -402,7 +360,7 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
 
 void ProxiedConnection::finish_rebuild() {
   // Make a tracking client flush its cache: it has missed all invalidations since the previous connection ended.
-  to_client_.append(answered_.cache_flush());
+  push(answered_.cache_flush());
   gap_began_ms_.reset();
   lost_ = false;
   sent_ = answered_;
@@ -444,7 +402,7 @@ void ProxiedConnection::settle(Request& request, std::string_view reply) {
   } else {
     over_ = request.has_parts && reply.front() != '-';  // only the oldest request's multi-part reply can be matched
     const bool harmless = (request.queued ? reply == "+QUEUED\r\n" : !request.in_doubt) ||
-                          is_error_without_effect(*request.command, reply);
+                          is_error_without_effect(*request.command, reply) || is_misrouted(reply);
     request.outcome = harmless ? Outcome::kHarmless : Outcome::kMayHaveRun;
     request.reply = reply;
   }

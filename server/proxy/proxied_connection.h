@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "resp/parser.h"
 #include "server/proxy/connection_state.h"
@@ -34,6 +35,11 @@ class ReadCarrier {
 // connection (docs/internals/decisions/0018-proxy-connections.md).
 class ProxiedConnection {
  public:
+  static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
+  static constexpr std::size_t kUnreadMax = std::size_t{1} << 20;
+  // A client that disconnects within this time of its last request is assumed not to have waited for a reply.
+  static constexpr std::uint64_t kImmediateClose_ms = 20;
+
   // `local` says that the client is on this machine, which matters for protected-mode.
   explicit ProxiedConnection(bool local, bool by_tls = false) : handshake_(local, by_tls) {}
   ~ProxiedConnection() { leave_shared_reads(); }
@@ -113,6 +119,35 @@ class ProxiedConnection {
   // Sends the next reads over the client's own connection, so that the leader does not close that connection as idle.
   void use_own_connection() { may_share_ = false; }
 
+  // ---- Several shards. A ShardRouter is then this object's client, and gets `outputs` instead of `to_client`.
+  struct Output {
+    enum class Kind : std::uint8_t {
+      kReply,  // the whole reply to one request
+      kPush,
+      kRetryAs,  // the request to send in place of the one whose reply follows
+    };
+    Kind kind = Kind::kReply;
+    std::string bytes;
+  };
+  struct Handover {
+    std::string requests;  // that are unanswered
+    std::string replies;   // that the client has not been sent
+    ReplyMode reply_mode = ReplyMode::kOn;
+  };
+  // Returns true if no request is in progress at the leader.
+  [[nodiscard]] bool can_hand_over() const;
+  [[nodiscard]] Handover hand_over();
+  // Makes this new object another connection of the client that has handed `first` over.
+  void belong_to(const ProxiedConnection& first);
+  // Sets the login that the next leader is given. Requires that the connection is not open.
+  void assume_login(const ConnectionState& state);
+  void break_watch();
+  [[nodiscard]] std::vector<Output>& outputs() { return outputs_; }
+  [[nodiscard]] const ConnectionState& state() const { return answered_; }
+  [[nodiscard]] bool authenticated() const { return handshake_.needs_no_password() || answered_.logged_in(); }
+  [[nodiscard]] bool searching() const { return searching_; }
+  [[nodiscard]] std::size_t unsent() const { return to_leader_.size() + requests_.size() - parsed_ - ahead_; }
+
  private:
   using Arguments = std::span<const std::string_view>;
   using Step = ConnectionState::Step;
@@ -144,8 +179,6 @@ class ProxiedConnection {
     std::string retry_as;        // if not empty, the request to send to the next leader instead of the original
   };
 
-  static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
-
   [[nodiscard]] bool may_send() const;
   [[nodiscard]] bool is_unsupported_id(const Request& request) const;
   void send_unfinished();
@@ -157,6 +190,8 @@ class ProxiedConnection {
   [[nodiscard]] bool is_push(std::string_view reply) const;
   [[nodiscard]] bool refuses(const Request& request, std::string_view reply) const;
   [[nodiscard]] bool answer_front(std::string_view reply);
+  void push(std::string_view message);
+  void end_output(Output::Kind kind);
   void drop_answered();
   void check_invariants() const;
 
@@ -229,6 +264,8 @@ class ProxiedConnection {
   std::uint64_t bytes_in_when_read_ = 0;
   std::string to_client_;
   std::string to_leader_;
+  bool routed_ = false;
+  std::vector<Output> outputs_;
 };
 
 }  // namespace redraft::proxy

@@ -1,6 +1,5 @@
 #include "server/proxy/proxy_client.h"
 
-#include <algorithm>
 #include <exception>
 #include <utility>
 
@@ -16,15 +15,6 @@ constexpr std::size_t kHeldMax = std::size_t{64} << 20;
 constexpr std::size_t kUnansweredMax = std::size_t{16} << 20;
 constexpr std::size_t kUnansweredMin = std::size_t{1} << 20;
 constexpr std::uint64_t kHandshakeMax_ms = 30'000;
-constexpr std::uint64_t kAttemptMax_ms = 1000;
-constexpr std::uint64_t kAttemptEvery_ms = 100;
-constexpr std::uint64_t kLeaderlessMax_ms = 5000;
-// How long the proxy waits for a silent, deposed leader while a write depends on its reply. kSilenceOfLive_ms applies
-// if the node has announced a leadership transfer or has begun to refuse requests. Otherwise the node may be hung, and
-// kSilenceOfHung_ms applies.
-constexpr std::uint64_t kSilenceOfHung_ms = 500;
-constexpr std::uint64_t kSilenceOfLive_ms = 5000;
-constexpr std::uint32_t kRedirectsMax = 3;  // nodes may redirect to each other for a while
 
 }  // namespace
 
@@ -32,10 +22,12 @@ ProxyClient::ProxyClient(net::UniqueStream socket, bool local, Upstream& upstrea
                          std::unique_ptr<net::tls::Codec> codec)
     : upstream_(upstream),
       pool_(pool),
-      proxied_(local, codec != nullptr),
-      client_(std::move(socket), *this, upstream.scratch, std::move(codec)) {
-  now_ms_ = began_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
-  connect(upstream_.leader ? upstream_.leader->address : "");
+      local_(local),
+      by_tls_(codec != nullptr),
+      client_(std::move(socket), *this, upstream.scratch, std::move(codec)),
+      own_(kOwnShard, local, by_tls_, *this, upstream, pool),
+      began_ms_(uv_now(upstream.loop)) {
+  own_.start();
   schedule();
 }
 
@@ -49,33 +41,25 @@ void ProxyClient::begin_with(std::string_view input, bool half_closed) {
 void ProxyClient::on_data(Stream& stream, std::string_view bytes) {
   schedule();
   if (done_) return;
-  proxied_.set_time(uv_now(upstream_.loop));
+  const std::uint64_t now_ms = uv_now(upstream_.loop);
+  own_.proxied().set_time(now_ms);
   try {
-    &stream == &client_ ? proxied_.from_client(bytes) : proxied_.from_leader(bytes);
+    route_if_sharded();
+    router_ ? router_->from_client(bytes, now_ms) : own_.proxied().from_client(bytes);
   } catch (const std::exception& error) {
     return give_up(error.what());
   }
-  if (&stream != &client_) trusted_ms_ = uv_now(upstream_.loop);
-  if (&stream == &client_ ? !takes_requests() : proxied_.unread()) stream.read(false);
+  if (!takes_requests()) stream.read(false);
 }
 
-void ProxyClient::ended(Stream& stream) {
-  (&stream == &client_ ? client_ended_ : leader_gone_) = true;
+void ProxyClient::ended(Stream&) {
+  client_ended_ = true;
   schedule();
 }
 
 void ProxyClient::failed(Stream& stream) {
-  if (&stream == &client_) client_gone_ = true;
+  client_gone_ = true;
   ended(stream);
-}
-
-void ProxyClient::written(Stream&) {
-  schedule();
-}
-
-void ProxyClient::reads_returned() {
-  reads_returned_ = true;
-  schedule();
 }
 
 void ProxyClient::schedule() {
@@ -84,8 +68,8 @@ void ProxyClient::schedule() {
 
 // An exception while handling one client's data closes that client and does not end the process.
 void ProxyClient::give_up(std::string_view why) {
+  if (std::exchange(done_, true)) return;
   say::warning("Closing a client of the proxy port after an internal error: {}", why);
-  done_ = true;
 }
 
 // ---- Acting on the events
@@ -93,101 +77,69 @@ void ProxyClient::give_up(std::string_view why) {
 void ProxyClient::process() noexcept {
   scheduled_ = false;
   if (done_) return;
-  proxied_.set_time(uv_now(upstream_.loop));
+  const std::uint64_t now_ms = uv_now(upstream_.loop);
   try {
-    if (std::exchange(reads_returned_, false)) proxied_.send_requests();
-    if (client_ended_ && !proxied_.half_closed()) proxied_.hang_up();
-    follow_leader();
+    for_each_link([now_ms](LeaderLink& link) { link.proxied().set_time(now_ms); });
+    route_if_sharded();
+    if (client_ended_) hang_up();
+    for_each_link([](LeaderLink& link) { link.follow_leader(); });
+    if (router_) router_->advance(now_ms);
     exchange();
-    done_ = proxied_.over() && (client_gone_ || (proxied_.to_client().empty() && !client_.writing()));
+    done_ = over() && (client_gone_ || (to_client().empty() && !client_.writing()));
   } catch (const std::exception& error) {
     give_up(error.what());
   }
 }
 
-void ProxyClient::follow_leader() {
-  if (std::exchange(leader_gone_, false) && !proxied_.wants_another()) proxied_.closed();
-  if (proxied_.open()) redirects_ = 0;
-  if (proxied_.over()) leader_.reset();
-  if (!proxied_.wants_another() || leader_ == nullptr) return;
-  leader_.reset();
-  // If the node refused the client without naming a leader, `advance` tries again a little later.
-  const bool knows_none = proxied_.leader().empty() && dial_.leader().empty();
-  if (!knows_none && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
+void ProxyClient::route_if_sharded() {
+  if (!upstream_.routes.sharded() || router_ || !own_.proxied().can_hand_over()) return;
+  router_ = std::make_unique<ShardRouter>(own_.proxied(), static_cast<ShardConnections::Sockets&>(*this),
+                                          upstream_.routes, uv_now(upstream_.loop));
 }
 
-void ProxyClient::exchange() {
-  pool_.offer(proxied_, dial_.leader(), [this] { reads_returned(); });
-  if (leader_ != nullptr) leader_->write(proxied_.to_leader());
-  exchange_with_client();
-  if (leader_ != nullptr && !leader_gone_) leader_->read(!proxied_.unread());
-  if (leader_ != nullptr && !leader_gone_ && proxied_.sent_all()) leader_->finish();
-  ensure(upstream_.held >= held_, "the sum of held bytes includes this client's share");
-  upstream_.held += proxied_.held() - held_;
-  held_ = proxied_.held();
+void ProxyClient::hang_up() {
+  if (router_ && !router_->half_closed()) router_->hang_up(uv_now(upstream_.loop));
+  if (!router_ && !own_.proxied().half_closed()) own_.proxied().hang_up();
+}
+
+ProxiedConnection& ProxyClient::connect(ShardId shard) {
+  std::unique_ptr<LeaderLink>& link = others_[shard];
+  link =
+      std::make_unique<LeaderLink>(shard, local_, by_tls_, static_cast<LeaderLink::Client&>(*this), upstream_, pool_);
+  link->proxied().set_time(uv_now(upstream_.loop));
+  link->start();
+  return link->proxied();
 }
 
 // Complete requests from a client that has disconnected still run, as they do on the main port.
-void ProxyClient::exchange_with_client() {
-  if (client_gone_) return proxied_.to_client().clear();
-  client_.write(proxied_.to_client());
-  client_.read(takes_requests());
+void ProxyClient::exchange() {
+  for_each_link([](LeaderLink& link) { link.exchange(); });
+  const bool was_unread = router_ && router_->unread();
+  if (client_gone_) {
+    to_client().clear();
+  } else {
+    client_.write(to_client());
+    client_.read(takes_requests());
+  }
+  if (was_unread && !router_->unread()) schedule();
+  std::size_t held = router_ ? router_->held() : 0;
+  for_each_link([&held](LeaderLink& link) {
+    link.update_socket();
+    held += link.proxied().held();
+  });
+  ensure(upstream_.held >= held_, "the sum of held bytes includes this client's share");
+  upstream_.held += held - std::exchange(held_, held);
 }
 
 bool ProxyClient::takes_requests() const {
   const std::size_t unanswered_max = upstream_.held > kHeldMax ? kUnansweredMin : kUnansweredMax;
-  return !client_ended_ && !proxied_.over() && !proxied_.full(unanswered_max);
-}
-
-void ProxyClient::connect(const std::string& leader) {
-  attempt_ms_ = now_ms_;
-  dial_.start(leader);  // if that fails, `advance` tries again
-}
-
-void ProxyClient::connected(std::unique_ptr<Stream> stream) {
-  ensure(leader_ == nullptr, "a client has one connection to a node at a time");
-  leader_ = std::move(stream);
-  trusted_ms_ = uv_now(upstream_.loop);
-  proxied_.set_time(trusted_ms_);
-  proxied_.connected();
-  schedule();
+  return !client_ended_ && !over() && !(router_ ? router_->full(unanswered_max) : own_.proxied().full(unanswered_max));
 }
 
 void ProxyClient::advance(std::uint64_t now_ms) {
-  const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
   schedule();
   if (client_.in_handshake() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
-  if (done_ || proxied_.over()) return;
-  proxied_.set_time(now_ms);
-  proxied_.use_own_connection();
-  // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
-  // This process's node may have become the leader and then busy before it could say so.
-  const bool at_leader = upstream_.leader && upstream_.leader->is_at(dial_.leader());
-  const bool at_busy_node = upstream_.node_is_busy && dial_.leader().empty();
-  if (leader_ != nullptr && (at_leader || at_busy_node)) leaderless_ms_ += elapsed_ms;
-  if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
-  const bool late = dial_.in_flight() && now_ms > attempt_ms_ + kAttemptMax_ms;
-  if (leader_ == nullptr && (late || (!dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
-    redirects_ = 0;
-    connect("");
-  }
-  if (proxied_.open()) leaderless_ms_ = now_ms;
-  if (now_ms > leaderless_ms_ + kLeaderlessMax_ms) proxied_.give_up("The cluster has no leader");
-}
-
-// Abandons the connection to a leader that has been replaced. A hung leader keeps its connections open, so the proxy
-// learns of the replacement from its own node. That node may lag, so only a leader of a later term counts.
-void ProxyClient::watch_leader() {
-  const std::optional<KnownLeader>& known = upstream_.leader;
-  const bool replaced = known && known->term > proxied_.term() && !known->is_at(dial_.leader());
-  // Never time out a replication stream: a deposed leader keeps sending it, and its reader has its own timeout.
-  if ((!replaced && !proxied_.settling()) || proxied_.streams() || proxied_.unread()) {
-    trusted_ms_ = now_ms_;
-    return;
-  }
-  const bool alive = proxied_.transferring() || proxied_.settling();
-  const std::uint64_t timeout_ms = alive ? kSilenceOfLive_ms : proxied_.can_move() ? 0 : kSilenceOfHung_ms;
-  if (now_ms_ > trusted_ms_ + timeout_ms) proxied_.lost();
+  if (!done_ && !over()) for_each_link([now_ms](LeaderLink& link) { link.advance(now_ms); });
 }
 
 }  // namespace redraft::proxy

@@ -1,18 +1,21 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 
-#include "server/proxy/proxied_connection.h"
+#include "server/proxy/leader_link.h"
 #include "server/proxy/read_pool.h"
+#include "server/proxy/shard_router.h"
 #include "server/proxy/stream.h"
 #include "server/proxy/upstream.h"
 
 namespace redraft::proxy {
 
-// One client of the proxy port: its ProxiedConnection and the sockets for it.
-class ProxyClient final : public Stream::Owner {
+// One client of the proxy port: its socket, and its links to leaders. With one shard, the client's bytes go directly to
+// the only link. Once there are several, a ShardRouter stands in between.
+class ProxyClient final : public Stream::Owner, private LeaderLink::Client, private ShardConnections::Sockets {
  public:
   ProxyClient(net::UniqueStream socket, bool local, Upstream& upstream, ReadPool& pool,
               std::unique_ptr<net::tls::Codec> codec = nullptr);
@@ -33,35 +36,37 @@ class ProxyClient final : public Stream::Owner {
   void on_data(Stream& stream, std::string_view bytes) override;
   void ended(Stream& stream) override;
   void failed(Stream& stream) override;
-  void written(Stream& stream) override;
+  void written(Stream&) override { schedule(); }
 
-  void schedule();
-  void give_up(std::string_view why);
-  void watch_leader();
-  void follow_leader();
-  void connect(const std::string& leader);
-  void connected(std::unique_ptr<Stream> stream);
-  void reads_returned();
+  void schedule() override;
+  void give_up(std::string_view why) override;
+  [[nodiscard]] bool unread() const override { return router_ ? router_->unread() : own_.proxied().unread(); }
+  [[nodiscard]] ProxiedConnection& connect(ShardId shard) override;
+  void disconnect(ShardId shard) override { others_.erase(shard); }
+
+  template <class Visit>
+  void for_each_link(Visit visit) {
+    visit(own_);
+    for (const auto& [shard, link] : others_) visit(*link);
+  }
+  void route_if_sharded();
+  void hang_up();
   void exchange();
-  void exchange_with_client();
   [[nodiscard]] bool takes_requests() const;
+  [[nodiscard]] bool over() const { return router_ ? router_->over() : own_.proxied().over(); }
+  [[nodiscard]] std::string& to_client() { return router_ ? router_->to_client() : own_.proxied().to_client(); }
 
   Upstream& upstream_;
   ReadPool& pool_;
-  ProxiedConnection proxied_;
+  const bool local_;
+  const bool by_tls_;
   Stream client_;
-  std::unique_ptr<Stream> leader_;
-  Dial dial_{upstream_, *this, [this](std::unique_ptr<Stream> stream) { connected(std::move(stream)); }};
+  LeaderLink own_;
+  std::map<ShardId, std::unique_ptr<LeaderLink>> others_;
+  std::unique_ptr<ShardRouter> router_;
   std::size_t held_ = 0;  // this client's share of upstream_.held
-  std::uint64_t now_ms_ = 0;
   std::uint64_t began_ms_ = 0;
-  std::uint64_t attempt_ms_ = 0;     // when the last connection attempt began
-  std::uint64_t leaderless_ms_ = 0;  // the time since which no node has answered as the leader
-  std::uint64_t trusted_ms_ = 0;     // when the connected node last sent data, or was last believed to be the leader
-  std::uint32_t redirects_ = 0;      // consecutive redirects
   bool scheduled_ = false;
-  bool reads_returned_ = false;  // the read pool has answered or returned this client's reads
-  bool leader_gone_ = false;
   bool client_ended_ = false;  // the client will send no more input
   bool client_gone_ = false;   // the client's socket has failed, so replies cannot be written to it
   bool done_ = false;

@@ -1,5 +1,6 @@
 #include "server/proxy/request_kinds.h"
 
+#include "resp/parser.h"
 #include "server/commands/scripts.h"
 
 namespace redraft::proxy {
@@ -26,6 +27,10 @@ bool may_need_substitute(std::string_view begun, std::size_t missing) {
   constexpr std::size_t kSizeMax = 128;
   if (!begun.starts_with('*')) return true;  // an inline request, whose size the parser limits
   return begun.size() + missing <= kSizeMax && (begun.starts_with(kThreeWords) || kThreeWords.starts_with(begun));
+}
+
+bool exceeds_limits_before_login(std::string_view begun) {
+  return resp::RequestParser().parse(begun) == resp::RequestParser::Outcome::kError;
 }
 
 bool prepares(const commands::Command& command) {

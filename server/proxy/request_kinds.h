@@ -30,5 +30,7 @@ namespace redraft::proxy {
 [[nodiscard]] bool is_error_without_effect(const commands::Command& command, std::string_view reply);
 // Whether an incomplete request may turn out to be one for which a substitute is sent, such as CLIENT REPLY OFF.
 [[nodiscard]] bool may_need_substitute(std::string_view begun, std::size_t missing);
+// Returns true if the beginning of a request is larger than a node allows before the client has authenticated.
+[[nodiscard]] bool exceeds_limits_before_login(std::string_view begun);
 
 }  // namespace redraft::proxy

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "server/proxy/node_protocol.h"
 
 namespace redraft::proxy {
 
@@ -41,7 +42,7 @@ void SharedReads::from_leader(std::string_view bytes) {
 
 void SharedReads::take(std::string_view reply) {
   // Any error other than WRONGTYPE may be caused by this connection instead of the command.
-  if (reply.front() == '-' && !reply.starts_with("-WRONGTYPE ")) return end();
+  if ((reply.front() == '-' && !reply.starts_with("-WRONGTYPE ")) || is_misrouted(reply)) return end();
   if (logins_pending_ > 0) {
     --logins_pending_;
     return;

@@ -78,7 +78,7 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   };
   if (is("leader", 0)) return name_leader(session, reply);
   if (session.proxy.link == nullptr) {
-    if (is("shards", 0) && session.address().unix_socket) return describe_shards(session, reply);
+    if (is("shards", 0) && session.address().peer == "proxy:0") return describe_shards(session, reply);
     const bool is_handshake = is("local", 3) || is("remote", 3) || is("local", 4) || is("remote", 4);
     if (is_handshake && group_.leading()) return handshake(session, numbers, reply);
   } else if (is("resume", 0)) {

@@ -131,10 +131,6 @@ class Run:
         return f"seed {SEED}, change of leader {how} step {self.position}: {self.outcome}\n{steps}"
 
 
-def all_are_blocked(runs, observer):
-    return not runs or {run.connections[CLIENT].id for run in runs} <= blocked_ids(observer)
-
-
 @unittest.skipIf(oracle_differs(), oracle_differs())
 class GeneratedScripts(unittest.TestCase):
     """The main ports are proxy ports too, and the runs use both kinds."""
@@ -157,14 +153,32 @@ class GeneratedScripts(unittest.TestCase):
     def check(self, runs, observer):
         for run in runs:
             run.check()
-        wait_for(lambda: all_are_blocked([run for run in runs if run.should_be_blocked()], observer), "blocked clients",
-                 step=0.002)
 
-    def run_round(self, name, crash):
-        choices = random.Random(f"{SEED} {name}")
+        def all_are_blocked():
+            ids = {run.connections[CLIENT].id for run in runs if run.should_be_blocked()}
+            return not ids or ids <= self.blocked_ids(observer)
+        wait_for(all_are_blocked, "blocked clients", step=0.002)
+
+    def blocked_ids(self, observer):
+        return blocked_ids(observer)
+
+    def plan_change(self, choices, crash):
+        """Returns the ports for the clients and for an observer, and functions that begin and await the change."""
         leader = leader_of(self.cluster, self.cluster.nodes[0])
         others = [node for node in self.cluster.nodes if node is not leader]
         ports = [port for node in (others if crash else self.cluster.nodes) for port in (node.port, node.proxy_port)]
+
+        def finish():
+            wait_for(lambda: leader_of(self.cluster, others[0]) is not leader, "new leader", 60, step=0.002)
+        begin = leader.kill if crash else lambda: begin_transfer(choices.choice(others))
+        return ports, others[0].proxy_port, begin, finish
+
+    def restart(self):
+        self.cluster.start()
+
+    def run_round(self, name, crash):
+        choices = random.Random(f"{SEED} {name}")
+        ports, observer_port, begin_change, await_change = self.plan_change(choices, crash)
         runs = []
         for number in range(SCRIPTS):
             script = Script(choices, self.oracle, f"{name}:{number}:", LENGTH)
@@ -172,19 +186,19 @@ class GeneratedScripts(unittest.TestCase):
                 for pipelined in (False, True) if script.steps[position].actor == CLIENT else (False,):
                     runs.append(Run(script, position, pipelined, choices.choices(ports, k=2), f"{name}.{len(runs)}."))
         choices.shuffle(runs)
-        with Connection(others[0].proxy_port) as observer:
+        with Connection(observer_port) as observer:
             self.advance(runs, observer, lambda run: run.position)
             pipelines = [run for run in runs if run.pipelined and not run.outcome]
             for number, run in enumerate(pipelines):
                 if number == len(pipelines) // 2:
-                    leader.kill() if crash else begin_transfer(choices.choice(others))
+                    begin_change()
                 run.send_pipeline()
-            wait_for(lambda: leader_of(self.cluster, others[0]) is not leader, "new leader", 60, step=0.002)
+            await_change()
             self.check(runs, observer)
             self.advance(runs, observer, lambda run: len(run.script.steps))
         for run in runs:
             run.finish()
-        self.cluster.start()
+        self.restart()
         return runs
 
     def expect(self, crash, permitted, unchanged_min):

@@ -63,11 +63,12 @@ class Sharded:
     """`shards` groups of `size` nodes each that form one cluster and share the slots evenly. Use as a context manager.
 
     `groups[i]` lists the nodes of the i-th group, and `nodes` those of all groups. The first group is the home shard.
-    With `shards=0` the test starts its own groups. `short_timeout` is as for Cluster.
+    With `shards=0` the test starts its own groups. `short_timeout` is as for Cluster. With `proxy`, each
+    node has a `proxy_port`.
     """
 
-    def __init__(self, shards=3, size=1, options=(), short_timeout=False):
-        self.shards, self.size = shards, size
+    def __init__(self, shards=3, size=1, options=(), short_timeout=False, proxy=False):
+        self.shards, self.size, self.proxy = shards, size, proxy
         self.options = [*(() if short_timeout else ("--election-timeout", "5000")), *options]
         self.groups, self.started = [], []
 
@@ -106,7 +107,11 @@ class Sharded:
                        "yes", *Cluster.sizes, *(Cluster.threads if server == SERVER else ())]
             if size > 1:
                 command += ["--node-id", i + 1, "--initial-cluster", members]
+            proxy_port = free_ports(1)[0] if self.proxy else 0
+            if proxy_port:
+                command += ["--proxy-port", proxy_port]
             group.append(Process(directory, port, [*command, *self.options, *options]))
+            group[-1].proxy_port = proxy_port
             group[-1].start()
         self.groups.append(group)
         self.started += group

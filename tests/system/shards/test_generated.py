@@ -5,13 +5,15 @@ REDRAFT_SEED is the first seed, and REDRAFT_SEEDS their number.
 """
 
 import collections
+import contextlib
 import itertools
 import os
 import random
 import threading
 import unittest
 
-from cluster import SANITIZED, Cluster
+from cluster import SANITIZED, Cluster, wait_for
+from resp import Connection
 from shards.generated import FOR_ALL_KEYS, Adapter, Request, are_equivalent, plain_with_errors
 from shards.routing import Movable, RoutingClient, new_id, pipeline, redirect_in, transaction
 from shards.sharded import ask
@@ -78,7 +80,7 @@ def pending_events(subscribers):
 
 class Generated(unittest.TestCase):
     def setUp(self):
-        self.sharded = self.enterContext(Movable(3, 1, OPTIONS))
+        self.sharded = self.enterContext(Movable(3, 1, OPTIONS, proxy=True))
         single = self.enterContext(Cluster(1, OPTIONS))
         self.client, self.reference = self.enterContext(RoutingClient(self.sharded)), self.connect(single.nodes[0])
         self.watchers = {node.port: self.connect(node) for node in (*single.nodes, *self.sharded.nodes)}
@@ -123,15 +125,20 @@ class Generated(unittest.TestCase):
         elif request.kind == "transaction":
             commands = transaction(*([("CLIENT", "ONCE", once_id)] if once_id else []), *commands)
         commands = [("SELECT", request.database), *commands]
+        self.send(request, keys, commands)
+
+    def send(self, request, keys, commands):
         expected = pipeline(self.reference, commands)[-1]
         ours = self.client.run(keys[0] if keys else "", commands)[-1]
         self.assert_equivalent(request, plain_with_errors(ours), plain_with_errors(expected))
 
+    def watcher_of(self, key):
+        return self.watchers[self.sharded.nodes[self.sharded.position_of(key)].port]
+
     def run_watching(self, request, intruder):
         """Runs `intruder` between WATCH and EXEC. No slot moves, because that would count as a change."""
         with self.mover.lock:
-            owner = self.sharded.nodes[self.sharded.position_of(request.watched[0])]
-            watchers = [self.watchers[owner.port], self.watchers[self.reference.port]]
+            watchers = [self.watcher_of(request.watched[0]), self.watchers[self.reference.port]]
             for watcher in watchers:
                 replies = pipeline(watcher, [("SELECT", request.database), ("WATCH", *request.watched)])
                 self.assertIsNone(redirect_in(replies))
@@ -159,14 +166,18 @@ class Generated(unittest.TestCase):
                     fields = self.reference.ask("HKEYS", key)
                     reads.append((b"hpexpiretime", key, b"fields", len(fields), *fields))
                 self.run_request(Request("transaction", database, [(b"pexpiretime", key), *reads], []))
-        expected, ours = pending_events(self.subscribers[:1]), pending_events(self.subscribers[1:])
+        expected = pending_events(self.subscribers[:1])
+        ours = self.events_of_shards(expected)
         self.assertEqual((ours - expected, expected - ours), ({}, {}), "additional and missing keyspace events")
         self.assertIsNone(self.mover.error)
+
+    def events_of_shards(self, _expected):
+        return pending_events(self.subscribers[1:])
 
     def run_seed(self, seed):
         self.rng, with_ids, previous = random.Random(seed), [], Request("script", 0, [], [])
         self.run_on_all_shards(0, (b"flushall",))
-        pending_events(self.subscribers)
+        self.events_of_shards(pending_events(self.subscribers[:1]))
         for number, request in enumerate(itertools.islice(Adapter(self.rng).requests(seed), REQUESTS_PER_SEED), 1):
             if request.kind == "command" and request.commands[0][0] in FOR_ALL_KEYS:
                 self.run_on_all_shards(request.database, request.commands[0])
@@ -191,3 +202,63 @@ class Generated(unittest.TestCase):
                 self.run_seed(seed)
         self.assertGreater(self.mover.moves, SEEDS)
         print(f"    {self.count} commands, {self.mover.moves} moves", flush=True)
+
+
+class ThroughProxy(Generated):
+    """One plain client sends everything to a proxy port, in pipelines of random length."""
+
+    def setUp(self):
+        super().setUp()
+        self.proxied, self.watcher, self.subscriber = (self.enterContext(Connection(node.proxy_port))
+                                                       for node in self.sharded.nodes)
+        self.subscriber.ask("PSUBSCRIBE", "__keyevent@*")
+        self.queued, self.database, self.pipelines = [], None, True
+
+    def send(self, request, keys, commands):
+        if request.database == self.database:
+            commands = commands[1:]  # a SELECT would end the proxy's batch
+        self.database = request.database
+        self.queued.append((request, commands))
+        if not self.pipelines or self.rng.random() < 0.03:
+            self.flush()
+
+    def flush(self):
+        queued, self.queued = self.queued, []
+        everything = [words for _, commands in queued for words in commands]
+        pairs = zip(pipeline(self.proxied, everything), pipeline(self.reference, everything))
+        for request, commands in queued:
+            *_, last = itertools.islice(pairs, len(commands))
+            self.assert_equivalent(request, *map(plain_with_errors, last))
+
+    def watcher_of(self, key):
+        return self.watcher
+
+    def run_watching(self, request, intruder):
+        self.flush()
+        self.pipelines = False
+        super().run_watching(request, intruder)
+        self.pipelines = True
+
+    def run_on_all_shards(self, database, words):
+        self.flush()
+        self.database, commands = database, [("SELECT", database), words]
+        ours, expected = (plain_with_errors(pipeline(side, commands)[-1]) for side in (self.proxied, self.reference))
+        self.assert_equivalent(Request("command", database, [words], []), ours, expected)
+        return expected
+
+    def compare_data(self):
+        self.pipelines = False
+        super().compare_data()
+        self.pipelines = True
+
+    def events_of_shards(self, expected):
+        """The subscriber's PING says nothing about the other shards, so this waits for the expected number."""
+        pending_events(self.subscribers[1:])
+        events = collections.Counter()
+
+        def complete():
+            events.update(pending_events([self.subscriber]))
+            return events.total() >= expected.total()
+        with contextlib.suppress(TimeoutError):
+            wait_for(complete, "keyspace events", 10)
+        return events

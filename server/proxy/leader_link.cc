@@ -1,0 +1,135 @@
+#include "server/proxy/leader_link.h"
+
+#include <exception>
+#include <utility>
+
+#include "base/check.h"
+
+namespace redraft::proxy {
+namespace {
+
+constexpr std::uint64_t kAttemptMax_ms = 1000;
+constexpr std::uint64_t kAttemptEvery_ms = 100;
+constexpr std::uint64_t kLeaderlessMax_ms = 5000;
+// How long the proxy waits for a silent, deposed leader while a write depends on its reply. kSilenceOfLive_ms applies
+// if the node has announced a leadership transfer or has begun to refuse requests. Otherwise the node may be hung, and
+// kSilenceOfHung_ms applies.
+constexpr std::uint64_t kSilenceOfHung_ms = 500;
+constexpr std::uint64_t kSilenceOfLive_ms = 5000;
+constexpr std::uint32_t kRedirectsMax = 3;  // nodes may redirect to each other for a while
+
+}  // namespace
+
+LeaderLink::LeaderLink(ShardId shard, bool local, bool by_tls, Client& client, Upstream& upstream, ReadPool& pool)
+    : shard_(shard), client_(client), upstream_(upstream), pool_(pool), proxied_(local, by_tls) {
+  now_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
+}
+
+void LeaderLink::start() {
+  connect(shard_ == kOwnShard && upstream_.leader ? upstream_.leader->address : "");
+}
+
+void LeaderLink::on_data(Stream& stream, std::string_view bytes) {
+  client_.schedule();
+  trusted_ms_ = uv_now(upstream_.loop);
+  proxied_.set_time(trusted_ms_);
+  try {
+    proxied_.from_leader(bytes);
+  } catch (const std::exception& error) {
+    stream.read(false);
+    return client_.give_up(error.what());
+  }
+  if (client_.unread()) stream.read(false);
+}
+
+void LeaderLink::ended(Stream&) {
+  leader_gone_ = true;
+  client_.schedule();
+}
+
+void LeaderLink::follow_leader() {
+  if (std::exchange(reads_returned_, false)) proxied_.send_requests();
+  if (std::exchange(leader_gone_, false) && !proxied_.wants_another()) proxied_.closed();
+  if (proxied_.open()) redirects_ = 0;
+  if (proxied_.over()) leader_.reset();
+  if (!proxied_.wants_another() || leader_ == nullptr) return;
+  leader_.reset();
+  // If the node refused the client without naming a leader, `advance` tries again a little later.
+  const bool knows_none = proxied_.leader().empty() && (dial_.leader().empty() || shard_ != kOwnShard);
+  if (!knows_none && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
+}
+
+void LeaderLink::exchange() {
+  pool_.offer(proxied_, dial_.leader(), [this] {
+    reads_returned_ = true;
+    client_.schedule();
+  });
+  if (leader_ != nullptr) leader_->write(proxied_.to_leader());
+}
+
+void LeaderLink::update_socket() {
+  if (leader_ != nullptr && !leader_gone_) leader_->read(!client_.unread());
+  if (leader_ != nullptr && !leader_gone_ && proxied_.sent_all()) leader_->finish();
+}
+
+std::optional<KnownLeader> LeaderLink::known_leader() const {
+  if (shard_ == kOwnShard) return upstream_.leader;
+  const auto found = upstream_.routes.others().find(shard_);
+  if (found == upstream_.routes.others().end()) return std::nullopt;
+  return KnownLeader{.term = found->second.term, .address = found->second.address};
+}
+
+// Without an address, a link to the own shard asks this process's node, and any other tries the last known leader.
+void LeaderLink::connect(const std::string& leader) {
+  attempt_ms_ = now_ms_;
+  if (shard_ == kOwnShard || !leader.empty()) return dial_.start(leader);  // if that fails, `advance` tries again
+  if (const std::optional<KnownLeader> known = known_leader()) dial_.start(known->address);
+}
+
+void LeaderLink::connected(std::unique_ptr<Stream> stream) {
+  ensure(leader_ == nullptr, "a link has one connection to a node at a time");
+  leader_ = std::move(stream);
+  trusted_ms_ = uv_now(upstream_.loop);
+  proxied_.set_time(trusted_ms_);
+  proxied_.connected();
+  client_.schedule();
+}
+
+void LeaderLink::advance(std::uint64_t now_ms) {
+  const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
+  if (proxied_.over()) return;
+  proxied_.set_time(now_ms);
+  proxied_.use_own_connection();
+  // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
+  // This process's node may have become the leader and then busy before it could say so. It keeps the last leader of
+  // another shard when that shard has none, so that does not count.
+  const bool at_leader = shard_ == kOwnShard && upstream_.leader && upstream_.leader->is_at(dial_.leader());
+  const bool at_busy_node = upstream_.node_is_busy && dial_.leader().empty();
+  if (leader_ != nullptr && (at_leader || at_busy_node)) leaderless_ms_ += elapsed_ms;
+  if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
+  const bool late = dial_.in_flight() && now_ms > attempt_ms_ + kAttemptMax_ms;
+  if (leader_ == nullptr && (late || (!dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
+    redirects_ = 0;
+    connect("");
+  }
+  if (proxied_.open()) leaderless_ms_ = now_ms;
+  if (now_ms <= leaderless_ms_ + kLeaderlessMax_ms) return;
+  proxied_.give_up(shard_ == kOwnShard ? "The cluster has no leader" : "The shard of the key has no leader");
+}
+
+// Abandons the connection to a leader that has been replaced. A hung leader keeps its connections open, so the proxy
+// learns of the replacement from its own node. That node may lag, so only a leader of a later term counts.
+void LeaderLink::watch_leader() {
+  const std::optional<KnownLeader> known = known_leader();
+  const bool replaced = known && known->term > proxied_.term() && !known->is_at(dial_.leader());
+  // Never time out a replication stream: a deposed leader keeps sending it, and its reader has its own timeout.
+  if ((!replaced && !proxied_.settling()) || proxied_.streams() || client_.unread()) {
+    trusted_ms_ = now_ms_;
+    return;
+  }
+  const bool alive = proxied_.transferring() || proxied_.settling();
+  const std::uint64_t timeout_ms = alive ? kSilenceOfLive_ms : proxied_.can_move() ? 0 : kSilenceOfHung_ms;
+  if (now_ms_ > trusted_ms_ + timeout_ms) proxied_.lost();
+}
+
+}  // namespace redraft::proxy

@@ -1,0 +1,108 @@
+// The functions of ProxiedConnection that pass its requests to others: reads to a shared connection, and the whole
+// client to a ShardRouter.
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "server/proxy/proxied_connection.h"
+
+namespace redraft::proxy {
+namespace {
+
+constexpr std::size_t kSharedReadsMax = 64;
+constexpr std::size_t kSharedBytesMax = std::size_t{8} << 10;
+
+}  // namespace
+
+// ---- Reads over a shared connection. The client's own connection is idle meanwhile, so its requests stay in order.
+
+// Allows shared reads once a short reply on the client's own connection shows that the leader permits its reads.
+void ProxiedConnection::note_own_reply(const Request& request, std::string_view reply) {
+  if (!request.quick_read) return;
+  may_share_ =
+      reply.front() != '-' && reply.front() != '|' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
+  if (!may_share_ || !login_.request.empty()) return;
+  login_ = answered_.login();
+  login_.request.insert(0, handshake_.basic_request());
+  ++login_.replies;
+}
+
+bool ProxiedConnection::may_share_reads() const {
+  if (!may_share_ || queue_.empty() || queue_.size() > kSharedReadsMax || !may_send()) return false;
+  if (raw_ || handshake_.is_first_release() || half_closed_ || ahead_ > 0 || passing_ || to_client_.size() > kWholeMax)
+    return false;
+  const bool none_has_left = to_leader_.size() == parsed_ - done_;
+  return none_has_left && to_leader_.size() <= kSharedBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
+}
+
+std::size_t ProxiedConnection::share_reads(ReadCarrier& shared_reads) {
+  ensure(shared_reads_ == nullptr && !queue_.empty(), "reads are given to one shared connection at a time");
+  shared_reads_ = &shared_reads;
+  to_leader_.clear();
+  return queue_.size();
+}
+
+void ProxiedConnection::answer_shared_read(std::string_view reply) {
+  ensure(shared_reads_ != nullptr && queue_.front().quick_read,
+         "a shared connection answers only the reads it was given");
+  to_client_.append(reply);
+  end_output(Output::Kind::kReply);
+  done_ += queue_.front().size;
+  queue_.pop_front();
+  if (queue_.empty()) shared_reads_ = nullptr;
+}
+
+void ProxiedConnection::unshare_reads() {
+  shared_reads_ = nullptr;
+  may_share_ = false;
+  to_leader_.assign(requests_, done_, parsed_ - done_);
+}
+
+void ProxiedConnection::leave_shared_reads() {
+  if (shared_reads_ != nullptr) std::exchange(shared_reads_, nullptr)->forget(*this);
+}
+
+// ---- Several shards
+
+bool ProxiedConnection::can_hand_over() const {
+  return queue_.empty() && ahead_ == 0 && !raw_ && !passing_ && !over_ && !half_closed_;
+}
+
+ProxiedConnection::Handover ProxiedConnection::hand_over() {
+  Handover handover{requests_.substr(done_), std::exchange(to_client_, {}), answered_.take_reply_mode()};
+  auto parser = resp::RequestParser::without_limits();
+  if (!oldest_.retry_as.empty() && parser.parse(handover.requests) == resp::RequestParser::Outcome::kRequest) {
+    handover.requests.replace(0, parser.consumed(), oldest_.retry_as);
+  }
+  sent_ = answered_;
+  requests_.clear();
+  done_ = parsed_ = 0;
+  parser_ = resp::RequestParser::without_limits();
+  oldest_ = {};
+  routed_ = true;
+  return handover;
+}
+
+void ProxiedConnection::belong_to(const ProxiedConnection& first) {
+  handshake_.share_id(first.handshake_);
+  routed_ = true;
+}
+
+void ProxiedConnection::assume_login(const ConnectionState& state) {
+  ensure(!open_, "an open connection changes its state by requests");
+  answered_.copy_login(state);
+  sent_ = answered_;
+  login_.request.clear();
+}
+
+void ProxiedConnection::break_watch() {
+  answered_.break_watch();
+  sent_.break_watch();
+}
+
+void ProxiedConnection::end_output(Output::Kind kind) {
+  if (routed_) outputs_.push_back({kind, std::exchange(to_client_, {})});
+}
+
+}  // namespace redraft::proxy

@@ -1,0 +1,138 @@
+#include "server/proxy/shard_connections.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "resp/reply_reader.h"
+#include "resp/request.h"
+#include "server/proxy/node_protocol.h"
+
+namespace redraft::proxy {
+
+ShardConnections::ShardConnections(ProxiedConnection& own, Sockets& sockets, const ShardRoutes& routes)
+    : sockets_(sockets), routes_(routes) {
+  peers_[kOwnShard].proxied = &own;
+  spread_state(kOwnShard);
+}
+
+ProxiedConnection& ShardConnections::connection(ShardId shard) {
+  if (const auto found = peers_.find(shard); found != peers_.end()) return *found->second.proxied;
+  const ProxiedConnection& own = *peers_.at(kOwnShard).proxied;
+  ProxiedConnection& added = sockets_.connect(shard);
+  added.belong_to(own);
+  sync(shard, peers_.emplace(shard, Peer{&added}).first->second, own.state());
+  return added;
+}
+
+void ShardConnections::send(ShardId shard, RequestGroup& group, std::string_view requests, std::size_t count) {
+  Peer& peer = peers_.at(shard);
+  peer.awaited.push_back({.group = &group, .replies = count});
+  peer.proxied->from_client(requests);
+}
+
+void ShardConnections::resume(ShardId shard) {
+  const auto found = peers_.find(shard);
+  if (found == peers_.end()) return;
+  found->second.awaited.push_back({.replies = 1});
+  found->second.proxied->from_client(resp::encode_request({"CLIENT", "PROXIED", "RESUME"}));
+}
+
+void ShardConnections::collect(Listener& listener) {
+  for (auto& [shard, peer] : peers_) {
+    for (ProxiedConnection::Output& output : std::exchange(peer.proxied->outputs(), {})) {
+      if (output.kind == ProxiedConnection::Output::Kind::kRetryAs) {
+        RequestGroup& group = *peer.awaited.front().group;
+        if (group.count == 1) group.bytes = std::move(output.bytes);
+      } else if (output.kind == ProxiedConnection::Output::Kind::kReply && !peer.awaited.empty()) {
+        take_reply(peer, std::move(output.bytes), listener);
+      } else if (shard == shard_of_channels() || is_wanted_message(output.bytes)) {
+        listener.on_push(output.bytes);
+      }
+    }
+    failed_ = failed_ || peer.proxied->over();
+  }
+}
+
+void ShardConnections::take_reply(Peer& peer, std::string reply, Listener& listener) {
+  const Awaited awaited = peer.awaited.front();
+  if (--peer.awaited.front().replies == 0) peer.awaited.pop_front();
+  if (awaited.group != nullptr) return listener.on_reply(*awaited.group, std::move(reply));
+  if (!awaited.is_sync) return;
+  --syncs_pending_;
+  failed_ = failed_ || reply.starts_with('-');
+}
+
+// A published message reaches every shard, so only a shard's own events count. A message may also arrive after the
+// client has unsubscribed, before this shard has heard of that.
+bool ShardConnections::is_wanted_message(std::string_view push) const {
+  const bool is_array = push.starts_with('*') || push.starts_with('>');
+  if (!is_array || !kind_of(push).ends_with("message")) return true;
+  const std::vector<resp::Reply> words = resp::read_reply(push).reply.elements;
+  if (!subscriber_ || words.size() < 3) return false;
+  const bool by_pattern = words[0].text == "pmessage";
+  return is_event_channel(words[by_pattern ? 2 : 1].text) &&
+         state(*subscriber_).subscribes_to(words[1].text, by_pattern);
+}
+
+void ShardConnections::spread_state(ShardId source) {
+  const ConnectionState& wanted = state(source);
+  if (source == subscriber_.value_or(source)) subscriber_ = wanted.subscribed() ? std::optional(source) : std::nullopt;
+  for (auto& [shard, peer] : peers_) {
+    if (shard != source) sync(shard, peer, wanted);
+  }
+}
+
+void ShardConnections::sync(ShardId shard, Peer& peer, const ConnectionState& wanted) {
+  // A connection without a leader takes the login directly, so that a shard that is down does not hold up the client.
+  if (!peer.proxied->open()) peer.proxied->assume_login(wanted);
+  std::vector<std::string> requests = peer.proxied->state().requests_to_match(wanted);
+  if (shard != subscriber_) {
+    peer.proxied->state().match_event_subscriptions(subscriber_ ? state(*subscriber_) : wanted, requests);
+  }
+  if (requests.empty()) return;
+  peer.awaited.push_back({.replies = requests.size(), .is_sync = true});
+  syncs_pending_ += requests.size();
+  for (const std::string& request : requests) peer.proxied->from_client(request);
+}
+
+void ShardConnections::reset() {
+  std::erase_if(peers_, [this](const auto& peer) {
+    if (peer.first != kOwnShard) sockets_.disconnect(peer.first);
+    return peer.first != kOwnShard;
+  });
+  subscriber_.reset();
+}
+
+void ShardConnections::follow_routes() {
+  std::erase_if(peers_, [this](const auto& entry) {
+    const auto& [shard, peer] = entry;
+    if (shard == kOwnShard || routes_.others().contains(shard) || !peer.awaited.empty()) return false;
+    // The client is closed if it has subscriptions, watched keys or a transaction there.
+    const bool is_needed = shard == subscriber_ || state(shard).is_watching() || state(shard).is_prepared();
+    failed_ = failed_ || is_needed;
+    if (!is_needed) sockets_.disconnect(shard);
+    return !is_needed;
+  });
+  if (syncing() || peers_.size() > routes_.others().size()) return;
+  if (!state(subscriber_.value_or(kOwnShard)).needs_events_of_all_shards()) return;
+  for (const auto& [shard, leader] : routes_.others()) connection(shard);
+}
+
+std::optional<ShardId> ShardConnections::shard_of_watches() const {
+  const auto found =
+      std::ranges::find_if(peers_, [](auto& peer) { return peer.second.proxied->state().is_watching(); });
+  return found == peers_.end() ? std::nullopt : std::optional(found->first);
+}
+
+std::optional<ShardId> ShardConnections::prepared_shard() const {
+  const auto found =
+      std::ranges::find_if(peers_, [](auto& peer) { return peer.second.proxied->state().is_prepared(); });
+  return found == peers_.end() ? std::nullopt : std::optional(found->first);
+}
+
+bool ShardConnections::awaits_leader() const {
+  return std::ranges::any_of(
+      peers_, [](const auto& peer) { return !peer.second.awaited.empty() && peer.second.proxied->searching(); });
+}
+
+}  // namespace redraft::proxy

@@ -1,0 +1,372 @@
+#include "server/proxy/shard_router.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "server/proxy/node_protocol.h"
+#include "server/proxy/request_kinds.h"
+
+namespace redraft::proxy {
+namespace {
+
+using commands::CommandId;
+
+constexpr std::size_t kGroupsMax = 8192;
+// The smallest value of proto-max-bulk-len and client-query-buffer-limit. Only a leader knows whether it accepts more.
+constexpr std::size_t kRequestBufferedMax = std::size_t{1} << 20;
+// While the shards disagree about a slot, a request follows a few redirects at once and then one at each pause.
+constexpr std::uint32_t kQuickRedirects = 3;
+constexpr std::uint32_t kSlotRedirectsMax = 50;
+constexpr std::uint64_t kRedirectPause_ms = 50;
+constexpr std::uint64_t kBlockedAfter_ms = 100;  // a blocking command without a reply for this long has blocked
+
+constexpr std::string_view kSlotMovedError = "-TRYAGAIN The command did not run, because its slot has just moved\r\n";
+constexpr std::string_view kNoOwnerError = "-CLUSTERDOWN Hash slot not served\r\n";
+constexpr std::string_view kNoReplicasError =
+    "-ERR The proxy port cannot replicate several shards: connect to the main port of each shard\r\n";
+
+// Ranks the shards' replies to a command such as CLIENT KILL. The client gets the one with the highest rank.
+std::uint64_t rank_of_reply(std::string_view reply) {
+  if (reply.starts_with("-NOTBUSY ") || reply.starts_with("-ERR No such client")) return 0;
+  if (reply.starts_with('-')) return UINT64_MAX;
+  return 1 + resp::parse_uint64(reply.substr(1, reply.find('\r') - 1)).value_or(0);
+}
+
+void answer_with(RequestGroup& group, std::string_view reply) {
+  group.replies.back() = reply;
+  group.progress = RequestGroup::Progress::kAnswered;
+}
+
+}  // namespace
+
+ShardRouter::ShardRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardRoutes& routes,
+                         std::uint64_t now_ms)
+    : ShardRouter(own, own.hand_over(), sockets, routes, now_ms) {}
+
+ShardRouter::ShardRouter(ProxiedConnection& own, ProxiedConnection::Handover handover,
+                         ShardConnections::Sockets& sockets, ShardRoutes& routes, std::uint64_t now_ms)
+    : own_(own),
+      routes_(routes),
+      replies_(std::move(handover.replies), handover.reply_mode),
+      connections_(own, sockets, routes),
+      now_ms_(now_ms),
+      input_ms_(now_ms),
+      active_ms_(now_ms),
+      bytes_in_since_read_(handover.requests.size() + replies_.size()) {
+  grouper_.append(handover.requests);
+}
+
+// ---- The client's side
+
+void ShardRouter::from_client(std::string_view bytes, std::uint64_t now_ms) {
+  if (replies_.size() < ProxiedConnection::kWholeMax) bytes_in_since_read_ = 0;
+  bytes_in_since_read_ += bytes.size();
+  input_ms_ = active_ms_ = now_ms;
+  grouper_.append(bytes);
+}
+
+void ShardRouter::hang_up(std::uint64_t now_ms) {
+  half_closed_ = true;
+  gave_up_ = now_ms > input_ms_ + ProxiedConnection::kImmediateClose_ms;
+}
+
+bool ShardRouter::full(std::size_t bytes_max) const {
+  if (incomplete_bytes_sent_ > 0) return connections_.backlog(incomplete_shard_) > bytes_max;
+  return grouper_.rest().size() + group_bytes_ > bytes_max && (!groups_.empty() || connections_.syncing());
+}
+
+bool ShardRouter::unread() const {
+  return replies_.size() > std::max<std::uint64_t>(ProxiedConnection::kUnreadMax, bytes_in_since_read_);
+}
+
+void ShardRouter::advance(std::uint64_t now_ms) {
+  if (over_) return;
+  now_ms_ = now_ms;
+  connections_.collect(*this);
+  if (in_flight_ == 0 && misrouted_) reroute();
+  if (in_flight_ == 0 && exclusive_ != nullptr) finish_exclusive();
+  if (exclusive_ == nullptr) connections_.follow_routes();
+  deliver();
+  over_ = over_ || connections_.failed();
+  if (over_) return;
+  form_groups();
+  send_groups();
+  deliver();
+  close_if_finished();
+}
+
+void ShardRouter::close_if_finished() {
+  if (!groups_.empty() || connections_.subscribed() || own_.state().monitors()) active_ms_ = now_ms_;
+  const std::uint64_t timeout_ms = routes_.idle_timeout_ms();
+  if (timeout_ms != 0 && now_ms_ > active_ms_ + timeout_ms) over_ = true;
+  if (!half_closed_) return;
+  // A client that has given up on a write may have made a newer one elsewhere, so the next leader must not get it.
+  const bool awaits_error = grouper_.size_of_incomplete() == SIZE_MAX;
+  if (groups_.empty() && !awaits_error) over_ = true;
+  if (gave_up_ && connections_.awaits_leader()) over_ = true;
+  if (groups_.empty()) return;
+  // The leader must learn that a blocked client has gone, or it would pop an element for it.
+  const RequestGroup& oldest = groups_.front();
+  if (oldest.progress != Progress::kSent || !commands::may_block(*oldest.command)) return;
+  ProxiedConnection& connection = connections_.connection(oldest.shard);
+  const bool blocked = gave_up_ || now_ms_ >= oldest.sent_ms + kBlockedAfter_ms;
+  if (blocked && !connection.half_closed()) connection.hang_up();
+}
+
+// ---- Sending
+
+void ShardRouter::form_groups() {
+  if (groups_.empty()) {
+    const std::optional<ShardId> prepared = connections_.prepared_shard();
+    grouper_.set_in_transaction(prepared && connections_.state(*prepared).in_transaction());
+  }
+  // The next requests may depend on how an exclusive group ends.
+  while (groups_.size() < kGroupsMax && (groups_.empty() || !groups_.back().exclusive)) {
+    std::optional<RequestGroup> group = grouper_.next();
+    if (!group) return;
+    group->bytes_sent = std::exchange(incomplete_bytes_sent_, 0);
+    if (group->bytes_sent > 0) {
+      group->shard = incomplete_shard_;
+      group->pinned = group->exclusive = true;
+      group->batchable = false;
+    }
+    group_bytes_ += group->size = group->bytes.size();
+    groups_.push_back(std::move(*group));
+  }
+}
+
+void ShardRouter::send_groups() {
+  while (exclusive_ == nullptr && !misrouted_ && !connections_.syncing() && !unread() && now_ms_ >= resend_ms_) {
+    while (next_ < groups_.size() && groups_[next_].progress != Progress::kWaiting) ++next_;
+    if (groups_.empty()) return send_incomplete();
+    if (next_ == groups_.size()) return;
+    RequestGroup* const batch = may_batch() ? batch_.begin(groups_, next_, routes_) : nullptr;
+    if (!try_send(batch != nullptr ? *batch : groups_[next_])) return;
+  }
+}
+
+// A transaction would end the client's WATCH, and its reads on other shards would not be tracked.
+bool ShardRouter::may_batch() const {
+  return in_flight_ == 0 && groups_[next_].batchable && next_ + 1 < groups_.size() && routes_.orders_across_shards() &&
+         own_.state().reads_plainly() && !connections_.subscribed() && !connections_.shard_of_watches() &&
+         !connections_.prepared_shard();
+}
+
+bool ShardRouter::try_send(RequestGroup& group) {
+  // The connections' state is that of the answered requests. Only exclusive groups change it for longer.
+  const std::optional<ShardId> prepared = in_flight_ == 0 ? connections_.prepared_shard() : std::nullopt;
+  const bool ends_all = group.command->id == CommandId::kReset;
+  const bool continues = prepared && !ends_all && group.redirects == 0;
+  if (group.has_transaction && connections_.shard_of_watches()) group.exclusive = true;
+  if (continues) group.exclusive = true;
+  if (in_flight_ > 0 && group.exclusive) return false;
+  if (asks_for_stream(*group.command) && group.count == 1 && !continues && group.bytes_sent == 0) {
+    group.replies.resize(1);
+    answer_with(group, kNoReplicasError);
+    return true;
+  }
+  if (group.target == Target::kEveryShard && !continues && !group.pinned) return try_send_to_all(group);
+  const ShardId shard = continues ? *prepared : shard_for(group);
+  if (in_flight_ > 0 && !may_follow(group, shard)) return false;
+  const ConnectionState& state = connections_.connection(shard).state();
+  if (connections_.syncing()) return false;
+  if (continues && (group.command->id == CommandId::kExec || !state.in_transaction())) {
+    const std::optional<ConnectionState::Step> preparation = state.preparation();
+    group.resendable = preparation.has_value();
+    group.preparation = preparation.value_or(ConnectionState::Step{});
+  }
+  send(group, shard);
+  return true;
+}
+
+bool ShardRouter::try_send_to_all(RequestGroup& group) {
+  for (const auto& [shard, leader] : routes_.others()) connections_.connection(shard);
+  if (connections_.syncing()) return false;
+  send(group, kOwnShard);
+  if (group.count > 1) return true;
+  shards_to_answer_ = routes_.others().size() + 1;
+  for (const auto& [shard, leader] : routes_.others()) connections_.send(shard, group, group.bytes, 1);
+  return true;
+}
+
+ShardId ShardRouter::shard_for(const RequestGroup& group) const {
+  if (group.pinned) return group.shard;
+  if (group.command->id == CommandId::kReset) return kOwnShard;
+  // In RESP2 a subscriber may send few commands, and only that shard refuses the others.
+  if (connections_.subscribed() && (!own_.state().resp3() || (group.has_transaction && group.exclusive))) {
+    return connections_.shard_of_channels();
+  }
+  if (group.has_transaction || group.command->id == CommandId::kWatch || group.target == Target::kWatches) {
+    if (const std::optional<ShardId> watching = connections_.shard_of_watches()) return *watching;
+  }
+  switch (group.target) {
+    case Target::kSlot:
+      return routes_.owner_of(group.slot);
+    case Target::kChannels:
+      return connections_.shard_of_channels();
+    case Target::kLastWrite:
+      return routes_.others().contains(last_write_shard_) ? last_write_shard_ : kOwnShard;
+    case Target::kAnyShard:
+      return in_flight_ > 0 ? last_shard_ : kOwnShard;
+    default:
+      return kOwnShard;
+  }
+}
+
+// A leader keeps the order of one connection. After a misrouted command it refuses those that use data, but no others.
+bool ShardRouter::may_follow(const RequestGroup& group, ShardId shard) const {
+  if (group.target == Target::kChannels && last_target_ != Target::kChannels) return false;
+  if (routes_.orders_across_shards()) return shard == last_shard_;
+  return !group.spans_shards && !last_spans_shards_ && (shard == last_shard_ || last_target_ != Target::kChannels);
+}
+
+void ShardRouter::send(RequestGroup& group, ShardId shard) {
+  const bool repeats_preparation = group.redirects > 0 && !group.preparation.request.empty();
+  const std::size_t bytes_sent = std::exchange(group.bytes_sent, 0);
+  group.replies_to_skip = repeats_preparation ? group.preparation.replies : 0;
+  group.replies.clear();
+  group.progress = Progress::kSent;
+  group.shard = last_shard_ = shard;
+  group.sent_ms = now_ms_;
+  group.watching = connections_.state(shard).is_watching();
+  last_target_ = group.target;
+  last_spans_shards_ = group.spans_shards;
+  if (group.may_write && group.target == Target::kSlot) last_write_shard_ = shard;
+  if (group.exclusive) exclusive_ = &group;
+  ++in_flight_;
+  const std::size_t count = group.replies_to_skip + group.count;
+  if (repeats_preparation) {
+    connections_.send(shard, group, scripts_.prepare(group.preparation.request + group.bytes, shard), count);
+  } else if (group.has_script && bytes_sent == 0) {
+    connections_.send(shard, group, scripts_.prepare(group.bytes, shard), count);
+  } else {
+    connections_.send(shard, group, std::string_view(group.bytes).substr(bytes_sent), count);
+  }
+}
+
+// Forwards an incomplete request that may exceed a leader's limits, or that is malformed. The leader reports the error.
+void ShardRouter::send_incomplete() {
+  const std::string_view begun = grouper_.rest();
+  if (begun.size() <= incomplete_bytes_sent_) return;
+  if (incomplete_bytes_sent_ == 0) {
+    const bool is_short = grouper_.size_of_incomplete() <= kRequestBufferedMax;
+    if (is_short && (own_.authenticated() || !exceeds_limits_before_login(begun))) return;
+    incomplete_shard_ = connections_.prepared_shard().value_or(shard_for(grouper_.describe_incomplete()));
+    if (!own_.authenticated()) incomplete_shard_ = kOwnShard;
+  }
+  ProxiedConnection& connection = connections_.connection(incomplete_shard_);
+  if (connections_.syncing()) return;
+  grouper_.isolate_next();
+  connection.from_client(begun.substr(std::exchange(incomplete_bytes_sent_, begun.size())));
+}
+
+// ---- Replies
+
+void ShardRouter::on_reply(RequestGroup& group, std::string reply) {
+  if (group.replies_to_skip > 0) {
+    --group.replies_to_skip;
+    return;
+  }
+  if (shards_to_answer_ > 0) {
+    if (group.replies.empty() || rank_of_reply(reply) > rank_of_reply(group.replies[0])) group.replies = {reply};
+    if (--shards_to_answer_ > 0) return;
+  } else {
+    misrouted_ = misrouted_ || is_misrouted(reply);
+    group.replies.push_back(std::move(reply));
+    if (group.replies.size() < group.count) return;
+  }
+  group.progress = Progress::kAnswered;
+  --in_flight_;
+}
+
+void ShardRouter::finish_exclusive() {
+  const RequestGroup& group = *std::exchange(exclusive_, nullptr);
+  if (batch_.is(group)) {
+    over_ = !batch_.finish();
+    return;
+  }
+  if (group.progress != Progress::kAnswered) return;
+  const CommandId id = group.command->id;
+  if (id == CommandId::kAuth || id == CommandId::kHello || id == CommandId::kReset) batch_.forget_permission();
+  const bool was_reset = id == CommandId::kReset && group.replies.back() == "+RESET\r\n";
+  was_reset ? connections_.reset() : connections_.spread_state(group.shard);
+}
+
+// Decides about the refused groups, once all others are answered. Groups after a refused one on the same shard have
+// normally been refused too, or have only read, and are sent again with it. A write among them can have run only if the
+// shard's leader has changed in between. The refused group then fails, because it must not take effect after that
+// write.
+void ShardRouter::reroute() {
+  misrouted_ = false;
+  next_ = 0;
+  const auto refused = [](const RequestGroup& group) { return std::ranges::any_of(group.replies, is_misrouted); };
+  const auto has_written = [&](const RequestGroup& group) {
+    return group.may_write && !refused(group) && !is_error_without_effect(*group.command, group.replies.back());
+  };
+  if (exclusive_ != nullptr && batch_.is(*exclusive_)) {
+    connections_.resume(exclusive_->shard);
+    return;
+  }
+  std::map<ShardId, std::size_t> after_last_write;
+  for (std::size_t i = 0; i < groups_.size(); ++i) {
+    if (groups_[i].progress == Progress::kAnswered && has_written(groups_[i]))
+      after_last_write[groups_[i].shard] = i + 1;
+  }
+  std::set<ShardId> refusing;
+  for (std::size_t i = 0; i < groups_.size(); ++i) {
+    RequestGroup& group = groups_[i];
+    if (group.progress != Progress::kAnswered) continue;
+    const bool overtaken = i < after_last_write[group.shard];
+    if (refused(group)) {
+      if (refusing.insert(group.shard).second) connections_.resume(group.shard);
+      redirect(group, overtaken);
+    } else if (refusing.contains(group.shard) && !overtaken) {
+      group.progress = Progress::kWaiting;
+    }
+  }
+}
+
+void ShardRouter::redirect(RequestGroup& group, bool overtaken) {
+  scripts_.forget(group.shard);
+  const std::optional<Misrouted> hint = parse_misrouted(group.replies.back());
+  const bool is_exec = group.command->id == CommandId::kExec;
+  // Commands that seemed to be queued were run directly if MULTI has failed.
+  const bool only_last = is_misrouted(group.replies.back()) && (is_exec || !group.has_transaction);
+  for (std::string& reply : group.replies) {
+    if (is_misrouted(reply)) reply = kSlotMovedError;
+  }
+  if (overtaken || !only_last || !group.resendable) return;
+  if (group.watching && (is_exec || group.command->id == CommandId::kWatch)) {
+    // A watched key counts as changed when a slot of the transaction moves.
+    ProxiedConnection& connection = connections_.connection(group.shard);
+    if (!is_exec) connection.break_watch();
+    return answer_with(group, is_exec ? connection.state().reply_to_cancelled_exec() : "+OK\r\n");
+  }
+  if (now_ms_ > group.sent_ms + kBlockedAfter_ms && commands::may_block(*group.command)) group.redirects = 0;
+  if (++group.redirects > kSlotRedirectsMax) return answer_with(group, kNoOwnerError);
+  group.progress = Progress::kWaiting;
+  group.pinned = hint.has_value();
+  if (!hint) return;
+  group.shard = routes_.learn(hint->slot, hint->shard);
+  group.batchable = false;
+  if (group.redirects > kQuickRedirects) resend_ms_ = now_ms_ + kRedirectPause_ms;
+}
+
+// The reply to a command that changes the state waits until all shards have that state.
+void ShardRouter::deliver() {
+  if (connections_.syncing() && !connections_.failed()) return;
+  while (!groups_.empty() && groups_.front().progress == Progress::kAnswered) {
+    if (misrouted_ && std::ranges::any_of(groups_.front().replies, is_misrouted)) break;
+    if (!replies_.write(groups_.front())) over_ = true;
+    group_bytes_ -= groups_.front().size;
+    groups_.pop_front();
+    next_ -= next_ > 0 ? 1 : 0;
+  }
+  // An invalidation must not overtake the reply that it invalidates.
+  const auto is_answered = [](const RequestGroup& group) { return group.progress == Progress::kAnswered; };
+  if (replies_.has_pushes() && std::ranges::none_of(groups_, is_answered)) replies_.release_pushes();
+}
+
+}  // namespace redraft::proxy

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/store/slot_table.h"
+
+namespace redraft::proxy {
+
+using store::ShardId;
+
+// The proxy uses this number for the shard of its own node, and for slots whose owner it does not know.
+inline constexpr ShardId kOwnShard = 0;
+
+// What a proxy port knows about the cluster's shards. Its node reports it ten times a second. The owners of slots are
+// only hints: a leader refuses a request that belongs to another shard.
+class ShardRoutes {
+ public:
+  struct Leader {
+    std::uint64_t term = 0;
+    std::string address;  // host:port
+  };
+
+  // Replaces the routes by those in a reply to CLIENT PROXIED SHARDS. An empty text means that there is one shard.
+  void update(std::string_view text);
+  // Records what a leader has said about a slot, until the next update. Returns the owner as `owner_of` would.
+  ShardId learn(std::uint32_t slot, ShardId owner);
+
+  [[nodiscard]] bool sharded() const { return !owners_.empty(); }
+  [[nodiscard]] ShardId owner_of(std::uint32_t slot) const { return sharded() ? owners_[slot] : kOwnShard; }
+  [[nodiscard]] ShardId home() const { return home_; }
+  // Returns the leaders of all shards except this node's.
+  [[nodiscard]] const std::map<ShardId, Leader>& others() const { return others_; }
+  [[nodiscard]] bool orders_across_shards() const { return orders_across_shards_; }
+  [[nodiscard]] std::uint64_t idle_timeout_ms() const { return idle_timeout_ms_; }
+
+ private:
+  [[nodiscard]] ShardId renumbered(ShardId shard) const { return shard == self_ ? kOwnShard : shard; }
+
+  ShardId self_ = kOwnShard;
+  ShardId home_ = kOwnShard;
+  bool orders_across_shards_ = true;
+  std::uint64_t idle_timeout_ms_ = 0;
+  std::map<ShardId, Leader> others_;
+  std::vector<ShardId> owners_;
+};
+
+}  // namespace redraft::proxy
