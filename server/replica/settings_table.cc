@@ -423,6 +423,8 @@ constexpr auto kDirectives = std::to_array<Directive>({
     integer("max-clock-drift", kOurs | kAtStart, "500", 0, 100000, {}, take_number<&Values::max_clock_drift_ppm>),
     integer("leaderless-wait", kOurs, "1000", 0, 60000, {}, take_number<&Values::leaderless_wait_ms>),
     integer("leader-priority", kOurs, "0", 0, kIntMax, {}, take_number<&Values::leader_priority>),
+    flag("leader-spread", kOurs, true),
+    text("machine-name", kOurs),
     text("availability-zone", kOurs),
     text("redis-version", kOurs, "8.2.0"),
     flag("replicaof-connect", kOurs | kAtStart, true),

@@ -38,6 +38,7 @@ class Info {
   void hotkeys();
   void raft();
   void nodes();
+  void shards();
   void stages();
 
   [[nodiscard]] const std::string& text() const { return text_; }

@@ -8,16 +8,24 @@
 #include "server/replica/local/actions.h"
 #include "server/replica/session.h"
 #include "server/replica/state/move_jobs.h"
+#include "server/replica/state/shard_report.h"
 
 namespace redraft::replica::local {
 
-// What the commands that move slots ask of a node in a sharded cluster. Each function that takes a session answers it
-// later, as described in actions.h.
+struct ShardOverview {
+  store::ShardId self = store::kNoShard;
+  store::ShardId home = store::kNoShard;
+  std::map<store::ShardId, AgedShardReport> reports = {};  // empty if this shard is detached or has left the cluster
+};
+
+// What INFO and the commands that move slots ask of a node in a sharded cluster. Each function that takes a session
+// answers it later, as described in actions.h.
 class ShardCommands {
  public:
   virtual ~ShardCommands() = default;
 
   [[nodiscard]] virtual std::size_t shard_count() const = 0;
+  [[nodiscard]] virtual ShardOverview overview() const = 0;
   // Returns the shard of the node with these 40 digits, or kNoShard.
   [[nodiscard]] virtual store::ShardId shard_of_node(std::string_view name) const = 0;
 

@@ -59,6 +59,12 @@ void JobCommands::answer_when_known(SessionId session, StartedJobs jobs, Write w
   });
 }
 
+local::ShardOverview JobCommands::overview() const {
+  const ShardMap& map = control_plane_.map();
+  if (!map.attached() || map.left()) return {};
+  return {map.self(), map.cluster().home, control_plane_.reports().all()};
+}
+
 void JobCommands::migrate_slots(Session& session, std::vector<SlotMove> moves) {
   session.hold(Hold::kBlocked);
   const ShardId source = requests_.shard().self;

@@ -9,6 +9,7 @@
 #include "server/replica/clients/clients.h"
 #include "server/replica/local/shard_commands.h"
 #include "server/replica/shards/admin_requests.h"
+#include "server/replica/shards/control_plane.h"
 #include "server/replica/shards/job_messages.h"
 
 namespace redraft::replica {
@@ -17,10 +18,12 @@ namespace redraft::replica {
 // the client is connected to.
 class JobCommands final : public local::ShardCommands {
  public:
-  JobCommands(AdminRequests& requests, Clients& clients) : requests_(requests), clients_(clients) {}
+  JobCommands(AdminRequests& requests, Clients& clients, const ControlPlane& control_plane)
+      : requests_(requests), clients_(clients), control_plane_(control_plane) {}
 
   // local::ShardCommands
   [[nodiscard]] std::size_t shard_count() const override { return requests_.network().shards().size(); }
+  [[nodiscard]] local::ShardOverview overview() const override;
   [[nodiscard]] ShardId shard_of_node(std::string_view name) const override {
     return requests_.network().shard_of_node(name);
   }
@@ -44,6 +47,7 @@ class JobCommands final : public local::ShardCommands {
 
   AdminRequests& requests_;
   Clients& clients_;
+  const ControlPlane& control_plane_;
 };
 
 }  // namespace redraft::replica

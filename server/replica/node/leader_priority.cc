@@ -15,9 +15,10 @@ constexpr std::uint64_t kUnappliedMax = std::uint64_t{16} << 20;
 
 // A follower has caught up if it has all entries that were committed a second ago, and has little left to apply.
 // It must also be allowed to vote (`vouches`) and have free disk space (`has_room`).
-bool LeaderPriority::is_ready(const raft::Progress& progress, const Peers::View& peer, std::uint64_t now_us) const {
+bool is_ready_to_lead(const raft::Progress& progress, const Peers::View& peer, raft::LogIndex earlier_commit_index,
+                      std::uint64_t now_us) {
   const bool reachable = peer.up && now_us < peer.status_us + kStatusAgeMax_us;
-  return reachable && progress.vouches && progress.has_room && progress.match_index >= earlier_commit_index_ &&
+  return reachable && progress.vouches && progress.has_room && progress.match_index >= earlier_commit_index &&
          peer.status.unapplied_bytes <= kUnappliedMax;
 }
 
@@ -34,7 +35,8 @@ raft::NodeId LeaderPriority::choose(const raft::Raft& raft, const Peers& peers, 
     if (!raft.configuration().is_voter(progress.node)) continue;
     const Peers::View peer = peers.view(progress.node.value);
     Candidate& candidate = candidates_[progress.node.value];
-    if (peer.status.leader_priority <= own_priority || !is_ready(progress, peer, now_us)) {
+    if (peer.status.leader_priority <= own_priority ||
+        !is_ready_to_lead(progress, peer, earlier_commit_index_, now_us)) {
       candidate.ready_since_us = 0;
       continue;
     }

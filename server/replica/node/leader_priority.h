@@ -8,6 +8,10 @@
 
 namespace redraft::replica {
 
+// Returns whether a follower could take over at once. `earlier_commit_index` is the leader's of a second ago.
+[[nodiscard]] bool is_ready_to_lead(const raft::Progress& progress, const Peers::View& peer,
+                                    raft::LogIndex earlier_commit_index, std::uint64_t now_us);
+
 // Chooses the voter to which a leader transfers its leadership because of `leader-priority`. A node that is not healthy
 // reports a priority of 0, so it is never chosen.
 class LeaderPriority {
@@ -22,8 +26,6 @@ class LeaderPriority {
     std::uint64_t last_transfer_us = 0;
     std::uint32_t recent_transfers = 0;  // each one doubles the time for which the node must be ready
   };
-
-  [[nodiscard]] bool is_ready(const raft::Progress& progress, const Peers::View& peer, std::uint64_t now_us) const;
 
   std::map<std::uint64_t, Candidate> candidates_;  // by node id
   raft::LogIndex earlier_commit_index_;            // at the previous call

@@ -68,6 +68,7 @@ void Node::advance(Time now) {
   group_.set_stopping(phase_ == Phase::kStopping);
   peers_.send_status(group_.status());
   follow_leader_priority();
+  shard_services_.tick();
 }
 
 void Node::follow_leader_priority() {

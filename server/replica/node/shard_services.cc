@@ -12,6 +12,8 @@ namespace {
 
 // The first byte of a relay frame with messages between shards. The frames of Relay begin with a lower number.
 constexpr char kShardRelayFrame = 3;
+constexpr char kShardReportsFrame = 4;  // from the leader, with the reports of all shards
+constexpr char kVolunteerFrame = 5;     // to the leader, with the machine of a follower that is willing to lead
 // A batch is not sent to a member while this many bytes are waiting to be sent to it. The member detects the gap.
 constexpr std::size_t kShardRelayUnsentMax = std::size_t{64} << 20;
 constexpr int kBadConfigurationStatus = 1;  // net::ExitStatus::kConfiguration
@@ -21,7 +23,7 @@ constexpr int kBadConfigurationStatus = 1;  // net::ExitStatus::kConfiguration
 ShardServices::ShardServices(Node& node)
     : node_(node),
       requests_(node.group(), node.shard_network(), node.self(), node.now()),
-      job_commands_(requests_, node.clients()),
+      job_commands_(requests_, node.clients(), node.control_plane()),
       catalog_(requests_, node.host(), node.cluster()) {
   node.shard_network().listen(ShardChannel::kPublish,
                               [this](ShardId, std::string_view batch) { publisher_.receive_from_shard(batch); });
@@ -44,6 +46,25 @@ void ShardServices::turn() {
   if (node_.group().leader_known() && raft->term().value <= led_term_) led_term_ = 0;
   publisher_.turn(
       {requests_.shard().self, node_.self().node, node_.self().boot, raft->leader().value, node_.now().monotonic_us});
+}
+
+void ShardServices::tick() {
+  ControlPlane& control_plane = node_.control_plane();
+  if (!several() || !control_plane.map().attached() || node_.group().removed()) return;
+  control_plane.reports().sample();
+  spread_.tick();
+  const raft::Raft& consensus = *node_.group().raft();
+  const auto send = [this](raft::NodeId to, const std::string& frame) {
+    if (to.value == 0 || to.value == node_.self().node) return;
+    if (node_.peers().unsent_bulk(to.value) > kShardRelayUnsentMax) return;
+    static_cast<void>(node_.peers().send_relay(to.value, frame, {}));  // the next tick makes up for a lost frame
+  };
+  if (control_plane.map().leads()) {
+    const std::string frame = kShardReportsFrame + control_plane.reports().encode_all();
+    for (const raft::Member& member : consensus.configuration().members()) send(member.id, frame);
+  } else if (spread_.volunteers()) {
+    send(consensus.leader(), kVolunteerFrame + spread_.machine());
+  }
 }
 
 // Refuses to start with a node setting that hides the other shards from clients. A node that was already running when
@@ -104,6 +125,17 @@ void ShardServices::publish(std::string_view channel, std::string_view message, 
 }
 
 bool ShardServices::receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) {
+  if (frame.starts_with(kVolunteerFrame)) {
+    spread_.receive_volunteer(from, frame.substr(1));
+    return true;
+  }
+  if (frame.starts_with(kShardReportsFrame)) {
+    const raft::Raft* const consensus = node_.group().raft();
+    if (consensus != nullptr && consensus->leader().value == from) {
+      node_.control_plane().reports().receive_all(frame.substr(1));
+    }
+    return true;
+  }
   if (!frame.starts_with(kShardRelayFrame)) return false;
   // The batches have their own numbers. Those of the relay have gaps, because not every batch is for every member.
   static_cast<void>(relay_.receive(from, boot, frame.substr(1), [this](const Relay::Message& message) {

@@ -9,6 +9,7 @@
 #include "server/replica/clients/other_shards.h"
 #include "server/replica/clients/relay.h"
 #include "server/replica/node/job_commands.h"
+#include "server/replica/node/leader_spread.h"
 #include "server/replica/shards/catalog_service.h"
 #include "server/replica/shards/job_service.h"
 #include "server/replica/shards/shard_publisher.h"
@@ -18,13 +19,15 @@ namespace redraft::replica {
 class Node;
 
 // Owns the services that span all shards but involve no keys: the commands that move slots, the catalog of users and
-// settings, and PUBLISH. It connects them to this node's clients and peers.
+// settings, PUBLISH, and the placement of leaders. It connects them to this node's clients and peers.
 class ShardServices final : public OtherShards, private ShardPublisher::Owner {
  public:
   explicit ShardServices(Node& node);
 
   // Call it in each event loop iteration, after committed entries were applied.
   void turn();
+  // Call it once a second while Raft runs.
+  void tick();
   [[nodiscard]] std::uint64_t next_step_us() const {
     return publisher_.work_is_left() ? requests_.now_us() : requests_.next_step_us();
   }
@@ -58,6 +61,7 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   JobService job_service_{requests_};
   JobCommands job_commands_;
   CatalogService catalog_;
+  LeaderSpread spread_{node_};
   ShardPublisher publisher_{*this};
   Relay relay_;           // splits the publisher's batches into frames for the members of this shard
   bool starting_ = true;  // entries that were in the log at startup remain to be applied

@@ -10,6 +10,7 @@
 #include "server/replica/shards/shard_joining.h"
 #include "server/replica/shards/shard_leaving.h"
 #include "server/replica/shards/shard_map.h"
+#include "server/replica/shards/shard_reports.h"
 #include "server/replica/shards/shard_router.h"
 
 namespace redraft::replica {
@@ -31,6 +32,8 @@ class ControlPlane {
 
   [[nodiscard]] ShardNetwork& network() { return router_; }
   [[nodiscard]] const ShardMap& map() const { return map_; }
+  [[nodiscard]] ShardReports& reports() { return reports_; }
+  [[nodiscard]] const ShardReports& reports() const { return reports_; }
   [[nodiscard]] AdminCommands& commands() { return commands_; }
   [[nodiscard]] GroupChange& group_change() { return group_change_; }
 
@@ -40,6 +43,7 @@ class ControlPlane {
   Host& host_;
   ShardMap map_;
   ShardRouter router_;
+  ShardReports reports_;
   MapGossip gossip_;
   ControlCalls calls_;
   HomeShard home_;

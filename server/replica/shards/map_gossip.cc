@@ -26,8 +26,8 @@ std::uint64_t version_digest(const ShardDescription& description) {
 
 }  // namespace
 
-MapGossip::MapGossip(ShardMap& map, ShardNetwork& network, Group& group, const Time& now)
-    : map_(map), network_(network), group_(group), now_(now) {
+MapGossip::MapGossip(ShardMap& map, ShardReports& reports, ShardNetwork& network, Group& group, const Time& now)
+    : map_(map), reports_(reports), network_(network), group_(group), now_(now) {
   network_.listen(ShardChannel::kMap, [this](ShardId from, std::string_view bytes) {
     store::Decoder message(bytes);
     const GossipKind kind = message.enumerator(GossipKind::kHeartbeat);
@@ -67,7 +67,8 @@ void MapGossip::lead() {
   heartbeat_us_ = now_.monotonic_us + kMapHeartbeat_us;
   store::Encoder to;
   to.number(static_cast<std::uint64_t>(GossipKind::kHeartbeat)).number(own.version.term).number(own.version.count);
-  broadcast(to.number(cluster_digest()).number(versions_digest()).take());
+  reports_.own().encode(to.number(cluster_digest()).number(versions_digest()));
+  broadcast(to.take());
 }
 
 void MapGossip::broadcast(const std::string& message) {
@@ -102,7 +103,9 @@ void MapGossip::receive_heartbeat(ShardId from, store::Decoder& message) {
   const ShardDescription::Version version{message.number(), message.number()};
   const std::uint64_t cluster = message.number();
   const std::uint64_t versions = message.number();
+  ShardReport report = ShardReport::decode(message);
   if (!message.ok() || map_.left()) return;
+  reports_.receive(from, std::move(report));
   const ShardDescription* const known = map_.find(from);
   if (known == nullptr || known->version < version || cluster != cluster_digest()) return pull(from);
   if (now_.monotonic_us < pull_us_ || versions == versions_digest()) return;

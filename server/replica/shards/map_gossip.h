@@ -7,6 +7,7 @@
 
 #include "server/replica/shards/shard_map.h"
 #include "server/replica/shards/shard_network.h"
+#include "server/replica/shards/shard_reports.h"
 
 namespace redraft::replica {
 
@@ -15,7 +16,7 @@ namespace redraft::replica {
 // no leader asks other shards itself, so that its redirects stay current.
 class MapGossip {
  public:
-  MapGossip(ShardMap& map, ShardNetwork& network, Group& group, const Time& now);
+  MapGossip(ShardMap& map, ShardReports& reports, ShardNetwork& network, Group& group, const Time& now);
 
   // Call it after entries were applied. Requires that the map is attached.
   void turn();
@@ -33,6 +34,7 @@ class MapGossip {
   [[nodiscard]] std::uint64_t versions_digest();
 
   ShardMap& map_;
+  ShardReports& reports_;
   ShardNetwork& network_;
   Group& group_;
   const Time& now_;
