@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "server/http/health.h"
 #include "server/http/members.h"
+#include "server/http/shards.h"
 #include "server/http/units.h"
 
 namespace redraft::http {
@@ -69,6 +70,7 @@ class Diagnosis {
       check_ports();
       check_certificates();
       check_readiness();
+      if (seen_.includes_shards) check_shards();
     }
     std::ranges::stable_sort(found_, std::ranges::greater(), &Problem::severity);
     return std::move(found_);
@@ -321,6 +323,14 @@ class Diagnosis {
         "It may be catching up, or its link to the leader may be slow. If this lasts, look at the server log.");
   }
 
+  void check_shards() {
+    if (info_.number("raft_leader_id") == 0) return;  // the reports of other shards come through the leader
+    const std::vector<Shard> shards = shards_of(info_);
+    for (const std::vector<Problem>& problems : {diagnose_other_shards(shards), diagnose_slots(shards)}) {
+      found_.insert(found_.end(), problems.begin(), problems.end());
+    }
+  }
+
   void check_archive() {
     const double lag_s = info_.number("archive_lag_seconds");
     if (info_.text("archive_status") == "err") {
@@ -362,7 +372,8 @@ std::vector<Problem> diagnose(const History& history, History::Clock::time_point
                    .last_error = history.last_error(),
                    .time_since_reply = history.time_since_reply(now),
                    .settled_index = history.settled_index(),
-                   .sync_s = history.sync_s()});
+                   .sync_s = history.sync_s(),
+                   .includes_shards = true});
 }
 
 }  // namespace redraft::http

@@ -34,6 +34,7 @@ struct Observation {
   std::chrono::milliseconds time_since_reply = {};
   double settled_index = 0;
   double sync_s = 0;
+  bool includes_shards = false;  // also diagnose what the node knows of all shards
 };
 
 // These return the current problems, the most severe first.

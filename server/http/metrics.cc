@@ -45,6 +45,7 @@ std::string metrics(const std::vector<Reply>& replies, const std::string& read_e
                          .show_arguments = show_arguments};
   add_redis_metrics(node, page);
   add_raft_metrics(node, page);
+  add_shard_metrics(node.info, page);
   add_event_metrics(node.info, events, page);
   add_health_metrics(node.info, read_error, page);
   return page.result();

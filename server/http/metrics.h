@@ -36,6 +36,7 @@ struct NodeReplies {
 [[nodiscard]] Exposition::Buckets buckets_of(const redisReply* details);
 void add_redis_metrics(const NodeReplies& replies, Exposition& page);
 void add_raft_metrics(const NodeReplies& replies, Exposition& page);
+void add_shard_metrics(const Info& info, Exposition& page);
 void add_event_metrics(const Info& info, const EventLog& events, Exposition& page);
 void add_health_metrics(const Info& info, const std::string& read_error, Exposition& page);
 

@@ -7,6 +7,7 @@
 #include "server/http/diagnosis.h"
 #include "server/http/health.h"
 #include "server/http/members.h"
+#include "server/http/shards.h"
 #include "server/http/slow_command.h"
 
 namespace redraft::http {
@@ -36,6 +37,12 @@ void add_nodes(const History& history, Json& json) {
     json.name("down_since_s").number(history.events().down_since_s(member.id));
     json.end_object();
   }
+  json.end_array();
+}
+
+void add_shards(const Info& info, Json& json) {
+  json.name("shard").number(static_cast<std::uint64_t>(info.number("shard_id"))).name("shards").begin_array();
+  for (const Shard& shard : shards_of(info)) shard.add_to(json);
   json.end_array();
 }
 
@@ -167,6 +174,7 @@ std::string status_json(const History& history, History::Clock::time_point now, 
   json.name("silence_ms").number(history.time_since_reply(now).count());
   json.name("ready").boolean(all_passed(readiness(info, history.read_error().value_or(read_error_of(nullptr)))));
   add_nodes(history, json);
+  add_shards(info, json);
   add_problems(history, now, json);
   add_archive_ranges(info, json);
   add_events(history.events(), json);

@@ -10,6 +10,47 @@ groups:
         annotations:
           summary: No node knows a leader, so clients are not served
           description: Start the nodes that are down. A quorum of nodes must be able to reach each other.
+      - alert: RedraftShardNoLeader
+        expr: min by (job, shard) (redraft_shard_report_age_seconds) > 30
+        labels: {severity: critical}
+        annotations:
+          summary: Shard {{ $labels.shard }} has no leader, so its slots are not served
+          description: Start its nodes that are down. redraft-admin status says which.
+      - alert: RedraftShardCutOff
+        expr: >-
+          max by (job, shard) (redraft_shard_report_age_seconds and on (job, instance) redraft_is_leader == 1) > 30
+          and min by (job, shard) (redraft_shard_report_age_seconds) < 10
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The leader of shard {{ $labels.shard }} cannot reach all other leaders
+          description: Commands across those shards fail. redraft-admin status names the shards.
+      - alert: RedraftSlotsUnassigned
+        expr: min by (job) (redraft_slots_unassigned) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No shard serves {{ $value }} slots
+          description: Assign them with CLUSTER ADDSLOTSRANGE. See docs/operate/shards.md.
+      - alert: RedraftLockHeldTooLong
+        expr: max by (job, shard) (redraft_shard_oldest_lock_seconds and redraft_shard_report_age_seconds < 10) > 10
+        labels: {severity: critical}
+        annotations:
+          summary: Keys of shard {{ $labels.shard }} have been locked for {{ $value | humanizeDuration }}
+          description: The shard that holds the lock has no leader or is cut off. redraft-admin status names it.
+      - alert: RedraftSlotMoveStalled
+        expr: min by (job, shard) (redraft_shard_slots_moving > 0 and changes(redraft_shard_slots_moving[5m]) == 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Shard {{ $labels.shard }} has {{ $value }} slots to move and makes no progress
+          description: The target may have no leader. The server log of the shard's leader says what the move waits for.
+      - alert: RedraftSlotMoveFailed
+        expr: max by (job, shard) (redraft_shard_last_move_failed > min_over_time(redraft_shard_last_move_failed[1h]))
+        labels: {severity: warning}
+        annotations:
+          summary: A move of slots from shard {{ $labels.shard }} has failed
+          description: CLUSTER GETSLOTMIGRATIONS on that shard says why.
       - alert: RedraftCopiesDisputed
         expr: max by (job) (redraft_audit_disputed) == 1
         for: 1m

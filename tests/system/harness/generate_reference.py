@@ -17,10 +17,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "redis-compat"))
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 import http_port  # noqa: E402
 from cluster import ADMIN, BUILD, ROOT, SERVER, Cluster, free_ports  # noqa: E402
 from resp import Connection  # noqa: E402
+from shards.metrics_page import shard_metrics_page  # noqa: E402
 
 REFERENCE = ROOT / "docs/reference"
 TOOLS_WITH_USAGE = ("--backup", "--export", "--import", "--restore")
@@ -204,7 +206,8 @@ def generate() -> dict[str, str]:
             new["configuration.md"] = configuration_page(old["configuration.md"], client)
             new["info.md"] = info_page(old["info.md"], client)
             client.ask("REPLICAOF", *source.getsockname())
-            new["metrics.md"] = metrics_page(old["metrics.md"], http_port.get(leader, "/metrics")[1])
+            exposition = http_port.get(leader, "/metrics")[1]
+    new["metrics.md"] = metrics_page(old["metrics.md"], shard_metrics_page() + exposition)
     return new
 
 

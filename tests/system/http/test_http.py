@@ -12,6 +12,7 @@ import unittest
 
 from cluster import ROOT, Cluster, Process, free_ports, wait_for
 from http_port import get
+from shards.metrics_page import shard_metrics_page
 
 MONITORING = ROOT / "docs/operate/monitoring"
 # Metrics that are left out because `promtool check metrics` rejects their names, and they say nothing about redraft.
@@ -87,6 +88,7 @@ class HttpPort(unittest.TestCase):
         there = series(get(self.leader, "/metrics")[1]).keys() | series(get(self.cluster.followers()[0], "/metrics")[1])
         with self.leader.connect() as connection:
             connection.ask("REPLICAOF", "NO", "ONE")
+        there |= series(shard_metrics_page()).keys()
         board = json.loads((MONITORING / "grafana.json").read_text())
         asked = rules.read_text() + "\n".join(target["expr"] for panel in board["panels"]
                                               for target in panel.get("targets", []))
@@ -105,7 +107,18 @@ class HttpPort(unittest.TestCase):
                  "WritesSlow": {f'redraft_commit_duration_seconds_bucket{{le="{bound}"}}': values
                                 for bound, values in (("0.5", "0x20"), ("1", "0+9x20"), ("+Inf", "0+9x20"))},
                  "VersionsDiffer": {f'redraft_build_info{{commit="{commit}"}}': "1x1500" for commit in "ab"},
-                 None: {"redraft_source_link_up": "0x20", "redraft_source_dump_left_bytes": "99-1x20"}}
+                 "ShardNoLeader": {'redraft_shard_report_age_seconds{shard="1"}': "0x20",
+                                   'redraft_shard_report_age_seconds{shard="2"}': "0+60x20"},
+                 "ShardCutOff": {'redraft_shard_report_age_seconds{shard="2",instance="a"}': "0+60x20",
+                                 'redraft_shard_report_age_seconds{shard="2",instance="b"}': "0x20",
+                                 'redraft_is_leader{instance="a"}': "1x20"},
+                 "SlotsUnassigned": {"redraft_slots_unassigned": "5x20"},
+                 "LockHeldTooLong": {"redraft_shard_oldest_lock_seconds": "0+60x20",
+                                     "redraft_shard_report_age_seconds": "1x20"},
+                 "SlotMoveStalled": {"redraft_shard_slots_moving": "7x20"},
+                 "SlotMoveFailed": {"redraft_shard_last_move_failed": "0x10 1x10"},
+                 None: {"redraft_shard_slots_moving": "99-1x20", "redraft_source_link_up": "0x20",
+                        "redraft_source_dump_left_bytes": "99-1x20"}}
         tests = [{"interval": "1m",
                   "input_series": [{"series": name, "values": values} for name, values in given.items()],
                   "promql_expr_test": [{
