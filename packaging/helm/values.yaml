@@ -5,7 +5,9 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The number of nodes: 1, 3, 5 or 7. It cannot be changed with helm upgrade.
+# The number of shards. See docs/operate/kubernetes.md before you change it with helm upgrade.
+shards: 1
+# The number of nodes in each shard: 1, 3, 5 or 7. It cannot be changed with helm upgrade.
 replicas: 3
 clusterDomain: cluster.local
 
@@ -35,9 +37,10 @@ persistence:
   storageClass: ""
 
 placement:
-  # Two nodes never share a machine. Turn this off only for tests on a single machine.
+  # Two nodes of a shard never share a machine. Turn this off only for tests on a single machine.
   separateMachines: true
-  # The number of zones over which the nodes must be spread. 0 only prefers different zones, for clusters without any.
+  # The number of zones over which the nodes of a shard must be spread. 0 only prefers different zones, for clusters
+  # without any.
   zones: 3
   nodeSelector: {}
   tolerations: []

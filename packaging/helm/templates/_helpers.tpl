@@ -10,6 +10,16 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/component: node
 {{- end -}}
 
+{{/* The templates for one shard take the root context with the additional field Shard, which counts from 1. */}}
+{{- define "redraft.shardName" -}}
+{{ include "redraft.name" . }}{{ if gt .Shard 1 }}-shard{{ .Shard }}{{ end }}
+{{- end -}}
+
+{{- define "redraft.shardSelector" -}}
+{{ include "redraft.selector" . }}
+redraft/shard: {{ quote .Shard }}
+{{- end -}}
+
 {{- define "redraft.labels" -}}
 app.kubernetes.io/name: redraft
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -27,7 +37,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 
 {{- define "redraft.members" -}}
 {{- range $id := untilStep 1 (add1 .Values.replicas | int) 1 -}}
-{{ if gt $id 1 }},{{ end }}{{ $id }}={{ include "redraft.name" $ }}-{{ $id }}.{{ include "redraft.domain" $ }}:6379
+{{ if gt $id 1 }},{{ end }}{{ $id }}={{ include "redraft.shardName" $ }}-{{ $id }}.{{ include "redraft.domain" $ }}:6379
 {{- end -}}
 {{- end -}}
 
@@ -36,6 +46,10 @@ bind * -::*
 http-port 8379
 http-bind * -::*
 initial-cluster {{ include "redraft.members" . }}
+{{- if gt .Shard 1 }}
+initial-slots none
+meet {{ include "redraft.name" . }}-1.{{ include "redraft.domain" . }}:6379
+{{- end }}
 {{- if .Values.tls.existingSecret }}
 port 0
 tls-port 6379

@@ -46,7 +46,7 @@ spec:
                     if redraft-admin -h "{{ $name }}-$id.{{ include "redraft.domain" . }}" {{ include "redraft.adminOptions" . }} backup "$file"; then break; fi
                   done
                   redraft-admin verify "$file"
-                  find /backup -maxdepth 1 -name 'redraft-*' -mtime +{{ int .Values.backup.keepDays }} -delete
+                  find /backup -maxdepth 1 -name 'redraft-*' -mtime +{{ int .Values.backup.keepDays }} -exec rm -r {} +
               env:
                 - name: REDISCLI_AUTH
                   valueFrom:

@@ -1,13 +1,20 @@
-{{- $name := include "redraft.name" . }}
 {{- $replicas := int .Values.replicas }}
 {{- if not (has $replicas (list 1 3 5 7)) }}
 {{- fail "replicas must be 1, 3, 5 or 7" }}
 {{- end }}
+{{- $next := add1 .Values.shards | int }}
+{{- if (lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-shard%d" (include "redraft.name" .) $next)).spec }}
+{{- fail "Before you lower shards, remove those shards and delete their StatefulSets. See docs/operate/kubernetes.md" }}
+{{- end }}
+{{- range $shard := untilStep 1 $next 1 }}
+{{- with dict "Shard" $shard "Values" $.Values "Release" $.Release }}
+{{- $name := include "redraft.shardName" . }}
 {{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec }}
 {{- if and .replicas (ne (int .replicas) $replicas) }}
 {{- fail "replicas cannot be changed, because the members are recorded in the Raft log" }}
 {{- end }}
 {{- end }}
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -25,7 +32,7 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{- include "redraft.selector" . | nindent 6 }}
+    matchLabels: {{- include "redraft.shardSelector" . | nindent 6 }}
 {{- end }}
 ---
 apiVersion: apps/v1
@@ -34,17 +41,17 @@ metadata:
   name: {{ $name }}
   labels: {{- include "redraft.labels" . | nindent 4 }}
 spec:
-  serviceName: {{ $name }}-nodes
+  serviceName: {{ include "redraft.name" . }}-nodes
   replicas: {{ $replicas }}
   # A pod's ordinal is its node id, which must not be 0.
   ordinals: {start: 1}
   # Otherwise the first pod would wait forever for a quorum.
   podManagementPolicy: Parallel
   selector:
-    matchLabels: {{- include "redraft.selector" . | nindent 6 }}
+    matchLabels: {{- include "redraft.shardSelector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "redraft.selector" . | nindent 8 }}
+      labels: {{- include "redraft.shardSelector" . | nindent 8 }}
       annotations:
         # A changed configuration restarts the pods, one at a time.
         checksum/configuration: {{ include "redraft.configuration" . | sha256sum }}
@@ -56,7 +63,7 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {{- include "redraft.selector" . | nindent 18 }}
+                matchLabels: {{- include "redraft.shardSelector" . | nindent 18 }}
       {{- end }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
@@ -68,7 +75,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           {{- end }}
           labelSelector:
-            matchLabels: {{- include "redraft.selector" . | nindent 14 }}
+            matchLabels: {{- include "redraft.shardSelector" . | nindent 14 }}
       containers:
         - name: redraft
           {{- include "redraft.containerSettings" . | nindent 10 }}
@@ -81,11 +88,14 @@ spec:
               umask 0077
               printf 'include %s\nnode-id %s\nrequirepass "%s"\ncluster-secret "%s"\n' /etc/redraft/conf/redraft.conf \
                 "$NODE_ID" "$(quoted "$REDISCLI_AUTH")" "$(quoted "$CLUSTER_SECRET")" >/run/redraft/redraft.conf
-              exec redraft-server /run/redraft/redraft.conf --dir /data
+              exec redraft-server /run/redraft/redraft.conf --dir /data --machine-name "$MACHINE_NAME"
           env:
             - name: NODE_ID
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+            - name: MACHINE_NAME
+              valueFrom:
+                fieldRef: {fieldPath: spec.nodeName}
             - name: REDISCLI_AUTH
               valueFrom:
                 secretKeyRef: {name: {{ include "redraft.secret" . }}, key: password}
@@ -135,3 +145,5 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ .Values.persistence.size }}}
+{{- end }}
+{{- end }}

@@ -81,7 +81,8 @@ def probe(node, path):
 @unittest.skipUnless(shutil.which("helm"), "helm is not installed")
 class Chart(unittest.TestCase):
     def test_helm_accepts_the_chart_and_refuses_an_even_number_of_nodes(self):
-        for values in ({}, {"monitoring.enabled": True, "backup.enabled": True, "tls.existingSecret": "certs"}):
+        for values in ({}, {"monitoring.enabled": True, "backup.enabled": True, "tls.existingSecret": "certs"},
+                       {"shards": 3}):
             linted = helm("lint", "--strict", **values)
             self.assertEqual(linted.returncode, 0, linted.stdout + linted.stderr)
         self.assertIn("replicas must be", helm("template", "db", replicas=2).stderr)
@@ -102,15 +103,24 @@ class Chart(unittest.TestCase):
                          ("topology.kubernetes.io/zone", 3, "DoNotSchedule"))
         services = [objects["Service", name] for name in ("db-redraft", nodes["serviceName"])]
         for selector in (nodes["selector"], spread["labelSelector"], apart["labelSelector"],
-                         objects["PodDisruptionBudget", "db-redraft"]["spec"]["selector"],
-                         *({"matchLabels": service["spec"]["selector"]} for service in services)):
+                         objects["PodDisruptionBudget", "db-redraft"]["spec"]["selector"]):
             self.assertEqual(selector, {"matchLabels": labels})
+        for service in services:
+            self.assertEqual({**service["spec"]["selector"], "redraft/shard": "1"}, labels)
         ports = {port["name"] for port in pod["containers"][0]["ports"]}
         self.assertLessEqual({port["targetPort"] for service in services for port in service["spec"]["ports"]}, ports)
         monitored = objects["ServiceMonitor", "db-redraft"]["spec"]["selector"]["matchLabels"].items()
         self.assertEqual([monitored <= service["metadata"]["labels"].items() for service in services], [False, True])
         job = objects["CronJob", "db-redraft-backup"]["spec"]["jobTemplate"]["spec"]["template"]
         self.assertFalse(labels.items() <= job["metadata"]["labels"].items(), "a backup job is no node")
+
+    def test_more_shards_leave_the_existing_objects_unchanged(self):
+        one, two, three = (render(shards=count, **{"auth.existingSecret": "own"}) for count in (1, 2, 3))
+        self.assertEqual({name: two[name] for name in one}, one)
+        self.assertEqual([name for name in two if three[name] != two[name]], [("Job", "db-redraft-rebalance")])
+        self.assertEqual(three.keys() - two.keys(),
+                         {(kind, "db-redraft-shard3") for kind in ("ConfigMap", "PodDisruptionBudget", "StatefulSet")})
+        self.assertNotEqual(helm("template", "db", shards=0).returncode, 0)
 
     @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed")
     def test_the_rules_are_valid_and_see_only_this_release(self):
@@ -196,6 +206,22 @@ class Chart(unittest.TestCase):
         for tls in (False, True):
             with self.subTest(tls=tls), OwnNetwork():
                 self.run_release(tls)
+
+    @needs_root
+    def test_the_shards_meet_and_the_job_divides_the_slots(self):
+        sizes = "\n".join(f"{name[2:]} {value}" for name, value in zip(Cluster.sizes[::2], Cluster.sizes[1::2]))
+        objects = render(shards=3, replicas=1, configuration=sizes, **{"tls.existingSecret": "certs"})
+        sets = {name: one["spec"] for (kind, name), one in objects.items() if kind == "StatefulSet"}
+        with OwnNetwork():
+            pods = Containers([f"{name}-1.{spec['serviceName']}.shop.svc.cluster.local" for name, spec in sets.items()])
+            ask("cert", "create", "--dir", pods.directory / "certs", "node")
+            for (name, spec), node in zip(sets.items(), pods.nodes):
+                pods.run(node, *self.container(objects, spec["template"]["spec"], pods.directory / name, 1))
+            with pods:
+                job = objects["Job", "db-redraft-rebalance"]["spec"]["template"]["spec"]
+                done = pods.execute(pods.nodes[0], *self.container(objects, job, pods.directory / "job"))
+                self.assertEqual(done.returncode, 0, done.stderr)
+                self.assertEqual(sorted(re.findall(r" 1 of 1 +(\d+)", done.stdout)), ["5461", "5461", "5462"])
 
 
 @unittest.skipUnless(shutil.which("docker-compose"), "docker-compose is not installed")
