@@ -24,6 +24,8 @@ class Client {
   [[nodiscard]] Result<resp::Reply> call(const Request& request);
   // Sends the requests as a pipeline. Error replies are returned as replies.
   [[nodiscard]] Result<std::vector<resp::Reply>> call_all(const std::vector<Request>& requests);
+  // Waits for a message that no request has asked for, such as a line of MONITOR.
+  [[nodiscard]] Result<resp::Reply> receive() { return connection_.receive(); }
   // Without a section, returns the default sections.
   [[nodiscard]] Result<http::Info> info(std::string_view section = {});
   // Returns an empty string for a directive that the server does not have.

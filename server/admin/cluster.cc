@@ -70,7 +70,11 @@ int Node::level() const {
 Result<Cluster> Cluster::open(const Arguments& arguments) {
   const Result<Endpoint> first = Endpoint::of_node(arguments);
   if (!first) return first.error();
-  Cluster cluster(*first);
+  return open(*first);
+}
+
+Result<Cluster> Cluster::open(const Endpoint& first) {
+  Cluster cluster(first);
   if (const Status surveyed = cluster.survey(); !surveyed) return surveyed.error();
   return cluster;
 }

@@ -30,11 +30,12 @@ struct Node {
   [[nodiscard]] std::string name() const { return "node " + member.id; }
 };
 
-// A running cluster, found through any of its nodes.
+// A running cluster, or one shard of it, found through any of its nodes.
 class Cluster {
  public:
   // Connects to the node that the common options name, and runs `survey`.
   [[nodiscard]] static Result<Cluster> open(const Arguments& arguments);
+  [[nodiscard]] static Result<Cluster> open(const Endpoint& first);
 
   // Queries all members, in parallel. Invalidates the references to nodes. Fails only if no known node answers.
   [[nodiscard]] Status survey();

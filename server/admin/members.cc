@@ -7,9 +7,9 @@
 #include <set>
 #include <tuple>
 
-#include "server/admin/cluster.h"
 #include "server/admin/handlers.h"
 #include "server/admin/interruption.h"
+#include "server/admin/shards.h"
 
 namespace redraft::admin {
 namespace {
@@ -17,7 +17,7 @@ namespace {
 using NodeIds = std::set<std::string>;
 
 Result<Cluster> open_with_leader(const Arguments& arguments) {
-  Result<Cluster> cluster = Cluster::open(arguments);
+  Result<Cluster> cluster = open_chosen_shard(arguments, arguments.list("NODE"));
   if (!cluster || cluster->leader() != nullptr) return cluster;
   return refusal("Nothing was changed, because the cluster has no leader. See redraft-admin status");
 }
@@ -34,6 +34,11 @@ Result<NodeIds> find_all(const Cluster& cluster, const std::vector<std::string>&
 
 std::string names_of(const NodeIds& ids) {
   return fmt::format("node{} {}", ids.size() == 1 ? "" : "s", fmt::join(ids, ", "));
+}
+
+std::string of_shard(const Cluster& cluster) {
+  const std::string_view shard = cluster.view().text("shard_id");
+  return shard.empty() ? "" : fmt::format(" of shard {}", shard);
 }
 
 double priority_of(const Node& node) {
@@ -156,8 +161,8 @@ Status change_members(Change change, const Arguments& arguments, Console& consol
   const bool forces = arguments.has("--force");
   Status done = forces ? Done{} : check_quorum(*cluster, voters, {}, "The change");
   if (done && change == Change::kRemove) {
-    done =
-        console.confirm(fmt::format("This removes {} for good, and leaves {} voters.", names_of(*ids), voters.size()));
+    done = console.confirm(fmt::format("This removes {}{} for good, and leaves {} voters.", names_of(*ids),
+                                       of_shard(*cluster), voters.size()));
   }
   if (done && change != Change::kPromote && !forces) done = move_leadership_from(*cluster, *ids, console);
   if (!done) return done;
@@ -202,10 +207,18 @@ Status wait_for_quorum_without(Cluster& cluster, const std::string& id) {
   }
 }
 
+Status set_until_restart(const Node& node, std::string_view name, std::string_view value, Console& console) {
+  if (!node.answered()) return refusal(fmt::format("Cannot change the {} of {}: {}", name, node.name(), node.error));
+  Result<Client> client = Client::open(node.endpoint);
+  Status done = client ? client->set(name, value) : client.error();
+  if (done) console.note(fmt::format("The {} of {} is {} until it restarts", name, node.name(), value));
+  return done;
+}
+
 }  // namespace
 
 Status list_members(const Arguments& arguments, Console& console) {
-  Result<Cluster> cluster = Cluster::open(arguments);
+  Result<Cluster> cluster = open_chosen_shard(arguments);
   if (cluster && cluster->nodes().empty()) return refusal("The node is not a member of a cluster yet");
   return cluster ? print_members(*cluster, console) : cluster.error();
 }
@@ -275,20 +288,16 @@ Status drain_node(const Arguments& arguments, Console& console) {
   if (!found) return found.error();
   const Node node = **found;
   const bool has_priority = node.member.up && priority_of(node) > 0;
+  const bool may_volunteer = node.member.up && !node.is_behind_proxy && http::shards_of(cluster->view()).size() > 1;
   Status done = wait_for_quorum_without(*cluster, node.member.id);
-  if (done && has_priority) {
-    if (!node.answered())
-      return refusal(fmt::format("Cannot lower the leader-priority of {}: {}", node.name(), node.error));
-    Result<Client> client = Client::open(node.endpoint);
-    done = client ? client->set("leader-priority", "0") : client.error();
-    if (done) console.note(fmt::format("The leader-priority of {} is 0 until it restarts", node.name()));
-  }
+  if (done && has_priority) done = set_until_restart(node, "leader-priority", "0", console);
+  if (done && may_volunteer) done = set_until_restart(node, "leader-spread", "no", console);
   if (done) done = move_leadership_from(*cluster, {node.member.id}, console);
   if (!done) return done;
   console.print(
-      fmt::format("Node {} can be stopped: it does not lead, and the other voters are a quorum. "
+      fmt::format("Node {}{} can be stopped: it does not lead, and the other voters are a quorum. "
                   "Stop it before you drain another node.",
-                  node.member.id));
+                  node.member.id, of_shard(*cluster)));
   console.json().name("drained").number(static_cast<std::uint64_t>(http::to_number(node.member.id)));
   return Done{};
 }

@@ -60,14 +60,14 @@ std::string slow_command_lines(const resp::Reply& log) {
   return lines;
 }
 
-std::string node_report(const Node& node, Console& console) {
-  std::string text = fmt::format("\n======== Node {} at {}\n", node.member.id, node.member.address);
+std::string node_report(const Shard& shard, const Node& node, Console& console) {
+  std::string text = fmt::format("\n======== Node {}{} at {}\n", node.member.id, shard.suffix(), node.member.address);
   if (!node.answered()) return text + "The node cannot be queried: " + node.error + "\n";
   text += "\n---- INFO\n" + info_lines(node.info);
   Result<Client> client = Client::open(node.endpoint);
   const auto add = [&](std::string_view title, const Request& request, std::string (*format)(const resp::Reply&)) {
     const Result<resp::Reply> reply = client ? client->call(request) : client.error();
-    if (!reply) console.note(fmt::format("Warning: {} of {}: {}", title, node.name(), reply.error().message));
+    if (!reply) console.note(fmt::format("Warning: {} of {}: {}", title, shard.name_of(node), reply.error().message));
     text +=
         fmt::format("\n---- {}\n{}", title, reply ? format(*reply) : "Not available: " + reply.error().message + "\n");
   };
@@ -82,11 +82,13 @@ std::string node_report(const Node& node, Console& console) {
 Status write_report(const Arguments& arguments, Console& console) {
   const std::string path = arguments.text("FILE", "redraft-report.txt");
   if (path == "-") console.free_standard_output();
-  const Result<Cluster> cluster = Cluster::open(arguments);
-  if (!cluster) return cluster.error();
+  const Result<std::vector<Shard>> shards = open_shards(arguments);
+  if (!shards) return shards.error();
   std::string text = fmt::format("Report of redraft-admin {} ({})\n\n{}\n", replica::kRedraftVersion,
-                                 replica::kRedraftCommit, status_text(*cluster, Health::of(*cluster)));
-  for (const Node& node : cluster->nodes()) text += node_report(node, console);
+                                 replica::kRedraftCommit, status_text(*shards, Health::of(*shards)));
+  for (const Shard& shard : *shards) {
+    for (const Node& node : shard.nodes()) text += node_report(shard, node, console);
+  }
   tools::OutputFile file(path);
   Status done = file.open();
   if (done) done = file.write(text);

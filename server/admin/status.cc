@@ -19,6 +19,9 @@ constexpr std::array<std::string_view, 3> kStateNames{"healthy", "degraded", "un
 
 // Returns why a linearizable read fails, or an empty string.
 std::string read_error(const Cluster& cluster) {
+  // DBSIZE would wait for a lock that is stuck. Such a lock is reported by itself, and blocks only its keys.
+  const auto has_old_lock = [](const http::Shard& shard) { return shard.own && shard.oldest_lock_s > 0; };
+  if (std::ranges::any_of(http::shards_of(cluster.view()), has_old_lock)) return "";
   Result<Client> client = Client::open(cluster.endpoint());
   const auto replies = client ? client->call_all({{"READONLY"}, {"DBSIZE"}}) : client.error();
   if (!replies) return replies.error().message;
@@ -98,12 +101,13 @@ std::vector<std::string> status_row(const Cluster& cluster, const Node& node) {
                                         : http::duration_text(*figures.certificate_s) + " left"};
 }
 
-void add_node_json(const Cluster& cluster, const Node& node, Json& json) {
+void add_node_json(const Shard& shard, const Node& node, Json& json) {
   const Figures figures(node);
   const auto whole = [&](std::string_view name, double value) {
     json.name(name).number(static_cast<std::uint64_t>(value));
   };
   json.begin_object();
+  if (shard.summary.id != 0) json.name("shard").number(shard.summary.id);
   whole("id", http::to_number(node.member.id));
   json.name("address").text(node.member.address);
   json.name("role").text(node.member.role());
@@ -112,7 +116,7 @@ void add_node_json(const Cluster& cluster, const Node& node, Json& json) {
   json.name("version").text(node.version());
   json.name("commit").text(node.commit());
   json.name("zone").text(node.info.text("availability_zone"));
-  whole("lag", cluster.lag_of(node));
+  whole("lag", shard.cluster->lag_of(node));
   whole("memory_bytes", figures.memory_bytes);
   whole("disk_bytes", figures.disk_bytes);
   whole("disk_free_bytes", figures.disk_free_bytes);
@@ -136,10 +140,6 @@ Health Health::of(const Cluster& cluster) {
     health.problems.push_back(
         {Severity::kNote, "The node that was asked has been removed from this cluster.", "Stop it."});
   }
-  if (const std::string_view shards = view.text("cluster_shards"); !shards.empty()) {
-    health.problems.push_back({Severity::kNote, fmt::format("These nodes are only one of {} shards.", shards),
-                               "Run this command for a node of each shard. CLUSTER NODES lists them."});
-  }
   for (const Node& node : cluster.nodes()) add_node_problems(cluster, node, health.problems);
   // Before the bootstrap there are no members, and the error of the read says whom the node waits for.
   const std::string error = cluster.leader() != nullptr || cluster.nodes().empty() ? read_error(cluster) : "";
@@ -159,12 +159,55 @@ Health Health::of(const Cluster& cluster) {
   return health;
 }
 
-std::string status_text(const Cluster& cluster, const Health& health) {
+Health Health::of(const std::vector<Shard>& shards) {
+  if (!is_sharded(shards)) return of(*shards.front().cluster);
+  Health health{State::kHealthy, http::diagnose_slots(summaries_of(shards))};
+  for (const http::Problem& problem : health.problems) {
+    if (problem.severity == Severity::kNote) continue;
+    health.state =
+        std::max(health.state, problem.severity == Severity::kSevere ? State::kUnavailable : State::kDegraded);
+  }
+  for (const Shard& shard : shards) {
+    Health own = shard.cluster ? of(*shard.cluster) : Health{State::kUnavailable, {}};
+    if (!shard.cluster) {
+      own.problems.push_back(
+          {Severity::kSevere, fmt::format("No node answers. {}.", shard.cluster.error().message),
+           "Start the shard's nodes, or check that their addresses are reachable from this machine."});
+    }
+    // Clients do not need a shard without slots.
+    health.state = std::max(health.state, shard.summary.slots > 0 ? own.state : std::min(own.state, State::kDegraded));
+    for (http::Problem& problem : own.problems) {
+      problem.what = fmt::format("Shard {}: {}", shard.summary.id, problem.what);
+      health.problems.push_back(std::move(problem));
+    }
+    if (!shard.has_leader()) continue;
+    for (const http::Shard& other : http::shards_of(shard.cluster->view())) {
+      const auto found = std::ranges::find(shards, other.id, [](const Shard& one) { return one.summary.id; });
+      if (!other.is_silent() || found == shards.end() || !found->has_leader()) continue;
+      health.state = std::max(health.state, State::kDegraded);
+      health.problems.push_back(
+          {Severity::kWarning,
+           fmt::format("Shard {} does not hear from the leader of shard {}.", shard.summary.id, other.id),
+           "Commands across the two fail. Check the network between their peer ports, and their certificates."});
+    }
+  }
+  std::ranges::stable_sort(health.problems, std::ranges::greater(), &http::Problem::severity);
+  return health;
+}
+
+std::string status_text(const std::vector<Shard>& shards, const Health& health) {
+  const bool sharded = is_sharded(shards);
   Table table{
       {"ID", "ADDRESS", "ROLE", "VERSION", "ZONE", "LAG", "MEMORY", "DISK", "LAST SNAPSHOT", "ARCHIVE", "CERTIFICATE"}};
-  for (const Node& node : cluster.nodes()) table.push_back(status_row(cluster, node));
-  std::string text =
-      fmt::format("{}\n\nThe cluster is {}.", format_table(table), kStateNames[static_cast<std::size_t>(health.state)]);
+  if (sharded) table.front().insert(table.front().begin(), "SHARD");
+  for (const Shard& shard : shards) {
+    for (const Node& node : shard.nodes()) {
+      std::vector<std::string>& row = table.emplace_back(status_row(*shard.cluster, node));
+      if (sharded) row.insert(row.begin(), std::to_string(shard.summary.id));
+    }
+  }
+  std::string text = fmt::format("{}{}\n\nThe cluster is {}.", sharded ? shard_table(shards) + "\n\n" : "",
+                                 format_table(table), kStateNames[static_cast<std::size_t>(health.state)]);
   for (const http::Problem& problem : health.problems) {
     text += fmt::format("\n\n{}: {}\n  {}", problem.severity_name(), problem.what, problem.advice);
   }
@@ -172,16 +215,21 @@ std::string status_text(const Cluster& cluster, const Health& health) {
 }
 
 Status show_status(const Arguments& arguments, Console& console) {
-  const Result<Cluster> cluster = Cluster::open(arguments);
-  const Health health = cluster ? Health::of(*cluster) : Health{Health::State::kUnavailable, {}};
+  const Result<std::vector<Shard>> shards = open_shards(arguments);
+  const Health health = shards ? Health::of(*shards) : Health{Health::State::kUnavailable, {}};
   console.set_exit_status(static_cast<int>(health.state));
   Json& json = console.json();
   json.name("state").text(kStateNames[static_cast<std::size_t>(health.state)]);
-  if (!cluster) return cluster.error();
-  console.print(status_text(*cluster, health));
-  json.name("leader").number(static_cast<std::uint64_t>(cluster->view().number("raft_leader_id")));
+  if (!shards) return shards.error();
+  console.print(status_text(*shards, health));
+  if (!is_sharded(*shards)) {
+    json.name("leader").number(static_cast<std::uint64_t>(shards->front().cluster->view().number("raft_leader_id")));
+  }
+  add_shards_json(*shards, json);
   json.name("nodes").begin_array();
-  for (const Node& node : cluster->nodes()) add_node_json(*cluster, node, json);
+  for (const Shard& shard : *shards) {
+    for (const Node& node : shard.nodes()) add_node_json(shard, node, json);
+  }
   json.end_array().name("problems").begin_array();
   for (const http::Problem& problem : health.problems) {
     json.begin_object().name("severity").text(problem.severity_name());

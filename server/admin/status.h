@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "server/admin/cluster.h"
+#include "server/admin/shards.h"
 #include "server/http/diagnosis.h"
 
 namespace redraft::admin {
@@ -18,9 +18,11 @@ struct Health {
 
   // Combines the diagnoses of all nodes, and tries a linearizable read.
   [[nodiscard]] static Health of(const Cluster& cluster);
+  // Combines the health of all shards with the problems of their slots, moves and locks.
+  [[nodiscard]] static Health of(const std::vector<Shard>& shards);
 };
 
-// Returns the table of nodes, the state and the problems.
-[[nodiscard]] std::string status_text(const Cluster& cluster, const Health& health);
+// Returns the tables of shards and nodes, the state and the problems.
+[[nodiscard]] std::string status_text(const std::vector<Shard>& shards, const Health& health);
 
 }  // namespace redraft::admin

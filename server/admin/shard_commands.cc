@@ -1,0 +1,195 @@
+// The commands that list, add, remove and rebalance shards.
+
+#include <fmt/core.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <sstream>
+
+#include "resp/number.h"
+#include "server/admin/handlers.h"
+#include "server/admin/interruption.h"
+#include "server/admin/rebalance.h"
+#include "server/admin/shards.h"
+
+namespace redraft::admin {
+namespace {
+
+void print_shards(const std::vector<Shard>& shards, Console& console) {
+  console.print(is_sharded(shards) ? shard_table(shards) : "The cluster is not sharded.");
+  add_shards_json(shards, console.json());
+}
+
+// Polls the map of `contact` until the condition holds.
+Status wait_for_map(Cluster& contact, std::string_view what,
+                    const std::function<bool(const std::vector<http::Shard>&)>& condition) {
+  for (const auto deadline = std::chrono::steady_clock::now() + contact.endpoint().change_timeout;;) {
+    const Result<resp::Reply> reply = contact.call({"INFO", "shards"});
+    if (!reply) return reply.error();
+    if (condition(http::shards_of(http::Info(reply->text)))) return Done{};
+    if (std::chrono::steady_clock::now() >= deadline) return refusal(fmt::format("Timed out waiting until {}", what));
+    if (Status paused = pause_briefly(); !paused) return paused;
+  }
+}
+
+// Prints the shards as `contact` sees them now. The node of the command line may have left the cluster.
+Status print_current_shards(const Cluster& contact, Console& console) {
+  const Result<std::vector<Shard>> shards = open_shards(contact.endpoint());
+  if (!shards) return shards.error();
+  print_shards(*shards, console);
+  return Done{};
+}
+
+// Returns a shard with a leader, preferably the home shard, but not shard `avoided`.
+Result<Cluster*> choose_contact(std::vector<Shard>& shards, std::uint64_t avoided = 0) {
+  Cluster* contact = nullptr;
+  for (Shard& shard : shards) {
+    const bool qualifies = shard.has_leader() && (avoided == 0 || shard.summary.id != avoided);
+    if (qualifies && (contact == nullptr || shard.summary.home)) contact = &*shard.cluster;
+  }
+  if (contact == nullptr)
+    return refusal("Nothing was changed, because no shard can take the command. See redraft-admin status");
+  return contact;
+}
+
+Result<Weights> parse_weights(const std::string& text) {
+  Weights weights;
+  std::istringstream pairs(text);
+  for (std::string pair; std::getline(pairs, pair, ',');) {
+    const std::size_t sign = pair.find('=');
+    const auto shard = resp::parse_uint64(pair.substr(0, sign));
+    const auto weight = sign == std::string::npos ? std::nullopt : resp::parse_uint64(pair.substr(sign + 1));
+    if (!shard || !weight || !weights.emplace(*shard, *weight).second) {
+      return refusal(fmt::format("'{}' is not SHARD=WEIGHT with whole numbers, or repeats a shard", pair));
+    }
+  }
+  return weights;
+}
+
+// Returns the node's id in CLUSTER NODES. Fails unless its group is already a shard of this cluster or has no slots:
+// CLUSTER MEET could otherwise make this cluster join the other one, and replace its users and settings.
+Result<std::string> check_new_shard(Endpoint endpoint, const std::vector<Shard>& shards) {
+  Result<Client> client = Client::open(endpoint);
+  if (!client && client.error().code == ErrorCode::kInvalid) {
+    // A new group does not have the cluster's users yet.
+    endpoint.login.user.clear();
+    endpoint.login.password.clear();
+    Result<Client> anonymous = Client::open(endpoint);
+    if (anonymous && anonymous->info("server")) client = std::move(anonymous);
+  }
+  const auto replies = client ? client->call_all({{"CLUSTER", "MYID"}, {"CLUSTER", "INFO"}, {"INFO", "raft", "shards"}})
+                              : client.error();
+  const std::string address = endpoint.address.text();
+  if (!replies) return refusal(fmt::format("Cannot query {}: {}", address, replies.error().message));
+  const std::string& name = replies->front().text;
+  const auto has_node = [&](const Shard& shard) { return std::ranges::count(shard.summary.names, name) != 0; };
+  if (std::ranges::any_of(shards, has_node)) return name;
+  const http::Info info(replies->back().text);
+  if (http::Info((*replies)[1].text).text("cluster_slots_assigned") != "0" || info.text("raft_role").empty() ||
+      info.text("raft_role") == "joining" || http::shards_of(info).size() > 1) {
+    return refusal(
+        fmt::format("Nothing was changed. The node at {} must belong to a new group that was started with "
+                    "initial-slots none, and must have elected a leader",
+                    address));
+  }
+  return name;
+}
+
+Status forget_shard(Cluster& contact, const http::Shard& shard, bool forces) {
+  Request request{"CLUSTER", "FORGET"};
+  request.insert(request.end(), shard.names.begin(), shard.names.end());
+  if (forces) request.emplace_back("FORCE");
+  if (const Result<resp::Reply> reply = contact.call(request); !reply) return reply.error();
+  return wait_for_map(contact, fmt::format("shard {} has left", shard.id), [&](const std::vector<http::Shard>& listed) {
+    return std::ranges::count(listed, shard.id, &http::Shard::id) == 0;
+  });
+}
+
+}  // namespace
+
+Status list_shards(const Arguments& arguments, Console& console) {
+  const Result<std::vector<Shard>> shards = open_shards(arguments);
+  if (!shards) return shards.error();
+  print_shards(*shards, console);
+  return Done{};
+}
+
+Status add_shard(const Arguments& arguments, Console& console) {
+  const std::string text = arguments.text("ADDRESS");
+  const std::size_t at = text.find('@');
+  const Result<redis_link::ServerAddress> address = redis_link::ServerAddress::parse(text.substr(0, at));
+  if (!address) return console.usage_error(address.error().message);
+  Result<std::vector<Shard>> shards = open_shards(arguments);
+  const Result<Cluster*> contact = shards ? choose_contact(*shards) : shards.error();
+  if (!contact) return contact.error();
+  Endpoint newcomer = (*contact)->endpoint();
+  newcomer.address = *address;
+  const Result<std::string> name = check_new_shard(newcomer, *shards);
+  if (!name) return name.error();
+  if (!is_sharded(*shards)) {
+    const Status confirmed = console.confirm(
+        "This makes the cluster a sharded one, which releases without shards cannot open. redraft-admin shard check "
+        "reports the commands that would stop working.");
+    if (!confirmed) return confirmed;
+  }
+  Request request{"CLUSTER", "MEET", address->host, address->port};
+  if (at != std::string::npos) request.push_back(text.substr(at + 1));
+  if (const Result<resp::Reply> reply = (*contact)->call(request); !reply) return reply.error();
+  const Status joined = wait_for_map(**contact, text + " is in the map", [&](const std::vector<http::Shard>& listed) {
+    return std::ranges::any_of(listed,
+                               [&](const http::Shard& one) { return std::ranges::count(one.names, *name) != 0; });
+  });
+  if (!joined) return joined;
+  console.note("redraft-admin shard rebalance moves slots to the new shard");
+  return print_current_shards(**contact, console);
+}
+
+Status rebalance_shards(const Arguments& arguments, Console& console) {
+  const Result<Weights> weights = parse_weights(arguments.text("--weight"));
+  if (!weights) return console.usage_error(weights.error().message);
+  Result<std::vector<Shard>> shards = open_shards(arguments);
+  if (shards && !is_sharded(*shards)) return refusal("The cluster is not sharded. See redraft-admin shard add --help");
+  const Result<Cluster*> contact = shards ? choose_contact(*shards) : shards.error();
+  if (!contact) return contact.error();
+  for (const auto& [id, weight] : *weights) {
+    if (const auto found = find_shard(summaries_of(*shards), std::to_string(id)); !found) return found.error();
+  }
+  const Result<std::uint64_t> moved = rebalance_slots(*shards, **contact, *weights, console);
+  if (!moved) return moved.error();
+  console.json().name("moved_slots").number(*moved);
+  return print_current_shards(**contact, console);
+}
+
+Status remove_shard(const Arguments& arguments, Console& console) {
+  Result<std::vector<Shard>> shards = open_shards(arguments);
+  const Result<http::Shard> leaving =
+      shards ? find_shard(summaries_of(*shards), arguments.text("SHARD")) : shards.error();
+  if (!leaving) return leaving.error();
+  if (shards->size() == 1) return refusal("Nothing was changed. The last shard cannot be removed");
+  const bool forces = arguments.has("--force");
+  if (forces != leaving->is_silent()) {
+    return refusal(fmt::format("Nothing was changed. Shard {} {}", leaving->id,
+                               forces ? "has a leader, so remove it without --force"
+                                      : "has no leader. Start its nodes, or use --force if it is lost for good"));
+  }
+  const Result<Cluster*> contact = choose_contact(*shards, leaving->id);
+  if (!contact) return contact.error();
+  Status done = console.confirm(
+      forces ? fmt::format("This gives up shard {} and all keys in its {:.0f} slots for good.", leaving->id,
+                           leaving->slots)
+             : fmt::format("This moves the {:.0f} slots of shard {} to the other shards, and removes it.",
+                           leaving->slots, leaving->id));
+  const bool may_get_slots = (*contact)->view().number("shard_slots_moving") > 0;
+  if (done && !forces && (leaving->slots > 0 || may_get_slots)) {
+    const Result<std::uint64_t> moved = rebalance_slots(*shards, **contact, {{leaving->id, 0}}, console);
+    if (!moved) return moved.error();
+  }
+  if (done) done = forget_shard(**contact, *leaving, forces);
+  if (!done) return done;
+  console.note(fmt::format("Shard {} has left the cluster. Stop its nodes: {}", leaving->id,
+                           fmt::join(leaving->addresses, ", ")));
+  if (forces && leaving->slots > 0) console.note("Its slots are unassigned. Assign them with CLUSTER ADDSLOTSRANGE");
+  return print_current_shards(**contact, console);
+}
+
+}  // namespace redraft::admin

@@ -1,0 +1,129 @@
+#include "server/admin/shards.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <future>
+#include <limits>
+
+#include "server/http/units.h"
+
+namespace redraft::admin {
+namespace {
+
+// Tries the members in turn, and prefers one that knows a leader.
+Result<Cluster> open_listed_shard(const http::Shard& shard, Endpoint endpoint) {
+  Result<Cluster> best = refusal("no member is known");
+  for (const std::string& text : shard.addresses) {
+    const Result<redis_link::ServerAddress> address = redis_link::ServerAddress::parse(text);
+    if (address) endpoint.address = *address;
+    Result<Cluster> cluster = address ? Cluster::open(endpoint) : address.error();
+    if (cluster && cluster->view().text("shard_id") != std::to_string(shard.id)) {
+      cluster = refusal(fmt::format("The node at {} is not a member of shard {}", text, shard.id));
+    }
+    if (!best || cluster) best = std::move(cluster);
+    if (best && best->leader() != nullptr) break;
+  }
+  return best;
+}
+
+// Replaces the figures that came from another shard by the shard's own, which are current.
+void refresh_summary(Shard& shard) {
+  if (shard.cluster) {
+    for (http::Shard& listed : http::shards_of(shard.cluster->view())) {
+      if (listed.own) shard.summary = std::move(listed);
+    }
+  } else {
+    shard.summary.nodes_up = 0;
+  }
+  if (!shard.has_leader()) shard.summary.report_age_s = std::numeric_limits<double>::infinity();
+}
+
+}  // namespace
+
+Result<std::vector<Shard>> open_shards(const Arguments& arguments) {
+  const Result<Endpoint> endpoint = Endpoint::of_node(arguments);
+  if (!endpoint) return endpoint.error();
+  return open_shards(*endpoint);
+}
+
+Result<std::vector<Shard>> open_shards(const Endpoint& endpoint) {
+  Result<Cluster> first = Cluster::open(endpoint);
+  if (!first) return first.error();
+  std::vector<http::Shard> listed = http::shards_of(first->view());
+  if (listed.empty()) listed.push_back({.own = true});
+  std::vector<std::future<Result<Cluster>>> opened;
+  opened.reserve(listed.size());
+  for (const http::Shard& one : listed) {
+    opened.push_back(one.own ? std::async(std::launch::deferred, [&first] { return std::move(first); })
+                             : std::async(std::launch::async, open_listed_shard, one, endpoint));
+  }
+  std::vector<Shard> shards;
+  for (const http::Shard& one : listed) {
+    shards.push_back({one, opened[shards.size()].get()});
+    refresh_summary(shards.back());
+    // While slots move, only the counts from one node's map add up.
+    shards.back().summary.slots = one.slots;
+  }
+  return shards;
+}
+
+Result<http::Shard> find_shard(const std::vector<http::Shard>& shards, std::string_view id) {
+  if (shards.empty()) return refusal("The cluster is not sharded");
+  std::string known;
+  for (const http::Shard& shard : shards) {
+    if (std::to_string(shard.id) == id) return shard;
+    known += fmt::format("{}{}", known.empty() ? "" : ", ", shard.id);
+  }
+  return refusal(fmt::format("'{}' is not a shard. The shards are: {}", id, known));
+}
+
+Result<Cluster> open_chosen_shard(const Arguments& arguments, const std::vector<std::string>& nodes) {
+  const Result<Endpoint> endpoint = Endpoint::of_node(arguments);
+  Result<Cluster> first = endpoint ? Cluster::open(*endpoint) : endpoint.error();
+  if (!first) return first;
+  const std::vector<http::Shard> shards = http::shards_of(first->view());
+  const auto by_address = std::ranges::find_if(shards, [&](const http::Shard& shard) {
+    return std::ranges::find_first_of(shard.addresses, nodes) != shard.addresses.end();
+  });
+  if (!arguments.has("--shard") && by_address == shards.end()) return first;
+  const Result<http::Shard> chosen =
+      arguments.has("--shard") ? find_shard(shards, arguments.text("--shard")) : *by_address;
+  if (!chosen) return chosen.error();
+  if (chosen->own) return first;
+  return open_listed_shard(*chosen, *endpoint);
+}
+
+std::vector<http::Shard> summaries_of(const std::vector<Shard>& shards) {
+  std::vector<http::Shard> summaries;
+  for (const Shard& shard : shards) {
+    if (shard.summary.id != 0) summaries.push_back(shard.summary);
+  }
+  return summaries;
+}
+
+std::string shard_table(const std::vector<Shard>& shards) {
+  Table table{{"SHARD", "LEADER", "NODES UP", "SLOTS", "KEYS", "DATA", "MOVING", "LOCKS"}};
+  for (const http::Shard& shard : summaries_of(shards)) {
+    std::string moves;
+    for (const http::Shard::Move& move : shard.moves) {
+      moves += fmt::format("{}{:.0f} to shard {}", moves.empty() ? "" : ", ", move.slots, move.target);
+    }
+    table.push_back(
+        {fmt::format("{}{}", shard.id, shard.home ? " (home)" : ""),
+         shard.is_silent() || shard.addresses.empty() ? "none" : shard.addresses.front(),
+         fmt::format("{:.0f} of {}", shard.nodes_up, shard.addresses.size()), fmt::format("{:.0f}", shard.slots),
+         fmt::format("{:.0f}", shard.keys), http::size_text(shard.data_bytes), moves,
+         fmt::format("{:.0f}{}", shard.locks,
+                     shard.oldest_lock_s < 1 ? "" : ", oldest " + http::duration_text(shard.oldest_lock_s))});
+  }
+  return format_table(table);
+}
+
+void add_shards_json(const std::vector<Shard>& shards, Json& json) {
+  json.name("shards").begin_array();
+  for (const http::Shard& shard : summaries_of(shards)) shard.add_to(json);
+  json.end_array();
+}
+
+}  // namespace redraft::admin
