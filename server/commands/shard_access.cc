@@ -27,6 +27,10 @@ bool uses_locked_key(const store::ShardState& shards, const Command& command,
 std::string_view shard_error_in_script(const store::ShardState& shards, const Command& command,
                                        std::span<const std::string_view> arguments) {
   constexpr std::string_view kLocked = "Script attempted to access a key that it did not declare and that is locked";
+  // The first words are those of Redis Cluster, which users search for.
+  constexpr std::string_view kForeign =
+      "Script attempted to access a non local key in a cluster node: the key is on another shard and was not declared. "
+      "Pass it in KEYS, or give it the hash tag of the script's first key";
   if (uses_all_keys(command)) {
     if (!shards.borrowed_keys.empty()) return "A script with keys on several shards cannot use the whole keyspace";
     return command.is(kWrite) && shards.locks.blocks_any() ? kLocked : std::string_view();
@@ -37,7 +41,7 @@ std::string_view shard_error_in_script(const store::ShardState& shards, const Co
     const std::string_view key = arguments[position];
     if (shards.borrowed_keys.contains(key)) continue;
     const std::uint32_t slot = store::slot_of(key);
-    if (!shards.slots.serves(slot)) return "Script attempted to access a non local key in a cluster node";
+    if (!shards.slots.serves(slot)) return kForeign;
     if (shards.locks.blocks_key(key, slot)) return kLocked;
   }
   return {};
