@@ -8,6 +8,7 @@
 #include "base/plain_text.h"
 #include "server/commands/rdb/values.h"
 #include "server/commands/serialization.h"
+#include "server/commands/value_parts.h"
 #include "server/store/array.h"
 
 namespace redraft::commands {
@@ -22,6 +23,7 @@ enum class TransferForm : std::uint8_t {
   kSmallObject,   // its type and its encoding in snapshots, which keeps the order of its elements
   kExpiringHash,  // fields, values and expiry times
   kRdb,
+  kEdits,  // a part of a large value; only for staged keys
 };
 
 constexpr std::size_t kEmbeddedStringMax = 44;
@@ -131,13 +133,19 @@ void encode_key(const store::Store& store, std::uint32_t db, std::string_view na
   put(TransferForm::kRdb, bytes);
 }
 
+void encode_edits(const store::Store& store, std::uint32_t db, std::string_view name, std::string_view edits,
+                  std::uint64_t deadline_ms, store::Encoder& to) {
+  to.number(db).bytes(name).number(static_cast<std::uint64_t>(TransferForm::kEdits));
+  to.number(expiry_to_wall(store, deadline_ms)).bytes(edits);
+}
+
 Status load_keys(store::Store& store, std::string_view bytes, const KeyLoading& loading, store::Breather& breather) {
   store::Decoder from(bytes);
   store::Steps steps(breather);
   while (from.more()) {
     std::uint32_t db = from.number32(store.database_count() - 1);
     const std::string_view name = from.bytes();
-    const TransferForm form = from.enumerator(TransferForm::kRdb);
+    const TransferForm form = from.enumerator(loading.staged ? TransferForm::kEdits : TransferForm::kRdb);
     const std::uint64_t deadline_ms =
         expiry_from_wall(store, from.number(kKeyExpiryMax_ms), loading.shift_ms, kKeyExpiryMax_ms);
     const std::string_view value = from.bytes();
@@ -150,6 +158,11 @@ Status load_keys(store::Store& store, std::string_view bytes, const KeyLoading& 
       store.set_string(db, name, value, deadline_ms);
     } else if (form == TransferForm::kRawString) {
       store.set_raw_string(db, name, value, deadline_ms);
+    } else if (form == TransferForm::kEdits) {
+      if (!apply_value_edits(store, db, name, value, breather)) {
+        return Error{ErrorCode::kCorrupt, "cannot apply a part of the value of key " + plain_text(name.substr(0, 64))};
+      }
+      if (deadline_ms != 0 && store.exists(db, name)) store.set_deadline(db, name, deadline_ms);
     } else if (auto object = load_transferred_object(store, form, value, loading.shift_ms, breather)) {
       store.put_object(db, name, std::move(object), deadline_ms);
     } else {

@@ -17,6 +17,10 @@ namespace redraft::commands {
 void encode_key(const store::Store& store, std::uint32_t db, std::string_view name, const store::Key* key,
                 store::Encoder& to, store::Breather& breather);
 
+// Appends edits to a key that moves in parts (value_parts.h), and its expiry time unless that is 0.
+void encode_edits(const store::Store& store, std::uint32_t db, std::string_view name, std::string_view edits,
+                  std::uint64_t deadline_ms, store::Encoder& to);
+
 struct KeyLoading {
   std::uint64_t shift_ms = 0;  // added to every expiry time, because this shard's clock may be ahead of the sender's
   bool staged = false;         // the keys go into the staged databases

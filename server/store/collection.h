@@ -139,11 +139,13 @@ class Collection : public Object {
   void insert_in_table(std::uint64_t hashed, Item item) {
     table_->trie.insert(hashed, item, shared_.hash_seed, shared_.epoch, [&](Leaf& leaf) { before_change(leaf); });
     add_bytes(Traits::bytes(item));
+    report(&ValueObserver::element_changed, Traits::key(item));
   }
   // The item is the caller's to free.
   [[nodiscard]] Item erase_from_table(std::uint64_t hashed, std::uint32_t position) {
     const Item item = table_->trie.erase(hashed, position, shared_.epoch, [&](Leaf& leaf) { before_change(leaf); });
     add_bytes(-Traits::bytes(item));
+    report(&ValueObserver::element_changed, Traits::key(item));
     return item;
   }
   void before_change(Leaf& leaf) {

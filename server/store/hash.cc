@@ -144,6 +144,7 @@ bool Hash::set_in_table(std::string_view field, std::string_view value) {
     return true;
   }
   before_change(*place.leaf);
+  report(&ValueObserver::element_changed, field);
   Field*& present = place.item();
   if (present->value_size == value.size()) {
     if (!value.empty()) std::memcpy(present->bytes() + present->name_size, value.data(), value.size());

@@ -172,6 +172,7 @@ void List::insert_at(std::size_t place, std::size_t offset, std::string_view ele
 }
 
 void List::push_back(std::string_view element) {
+  if (shared_.observer != nullptr) report(&ValueObserver::list_inserted, size(), element);
   const std::size_t end = chunks().size();
   if (end > 0 && chunks()[end - 1].bytes() + ListChunk::size_of(element) <= ListChunk::kBytesMax) {
     return insert_at(end - 1, chunks()[end - 1].bytes(), element);
@@ -181,6 +182,7 @@ void List::push_back(std::string_view element) {
 }
 
 void List::push_front(std::string_view element) {
+  report(&ValueObserver::list_inserted, std::size_t{0}, element);
   if (chunks().empty() || chunks()[0].bytes() + ListChunk::size_of(element) > ListChunk::kBytesMax) {
     add_chunk(0, ListChunk(shared_.epoch));
   }
@@ -197,11 +199,13 @@ std::string_view List::back() const {
 }
 
 void List::pop_front() {
+  report(&ValueObserver::list_erased, std::size_t{0}, std::size_t{1});
   change(0, [](ListChunk& chunk) { chunk.erase(0, chunk.at(0).size, 1); });
   after_shrinking(Shrunk::kToHalf);
 }
 
 void List::pop_back() {
+  if (shared_.observer != nullptr) report(&ValueObserver::list_erased, size() - 1, std::size_t{1});
   change(chunks().size() - 1, [](ListChunk& chunk) { chunk.erase(chunk.before(chunk.bytes()), chunk.bytes(), 1); });
   after_shrinking(Shrunk::kToHalf);
 }
@@ -223,6 +227,8 @@ void List::set(std::size_t index, std::string_view element) {
     erase(index, 1);
     insert(index, kept);
   } else {
+    report(&ValueObserver::list_erased, index, std::size_t{1});
+    report(&ValueObserver::list_inserted, index, element);
     change(place, [&](ListChunk& changed) { changed.replace(offset, element); });
   }
   after_shrinking(Shrunk::kTo);
@@ -231,6 +237,7 @@ void List::set(std::size_t index, std::string_view element) {
 void List::insert(std::size_t index, std::string_view element) {
   if (index == 0) return push_front(element);
   if (index == size()) return push_back(element);
+  report(&ValueObserver::list_inserted, index, element);
   std::size_t place = 0;
   std::size_t offset = 0;
   locate(index, place, offset);
@@ -249,6 +256,7 @@ void List::insert(std::size_t index, std::string_view element) {
 }
 
 void List::erase(std::size_t index, std::size_t count) {
+  report(&ValueObserver::list_erased, index, count);
   while (count > 0) {
     std::size_t place = 0;
     std::size_t offset = 0;

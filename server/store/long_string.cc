@@ -27,6 +27,7 @@ void LongString::before_change(std::size_t number) {
 }
 
 void LongString::write(std::size_t offset, std::string_view bytes) {
+  report(&ValueObserver::string_written, offset, bytes.size());
   const std::size_t end = offset + bytes.size();
   // Zeros between the old end and the new bytes.
   const std::size_t from = std::min(offset, size_);

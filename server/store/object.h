@@ -13,6 +13,7 @@
 #include "server/store/expiry_clock.h"
 #include "server/store/part.h"
 #include "server/store/trie_approach.h"
+#include "server/store/value_observer.h"
 
 namespace redraft::store {
 
@@ -39,6 +40,8 @@ struct Shared {
   std::uint64_t next_object_number = 1;
   // The same for hashes whose fields expire, which own them.
   std::unordered_map<const Object*, ExpiringFields*> expiring_fields;  // never walked
+
+  ValueObserver* observer = nullptr;  // set while slots move away
 
   // Served by long work on single strings; null for a store that nobody waits for.
   Breather* breather = nullptr;
@@ -118,6 +121,14 @@ class Object {
  protected:
   // True when a part of that epoch must be copied before it changes.
   [[nodiscard]] bool must_copy(Epoch part) const { return shared_.walking && in_parts && part < shared_.epoch; }
+
+  // Calls a function of the store's ValueObserver, if it has one.
+  template <class Event, class... Arguments>
+  void report(Event event, Arguments... arguments) const {
+    if (shared_.observer != nullptr) [[unlikely]] {
+      (shared_.observer->*event)(*this, arguments...);
+    }
+  }
 
   // In this order, so that a derived class's first bytes fill up a word.
   Shared& shared_;

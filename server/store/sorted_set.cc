@@ -149,6 +149,7 @@ bool SortedSet::set_in_table(std::string_view member, double score) {
   Scored* const present = place.item();
   if (present->score == score) return false;
   before_change(*place.leaf);
+  report(&ValueObserver::element_changed, member);
   table_->ranking.erase(present);
   present->score = score;
   table_->ranking.insert(present);

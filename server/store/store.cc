@@ -227,6 +227,7 @@ void Store::tell_expired(const Database& database, const Key& key) const {
 // Freed later, in slices. Its leaf is walked by now; what the walk still needs of its parts makes it the walk's own.
 void Store::discard(Object* object) {
   if (object == nullptr) return;
+  if (shared_.observer != nullptr) shared_.observer->value_ended(*object);
   if (object->in_parts) {
     object->abandoned = true;
     // It is the snapshot's memory now. If maxmemory counted it, evicting large values would free nothing.

@@ -283,6 +283,7 @@ class Store {
   void adopt_hash_seed(std::uint64_t seed);
   // Replaces the observer, which may be null, and returns the previous one.
   MutationObserver* observe_mutations(MutationObserver* observer) { return std::exchange(mutations_, observer); }
+  void observe_values(ValueObserver* observer) { shared_.observer = observer; }
   // Visits a few live keys of a slot. Start with cursor 0; the result is the next cursor, or 0 at the end.
   std::uint64_t scan_slot(std::uint32_t db, std::uint32_t slot, std::uint64_t cursor,
                           const std::function<void(const Key&)>& visit) const;

@@ -82,6 +82,7 @@ void Stream::append(StreamId id, Fields fields) {
 bool Stream::erase(StreamId id) {
   const auto node = node_of(id);
   if (node == nodes_.end() || !contains(id)) return false;
+  report(&ValueObserver::entry_erased, id);
   if (node->second.count() == 1) {
     take_node(node);
   } else {
@@ -106,6 +107,7 @@ StreamId Stream::last_entry() const {
 }
 
 void Stream::set_ids(StreamId last_id, std::uint64_t entries_added, StreamId max_deleted_id) {
+  if (last_id < last_id_) report(&ValueObserver::value_ended);
   last_id_ = last_id;
   entries_added_ = entries_added;
   max_deleted_id_ = max_deleted_id;
@@ -169,6 +171,7 @@ std::uint64_t Stream::trim_each(const StreamTrim& trim, StreamId last, Breather&
       steps.step();
     }
     removed += doomed.size();
+    for (const StreamNode::Place& place : doomed) report(&ValueObserver::entry_erased, place.id);
     // `append` expects that only the first node can be empty.
     if (doomed.size() == node.count() && (covers_node || at != nodes_.begin())) {
       take_node(at);

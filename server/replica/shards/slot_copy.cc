@@ -1,7 +1,6 @@
 #include "server/replica/shards/slot_copy.h"
 
 #include "server/commands/key_transfer.h"
-#include "server/commands/memory_demand.h"
 
 namespace redraft::replica {
 
@@ -9,6 +8,13 @@ void SlotCopy::key_mutated(std::uint32_t db, std::string_view name, bool /*touch
   const std::uint32_t slot = store::slot_of(name);
   const bool is_ahead_of_scan = !scanned() && slot > order_[next_slot_];
   if (!is_ahead_of_scan && slots_.contains(slot)) changed_.emplace(db, name);
+}
+
+void SlotCopy::begin_round(bool locked) {
+  locked_ = locked;
+  resend_.merge(changed_);
+  changed_.clear();
+  large_.list_names(resend_);
 }
 
 void SlotCopy::note_expired(const store::Store& store, store::Breather& breather) {
@@ -23,16 +29,18 @@ std::string SlotCopy::next_piece(store::Store& store, std::size_t bytes_max, sto
   store::Encoder piece;
   while (!scanned() && piece.size() < bytes_max) {
     cursor_ = store.scan_slot(db_, order_[next_slot_], cursor_, [&](const store::Key& key) {
-      commands::encode_key(store, db_, key.name(), &key, piece, breather);
+      if (LargeValues::is_large(key)) {
+        resend_.emplace(db_, key.name());
+      } else {
+        commands::encode_key(store, db_, key.name(), &key, piece, breather);
+      }
     });
     if (cursor_ != 0 || ++db_ < store.database_count()) continue;
     db_ = 0;
     ++next_slot_;
   }
   while (!resend_.empty() && piece.size() < bytes_max) {
-    const auto node = resend_.extract(resend_.begin());
-    const auto& [db, name] = node.value();
-    commands::encode_key(store, db, name, commands::peek_key(store, db, name), piece, breather);
+    if (large_.encode(store, *resend_.begin(), locked_, piece, bytes_max, breather)) resend_.erase(resend_.begin());
   }
   return piece.take();
 }

@@ -8,12 +8,13 @@
 #include <utility>
 #include <vector>
 
+#include "server/replica/shards/large_values.h"
 #include "server/store/store.h"
 
 namespace redraft::replica {
 
 // Encodes the keys of some slots piece by piece while clients keep changing them. It notes the keys that change, so
-// that they can be sent again. The store must report its mutations to this object.
+// that they can be sent again. The store must report its mutations to this object, and changes of values to `values`.
 class SlotCopy final : public store::MutationObserver {
  public:
   explicit SlotCopy(store::SlotSet slots) : slots_(std::move(slots)), order_(slots_.slots()) {}
@@ -23,12 +24,14 @@ class SlotCopy final : public store::MutationObserver {
   [[nodiscard]] bool scanned() const { return next_slot_ == order_.size(); }
   // Returns true if a database was flushed or swapped, which makes the copy useless.
   [[nodiscard]] bool spoiled() const { return spoiled_; }
-  [[nodiscard]] std::size_t changed_count() const { return changed_.size(); }
+  [[nodiscard]] store::ValueObserver& values() { return large_; }
+  // Returns about how many keys and elements of large values have changed since they were sent.
+  [[nodiscard]] std::size_t changed_count() const { return changed_.size() + large_.backlog(); }
   // Returns how many changed keys the present round still has to send.
   [[nodiscard]] std::size_t resend_count() const { return resend_.size(); }
 
-  // Starts a round that sends the keys which have changed so far.
-  void begin_round() { resend_.merge(changed_), changed_.clear(); }
+  // Starts a round that sends the keys which have changed so far. The last round runs while the slots are `locked`.
+  void begin_round(bool locked);
   // Counts the keys and fields that have expired as changed, so that a shard with a slower clock does not revive them.
   void note_expired(const store::Store& store, store::Breather& breather);
   // Returns about `bytes_max` bytes of keys: first of the scan, and then of the present round.
@@ -48,6 +51,8 @@ class SlotCopy final : public store::MutationObserver {
   std::uint64_t cursor_ = 0;
   Keys changed_;
   Keys resend_;
+  LargeValues large_;
+  bool locked_ = false;
   bool spoiled_ = false;
 };
 

@@ -93,10 +93,12 @@ void SlotMover::begin(const store::MoveJob& job) {
                                       .copy = SlotCopy(next_slots(job)),
                                       .once_cursor = once_cursors_[job.target]});
   channel_.store().observe_mutations(&move_->copy);
+  channel_.store().observe_values(&move_->copy.values());
 }
 
 void SlotMover::end(bool committed) {
   channel_.store().observe_mutations(nullptr);
+  channel_.store().observe_values(nullptr);
   const std::unique_ptr<Move> move = std::move(move_);
   if (committed) {
     timeouts_ = 0;
@@ -144,7 +146,7 @@ void SlotMover::copy() {
           {.type = ShardStep::Type::kLock, .id = move_->id, .wait = true, .slots = move_->copy.slots()});
     }
     ++move_->rounds;
-    move_->copy.begin_round();
+    move_->copy.begin_round(false);
   }
   if (may_send() && channel_.now_us() >= next_piece_us()) send_piece();
 }
@@ -187,7 +189,7 @@ void SlotMover::granted(ShardId from, const ShardStep& grant) {
   } else if (move_->phase == Phase::kLocking) {
     move_->phase = Phase::kSendingRest;
     move_->copy.note_expired(channel_.store(), group_.state().breather());
-    move_->copy.begin_round();
+    move_->copy.begin_round(true);
     move_->once_ids_sent = false;
   }
 }
