@@ -1,5 +1,6 @@
 # From a client's bytes to the group or to the node's own commands, and back.
 add_library(clients
+  all_shards.cc blocking_request.cc cross_shard_waits.cc
   administration.cc applied_replies.cc backpressure.cc blocked_clients.cc blocked_reads.cc client_input.cc
   client_output.cc client_pause.cc clients.cc closer.cc command_names.cc config_sync.cc dispatcher.cc dump_file.cc
   events.cc forwarded_changes.cc idempotency.cc inner_runs.cc leader_wait.cc local_commands.cc lost_writes.cc

@@ -51,6 +51,7 @@ void Clients::closed(Session& session) {
   tracking_.disable(session);
   monitors_.remove(session);
   blocked_.remove(session);
+  cross_shard_.waits().end(session.id());
   users_.forget(session);
   pause_.forget(session);
   read_waits_.remove(session.id());

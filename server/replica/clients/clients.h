@@ -115,7 +115,8 @@ class Clients final : public GroupClients {
   void answer_later(SessionId session_id, const std::function<void(resp::Writer&)>& write);
   // Handles CLIENT UNBLOCK. Returns false if the session is not blocked.
   [[nodiscard]] bool unblock(Session& session, bool with_error) {
-    return blocked_reads_.unblock(session, with_error) || blocked_.unblock(session, with_error);
+    return blocked_reads_.unblock(session, with_error) || blocked_.unblock(session, with_error) ||
+           cross_shard_.waits().unblock(session, with_error);
   }
   void reset(Session& session);
   // Answers the session when the snapshot that is being taken is saved.
@@ -280,8 +281,8 @@ class Clients final : public GroupClients {
                              memory_,   writes_,    reads_,        local_commands_};
   Scripts scripts_{services_,     running_,  tracking_, monitors_, events_, redirects_,
                    min_replicas_, refusals_, memory_,   writes_,   reads_};
-  CrossShardCommands cross_shard_{services_,    commit_protocol_, ready_,  events_, watched_keys_,
-                                  idempotency_, refusals_,        writes_, reads_};
+  CrossShardCommands cross_shard_{services_, commit_protocol_, ready_, events_,         watched_keys_, idempotency_,
+                                  refusals_, writes_,          reads_, local_commands_, proxied_};
   KeyRouter key_router_{services_, redirects_, watched_keys_, idempotency_, refusals_, gate_, cross_shard_};
   Dispatcher dispatcher_{services_, users_,     config_sync_,    proxied_,      closer_,   startup_wait_,
                          pause_,    redirects_, min_replicas_,   idempotency_,  refusals_, memory_,

@@ -2,13 +2,16 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <utility>
 
 #include "base/planted.h"
+#include "resp/reply_reader.h"
 #include "server/commands/scripts.h"
 #include "server/replica/clients/request_encoding.h"
 #include "server/replica/clients/shard_gate.h"
 #include "server/replica/shards/fetched_values.h"
+#include "server/replica/shards/whole_shards.h"
 #include "server/replica/state/borrowed_keys.h"
 
 namespace redraft::replica {
@@ -23,9 +26,12 @@ constexpr std::uint32_t kLockFreeReadsMax = 2;  // after this many failures a re
 constexpr std::uint64_t kStaleMapPause_us = 5'000;
 // An attempt whose session does not continue within this time, for example during CLIENT PAUSE, releases its locks.
 constexpr std::uint64_t kIdleAttemptMax_us = 200'000;
+constexpr std::uint64_t kKeysPatience_us = 10'000'000;  // KEYS can keep a large shard busy for seconds
 
-constexpr std::string_view kShardDownError = "CLUSTERDOWN A shard that serves one of the keys does not answer";
-constexpr std::string_view kUnassignedError = "CLUSTERDOWN Hash slot not served";
+constexpr std::string_view kUnsplittableError =
+    "CROSSSLOT A command for all shards cannot be combined with CLIENT ONCE, scripts, SORT, node-local commands or a "
+    "command that needs values of several shards, and SCAN and INFO cannot be part of a transaction";
+constexpr std::string_view kSlotsInFluxError = "TRYAGAIN The shards did not agree on who serves which slot";
 constexpr std::string_view kTooLargeError =
     "CROSSSLOT The values that the command needs from other shards exceed cross-shard-max-bytes";
 
@@ -39,8 +45,10 @@ std::uint64_t fetched_bytes(const Attempts::Attempt& attempt) {
 
 CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready,
                                        Events& events, WatchedKeys& watched_keys, Idempotency& idempotency,
-                                       Refusals& refusals, Writes& writes, Reads& reads)
-    : host_(services.host),
+                                       Refusals& refusals, Writes& writes, Reads& reads, LocalCommands& local_commands,
+                                       ProxiedClients& proxied)
+    : settings_(services.settings),
+      host_(services.host),
       group_(services.group),
       state_(services.state),
       now_(services.now),
@@ -54,9 +62,17 @@ CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitPro
       idempotency_(idempotency),
       refusals_(refusals),
       writes_(writes),
-      reads_(reads) {}
+      reads_(reads),
+      local_commands_(local_commands),
+      waits_(services, protocol, ready, refusals, proxied) {}
+
+bool CrossShardCommands::means_all_shards(const Session& session, const Command& command, Arguments arguments) const {
+  return session.proxy.active && state_.store()->shards().several && group_.leading() &&
+         reach_of_request(session, command, arguments) != Reach::kOneShard;
+}
 
 bool CrossShardCommands::in_progress(const Session& session) const {
+  if (waits_.in_progress(session)) return true;
   const auto request = requests_.find(session.id());
   return request != requests_.end() && request->second.number == session.command_number && request->second.attempt;
 }
@@ -67,11 +83,24 @@ bool CrossShardCommands::dispatch(Session& session, const Command& command, Argu
     session.hold(Hold::kOrder);
     return false;
   }
+  const bool blocks = BlockingRequest::may_block(command, arguments);
+  if (blocks) {
+    const CrossShardWaits::Step step = waits_.advance(session, command, arguments);
+    if (step != CrossShardWaits::Step::kTry) return step == CrossShardWaits::Step::kAnswered;
+  }
   Request& request = requests_[session.id()];
   if (request.number != session.command_number) {
     end_attempt(request);
+    waits_.tried(session.id(), request.number);
     request = {session.command_number, &command, session.silent, now_.monotonic_us + ShardGate::kWaitMax_us};
+    request.blocks = blocks;
+    request.general_info = is_general_info(command, arguments);
+    if (request.general_info) request.give_up_us = now_.monotonic_us + Attempts::kPatience_us;
   }
+  return advance(session, request, arguments, keys);
+}
+
+bool CrossShardCommands::advance(Session& session, Request& request, Arguments arguments, const RequestKeys& keys) {
   request.wake_us = 0;
   if (!request.attempt) return start(session, request, arguments, keys);
   const Attempts::Attempt& attempt = attempts_.at(*request.attempt);
@@ -81,19 +110,24 @@ bool CrossShardCommands::dispatch(Session& session, const Command& command, Argu
   }
   if (attempt.state == Attempts::State::kRefused) return handle_refusal(session, request, attempt.refusal);
   if (attempt.state == Attempts::State::kSilent || !protocol_.serving()) return handle_refusal(session, request, {});
+  if (request.plan.reach == Reach::kWholeShards && !covers_all_slots(attempt, state_.store()->shards().slots)) {
+    return retry(session, request, kStaleMapPause_us, kSlotsInFluxError);
+  }
+  if (request.plan.form == Form::kQuery) return answer_query(session, request, arguments);
   if (fetched_bytes(attempt) > cross_shard_max_bytes(*state_.store())) return fail(session, request, kTooLargeError);
   if (request.plan.form == Form::kWatch) return finish_watch(session, request, arguments);
+  if (request.blocks) return commit_blocking(session, request, arguments, keys);
   if (request.plan.form != Form::kRead) return commit(session, request, arguments);
   return request.read_reply ? answer_read(session, request, arguments) : run_read(session, request, arguments);
 }
 
 bool CrossShardCommands::start(Session& session, Request& request, Arguments arguments, const RequestKeys& keys) {
   const Command& command = *request.command;
-  if (const std::string_view why = CrossShardPlan::restriction(session, command, arguments, keys); !why.empty()) {
+  if (const std::string_view why = CrossShardPlan::restriction(session, command, keys); !why.empty()) {
     return fail(session, request, why);
   }
   if (!protocol_.serving()) return retry(session, request, kStaleMapPause_us, kShardDownError);
-  const bool may_write = command.id != CommandId::kWatch && !command.is(commands::kReadonly);
+  const bool may_write = command.id != CommandId::kWatch && !command.is(commands::kReadonly) && command.name != "info";
   if (may_write && !group_.takes_writes()) {
     if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
     end(session);
@@ -103,14 +137,43 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
   if (command.id == CommandId::kExec && std::ranges::any_of(session.watched, watched_shard_has_left)) {
     return answer_nil(session, request);
   }
+  const std::vector<ShardId> all =
+      means_all_shards(session, command, arguments) ? protocol_.network().shards() : std::vector<ShardId>();
   request.plan = CrossShardPlan::of(session, command, arguments, keys, *state_.store(),
                                     command.id == CommandId::kExec ? watched_keys_.encode(session) : std::string(),
-                                    request.read_failures < kLockFreeReadsMax);
-  if (request.plan.shares.contains(store::kNoShard)) return fail(session, request, kUnassignedError);
-  request.attempt =
-      attempts_.begin(session.id(), request.plan.requests(*state_.store(), session.db, request.contended));
+                                    request.read_failures < kLockFreeReadsMax, all);
+  if (!all.empty() && request.plan.form == Form::kGather) return fail(session, request, kUnsplittableError);
+  if (request.blocks) plan_blocking(session, request);
+  if (request.plan.shares.contains(store::kNoShard)) return fail(session, request, kUnassignedSlotError);
+  request.attempt = attempts_.begin(session.id(), request.plan.requests(*state_.store(), session.db, request.contended),
+                                    command.name == "keys" ? kKeysPatience_us : Attempts::kPatience_us);
   session.hold(Hold::kShards);
   return false;
+}
+
+// The grants tell which keys are ready. Only then can the command be split.
+void CrossShardCommands::plan_blocking(const Session& session, Request& request) {
+  BlockingRequest& blocking = waits_.of(session).request;
+  request.plan.split.reset();
+  request.plan.form = blocking.moves() || !session.idempotency_key.empty() ? Form::kGather : Form::kSplit;
+  for (auto& [shard, probes] : blocking.probes(state_.store()->shards())) {
+    request.plan.shares[shard].probes = std::move(probes);
+  }
+}
+
+bool CrossShardCommands::commit_blocking(Session& session, Request& request, Arguments arguments,
+                                         const RequestKeys& keys) {
+  CrossShardWaits::Wait& wait = waits_.of(session);
+  wait.request.take_answers(attempts_.at(*request.attempt));
+  std::optional<SplitPlan> split = wait.request.plan(wait.has_blocked);
+  if (!split) {  // another client was faster
+    const Command& command = *request.command;
+    waits_.found_nothing(session);
+    end(session);
+    return dispatch(session, command, arguments, keys);
+  }
+  if (request.plan.form == Form::kSplit) request.plan.split = std::move(split);
+  return commit(session, request, wait.request.arguments());
 }
 
 // `refusal` is not set if a shard has not answered.
@@ -149,6 +212,7 @@ bool CrossShardCommands::retry(Session& session, Request& request, std::uint64_t
 }
 
 bool CrossShardCommands::fail(Session& session, Request& request, std::string_view error) {
+  if (request.general_info) return answer_info(session, request, {});
   const Command& command = *request.command;
   if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
   end(session);
@@ -231,7 +295,7 @@ void CrossShardCommands::join_replies(Session& session, const Request& request) 
     if (part.replies) replies[shard] = *part.replies;
   }
   const ClientOutput::Reply written(output_, session, request.silent);
-  if (!request.plan.split->join(replies, session.writer())) {
+  if (!request.plan.split->join(replies, group_.next_seed(), session.writer())) {
     session.writer().error("INDOUBT The command has committed, but a shard has not delivered its reply");
   }
 }
@@ -301,6 +365,38 @@ bool CrossShardCommands::answer_read(Session& session, Request& request, Argumen
   return true;
 }
 
+bool CrossShardCommands::answer_query(Session& session, Request& request, Arguments arguments) {
+  const Command& command = *request.command;
+  std::vector<ShardReply> replies;
+  for (const auto& [shard, part] : attempts_.at(*request.attempt).parts) {
+    replies.push_back({part.answer->data, part.answer->index});
+  }
+  if (command.name == "info") return answer_info(session, request, replies);
+  output_.count(session, command);
+  output_.answer(session, [&](resp::Writer& reply) {
+    const std::size_t begin = reply.out().size();
+    merge_replies(command, replies, group_.next_seed(), reply);
+    output_.executed(session, command, arguments, host_.measure_ns(), std::string_view(reply.out()).substr(begin));
+  });
+  end(session);
+  return true;
+}
+
+bool CrossShardCommands::answer_info(Session& session, Request& request, std::span<const ShardReply> counts) {
+  const Arguments arguments = session.parser.arguments();
+  const std::uint64_t begin_ns = host_.measure_ns();
+  std::string own;
+  resp::Writer writer(own, resp::Writer::Protocol::kResp2);
+  local_commands_.run_queued(&session, *request.command, arguments, writer);
+  const bool with_field_ttls = strverscmp(settings_.find("redis-version")->c_str(), "7.4") >= 0;
+  const std::string text = with_keyspace_of(counts, resp::read_reply(own).reply.text, with_field_ttls);
+  output_.count(session, *request.command);
+  output_.executed(session, *request.command, arguments, begin_ns, own);
+  output_.answer(session, [&](resp::Writer& reply) { reply.verbatim("txt", text); });
+  end(session);
+  return true;
+}
+
 // The keys of this shard are watched in the usual way, after a read barrier.
 bool CrossShardCommands::finish_watch(Session& session, Request& request, Arguments arguments) {
   std::vector<std::string_view> key;
@@ -330,12 +426,15 @@ void CrossShardCommands::end_attempt(Request& request) {
 }
 
 void CrossShardCommands::end(const Session& session) {
-  end_attempt(requests_.at(session.id()));
+  Request& request = requests_.at(session.id());
+  end_attempt(request);
+  waits_.tried(session.id(), request.number);
   requests_.erase(session.id());
 }
 
 void CrossShardCommands::turn() {
   for (const SessionId id : attempts_.take_changed()) {
+    waits_.attempt_changed(id);
     const auto request = requests_.find(id);
     Session* const session = sessions_.find(id);
     if (request == requests_.end() || session == nullptr || request->second.number <= session->command_number) continue;
@@ -355,12 +454,14 @@ void CrossShardCommands::turn() {
       request.wake_us = 0;
       ready_.resume(*session, Hold::kShards);
     }
+    if (ended) waits_.tried(next->first, request.number);
     next = ended ? requests_.erase(next) : std::next(next);
   }
+  waits_.turn();
 }
 
 std::uint64_t CrossShardCommands::next_step_us() const {
-  std::uint64_t at_us = attempts_.any_changed() ? 0 : ~std::uint64_t{0};
+  std::uint64_t at_us = attempts_.any_changed() ? 0 : waits_.next_step_us();
   for (const auto& [id, request] : requests_) {
     const Session* const session = sessions_.find(id);
     const bool is_consumed =

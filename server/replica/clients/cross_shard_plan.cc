@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "server/commands/scripts.h"
-#include "server/commands/streams.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
@@ -13,11 +12,6 @@ using commands::Command;
 using commands::CommandId;
 
 namespace {
-
-bool would_block(const Command& command, std::span<const std::string_view> arguments) {
-  if (command.id == CommandId::kXread || command.id == CommandId::kXreadgroup) return commands::xread_blocks(arguments);
-  return command.is(commands::kBlocking);
-}
 
 bool queues_migrate(std::string_view queued) {
   CommandReader reader(queued);
@@ -40,40 +34,62 @@ void add_foreign_watches(const Session& session, CrossShardPlan& plan) {
   }
 }
 
+// CLIENT ONCE rules out the split form, because it needs the whole reply in the entry that commits.
+std::optional<SplitPlan> split_of(const Session& session, const Command& command, CrossShardPlan::Arguments arguments,
+                                  const store::Store& store, const std::vector<ShardId>& all) {
+  if (!session.idempotency_key.empty() && command.name != "mset") return std::nullopt;
+  const auto owner_of = [&](std::string_view key) { return owner_of_slot(store.shards(), store::slot_of(key)); };
+  const SplitPlan::Layout layout{owner_of, store.shards().self, all};
+  if (command.id != CommandId::kExec) return SplitPlan::of_command(command, arguments, session.db, layout);
+  if (session.transaction.local) return std::nullopt;
+  return SplitPlan::of_transaction(session.transaction.commands, session.db, store.database_count(), layout);
+}
+
+LockScope lock_scope_of(Reach reach) {
+  if (reach == Reach::kOneShard) return LockScope::kKeys;
+  return reach == Reach::kScripts ? LockScope::kScripts : LockScope::kWholeShard;
+}
+
 }  // namespace
+
+Reach reach_of_request(const Session& session, const Command& command, CrossShardPlan::Arguments arguments) {
+  return command.id == CommandId::kExec ? reach_of_queued(session.transaction.commands) : reach_of(command, arguments);
+}
+
+ShardId owner_of_slot(const store::ShardState& shards, std::uint32_t slot) {
+  if (shards.slots.serves(slot)) return shards.self;
+  const ShardId owner = shards.slots.at(slot).owner;
+  return owner == shards.self ? store::kNoShard : owner;
+}
 
 std::uint64_t cross_shard_max_bytes(const store::Store& store) {
   return store.setting_number("cross-shard-max-bytes", std::uint64_t{8} << 20);
 }
 
-std::string_view CrossShardPlan::restriction(const Session& session, const Command& command, Arguments arguments,
-                                             const RequestKeys& keys) {
-  if (keys.uses_all_keys()) {
+std::string_view CrossShardPlan::restriction(const Session& session, const Command& command, const RequestKeys& keys) {
+  if (keys.uses_all_keys() && !session.proxy.active) {
     return "CROSSSLOT A transaction with keys on several shards cannot also have a command for all keys";
   }
   const bool migrates = command.id == CommandId::kMigrate ||
                         (command.id == CommandId::kExec && queues_migrate(session.transaction.commands));
-  if (migrates || would_block(command, arguments)) return "CROSSSLOT Keys in request don't hash to the same slot";
+  if (migrates) return "CROSSSLOT Keys in request don't hash to the same slot";
   return {};
 }
 
 CrossShardPlan CrossShardPlan::of(const Session& session, const Command& command, Arguments arguments,
                                   const RequestKeys& keys, const store::Store& store, std::string own_watched,
-                                  bool may_read) {
+                                  bool may_read, const std::vector<ShardId>& all) {
   const store::ShardState& shards = store.shards();
-  const auto owner_of_slot = [&](std::uint32_t slot) {
-    if (shards.slots.serves(slot)) return shards.self;
-    const ShardId owner = shards.slots.at(slot).owner;
-    return owner == shards.self ? store::kNoShard : owner;
-  };
-  const auto owner_of = [&](std::string_view key) { return owner_of_slot(store::slot_of(key)); };
   const bool is_transaction = command.id == CommandId::kExec;
 
   CrossShardPlan plan;
   plan.shares[shards.self].watched = std::move(own_watched);
   for (const RequestKeys::Key& key : keys.keys()) {
-    if (!key.watched || shards.slots.serves(key.slot)) plan.shares[owner_of_slot(key.slot)].keys.emplace_back(key.name);
+    if (key.watched && !shards.slots.serves(key.slot)) continue;
+    plan.shares[owner_of_slot(shards, key.slot)].keys.emplace_back(key.name);
   }
+  for (const ShardId shard : all) plan.shares.try_emplace(shard);
+  if (!all.empty()) plan.reach = reach_of_request(session, command, arguments);
   if (is_transaction) add_foreign_watches(session, plan);
   for (auto& [shard, share] : plan.shares) {
     std::ranges::sort(share.keys);
@@ -86,14 +102,13 @@ CrossShardPlan CrossShardPlan::of(const Session& session, const Command& command
 
   if (command.id == CommandId::kWatch) {
     plan.form = Form::kWatch;
+  } else if (!all.empty() && !is_transaction && !command.is(commands::kWrite) && !commands::changes_scripts(command)) {
+    plan.form = Form::kQuery;
+    for (auto& [shard, share] : plan.shares) append_command(share.probes, {.id = command.id}, arguments);
   } else if (may_read && command.is(commands::kReadonly) && !is_script) {
     plan.form = Form::kRead;
-  } else if (!is_transaction && (session.idempotency_key.empty() || command.name == "mset")) {
-    plan.split = SplitPlan::of_command(command, arguments, session.db, owner_of);
-  } else if (is_transaction && session.idempotency_key.empty() && !session.transaction.local) {
-    // CLIENT ONCE rules out this form, because it needs the whole reply in the entry that commits.
-    plan.split = SplitPlan::of_transaction(session.transaction.commands, session.db, store.database_count(),
-                                           shards.self, owner_of);
+  } else {
+    plan.split = split_of(session, command, arguments, store, all);
   }
   if (plan.split) plan.form = Form::kSplit;
   return plan;
@@ -101,18 +116,21 @@ CrossShardPlan CrossShardPlan::of(const Session& session, const Command& command
 
 Attempts::Requests CrossShardPlan::requests(const store::Store& store, std::uint32_t db, bool wait) const {
   const bool locks = form == Form::kSplit || form == Form::kGather;
+  const ShardStep::Type lock_free = form == Form::kQuery ? ShardStep::Type::kQuery : ShardStep::Type::kRead;
   Attempts::Requests requests;
   for (const auto& [shard, share] : shares) {
     const bool is_own = shard == store.shards().self;
-    if (is_own && !locks) continue;
-    requests[shard] = {.type = locks ? ShardStep::Type::kLock : ShardStep::Type::kRead,
+    if (is_own && !locks && form != Form::kQuery) continue;
+    requests[shard] = {.type = locks ? ShardStep::Type::kLock : lock_free,
+                       .scope = lock_scope_of(reach),
                        .wait = locks && wait,
                        .fetch = !is_own && (form == Form::kRead || form == Form::kGather),
                        .needs_memory = !is_own && needs_memory,
                        .db = db,
                        .max_bytes = cross_shard_max_bytes(store),
                        .keys = share.keys,
-                       .watched = share.watched};
+                       .watched = share.watched,
+                       .probes = share.probes};
   }
   return requests;
 }

@@ -31,7 +31,9 @@ std::optional<bool> KeyRouter::route(Session& session, const Command& command, A
     return std::nullopt;  // an error
   }
   if (command.id == CommandId::kSunsubscribe) return std::nullopt;
-  const bool uses_data = command.where == commands::Where::kLeader || is_exec || command.id == CommandId::kWatch;
+  const bool all_shards = cross_shard_.means_all_shards(session, command, arguments);
+  const bool uses_data =
+      command.where == commands::Where::kLeader || is_exec || command.id == CommandId::kWatch || all_shards;
   // The proxy keeps shard channels with all other channels, and moves a transaction to its shard at EXEC.
   if (session.proxy.active && (!uses_data || (transaction.open && !is_exec))) return std::nullopt;
   collect_keys(session, command, arguments);
@@ -44,6 +46,7 @@ std::optional<bool> KeyRouter::route(Session& session, const Command& command, A
     transaction.has_key = !is_foreign;
     return is_foreign ? std::optional(redirect(session, command, first->slot)) : std::nullopt;
   }
+  if (all_shards) return cross_shard_.dispatch(session, command, arguments, keys_);
   if (uses_data) return route_data(session, command, arguments);
 
   // Shard channels

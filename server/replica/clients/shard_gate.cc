@@ -14,6 +14,11 @@ constexpr std::uint64_t kGateRetry_us = 50'000;
 // A command on the whole keyspace stops new locks for this long each time that it finds some.
 constexpr std::uint64_t kLockPause_us = 200'000;
 
+// The HTTP port checks with DBSIZE that the node serves reads. One lock that stays must not make a shard unready.
+bool is_health_check(const Session& session, const RequestKeys& keys) {
+  return session.address().own_process && !session.proxy.active && keys.keys().empty() && !keys.writes_all_keys();
+}
+
 }  // namespace
 
 ShardGate::ShardGate(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready, Redirects& redirects)
@@ -45,6 +50,7 @@ ShardGate::Passage ShardGate::decide(const RequestKeys& keys, ShardWait::Start& 
 }
 
 ShardGate::Passage ShardGate::admit(Session& session, const RequestKeys& keys) {
+  if (is_health_check(session, keys)) return Passage::kPass;
   const Passage passage = decide(keys, session.shard_wait.next, session.command_number, true);
   if (passage == Passage::kWait) {
     session.hold(Hold::kShards);
@@ -71,7 +77,7 @@ ShardGate::Passage ShardGate::admit_sharded_read(Session& session, const Pending
   }
   // A leader has applied every lock that it has granted, so a read of the whole keyspace has waited for all the locks
   // that matter when it was dispatched.
-  if (read_keys_.keys().empty() && read.settled) return Passage::kPass;
+  if ((read_keys_.keys().empty() && read.settled) || is_health_check(session, read_keys_)) return Passage::kPass;
   ShardWait::Start& wait = session.shard_wait.read;
   Passage passage = decide(read_keys_, wait, read.number, read.tries);
   const bool is_locked = passage == Passage::kWait || passage == Passage::kTimedOut;

@@ -6,6 +6,7 @@
 #include "resp/number.h"
 #include "resp/reply_reader.h"
 #include "server/commands/scripts.h"
+#include "server/replica/clients/all_shards.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
@@ -29,47 +30,58 @@ std::vector<std::string_view> elements_of_array(std::string_view array) {
 }  // namespace
 
 std::optional<SplitPlan> SplitPlan::of_command(const commands::Command& command, Arguments arguments, std::uint32_t db,
-                                               const OwnerOf& owner_of) {
+                                               const Layout& layout) {
   SplitPlan plan(db);
-  if (!plan.add(command, arguments, store::kNoShard, owner_of)) return std::nullopt;
+  if (!plan.add(command, arguments, layout)) return std::nullopt;
   return plan;
 }
 
 std::optional<SplitPlan> SplitPlan::of_transaction(std::string_view queued, std::uint32_t db, std::uint32_t db_count,
-                                                   store::ShardId home, const OwnerOf& owner_of) {
+                                                   const Layout& layout) {
   SplitPlan plan(db);
   plan.is_transaction_ = true;
   CommandReader reader(queued);
   std::vector<std::string_view> arguments;
   for (CommandHeader header; reader.next(header, arguments);) {
-    if (header.number != 0 || !plan.add(*commands::find_command(header.id), arguments, home, owner_of)) {
+    if (header.number != 0 || !plan.add(*commands::find_command(header.id), arguments, layout)) {
       return std::nullopt;
     }
     if (header.id != commands::CommandId::kSelect) continue;
     const std::int64_t selected = resp::parse_int64(arguments[1]).value_or(-1);
-    if (selected >= 0 && selected < db_count) plan.shares_[home].db = plan.db_ = static_cast<std::uint32_t>(selected);
+    if (selected >= 0 && selected < db_count)
+      plan.shares_[layout.home].db = plan.db_ = static_cast<std::uint32_t>(selected);
   }
   return plan;
 }
 
-bool SplitPlan::add(const commands::Command& command, Arguments arguments, store::ShardId home,
-                    const OwnerOf& owner_of) {
-  // Scripts and SORT check permissions as they run, which only the coordinator can do.
-  if (commands::is_script_call(command) || command.name.starts_with("sort")) return false;
+SplitPlan SplitPlan::of_pieces(const commands::Command& command, std::span<const Piece> pieces, std::uint32_t db) {
+  SplitPlan plan(db);
+  plan.sources_.push_back({&command});
+  for (const Piece& piece : pieces) plan.append(piece.shard, command.id, piece.arguments);
+  return plan;
+}
+
+bool SplitPlan::add(const commands::Command& command, Arguments arguments, const Layout& layout) {
+  // Scripts and SORT check permissions as they run, which only the coordinator can do. SCAN has no shard.
+  if (commands::is_script_call(command) || command.name.starts_with("sort") || command.name == "scan") return false;
+  sources_.push_back({&command});
+  if (!layout.all.empty() && reach_of(command, arguments) != Reach::kOneShard) {
+    for (const store::ShardId shard : layout.all) append(shard, command.id, arguments);
+    return true;
+  }
   std::vector<std::uint32_t> positions;
   commands::find_key_positions(command, arguments, positions);
   std::map<store::ShardId, std::vector<std::uint32_t>> by_shard;
   if (command.where == commands::Where::kLeader) {
-    for (const std::uint32_t position : positions) by_shard[owner_of(arguments[position])].push_back(position);
+    for (const std::uint32_t position : positions) by_shard[layout.owner_of(arguments[position])].push_back(position);
   }
-  Source& source = sources_.emplace_back();
   if (by_shard.size() <= 1) {
-    append(by_shard.empty() ? home : by_shard.begin()->first, command.id, arguments);
+    append(by_shard.empty() ? layout.home : by_shard.begin()->first, command.id, arguments);
     return true;
   }
-  source.sum = command.name == "del" || command.name == "unlink";
+  const bool deletes = command.name == "del" || command.name == "unlink";
   const bool has_values = command.name == "mset" && arguments.size() % 2 == 1;
-  if (!source.sum && !has_values) return false;
+  if (!deletes && !has_values) return false;
   for (const auto& [shard, own] : by_shard) {
     std::vector<std::string_view> words{arguments[0]};
     for (const std::uint32_t position : own) {
@@ -98,7 +110,8 @@ std::string_view SplitPlan::commands_of(store::ShardId shard) const {
   return share == shares_.end() ? std::string_view() : share->second.commands;
 }
 
-bool SplitPlan::join(const std::map<store::ShardId, std::string_view>& replies, resp::Writer& reply) const {
+bool SplitPlan::join(const std::map<store::ShardId, std::string_view>& replies, std::uint64_t random,
+                     resp::Writer& reply) const {
   std::map<store::ShardId, std::vector<std::string_view>> elements;
   for (const auto& [shard, share] : shares_) {
     const auto array = replies.find(shard);
@@ -106,14 +119,11 @@ bool SplitPlan::join(const std::map<store::ShardId, std::string_view>& replies, 
     if (elements[shard].size() != share.count) return false;
   }
   if (is_transaction_) reply.array(sources_.size());
+  std::vector<ShardReply> parts;
   for (const Source& source : sources_) {
-    std::int64_t sum = 0;
-    std::string_view text;
-    for (const auto& [shard, position] : source.places) {
-      text = elements[shard][position];
-      if (source.sum) sum += resp::read_reply(text).reply.integer;
-    }
-    source.sum ? reply.integer(sum) : reply.raw(text);
+    parts.clear();
+    for (const auto& [shard, position] : source.places) parts.push_back({elements[shard][position]});
+    merge_replies(*source.command, parts, random++, reply);
   }
   return true;
 }

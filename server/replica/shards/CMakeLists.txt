@@ -2,7 +2,7 @@
 add_library(commit_protocol
   attempts.cc commit_protocol.cc coordinator.cc fetched_values.cc participant.cc
   remote_reads.cc slot_copy.cc slot_mover.cc step_channel.cc
-  large_values.cc value_copy.cc)
+  key_readiness.cc key_waits.cc remote_queries.cc whole_shards.cc large_values.cc value_copy.cc)
 target_link_libraries(commit_protocol PUBLIC group PRIVATE fmt::fmt)
 
 # This group as one shard of a larger cluster.

@@ -9,19 +9,19 @@ namespace redraft::replica {
 
 namespace {
 
-constexpr std::uint64_t kRequestRepeat_us = 300'000;
-constexpr std::uint64_t kSilenceMax_us = 1'000'000;
+constexpr std::uint64_t kRequestRepeatMax_us = 900'000;
 
 ShardStep::Type answer_type_of(ShardStep::Type request) {
   if (request == ShardStep::Type::kLock) return ShardStep::Type::kGrant;
-  return request == ShardStep::Type::kRead ? ShardStep::Type::kValues : ShardStep::Type::kConfirmed;
+  return request == ShardStep::Type::kConfirm ? ShardStep::Type::kConfirmed : ShardStep::Type::kValues;
 }
 
 }  // namespace
 
-AttemptId Attempts::begin(SessionId owner, Requests requests) {
+AttemptId Attempts::begin(SessionId owner, Requests requests, std::uint64_t patience_us) {
   const AttemptId id = coordinator_.open();
   attempts_[id].owner = owner;
+  attempts_[id].patience_us = patience_us;
   ask_again(id, std::move(requests));
   return id;
 }
@@ -34,12 +34,12 @@ void Attempts::ask_again(const AttemptId& id, Requests requests) {
     request.id = id;
     attempt.parts[shard].request = std::move(request);
   }
-  attempt.silent_at_us = channel_.now_us() + kSilenceMax_us;
+  attempt.silent_at_us = channel_.now_us() + attempt.patience_us;
   send_unanswered(attempt);
 }
 
 void Attempts::send_unanswered(Attempt& attempt) {
-  attempt.repeat_at_us = channel_.now_us() + kRequestRepeat_us;
+  attempt.repeat_at_us = channel_.now_us() + std::min(attempt.patience_us * 3 / 10, kRequestRepeatMax_us);
   for (auto& [shard, part] : attempt.parts) {
     if (part.answer) continue;
     part.sent = true;
@@ -78,7 +78,7 @@ void Attempts::answered(ShardId from, ShardStep answer) {
     return settle(attempt, State::kRefused);
   }
   part->second.answer = std::move(answer);
-  attempt.silent_at_us = channel_.now_us() + kSilenceMax_us;
+  attempt.silent_at_us = channel_.now_us() + attempt.patience_us;
   if (std::ranges::all_of(attempt.parts, [](const auto& one) { return one.second.answer.has_value(); })) {
     return settle(attempt, State::kAnswered);
   }

@@ -18,6 +18,7 @@ namespace redraft::replica {
 class Attempts {
  public:
   using Requests = std::map<ShardId, ShardStep>;
+  static constexpr std::uint64_t kPatience_us = 1'000'000;
 
   enum class State : std::uint8_t {
     kAsking,
@@ -38,6 +39,7 @@ class Attempts {
     State state = State::kAsking;
     StepOutcome refusal = StepOutcome::kOk;
     std::map<ShardId, Part> parts = {};
+    std::uint64_t patience_us = 0;
     std::uint64_t repeat_at_us = 0;
     std::uint64_t silent_at_us = 0;
   };
@@ -45,8 +47,9 @@ class Attempts {
   Attempts(StepChannel& channel, Coordinator& coordinator) : channel_(channel), coordinator_(coordinator) {}
 
   // Sends the requests. Requests with `wait` are sent one after the other in ascending order of the shards, so that an
-  // attempt waits at a shard only while it holds no lock at a higher one. This rules out deadlocks.
-  [[nodiscard]] AttemptId begin(SessionId owner, Requests requests);
+  // attempt waits at a shard only while it holds no lock at a higher one. This rules out deadlocks. The attempt
+  // ends as kSilent when no answer has come for `patience_us`.
+  [[nodiscard]] AttemptId begin(SessionId owner, Requests requests, std::uint64_t patience_us = kPatience_us);
   // Starts the next round of an attempt that has taken no locks.
   void ask_again(const AttemptId& id, Requests requests);
   void mark_committing(const AttemptId& id) { attempts_.at(id).state = State::kCommitting; }

@@ -29,6 +29,8 @@ void CommitProtocol::follow_term() {
   attempts_.reset();
   participant_.reset();
   remote_reads_.reset();
+  remote_queries_.reset();
+  key_waits_.reset();
   channel_.forget_clocks();
   ++lock_changes_;
 }
@@ -38,6 +40,8 @@ void CommitProtocol::turn() {
   has_news_ = false;
   if (term_ == 0) return;
   remote_reads_.turn();
+  remote_queries_.turn();
+  key_waits_.turn();
   participant_.turn();
   coordinator_.turn();
   attempts_.turn();
@@ -47,8 +51,8 @@ void CommitProtocol::turn() {
 // The timeouts of the protocol need no entry here, because a node runs an event loop iteration every 100 ms.
 std::uint64_t CommitProtocol::next_step_us() const {
   if (term_ == 0) return channel_.serving_term() == 0 ? ~std::uint64_t{0} : 0;
-  const bool busy =
-      has_news_ || participant_.work_is_left() || remote_reads_.work_is_left() || coordinator_.work_is_left();
+  const bool busy = has_news_ || participant_.work_is_left() || remote_reads_.work_is_left() ||
+                    coordinator_.work_is_left() || remote_queries_.work_is_left() || key_waits_.work_is_left();
   return busy ? 0 : mover_.next_step_us();
 }
 
@@ -69,6 +73,11 @@ void CommitProtocol::receive(ShardId from, std::string_view message) {
     case Type::kRead:
     case Type::kConfirm:
       return remote_reads_.receive(std::move(*step));
+    case Type::kQuery:
+    case Type::kPoll:
+      return remote_queries_.receive(std::move(*step));
+    case Type::kAwait:
+      return key_waits_.receive(std::move(*step));
     case Type::kGrant:
       return mover_.owns(step->id) ? mover_.granted(from, *step) : attempts_.answered(from, std::move(*step));
     case Type::kValues:

@@ -5,7 +5,9 @@
 
 #include "server/replica/shards/attempts.h"
 #include "server/replica/shards/coordinator.h"
+#include "server/replica/shards/key_waits.h"
 #include "server/replica/shards/participant.h"
+#include "server/replica/shards/remote_queries.h"
 #include "server/replica/shards/remote_reads.h"
 #include "server/replica/shards/slot_mover.h"
 #include "server/replica/shards/step_channel.h"
@@ -46,6 +48,8 @@ class CommitProtocol final : private ShardStepListener {
   StepChannel channel_;
   Participant participant_{group_, host_, channel_};
   RemoteReads remote_reads_{group_, channel_};
+  RemoteQueries remote_queries_{group_, channel_};
+  KeyWaits key_waits_{group_, channel_};
   Coordinator coordinator_{group_, channel_};
   Attempts attempts_{channel_, coordinator_};
   SlotMover mover_;

@@ -7,6 +7,7 @@
 
 #include "base/planted.h"
 #include "server/replica/shards/fetched_values.h"
+#include "server/replica/shards/key_readiness.h"
 
 namespace redraft::replica {
 
@@ -19,10 +20,10 @@ constexpr std::uint64_t kProposalLost_us = 3'000'000;  // a proposal that takes 
 constexpr std::size_t kKeptRepliesMax = std::size_t{8} << 20;  // bytes
 constexpr std::size_t kKeptReplyOverhead = 128;
 
-store::Lock lock_for(const ShardStep& step) {
-  return {.kind = step.slots.empty() ? store::Lock::Kind::kKeys : store::Lock::Kind::kExport,
-          .keys = step.keys,
-          .slots = step.slots};
+// A request for the whole shard gets the slots that are served now. Its log entry and its grant name them.
+store::Lock lock_for(ShardStep& step, const store::ShardState& shards) {
+  if (step.scope == LockScope::kWholeShard) step.slots = shards.slots.served();
+  return step.lock();
 }
 
 }  // namespace
@@ -94,7 +95,7 @@ void Participant::request_lock(ShardStep step) {
     if (queued != queue_.end()) queued->until_us = until_us;
     return;
   }
-  store::Lock lock = lock_for(step);
+  store::Lock lock = lock_for(step, channel_.shards());
   if (!is_blocked(lock)) return propose_lock(std::move(step), std::move(lock));
   if (!step.wait) return grant(step, StepOutcome::kBusy);
   queued_locks_.add(step.id, std::move(lock));
@@ -105,7 +106,7 @@ void Participant::serve_queue() {
   queued_locks_ = {};
   for (Queued& queued : std::exchange(queue_, {})) {
     if (channel_.now_us() >= queued.until_us) continue;
-    store::Lock lock = lock_for(queued.step);
+    store::Lock lock = lock_for(queued.step, channel_.shards());
     if (is_blocked(lock)) {
       queued_locks_.add(queued.step.id, std::move(lock));
       queue_.push_back(std::move(queued));
@@ -142,6 +143,8 @@ void Participant::grant(const ShardStep& request, StepOutcome outcome, std::stri
     answer.index = lock.index;
     answer.piece = lock.pieces;
     answer.token = group_.state().token();
+    if (request.scope == LockScope::kWholeShard) answer.slots = lock.slots;
+    answer.readiness = encode_readiness(probe_keys(group_, request.probes));
   }
   if (outcome == StepOutcome::kOk && request.fetch) {
     std::optional<std::string> values =

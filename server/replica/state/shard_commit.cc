@@ -109,6 +109,9 @@ bool ShardEntries::commit_gather(commands::Context& context, const CommitPlan& p
   }
   commands::Context inner = nested_context(context, borrowed, context.reply);
   inner.arguments = context.arguments.subspan(2);
+  // A blocked client cannot wait here for borrowed keys. The leader commits such a command only if it would not block.
+  const commands::Command* const command = commands::find_command(plan.command);
+  inner.may_block = command == nullptr || !command->is(commands::kBlocking);
   state_.run_unchecked(inner, plan.command, ran);
   if (ran.refused) return false;
 

@@ -100,10 +100,8 @@ StepOutcome ShardEntries::lock(const ShardStep& step) {
   if (shards().locks.find(step.id) != nullptr) return StepOutcome::kOk;  // a repeated request
   // A coordinator's own lock stands for its undecided attempt, which cannot outlive its term.
   if (step.id.shard == shards().self && step.id.term != state_.applied_term().value) return StepOutcome::kBusy;
-  store::Lock wanted{.kind = step.slots.empty() ? store::Lock::Kind::kKeys : store::Lock::Kind::kExport,
-                     .index = state_.applied().value,
-                     .keys = step.keys,
-                     .slots = step.slots};
+  store::Lock wanted = step.lock();
+  wanted.index = state_.applied().value;
   if (shards().locks.conflicts_with(wanted)) return StepOutcome::kBusy;
   if (state_.watched_changed(step.watched)) return StepOutcome::kChanged;
   const auto is_served = [this](const std::string& key) { return shards().slots.serves(store::slot_of(key)); };

@@ -40,10 +40,18 @@ bool is_list_of_known_commands(std::string_view queued) {
 
 }  // namespace
 
+// The wider scopes also lock one reserved key name, so that they exclude each other even on a shard without slots.
+store::Lock ShardStep::lock() const {
+  store::Lock wanted{
+      .kind = slots.empty() ? store::Lock::Kind::kKeys : store::Lock::Kind::kExport, .keys = keys, .slots = slots};
+  if (scope != LockScope::kKeys) wanted.keys.emplace_back("\xff(scripts and functions)");
+  return wanted;
+}
+
 std::string_view ShardStep::name() const {
-  static constexpr auto kNames =
-      std::to_array<std::string_view>({"lock", "import", "unlock", "abort", "hand-over", "fail-job", "done", "grant",
-                                       "finished", "ask", "read", "values", "confirm", "confirmed"});
+  static constexpr auto kNames = std::to_array<std::string_view>(
+      {"lock", "import", "unlock", "abort", "hand-over", "fail-job", "done", "grant", "finished", "ask", "read",
+       "values", "confirm", "confirmed", "query", "poll", "await"});
   return kNames[static_cast<std::size_t>(type)];
 }
 
@@ -51,18 +59,20 @@ std::string ShardStep::encode() const {
   store::Encoder to;
   to.number(static_cast<std::uint64_t>(type));
   id.encode(to);
-  to.number(static_cast<std::uint64_t>(outcome)).flag(wait).flag(fetch).flag(needs_memory).flag(last).number(db);
+  to.number(static_cast<std::uint64_t>(outcome)).number(static_cast<std::uint64_t>(scope));
+  to.flag(wait).flag(fetch).flag(needs_memory).flag(last).number(db);
   to.number(index).number(token).number(piece).number(job).number(max_bytes).number(shift_ms);
   encode_names(keys, to);
   slots.encode(to);
-  return to.bytes(watched).bytes(data).bytes(once_ids).take();
+  return to.bytes(watched).bytes(data).bytes(once_ids).bytes(probes).bytes(readiness).take();
 }
 
 std::optional<ShardStep> ShardStep::decode(std::string_view bytes) {
   store::Decoder from(bytes);
-  ShardStep step{.type = from.enumerator(Type::kConfirmed),
+  ShardStep step{.type = from.enumerator(Type::kAwait),
                  .id = AttemptId::decode(from),
                  .outcome = from.enumerator(StepOutcome::kUnacceptable),
+                 .scope = from.enumerator(LockScope::kWholeShard),
                  .wait = from.flag(),
                  .fetch = from.flag(),
                  .needs_memory = from.flag(),
@@ -78,8 +88,12 @@ std::optional<ShardStep> ShardStep::decode(std::string_view bytes) {
                  .slots = store::SlotSet::decode(from),
                  .watched = std::string(from.bytes()),
                  .data = std::string(from.bytes()),
-                 .once_ids = std::string(from.bytes())};
-  if (!from.done() || !is_list_of_watched_keys(step.watched)) return std::nullopt;
+                 .once_ids = std::string(from.bytes()),
+                 .probes = std::string(from.bytes()),
+                 .readiness = std::string(from.bytes())};
+  if (!from.done() || !is_list_of_watched_keys(step.watched) || !is_list_of_known_commands(step.probes)) {
+    return std::nullopt;
+  }
   return step;
 }
 

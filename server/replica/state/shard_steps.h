@@ -32,12 +32,19 @@ enum class StepOutcome : std::uint8_t {
   kUnacceptable,  // the shard can never accept this import; `data` says why
 };
 
+// What a lock covers besides the keys that its request names.
+enum class LockScope : std::uint8_t {
+  kKeys,
+  kScripts,     // the script cache, against other locks of this scope or the next
+  kWholeShard,  // all slots that the shard serves, and its scripts and functions
+};
+
 // One message between the leaders of two shards. A leader logs the requests that change its shard's state, and the log
 // entry has the same form. Each type uses only the fields that its comment names, besides `id`.
 struct ShardStep {
   enum class Type : std::uint8_t {
     // Requests that a participant logs
-    kLock,    // keys or slots, watched, wait, fetch, max_bytes, needs_memory
+    kLock,    // scope, keys, slots, watched, wait, fetch, max_bytes, needs_memory, probes
     kImport,  // piece, last, slots (in piece 0), data: keys, once_ids, shift_ms
     kUnlock,  // index, token, data: a PartWork, shift_ms
     kAbort,   // index, or 0 for whichever lock the attempt holds
@@ -46,18 +53,22 @@ struct ShardStep {
     kFailJob,   // job, data: the reason
     kDone,
     // Messages that are never logged
-    kGrant,     // answers kLock and kImport: outcome, index, token, piece, data: values
-    kFinished,  // answers kUnlock: data: the replies of the part's commands, if they are still known
-    kAsk,       // index: a participant asks for the decision on its lock
-    kRead,      // db, keys, fetch, max_bytes
-    kValues,    // answers kRead: outcome, watched, data: values
-    kConfirm,   // watched
-    kConfirmed  // answers kConfirm: outcome
+    kGrant,      // answers kLock and kImport: outcome, index, token, piece, slots, readiness, data: values
+    kFinished,   // answers kUnlock: data: the replies of the part's commands, if they are still known
+    kAsk,        // index: a participant asks for the decision on its lock
+    kRead,       // db, keys, fetch, max_bytes
+    kValues,     // answers kRead: outcome, watched, data: values. It also answers the last three types.
+    kConfirm,    // watched
+    kConfirmed,  // answers kConfirm: outcome
+    kQuery,      // db, probes: one command without keys. The answer has slots, index: the key count, data: the reply
+    kPoll,       // probes. The answer has outcome and readiness
+    kAwait,      // probes. The answer is kChanged once a command would not block, or kOk after a while
   };
 
   Type type = Type::kLock;
   AttemptId id = {};
   StepOutcome outcome = StepOutcome::kOk;
+  LockScope scope = LockScope::kKeys;
   bool wait = false;
   bool fetch = false;
   bool needs_memory = false;
@@ -74,7 +85,11 @@ struct ShardStep {
   std::string watched = {};  // encoded as in a logged EXEC
   std::string data = {};
   std::string once_ids = {};
+  std::string probes = {};     // commands that the receiver only inspects or reads with, encoded as in a logged EXEC
+  std::string readiness = {};  // for each probe, whether it would block (shards/key_readiness.h)
 
+  // Returns the lock that a kLock asks for, without its index.
+  [[nodiscard]] store::Lock lock() const;
   // Returns the step's name, which is the first argument of its log entry.
   [[nodiscard]] std::string_view name() const;
   [[nodiscard]] std::string encode() const;

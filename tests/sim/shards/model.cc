@@ -90,7 +90,16 @@ class ModelCall {
     items.erase(items.begin());
     return first;
   }
-  std::string blpop() { return at(1).items.empty() ? "nil" : bracketed({command_[1], lpop()}); }
+  std::string blpop() {
+    for (std::size_t i = 1; i + 1 < command_.size(); ++i) {
+      Items& items = at(i).items;
+      if (items.empty()) continue;
+      std::string reply = bracketed({command_[i], items.front()});
+      items.erase(items.begin());
+      return reply;
+    }
+    return "nil";
+  }
   std::string lmove() {  // LEFT RIGHT
     if (at(1).items.empty()) return "nil";
     std::string moved = lpop();

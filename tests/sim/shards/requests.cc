@@ -81,7 +81,9 @@ Request RequestGenerator::draw(GroupType type, const GroupKeys& keys, std::size_
   const std::uint64_t dice = random_.below(10);
   if (dice < 6) {
     request.commands = {writes ? write(type, order) : read(type, order)};
-    if (writes && type == GroupType::kLists && random_.chance(1, 6)) request.commands = {{"BLPOP", order[0], "0.05"}};
+    if (writes && type == GroupType::kLists && random_.chance(1, 6)) {
+      request.commands = {dice < 3 ? Command{"BLPOP", order[0], "0.05"} : Command{"BLPOP", order[0], order[1], "0.05"}};
+    }
     return request;
   }
   request.form = dice < 9 ? Request::Form::kTransaction : Request::Form::kScript;

@@ -156,7 +156,8 @@ class KeyState(unittest.TestCase):
         blocked = self.block(self.leaders[0], "BLPOP", self.here, other, 0)
         self.cluster.move(other, 1)
         self.assertEqual(redirect_in([blocked.read()]), self.leaders[0].port)
-        self.assertRegex(blocked.call("BLPOP", self.here, other, 0).value, b"^CROSSSLOT")
+        self.second.ask("RPUSH", other, "element")
+        self.assertEqual(blocked.ask("BLPOP", self.here, other, 0), [other, b"element"])
 
     def test_writes_from_other_shards_unblock_clients(self):
         self.first.ask("RPUSH", self.here, "gathered")

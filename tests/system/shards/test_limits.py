@@ -48,11 +48,10 @@ class Limits(TwoShards):
 
     def test_commands_that_cannot_span_shards(self):
         self.start()
-        for commands in ([("BLPOP", self.here, self.there, 0)],
-                         [("XREAD", "BLOCK", 0, "STREAMS", self.here, self.there, "$", "$")],
-                         transaction(("MSET", self.here, 1, self.there, 1), ("FLUSHALL",))):
-            self.assert_refused(b"CROSSSLOT", self.first, *commands)
-        self.assert_refused(b"ERR", self.first, ("EVAL", "redis.call('SET', ARGV[1], 1)", 1, self.here, self.there))
+        self.assert_refused(b"CROSSSLOT", self.first,
+                            *transaction(("MSET", self.here, 1, self.there, 1), ("FLUSHALL",)))
+        self.assert_refused(b"ERR .*on another shard and was not declared.*KEYS.*hash tag", self.first,
+                            ("EVAL", "redis.call('SET', ARGV[1], 1)", 1, self.here, self.there))
         self.assert_values(None, None)
         replies = pipeline(self.first, transaction(("DEL", self.here, self.there), ("OBJECT", "HELP")))
         self.assertFalse(replies[-1].is_error)

@@ -1,0 +1,141 @@
+#include "server/replica/clients/all_shards.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+
+#include "resp/number.h"
+#include "resp/reply_reader.h"
+#include "server/commands/letter_case.h"
+#include "server/commands/scripts.h"
+#include "server/commands/shard_access.h"
+#include "server/replica/state/entry_payload.h"
+
+namespace redraft::replica {
+
+namespace {
+
+bool info_names_section(std::span<const std::string_view> arguments, std::string_view section) {
+  return std::ranges::any_of(arguments.subspan(1),
+                             [&](std::string_view word) { return commands::equals_ignoring_case(word, section); });
+}
+
+bool is_null_reply(std::string_view text) {
+  return text.starts_with('_') || text.starts_with("*-1") || text.starts_with("$-1");
+}
+
+// Joins arrays or maps without parsing their elements. Null replies add nothing.
+void concatenate_replies(std::span<const ShardReply> replies, resp::Writer& reply) {
+  std::size_t count = 0;
+  std::vector<std::string_view> bodies;
+  bool is_map = false;
+  for (const ShardReply& one : replies) {
+    const std::size_t header_end = one.text.find("\r\n");
+    if (is_null_reply(one.text) || header_end == std::string_view::npos) continue;
+    is_map = one.text.starts_with('%');
+    count += resp::parse_uint64(one.text.substr(1, header_end - 1)).value_or(0);
+    bodies.push_back(one.text.substr(header_end + 2));
+  }
+  if (bodies.empty()) return reply.null_array();
+  is_map ? reply.map(count) : reply.array(count);
+  for (const std::string_view body : bodies) reply.raw(body);
+}
+
+void choose_random_reply(std::span<const ShardReply> replies, std::uint64_t random, resp::Writer& reply) {
+  const auto weight = [](const ShardReply& one) { return is_null_reply(one.text) ? 0 : one.weight; };
+  std::uint64_t total = 0;
+  for (const ShardReply& one : replies) total += weight(one);
+  if (total == 0) return reply.null();
+  random %= total;
+  for (const ShardReply& one : replies) {
+    if (random < weight(one)) return reply.raw(one.text);
+    random -= weight(one);
+  }
+}
+
+// A script exists only if EVALSHA finds it on whichever shard it runs.
+void intersect_script_flags(std::span<const ShardReply> replies, resp::Writer& reply) {
+  std::vector<bool> exists;
+  for (const ShardReply& one : replies) {
+    const std::vector<resp::Reply> flags = resp::read_reply(one.text).reply.elements;
+    exists.resize(flags.size(), true);
+    for (std::size_t i = 0; i < flags.size(); ++i) exists[i] = exists[i] && flags[i].integer != 0;
+  }
+  reply.array(exists.size());
+  for (const bool flag : exists) reply.integer(flag ? 1 : 0);
+}
+
+}  // namespace
+
+Reach reach_of(const commands::Command& command, std::span<const std::string_view> arguments) {
+  if (command.range.first != 0 || command.find_keys != nullptr) return Reach::kOneShard;
+  if (commands::changes_scripts(command) || command.name == "script|exists") return Reach::kScripts;
+  const bool uses_all = command.name == "info"
+                            ? is_general_info(command, arguments) || info_names_section(arguments, "keyspace")
+                            : commands::uses_all_keys(command) && !command.name.ends_with("scan");
+  const bool changes_functions = command.name.starts_with("function|") && command.is(commands::kWrite);
+  return uses_all || changes_functions ? Reach::kWholeShards : Reach::kOneShard;
+}
+
+Reach reach_of_queued(std::string_view queued) {
+  Reach reach = Reach::kOneShard;
+  CommandReader reader(queued);
+  std::vector<std::string_view> arguments;
+  for (CommandHeader header; reader.next(header, arguments);) {
+    const commands::Command* const command = commands::find_command(header.id);
+    if (command == nullptr || header.number != 0) continue;
+    reach = std::max(reach, command->name == "scan" ? Reach::kWholeShards : reach_of(*command, arguments));
+  }
+  return reach;
+}
+
+bool is_general_info(const commands::Command& command, std::span<const std::string_view> arguments) {
+  return command.name == "info" &&
+         (arguments.size() == 1 || info_names_section(arguments, "default") || info_names_section(arguments, "all") ||
+          info_names_section(arguments, "everything"));
+}
+
+void merge_replies(const commands::Command& command, std::span<const ShardReply> replies, std::uint64_t random,
+                   resp::Writer& reply) {
+  if (replies.size() == 1 && command.name != "randomkey") return reply.raw(replies.front().text);
+  for (const ShardReply& one : replies) {
+    if (one.text.starts_with('-')) return reply.raw(one.text);
+  }
+  const std::string_view name = command.name;
+  if (name == "keys" || name == "xread" || name == "xreadgroup") return concatenate_replies(replies, reply);
+  if (name == "randomkey") return choose_random_reply(replies, random, reply);
+  if (name == "script|exists") return intersect_script_flags(replies, reply);
+  if (name != "del" && name != "unlink" && name != "dbsize") return reply.raw(replies.front().text);
+  std::int64_t sum = 0;
+  for (const ShardReply& one : replies) sum += resp::read_reply(one.text).reply.integer;
+  reply.integer(sum);
+}
+
+std::string with_keyspace_of(std::span<const ShardReply> counts, std::string info, bool with_field_ttls) {
+  constexpr std::string_view kHeading = "# Keyspace\r\n";
+  const std::size_t begin = info.find(kHeading);
+  if (begin == std::string::npos) return info;
+  const std::size_t next = info.find("\r\n# ", begin);  // the empty line before the next section
+  if (counts.empty()) return info.erase(begin, next == std::string::npos ? next : next + 2 - begin);
+
+  std::map<std::int64_t, std::array<std::int64_t, 3>> sums;
+  for (const ShardReply& one : counts) {
+    const std::vector<resp::Reply> numbers = resp::read_reply(one.text).reply.elements;
+    for (std::size_t at = 0; at + 4 <= numbers.size(); at += 4) {
+      for (std::size_t i = 0; i < 3; ++i) sums[numbers[at].integer][i] += numbers[at + 1 + i].integer;
+    }
+  }
+  const bool shows_fields =
+      with_field_ttls && std::ranges::any_of(sums, [](const auto& db) { return db.second[2] != 0; });
+  std::string section(kHeading);
+  for (const auto& [db, sum] : sums) {
+    section += fmt::format("db{}:keys={},expires={},avg_ttl=0", db, sum[0], sum[1]);
+    if (shows_fields) section += fmt::format(",subexpiry={0},keys_with_volatile_items={0}", sum[2]);
+    section += "\r\n";
+  }
+  return info.replace(begin, next == std::string::npos ? next : next - begin, section);
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,29 @@
+#include "server/replica/shards/whole_shards.h"
+
+#include <algorithm>
+
+namespace redraft::replica {
+
+Attempts::Requests whole_shard_locks(std::span<const ShardId> shards, bool wait) {
+  Attempts::Requests requests;
+  for (const ShardId shard : shards) {
+    requests[shard] = {.type = ShardStep::Type::kLock, .scope = LockScope::kWholeShard, .wait = wait};
+  }
+  return requests;
+}
+
+bool covers_all_slots(const Attempts::Attempt& attempt, const store::SlotTable& table) {
+  store::SlotSet covered;
+  for (const auto& [shard, part] : attempt.parts) {
+    if (!part.answer || covered.intersects(part.answer->slots)) return false;
+    covered.add(part.answer->slots);
+  }
+  store::SlotSet missing;
+  missing.add({0, store::kSlotCount - 1});
+  missing.remove(covered);
+  return std::ranges::none_of(missing.slots(), [&](std::uint32_t slot) {
+    return table.serves(slot) || table.at(slot).owner != store::kNoShard;
+  });
+}
+
+}  // namespace redraft::replica

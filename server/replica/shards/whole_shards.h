@@ -1,0 +1,19 @@
+#pragma once
+
+#include <span>
+
+#include "server/replica/shards/attempts.h"
+
+namespace redraft::replica {
+
+// Returns the requests of an attempt that locks these shards whole. While a shard is locked, clients neither read nor
+// write its keys, no other attempt holds a lock on them, and none of its slots moves away. Keys still expire. Each
+// grant has the lock's log index and the locked slots. With `wait`, the attempt queues for its locks instead of being
+// refused with kBusy. `Attempts::end` releases them.
+[[nodiscard]] Attempts::Requests whole_shard_locks(std::span<const ShardId> shards, bool wait);
+
+// Returns whether the answers of an attempt name each slot that `table` knows as assigned, and no slot twice. If not,
+// slots were on their way between two shards or the coordinator's map is stale, and the attempt has to be repeated.
+[[nodiscard]] bool covers_all_slots(const Attempts::Attempt& attempt, const store::SlotTable& table);
+
+}  // namespace redraft::replica

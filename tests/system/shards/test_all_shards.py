@@ -1,0 +1,100 @@
+"""The commands without keys that a leader runs on all shards for a client of the proxy port."""
+
+import unittest
+
+from cluster import wait_for
+from shards.routing import Movable, new_id, pipeline, transaction
+from shards.sharded import ask, cluster_info
+
+LIBRARY = "#!lua name=library\nredis.register_function('answer', function() return 42 end)"
+
+
+class AllShards(unittest.TestCase):
+    """`proxied` is connected to the second shard as a proxy would be. Each shard has one of `keys`, but the last one
+    has no slots."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Movable(3))
+        cls.cluster.add_shard()
+        cls.leaders = cls.cluster.leaders()
+
+    def setUp(self):
+        self.proxied = self.enterContext(self.leaders[1].connect(timeout=20))
+        self.proxied.ask("CLIENT", "PROXIED", "LOCAL")
+        self.proxied.ask("FLUSHALL")
+        self.keys = [self.cluster.new_key(position) for position in range(3)]
+        for key, leader in zip(self.keys, self.leaders):
+            ask(leader, "SET", key, "value")
+
+    def sizes(self):
+        return [ask(leader, "DBSIZE") for leader in self.leaders]
+
+    def test_reads_cover_all_shards_and_log_nothing(self):
+        ask(self.leaders[0], "EXPIRE", self.keys[0], 1000)
+        self.assertEqual(self.proxied.ask("DBSIZE"), 3)
+        self.assertCountEqual(self.proxied.ask("KEYS", "*"), self.keys)
+        self.assertEqual(self.proxied.ask("KEYS", "nothing*"), [])
+        self.assertEqual({self.proxied.ask("RANDOMKEY") for _ in range(100)}, set(self.keys))
+        self.assertEqual(self.proxied.ask("INFO", "keyspace"), b"# Keyspace\r\ndb0:keys=3,expires=1,avg_ttl=0\r\n")
+        self.assertIn(b"\r\n\r\n# Keyspace\r\ndb0:keys=3,expires=1,avg_ttl=0\r\n\r\n# Raft", self.proxied.ask("INFO"))
+        self.assertEqual(self.sizes(), [1, 1, 1, 0])
+
+        def index():
+            return int(self.proxied.info("raft")["raft_last_index"])
+        before = index()
+        pipeline(self.proxied, [("DBSIZE",)] * 100)
+        self.assertLess(index() - before, 50)
+
+    def test_flush_and_swap(self):
+        self.proxied.ask("SWAPDB", 0, 1)
+        self.assertEqual(self.sizes(), [0] * 4)
+        self.assertIsNone(self.proxied.ask("RANDOMKEY"))
+        self.assertRegex(self.proxied.call("SWAPDB", 0, 99).value, b"^ERR DB index")
+        self.assertRegex(self.proxied.call("FLUSHALL", "nonsense").value, b"^ERR syntax")
+        self.proxied.ask("FLUSHDB")
+        self.proxied.ask("SELECT", 1)
+        self.assertEqual(self.proxied.ask("DBSIZE"), 3)
+        self.proxied.ask("FLUSHDB")
+        self.assertEqual(self.proxied.ask("DBSIZE"), 0)
+
+    def test_scripts_and_functions(self):
+        sha = self.proxied.ask("SCRIPT", "LOAD", "return 1")
+        self.assertEqual(self.proxied.ask("FUNCTION", "LOAD", LIBRARY), b"library")
+        self.assertRegex(self.proxied.call("FUNCTION", "LOAD", LIBRARY).value, b"already exists")
+        for leader in self.leaders:
+            self.assertEqual([ask(leader, "EVALSHA", sha, 0), ask(leader, "FCALL", "answer", 0)], [1, 42])
+        on_one_shard = ask(self.leaders[1], "SCRIPT", "LOAD", "return 2")
+        self.assertEqual(self.proxied.ask("SCRIPT", "EXISTS", sha, on_one_shard), [1, 0])
+        self.proxied.ask("SCRIPT", "FLUSH")
+        self.proxied.ask("FUNCTION", "DELETE", "library")
+        for leader in self.leaders:
+            self.assertEqual([ask(leader, "SCRIPT", "EXISTS", sha), ask(leader, "FUNCTION", "LIST")], [[0], []])
+
+    def test_transactions(self):
+        there, here, _ = self.keys
+        commands = (("GET", here), ("DBSIZE",), ("FLUSHDB",), ("SET", there, 1), ("KEYS", "*"), ("RANDOMKEY",))
+        self.assertEqual(pipeline(self.proxied, transaction(*commands))[-1].plain(),
+                         [b"value", 3, b"OK", b"OK", [there], there])
+        for commands in (transaction(("FLUSHALL",), ("RENAME", here, there)), transaction(("SCAN", 0)),
+                         transaction(("INFO",)), [("CLIENT", "ONCE", new_id()), ("FLUSHALL",)]):
+            self.assertRegex(pipeline(self.proxied, commands)[-1].value, b"^CROSSSLOT A command for all shards")
+        self.assertEqual(self.sizes(), [1, 0, 0, 0])
+
+    def test_counts_and_flushes_are_exact_while_slots_move(self):
+        pairs = [word for number in range(300) for word in (f"moving{number}", "x" * 200)]
+        for leader in self.leaders:
+            ask(leader, "CONFIG", "SET", "slot-migration-rate", 50_000)
+        ask(self.leaders[0], "MSET", self.keys[0], 1, *pairs)
+        ask(self.leaders[0], "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 4000, "NODE", self.cluster.name(2))
+
+        def has_moved():
+            self.assertEqual(self.proxied.call("DBSIZE").value, 303)
+            self.assertEqual(len(self.proxied.call("KEYS", "*").value), 303)
+            return cluster_info(self.leaders[0])["cluster_slots_moving"] == "0"
+        wait_for(has_moved, "end of the move", step=0.001)
+        self.cluster.wait_until_moved()
+        ask(self.leaders[2], "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 4000, "NODE", self.cluster.name(0))
+        self.proxied.ask("FLUSHALL")
+        self.cluster.wait_until_moved()
+        self.assertEqual(self.sizes(), [0] * 4)
