@@ -83,6 +83,10 @@ Status Snapshots::begin(Time now) {
   return Done{};
 }
 
+void Snapshots::postpone_until(std::uint64_t monotonic_us) {
+  retry_at_us_ = std::max(retry_at_us_, monotonic_us);
+}
+
 // The bounds change with CONFIG SET, and with the size of the data at each snapshot.
 void Snapshots::submit_bounds() {
   if (data_index_ != index_ && installed_ == nullptr) {

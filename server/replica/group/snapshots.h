@@ -64,6 +64,8 @@ class Snapshots {
     wanted_ = true;
     entries_since_ += entries_since_ == 0 ? 1 : 0;
   }
+  // Begins no automatic snapshot before that time.
+  void postpone_until(std::uint64_t monotonic_us);
   // Begins a snapshot for SAVE or BGSAVE. Returns kInvalid if one is in progress.
   [[nodiscard]] Status begin(Time now);
   // Ends the snapshot in progress with `error`, unless its file is already being completed. Call it between entries.
