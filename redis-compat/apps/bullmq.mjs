@@ -4,10 +4,12 @@ import { Queue, QueueEvents, Worker } from 'bullmq';
 import Redis from 'ioredis';
 import { afterTheKill, insist, jobs, judge, nodes, tellHalf, until } from './common.mjs';
 
-const connect = () => new Redis.Cluster(nodes, {
+const connectPlain = () => new Redis({ ...nodes[0], maxRetriesPerRequest: null });
+const connectCluster = () => new Redis.Cluster(nodes, {
   clusterRetryStrategy: () => 50, retryDelayOnFailover: 50, retryDelayOnClusterDown: 50,
   redisOptions: { maxRetriesPerRequest: null },
 });
+const connect = process.env.PLAIN_CLIENTS ? connectPlain : connectCluster;
 const options = () => ({ connection: connect(), prefix: '{bull}' });
 const quiet = (emitter) => emitter.on('error', () => {});
 

@@ -6,11 +6,12 @@ import threading
 import redis
 from celery import Celery, chord
 
-from common import (HERE, JOBS, PORTS, SERVICE, insist, judge, master, record, recorded, tell_half, until,
-                    wait_for_the_kill, workers)
+from common import (HERE, JOBS, LOST_PER_WORKER, PLAIN_URL, PORTS, SERVICE, insist, judge, master, record, recorded,
+                    tell_half, until, wait_for_the_kill, workers)
 
-URL = ";".join(f"sentinel://127.0.0.1:{port}" for port in PORTS)
+URL = PLAIN_URL or ";".join(f"sentinel://127.0.0.1:{port}" for port in PORTS)
 WORKERS = 2
+LOST_MAX = WORKERS * LOST_PER_WORKER
 app = Celery("celery_app", broker=URL, backend=URL)
 app.conf.update(
     broker_transport_options={"master_name": SERVICE, "visibility_timeout": 3},
@@ -65,12 +66,12 @@ def main():
             tell_half(done)
             if begun and not queued:
                 restore()
-            return done >= JOBS - WORKERS and queued + begun == 0
+            return done >= JOBS - LOST_MAX and queued + begun == 0
         until(finished, "end of the tasks",
               state=lambda: f"{client.hlen('done')} done, {client.llen('celery')} queued, {client.hgetall('unacked')}")
         wait_for_the_kill(client.dbsize)
         done = recorded(client)
-        judge(done, WORKERS)
+        judge(done, LOST_MAX)
         judge_results(done)
         first = JOBS
         answer = insist(lambda: chord(double.s(first + i) for i in range(5))(total.s()).get(timeout=10), "chord")

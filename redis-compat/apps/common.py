@@ -16,6 +16,9 @@ HERE = Path(__file__).resolve().parent
 PORTS = [int(port) for port in os.environ["REDRAFT_PORTS"].split(",")]
 JOBS = int(os.environ.get("JOBS", 100))
 SERVICE = "mymaster"
+# With PLAIN_CLIENTS, the only port is a proxy port. Connections to it survive a failover, so no job may be lost.
+PLAIN_URL = f"redis://127.0.0.1:{PORTS[0]}" if os.environ.get("PLAIN_CLIENTS") else None
+LOST_PER_WORKER = 0 if PLAIN_URL else 1
 _told = False
 
 
@@ -25,8 +28,8 @@ def sentinel(**options):
 
 
 def master(**options):
-    """A client of the leader, which it asks the nodes for as its Sentinels."""
-    return sentinel().master_for(SERVICE, **options)
+    """A client of the leader, which it asks the nodes for as its Sentinels, or a client of the proxy port."""
+    return redis.Redis.from_url(PLAIN_URL, **options) if PLAIN_URL else sentinel().master_for(SERVICE, **options)
 
 
 def until(condition, what, limit=40, state=lambda: ""):

@@ -10,15 +10,15 @@ from django.core.cache import cache
 from django.http import JsonResponse
 from django.urls import path
 
-from common import JOBS, PORTS, SERVICE, insist, tell_half, until, wait_for_the_kill
+from common import JOBS, PLAIN_URL, PORTS, SERVICE, insist, tell_half, until, wait_for_the_kill
 
 settings.configure(
     SECRET_KEY="secret", ALLOWED_HOSTS=["*"], ROOT_URLCONF=__name__,
     MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware"],
     SESSION_ENGINE="django.contrib.sessions.backends.cache",
-    DJANGO_REDIS_CONNECTION_FACTORY="django_redis.pool.SentinelConnectionFactory",
+    DJANGO_REDIS_CONNECTION_FACTORY=f"django_redis.pool.{'' if PLAIN_URL else 'Sentinel'}ConnectionFactory",
     CACHES={"default": {
-        "BACKEND": "django_redis.cache.RedisCache", "LOCATION": f"redis://{SERVICE}/1",
+        "BACKEND": "django_redis.cache.RedisCache", "LOCATION": (PLAIN_URL or f"redis://{SERVICE}") + "/1",
         "OPTIONS": {"CLIENT_CLASS": "django_redis.client.DefaultClient", "SOCKET_TIMEOUT": 5,
                     "SENTINELS": [("127.0.0.1", port) for port in PORTS]}}})
 

@@ -8,9 +8,11 @@ from rq import Queue, SimpleWorker
 from rq.job import Job, JobStatus
 from rq.registry import FailedJobRegistry, FinishedJobRegistry, StartedJobRegistry
 
-from common import HERE, JOBS, insist, judge, master, record, recorded, tell_half, until, wait_for_the_kill, workers
+from common import (HERE, JOBS, LOST_PER_WORKER, insist, judge, master, record, recorded, tell_half, until,
+                    wait_for_the_kill, workers)
 
 WORKERS = 2
+LOST_MAX = WORKERS * LOST_PER_WORKER
 
 
 def double(number):
@@ -60,7 +62,7 @@ def main():
             done = client.hlen("done")
             tell_half(done)
             again(queue)
-            return len(queue) + len(started) == 0 and done >= JOBS - WORKERS
+            return len(queue) + len(started) == 0 and done >= JOBS - LOST_MAX
         until(finished, "end of the jobs",
               state=lambda: f"{client.hlen('done')} done, {len(queue)} queued, {started.get_job_ids()} begun")
         wait_for_the_kill(client.dbsize)
@@ -72,7 +74,7 @@ def main():
         # A job in the hands of a worker is in no list for a moment.
         until(agree, "agreement of RQ's finished jobs with those that are recorded", 10)
         done = recorded(client)
-        judge(done, WORKERS)
+        judge(done, LOST_MAX)
         for number in done:
             job = Job.fetch(f"job-{number}", connection=client)
             if job.get_status() != JobStatus.FINISHED or job.result != number * 2:

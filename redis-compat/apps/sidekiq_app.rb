@@ -38,7 +38,7 @@ until_true('end of the jobs') do
     puts 'half'
   end
   waiting = Sidekiq::Queue.new.size + Sidekiq::RetrySet.new.size
-  count == JOBS || (count >= JOBS - THREADS && waiting.zero?)
+  count == JOBS || (!PLAIN && count >= JOBS - THREADS && waiting.zero?)
 end
 $stdin.read # until the driver has killed the leader: what judges the work does not expect errors
 results = until_true('next leader') { Sidekiq.redis { |redis| redis.hgetall('done') } }

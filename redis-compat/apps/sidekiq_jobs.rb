@@ -3,10 +3,11 @@ require 'sidekiq'
 
 PORTS = ENV.fetch('REDRAFT_PORTS').split(',').map(&:to_i)
 JOBS = ENV.fetch('JOBS', '100').to_i
-REDIS = {
-  url: 'redis://mymaster', role: :master, sentinels: PORTS.map { |port| { host: '127.0.0.1', port: port } },
-  reconnect_attempts: 2, timeout: 5
+PLAIN = ENV.key?('PLAIN_CLIENTS') # the only port is a proxy port
+SENTINEL = {
+  url: 'redis://mymaster', role: :master, sentinels: PORTS.map { |port| { host: '127.0.0.1', port: port } }
 }.freeze
+REDIS = (PLAIN ? { url: "redis://127.0.0.1:#{PORTS[0]}" } : SENTINEL).merge(reconnect_attempts: 2, timeout: 5).freeze
 Sidekiq.configure_server { |config| config.redis = REDIS }
 Sidekiq.configure_client { |config| config.redis = REDIS }
 

@@ -37,10 +37,13 @@ Result<Endpoint> answering_node(const Arguments& arguments) {
   return node;
 }
 
-// A user who may not run INFO is asked too.
+// A user who may not run INFO is asked too, and so is one whose node knows the keys of only one shard.
 Status confirm_import(const Endpoint& node, Console& console) {
   Result<Client> client = Client::open(node);
   if (!client) return client.error();
+  if (const Result<http::Info> cluster = client->info("cluster"); cluster && cluster->number("cluster_shards") > 1) {
+    return console.confirm("The import replaces keys and function libraries of the same name, on all shards.");
+  }
   if (const Result<http::Info> keyspace = client->info("keyspace"); keyspace && keyspace->empty()) return Done{};
   return console.confirm("The cluster is not empty. The import replaces keys and function libraries of the same name.");
 }
@@ -53,12 +56,23 @@ Status take_backup(const Arguments& arguments, Console& console) {
   const Result<Endpoint> node = answering_node(arguments);
   if (!node) return node.error();
   const tools::BackupOptions options{node->address, path, arguments.number("--rate", tools::BackupOptions().rate_mb),
-                                     arguments.has("--allow-stale"), console.progress_bar("Backing up")};
+                                     arguments.has("--allow-stale"), console.progress_bar("Backing up"), arguments.has("--single-shard")};
   options.progress(0, 0);
   const Result<tools::BackupSummary> summary = tools::back_up(node->login, options);
   if (!summary) return summary.error();
   console.print(summary->text());
-  console.json().name("index").number(summary->index).name("bytes").number(summary->bytes);
+  Json& json = console.json();
+  if (summary->shards.empty()) {
+    json.name("index").number(summary->index);
+  } else {
+    json.name("shards").begin_array();
+    for (const tools::BackupManifest::Shard& shard : summary->shards) {
+      json.begin_object().name("shard").number(std::uint64_t{shard.number}).name("index").number(shard.index);
+      json.name("bytes").number(shard.bytes).name("slots").text(shard.slots.text()).end_object();
+    }
+    json.end_array();
+  }
+  json.name("bytes").number(summary->bytes);
   return Done{};
 }
 
@@ -71,7 +85,7 @@ Status export_data(const Arguments& arguments, Console& console) {
   const Result<Endpoint> node = answering_node(arguments);
   if (!node) return node.error();
   const tools::ExportOptions options{node->address, path, arguments.text("--for"), arguments.has("--allow-stale"),
-                                     console.progress_bar("Exporting")};
+                                     console.progress_bar("Exporting"), arguments.has("--single-shard")};
   options.progress(0, 0);
   const Result<tools::ExportSummary> summary = tools::export_rdb(node->login, options);
   if (!summary) return summary.error();
@@ -85,7 +99,7 @@ Status import_data(const Arguments& arguments, Console& console) {
   const Result<Endpoint> node = answering_node(arguments);
   if (Status confirmed = node ? confirm_import(*node, console) : node.error(); !confirmed) return confirmed;
   tools::Importer importer(
-      {arguments.text("FILE"), node->address, node->login, console.progress_bar("Importing"), node->change_timeout});
+      {arguments.list("FILE"), node->address, node->login, console.progress_bar("Importing"), node->change_timeout});
   Status imported = importer.import();
   const tools::Importer::Counts counts = importer.counts();
   console.print(fmt::format("Imported {} keys and {} function libraries", counts.keys, counts.libraries));
@@ -98,7 +112,7 @@ Status import_data(const Arguments& arguments, Console& console) {
 Status restore_backup(const Arguments& arguments, Console& console) {
   tools::RestoreOptions options;
   options.source = arguments.text("SOURCE");
-  for (const std::string name : {"--dir", "--node-id", "--to-index", "--to-time"}) {
+  for (const std::string name : {"--dir", "--node-id", "--shard", "--to-index", "--to-time"}) {
     const Status set = arguments.has(name) ? options.set(name, arguments.text(name)) : Done{};
     if (!set) return console.usage_error(set.error().message);
   }

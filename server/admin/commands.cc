@@ -13,6 +13,7 @@ constexpr Parameter kShard{
     kNumber};
 constexpr Parameter kOutput{"FILE", {}, "The file to write, or - for standard output.", kRequired};
 constexpr Parameter kAllowStale{"--allow-stale", {}, "Accept data that the node cannot confirm to be up to date."};
+constexpr Parameter kSingleShard{"--single-shard", {}, "With several shards, take only the shard of this node."};
 
 }  // namespace
 
@@ -131,10 +132,11 @@ std::span<const Command> all_commands() {
       {"backup",
        "Back up a running cluster",
        "The backup has every write that was acknowledged before it began. FILE is replaced only by a complete and "
-       "verified backup.",
+       "verified backup. With several shards, FILE is a directory.",
        {kOutput,
         {"--rate", "MB", "Megabytes per second. The default is 100, and 0 means no limit.", kNumber},
-        kAllowStale},
+        kAllowStale,
+        kSingleShard},
        "backup /mnt/backup/monday",
        take_backup},
       {"restore",
@@ -142,6 +144,7 @@ std::span<const Command> all_commands() {
        "Creates the data directory of the new cluster's first node.",
        {{"SOURCE", {}, "A backup, an archive, or - for a backup on standard input.", kRequired},
         {"--dir", "DIR", "The data directory to create.", kRequired},
+        {"--shard", "N", "The shard to restore from a backup of several shards."},
         {"--to-index", "INDEX", "Restore an archive to the state after this log entry."},
         {"--to-time", "TIME", "Restore an archive to this time: RFC 3339 with a zone, or milliseconds since 1970."},
         {"--node-id", "ID", "The id of the restored node. The default is 1."}},
@@ -161,13 +164,14 @@ std::span<const Command> all_commands() {
        "FILE is replaced only by a complete and verified file.",
        {kOutput,
         {"--for", "SERVER", "valkey or redis-7.0, for hash fields with TTLs. The default suits Redis 7.4."},
-        kAllowStale},
+        kAllowStale,
+        kSingleShard},
        "export dump.rdb",
        export_data},
       {"import",
        "Load an RDB or append-only file into a running cluster",
        "Replaces keys that already exist. The exit status is 0 only if nothing was left out.",
-       {{"FILE", {}, "An RDB file, an append-only file or its directory, optionally compressed with gzip.", kRequired}},
+       {{"FILE", {}, "An RDB file, an append-only file or its directory, optionally compressed with gzip. For a Redis Cluster, one for each master.", kOneOrMore}},
        "import dump.rdb",
        import_data},
       {"recover",

@@ -13,6 +13,7 @@
 #include <csignal>
 #include <cstring>
 #include <filesystem>
+#include <map>
 #include <sstream>
 #include <system_error>
 
@@ -24,6 +25,7 @@
 #include "server/http/units.h"
 #include "server/redis_link/blocking_client.h"
 #include "server/replica/settings_file.h"
+#include "server/tools/backup_manifest.h"
 #include "server/tools/restore_tool.h"
 
 namespace redraft::admin {
@@ -113,40 +115,74 @@ class DrillNode {
   pid_t pid_ = 0;
 };
 
-Status report_keys(const std::string& metrics, Console& console) {
+using KeyCounts = std::map<std::uint64_t, std::uint64_t>;  // by database
+
+Status add_key_counts(const std::string& metrics, KeyCounts& counts) {
   if (metrics.find("\nredis_up 1\n") == std::string::npos) return refusal("The restored node does not answer");
-  constexpr std::string_view kPrefix = "redis_db_keys{db=\"";
-  std::uint64_t total = 0;
-  console.json().name("databases").begin_object();
+  constexpr std::string_view kPrefix = "redis_db_keys{db=\"db";
   std::istringstream lines(metrics);
   for (std::string line; std::getline(lines, line);) {
     if (!line.starts_with(kPrefix)) continue;
     const auto keys = static_cast<std::uint64_t>(http::to_number(line.substr(line.rfind(' ') + 1)));
-    if (keys == 0) continue;
     const std::string db = line.substr(kPrefix.size(), line.rfind('"') - kPrefix.size());
-    console.print(fmt::format("{}: keys={}", db, keys));
-    console.json().name(db).number(keys);
-    total += keys;
+    if (keys != 0) counts[static_cast<std::uint64_t>(http::to_number(db))] += keys;
   }
-  console.json().end_object().name("keys").number(total);
-  console.print("The restored node has " + http::count_text(static_cast<double>(total), "key", "keys"));
   return Done{};
 }
 
-Status restore_and_count(const std::string& source, const std::string& directory, Console& console) {
+void report_keys(const KeyCounts& counts, std::string_view subject, Console& console) {
+  std::uint64_t total = 0;
+  console.json().name("databases").begin_object();
+  for (const auto& [db, keys] : counts) {
+    console.print(fmt::format("db{}: keys={}", db, keys));
+    console.json().name(fmt::format("db{}", db)).number(keys);
+    total += keys;
+  }
+  console.json().end_object().name("keys").number(total);
+  console.print(fmt::format("{} {}", subject, http::count_text(static_cast<double>(total), "key", "keys")));
+}
+
+// `shard` is 0 unless the source is a backup of several shards.
+Status count_restored_keys(const std::string& source, std::uint32_t shard, const std::string& directory,
+                           KeyCounts& counts, Console& console) {
   tools::RestoreOptions options;
   options.source = source;
   options.directory = directory + "/data";
+  options.shard = shard;
+  const std::string input = shard == 0 ? source : tools::BackupManifest::shard_path(source, shard);
   const Result<tools::RestoreSummary> restored =
-      tools::restore(*with_read_progress(source, console.progress_bar("Restoring")), options);
+      tools::restore(*with_read_progress(input, console.progress_bar("Restoring")), options);
   if (!restored) return Error{restored.error().code, "Restore failed: " + restored.error().message};
-  console.json().name("index").number(restored->point.index.value).name("time_ms").number(restored->point.clock_ms);
+  if (shard == 0) {
+    console.json().name("index").number(restored->point.index.value).name("time_ms").number(restored->point.clock_ms);
+  }
   console.progress_bar("Loading")(0, 0);
   DrillNode node(directory);
   Status loaded = node.start();
   if (loaded) loaded = node.wait_until_loaded();
   const Result<std::string> metrics = loaded ? node.get("/metrics") : loaded.error();
-  return metrics ? report_keys(*metrics, console) : metrics.error();
+  return metrics ? add_key_counts(*metrics, counts) : metrics.error();
+}
+
+// Several shards are loaded one after the other, so that the machine needs memory and disk space for only one.
+Status restore_and_count(const std::string& source, const std::string& directory, Console& console) {
+  const std::unique_ptr<FileSystem> files = posix_file_system();
+  KeyCounts counts;
+  if (!tools::is_backup_of_shards(*files, source)) {
+    Status counted = count_restored_keys(source, 0, directory, counts, console);
+    if (counted) report_keys(counts, "The restored node has", console);
+    return counted;
+  }
+  const Result<tools::BackupManifest> manifest = tools::BackupManifest::read(*files, source);
+  if (!manifest) return manifest.error();
+  for (const tools::BackupManifest::Shard& shard : manifest->shards) {
+    if (Status counted = count_restored_keys(source, shard.number, directory, counts, console); !counted) return counted;
+    std::error_code error;
+    std::filesystem::remove_all(directory + "/data", error);
+    if (error) return refusal(fmt::format("Cannot remove {}/data: {}", directory, error.message()));
+  }
+  report_keys(counts, "The restored nodes have", console);
+  return Done{};
 }
 
 }  // namespace

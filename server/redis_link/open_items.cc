@@ -1,7 +1,9 @@
 #include "server/redis_link/open_items.h"
 
 #include <fmt/core.h>
+#include <algorithm>
 #include <filesystem>
+#include <set>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -26,6 +28,57 @@ class RdbItems final : public Items {
   MappedFile file_;
   RdbFile items_;
 };
+
+class ConcatenatedItems final : public Items {
+ public:
+  void add(std::unique_ptr<Items> input) {
+    databases_ = std::max(databases_, input->databases());
+    bytes_ += input->bytes();
+    inputs_.push_back(std::move(input));
+  }
+  Result<RdbItem> next() override {
+    for (;;) {
+      Result<RdbItem> item = inputs_[current_]->next();
+      if (!item) return item;
+      if (item->kind == RdbItem::Kind::kEnd && current_ + 1 < inputs_.size()) {
+        inputs_[current_++].reset();
+      } else if (item->kind != RdbItem::Kind::kFunctions || libraries_.insert(RdbItem::text(item->value)).second) {
+        return item;
+      }
+    }
+  }
+  // The inputs count their progress in different units, so each gets an equal share.
+  std::uint64_t position() const override {
+    const Items& input = *inputs_[current_];
+    return current_ * kShare + input.position() * kShare / std::max<std::uint64_t>(input.size(), 1);
+  }
+  std::uint64_t size() const override { return inputs_.size() * kShare; }
+  std::uint64_t databases() const override { return databases_; }
+  std::uint64_t bytes() const override { return bytes_; }
+
+ private:
+  static constexpr std::uint64_t kShare = 1000;
+
+  std::vector<std::unique_ptr<Items>> inputs_;
+  std::size_t current_ = 0;
+  std::set<std::string> libraries_;
+  std::uint64_t databases_ = 0;
+  std::uint64_t bytes_ = 0;
+};
+
+// Returns the RDB files in a directory that `redis-cli --cluster backup` has written, or else just `path`.
+Result<std::vector<std::string>> expand_cluster_backup(const std::string& path) {
+  std::error_code error;
+  if (!std::filesystem::exists(path + "/nodes.json", error)) return std::vector{path};
+  std::vector<std::string> dumps;
+  for (const auto& entry : std::filesystem::directory_iterator(path, error)) {
+    if (entry.path().extension() == ".rdb") dumps.push_back(entry.path());
+  }
+  if (error) return Error{ErrorCode::kIo, fmt::format("cannot read {}: {}", path, error.message())};
+  if (dumps.empty()) return Error{ErrorCode::kInvalid, fmt::format("{} has a nodes.json, but no RDB files", path)};
+  std::ranges::sort(dumps);
+  return dumps;
+}
 
 bool starts_with_commands(std::string_view bytes) {
   return bytes.starts_with("*") || bytes.starts_with("#");
@@ -87,6 +140,24 @@ Result<std::unique_ptr<Items>> open_items(const std::string& path) {
                                   AppendOnlyFile::kDatabasesMax)});
   }
   return std::unique_ptr<Items>(std::move(aof));
+}
+
+Result<std::unique_ptr<Items>> open_all_items(std::span<const std::string> paths) {
+  std::vector<std::string> names;
+  for (const std::string& path : paths) {
+    const Result<std::vector<std::string>> expanded = expand_cluster_backup(path);
+    if (!expanded) return expanded.error();
+    names.insert(names.end(), expanded->begin(), expanded->end());
+  }
+  if (names.empty()) return Error{ErrorCode::kInvalid, "no file was given"};
+  if (names.size() == 1) return open_items(names.front());
+  auto all = std::make_unique<ConcatenatedItems>();
+  for (const std::string& name : names) {
+    Result<std::unique_ptr<Items>> input = open_items(name);
+    if (!input) return input.error();
+    all->add(std::move(*input));
+  }
+  return std::unique_ptr<Items>(std::move(all));
 }
 
 }  // namespace redraft::redis_link

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <string>
 
 #include "base/result.h"
@@ -11,5 +12,8 @@ namespace redraft::redis_link {
 // Opens an RDB file, an append-only file with or without an RDB preamble, or a directory of such files with a manifest.
 // The whole input is checked first. Errors are sentences for the operator.
 [[nodiscard]] Result<std::unique_ptr<Items>> open_items(const std::string& path);
+// Opens several such inputs as one, for example the dumps of a Redis Cluster's masters. A directory that `redis-cli
+// --cluster backup` has written stands for its RDB files. A function library that several inputs have is returned once.
+[[nodiscard]] Result<std::unique_ptr<Items>> open_all_items(std::span<const std::string> paths);
 
 }  // namespace redraft::redis_link

@@ -1,17 +1,23 @@
 #include "server/tools/backup_tool.h"
 
 #include <fmt/core.h>
+#include <unistd.h>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <deque>
 #include <thread>
 #include <vector>
 
 #include "base/check.h"
+#include "base/hex.h"
 #include "resp/number.h"
 #include "resp/request.h"
+#include "server/net/entropy.h"
+#include "server/replica/cluster_errors.h"
 #include "server/tools/output_file.h"
-#include "server/tools/sync_error.h"
+#include "server/tools/shard_snapshots.h"
+#include "server/tools/sync_reply.h"
 #include "server/tools/tool_options.h"
 #include "snapshot/stream_check.h"
 
@@ -35,31 +41,97 @@ class RateLimiter {
   steady_clock::time_point begin_ = steady_clock::now();
 };
 
-Status request_snapshot(redis_link::BlockingClient& client, bool allow_stale) {
-  std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "capa", "progress", "snapshot-only", "1"};
-  if (allow_stale) words.insert(words.end(), {"capa", "stale"});
+// Sets the options of the transfer. Returns false if the node cannot serve the backup alone.
+Result<bool> configure_backup(redis_link::BlockingClient& client, const BackupOptions& options) {
+  std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "capa", "progress"};
+  if (options.single_shard) words.insert(words.end(), {"capa", "single-shard"});
+  words.insert(words.end(), {"snapshot-only", "1"});
+  if (options.allow_stale) words.insert(words.end(), {"capa", "stale"});
   const Result<resp::Reply> reply = client.call(words);
   if (!reply) return reply.error();
   if (reply->type == resp::Reply::Type::kError) {
+    if (reply->text == replica::kSeveralShards) return false;
     return Error{ErrorCode::kInvalid, fmt::format("the server refused the backup request (REPLCONF): {}", reply->text)};
   }
-  return client.send(resp::encode_request({"SYNC"}));
+  return true;
 }
 
-// The node sends empty status replies as keepalives while it takes its snapshot.
-Status receive_snapshot(redis_link::BlockingClient& client, RateLimiter limiter, OutputFile& output,
-                        snapshot::StreamCheck& check, const Progress& progress) {
+Result<snapshot::FileKey> receive_snapshot(redis_link::BlockingClient& client, std::uint64_t rate_mb,
+                                           OutputFile& output, const Progress& progress) {
+  RateLimiter limiter(rate_mb << 20);
+  snapshot::StreamCheck check;
   for (;;) {
-    const Result<resp::Reply> reply = client.receive();
-    if (!reply) return reply.error();
-    if (reply->type == resp::Reply::Type::kError) return sync_error(reply->text);
-    if (reply->type == resp::Reply::Type::kInteger && progress) progress(reply->integer, 100);
-    if (reply->type != resp::Reply::Type::kBulk) continue;
-    if (reply->text.empty()) return check.finish();
-    if (Status verified = check.add(reply->text); !verified) return verified;
-    if (Status written = output.write(reply->text); !written) return written;
+    const Result<std::string> piece = receive_piece(client, progress);
+    if (!piece) return piece.error();
+    if (piece->empty()) break;
+    if (Status verified = check.add(*piece); !verified) return verified.error();
+    if (Status written = output.write(*piece); !written) return written.error();
     limiter.wait_for_total(output.size());
   }
+  if (Status whole = check.finish(); !whole) return whole.error();
+  ensure(output.size() == check.key().size, "the backup has exactly the bytes that were verified");
+  return check.key();
+}
+
+// Gives the files their names once all of them are durable, so that a failed backup leaves an older one intact.
+Result<BackupSummary> write_shards(FileSystem& files, const ToolOptions& login, const BackupOptions& options) {
+  Result<std::vector<ShardStream>> streams =
+      begin_shard_snapshots(login, options.server, {"capa", "single-shard", "snapshot-only", "1"});
+  if (!streams) return streams.error();
+  BackupManifest manifest{.id = net::random_seed() | 1};
+  std::deque<OutputFile> outputs;
+  std::uint64_t bytes = 0;
+  for (ShardStream& stream : *streams) {
+    const Progress progress = part_of(options.progress, outputs.size(), streams->size());
+    OutputFile& output = outputs.emplace_back(BackupManifest::shard_path(options.path, stream.shard));
+    if (Status opened = output.open(); !opened) return opened.error();
+    const Result<snapshot::FileKey> key = receive_snapshot(stream.client, options.rate_mb, output, progress);
+    if (!key) return error_of_shard(stream.shard, key.error());
+    if (Status synced = output.sync(); !synced) return synced.error();
+    stream.client.close();
+    manifest.shards.push_back({stream.shard, key->index, key->size, to_hex(key->digest), stream.slots});
+    bytes += key->size;
+  }
+  OutputFile& last = outputs.emplace_back(BackupManifest::path(options.path));
+  Status done = last.open();
+  if (done) done = last.write(manifest.text());
+  if (done) done = last.sync();
+  for (OutputFile& output : outputs) {
+    if (done) done = output.finish();
+  }
+  if (done) done = manifest.remove_other_shards(files, options.path);
+  if (!done) return done.error();
+  return BackupSummary{0, bytes, std::move(manifest.shards)};
+}
+
+Result<BackupSummary> back_up_shards(const ToolOptions& login, const BackupOptions& options) {
+  if (options.allow_stale) return stale_needs_single_shard();
+  const std::unique_ptr<FileSystem> files = posix_file_system();
+  const bool existed = files->exists(options.path);
+  if (options.path == "-" || (existed && !files->list(options.path))) {
+    return Error{ErrorCode::kInvalid,
+                 fmt::format("the cluster has several shards, so its backup needs a directory, and {} is not one",
+                             options.path == "-" ? "standard output" : options.path)};
+  }
+  if (Status made = files->make_directories(options.path); !made) return made.error();
+  Result<BackupSummary> summary = write_shards(*files, login, options);
+  if (!summary && !existed) rmdir(options.path.c_str());
+  return summary;
+}
+
+Result<BackupSummary> write_backup(const ToolOptions& login, const BackupOptions& options) {
+  redis_link::BlockingClient client(login.tls.get());
+  if (Status connected = login.log_in(client, options.server); !connected) return connected.error();
+  const Result<bool> alone = configure_backup(client, options);
+  if (!alone) return alone.error();
+  if (!*alone) return back_up_shards(login, options);
+  OutputFile output(options.path);
+  Status done = output.open();
+  if (done) done = client.send(resp::encode_request({"SYNC"}));
+  const Result<snapshot::FileKey> key =
+      done ? receive_snapshot(client, options.rate_mb, output, options.progress) : done.error();
+  if (done = key ? output.finish() : key.error(); !done) return done.error();
+  return BackupSummary{key->index, key->size};
 }
 
 int fail(const std::string& message) {
@@ -70,21 +142,16 @@ int fail(const std::string& message) {
 }  // namespace
 
 std::string BackupSummary::text() const {
-  return fmt::format("Backup complete: Raft index {}, {} bytes, checksums verified", index, bytes);
+  if (shards.empty()) return fmt::format("Backup complete: Raft index {}, {} bytes, checksums verified", index, bytes);
+  std::string lines;
+  for (const BackupManifest::Shard& shard : shards) lines += shard.summary() + "\n";
+  return lines + fmt::format("Backup complete: {} shards, {} bytes, checksums verified", shards.size(), bytes);
 }
 
 Result<BackupSummary> back_up(const ToolOptions& login, const BackupOptions& options) {
-  redis_link::BlockingClient client(login.tls.get());
-  OutputFile output(options.path);
-  snapshot::StreamCheck check;
-  Status done = login.log_in(client, options.server);
-  if (done) done = output.open();
-  if (done) done = request_snapshot(client, options.allow_stale);
-  if (done) done = receive_snapshot(client, RateLimiter(options.rate_mb << 20), output, check, options.progress);
-  ensure(!done || output.size() == check.key().size, "the backup has exactly the bytes that were verified");
-  if (done) done = output.finish();
-  if (!done) return Error{done.error().code, "Backup failed: " + done.error().message};
-  return BackupSummary{check.key().index, output.size()};
+  Result<BackupSummary> summary = write_backup(login, options);
+  if (!summary) return Error{summary.error().code, "Backup failed: " + summary.error().message};
+  return summary;
 }
 
 std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
@@ -93,19 +160,20 @@ std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
       redis_link::ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
   if (!server) {
     return fail(
-        "Usage: redraft-server --backup HOST:PORT FILE|- [--rate MEGABYTES-A-SECOND] [--user NAME] [--pass PASSWORD]\n"
-        "       [--allow-stale] [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]");
+        "Usage: redraft-server --backup HOST:PORT FILE|DIR|- [--rate MEGABYTES-A-SECOND] [--user NAME] [--pass PASSWORD]\n"
+        "       [--allow-stale] [--single-shard] [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]");
   }
   std::string megabytes = std::to_string(BackupOptions().rate_mb);
   bool allow_stale = false;
+  bool single_shard = false;
   const Result<ToolOptions> options =
-      ToolOptions::parse(arguments.subspan(3), {{"--rate", &megabytes}}, {{"--allow-stale", &allow_stale}});
+      ToolOptions::parse(arguments.subspan(3), {{"--rate", &megabytes}}, {{"--allow-stale", &allow_stale}, {"--single-shard", &single_shard}});
   if (!options) return fail(options.error().message);
   const std::optional<std::uint64_t> rate = resp::parse_uint64(megabytes);
   if (!rate || *rate >> 40 != 0) {
     return fail(fmt::format("invalid --rate '{}': expected megabytes per second, or 0 for no limit", megabytes));
   }
-  const Result<BackupSummary> summary = back_up(*options, {*server, arguments[2], *rate, allow_stale});
+  const Result<BackupSummary> summary = back_up(*options, {*server, arguments[2], *rate, allow_stale, {}, single_shard});
   if (!summary) return fail(summary.error().message);
   std::fprintf(stderr, "%s\n", summary->text().c_str());
   return 0;

@@ -1,73 +1,102 @@
 #include "server/tools/exporter.h"
 
 #include <fmt/core.h>
+#include <algorithm>
 #include <cstdint>
 #include <cstdio>
+#include <iterator>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-#include "base/little_endian.h"
 #include "resp/request.h"
-#include "server/commands/rdb/crc64.h"
+#include "server/replica/cluster_errors.h"
 #include "server/tools/output_file.h"
-#include "server/tools/sync_error.h"
+#include "server/tools/rdb_joiner.h"
+#include "server/tools/shard_snapshots.h"
+#include "server/tools/sync_reply.h"
 #include "server/tools/tool_options.h"
 
 namespace redraft::tools {
 namespace {
 
-// Verifies the checksum at the end of an RDB file, which covers all preceding bytes.
-class RdbChecksum {
- public:
-  void add(std::string_view bytes) {
-    tail_ += bytes;
-    if (tail_.size() <= 8) return;
-    const std::size_t known = tail_.size() - 8;
-    crc_ = rdb::crc64(crc_, std::string_view(tail_).substr(0, known));
-    tail_.erase(0, known);
-  }
-  [[nodiscard]] bool matches() const { return tail_.size() == 8 && load_little<std::uint64_t>(tail_.data()) == crc_; }
+std::vector<std::string_view> format_options(const ExportOptions& options) {
+  std::vector<std::string_view> words{"rdb-only", "1"};
+  if (!options.format_for.empty()) words.insert(words.end(), {"rdb-for", options.format_for});
+  return words;
+}
 
- private:
-  std::string tail_;
-  std::uint64_t crc_ = 0;
-};
+// Sets the options of the transfer. Returns false if the node cannot serve the export alone.
+Result<bool> configure_export(redis_link::BlockingClient& client, const ExportOptions& options) {
+  std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "capa", "progress"};
+  std::ranges::copy(format_options(options), std::back_inserter(words));
+  if (options.allow_stale) words.insert(words.end(), {"capa", "stale"});
+  if (!options.single_shard) words.insert(words.end(), {"capa", "all-shards"});
+  const Result<resp::Reply> reply = client.call(words);
+  if (!reply) return reply.error();
+  if (reply->type != resp::Reply::Type::kError) return true;
+  if (reply->text == replica::kSeveralShards) return false;
+  return sync_error(reply->text);
+}
 
-// The node sends empty status replies as keepalives while it takes its snapshot.
-Status receive_rdb(redis_link::BlockingClient& client, const ExportOptions& options, OutputFile& target) {
-  std::vector<std::string_view> replconf{"REPLCONF", "capa", "pieces", "capa", "progress", "rdb-only", "1"};
-  if (!options.format_for.empty()) replconf.insert(replconf.end(), {"rdb-for", options.format_for});
-  if (options.allow_stale) replconf.insert(replconf.end(), {"capa", "stale"});
-  if (Status sent = client.send(resp::encode_request(replconf) + resp::encode_request({"SYNC"})); !sent) return sent;
-  RdbChecksum checksum;
-  for (;;) {
-    const Result<resp::Reply> reply = client.receive();
-    if (!reply) return reply.error();
-    if (reply->type == resp::Reply::Type::kError) return sync_error(reply->text);
-    if (reply->type == resp::Reply::Type::kInteger && options.progress) options.progress(reply->integer, 100);
-    if (reply->type != resp::Reply::Type::kBulk) continue;
-    if (reply->text.empty()) break;
-    checksum.add(reply->text);
-    if (Status written = target.write(reply->text); !written) return written;
+// Returns the pieces of a node's RDB file, and verifies the checksum before it reports the end.
+RdbPieces verified_pieces(redis_link::BlockingClient& client, const Progress& progress) {
+  return [&client, progress, checksum = RdbChecksum()]() mutable -> Result<std::string> {
+    Result<std::string> piece = receive_piece(client, progress);
+    if (!piece) return piece;
+    checksum.add(*piece);
+    if (!piece->empty() || checksum.matches()) return piece;
+    return Error{ErrorCode::kCorrupt, "the RDB file from the server is corrupt: its checksum is wrong"};
+  };
+}
+
+Status export_node(redis_link::BlockingClient& client, const ExportOptions& options, OutputFile& target) {
+  if (Status sent = client.send(resp::encode_request({"SYNC"})); !sent) return sent;
+  for (const RdbPieces next = verified_pieces(client, options.progress);;) {
+    const Result<std::string> piece = next();
+    if (!piece) return piece.error();
+    if (piece->empty()) return Done{};
+    if (Status written = target.write(*piece); !written) return written;
   }
-  if (checksum.matches()) return Done{};
-  return Error{ErrorCode::kCorrupt, "the RDB file from the server is corrupt: its checksum is wrong"};
+}
+
+Status export_shards(const ToolOptions& login, const ExportOptions& options, OutputFile& target,
+                     std::uint64_t& shards) {
+  if (options.allow_stale) return stale_needs_single_shard();
+  Result<std::vector<ShardStream>> streams = begin_shard_snapshots(login, options.server, format_options(options));
+  if (!streams) return streams.error();
+  shards = streams->size();
+  std::vector<RdbPieces> files;
+  for (ShardStream& stream : *streams) {
+    // The first pieces of all files are read before the rest of the first file, and do not count as progress.
+    const Progress whole = part_of(options.progress, files.size(), shards);
+    const Progress progress = [whole, first = true](std::uint64_t done, std::uint64_t total) mutable {
+      if (!std::exchange(first, false) && whole) whole(done, total);
+    };
+    files.emplace_back([shard = stream.shard, next = verified_pieces(stream.client, progress)]() -> Result<std::string> {
+      Result<std::string> piece = next();
+      return piece ? std::move(piece) : error_of_shard(shard, piece.error());
+    });
+  }
+  return join_rdb_files(files, target);
 }
 
 }  // namespace
 
 std::string ExportSummary::text() const {
-  const std::string text = fmt::format("Export complete: {} bytes, checksum verified", bytes);
-  return shards == 1 ? text : fmt::format("{}. The file has the keys of only 1 of the {} shards", text, shards);
+  if (shards == 1) return fmt::format("Export complete: {} bytes, checksum verified", bytes);
+  return fmt::format("Export complete: {} shards, {} bytes, checksums verified", shards, bytes);
 }
 
 Result<ExportSummary> export_rdb(const ToolOptions& login, const ExportOptions& options) {
   redis_link::BlockingClient client(login.tls.get());
   OutputFile target(options.path);
+  std::uint64_t shards = 1;
   Status done = login.log_in(client, options.server);
-  const std::uint64_t shards = done ? count_shards(client) : 1;
   if (done) done = target.open();
-  if (done) done = receive_rdb(client, options, target);
+  const Result<bool> alone = done ? configure_export(client, options) : done.error();
+  if (!alone) done = alone.error();
+  if (done) done = *alone ? export_node(client, options, target) : export_shards(login, options, target, shards);
   if (done) done = target.finish();
   if (!done) return Error{done.error().code, "Export failed: " + done.error().message};
   return ExportSummary{target.size(), shards};
@@ -84,14 +113,15 @@ std::optional<int> run_export_tool(std::span<const std::string> arguments) {
   if (!server) {
     return fail(
         "Usage: redraft-server --export HOST:PORT FILE|- [--for valkey|redis-7.0] [--user NAME] [--pass PASSWORD]\n"
-        "       [--allow-stale] [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]");
+        "       [--allow-stale] [--single-shard] [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]");
   }
   std::string format_for;
   bool allow_stale = false;
+  bool single_shard = false;
   const Result<ToolOptions> options =
-      ToolOptions::parse(arguments.subspan(3), {{"--for", &format_for}}, {{"--allow-stale", &allow_stale}});
+      ToolOptions::parse(arguments.subspan(3), {{"--for", &format_for}}, {{"--allow-stale", &allow_stale}, {"--single-shard", &single_shard}});
   if (!options) return fail(options.error().message);
-  const Result<ExportSummary> summary = export_rdb(*options, {*server, arguments[2], format_for, allow_stale});
+  const Result<ExportSummary> summary = export_rdb(*options, {*server, arguments[2], format_for, allow_stale, {}, single_shard});
   if (!summary) return fail(summary.error().message);
   std::fprintf(stderr, "%s\n", summary->text().c_str());
   return 0;

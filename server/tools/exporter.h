@@ -15,15 +15,16 @@ struct ExportOptions {
   std::string format_for;  // "valkey", "redis-7.0", or empty for the newest Redis
   bool allow_stale = false;
   Progress progress = {};
+  bool single_shard = false;  // export only the shard of `server`
 };
 
 struct ExportSummary {
   std::uint64_t bytes = 0;
-  std::uint64_t shards = 1;  // of the cluster; the file has the keys of one
+  std::uint64_t shards = 1;  // whose keys the file has
   [[nodiscard]] std::string text() const;
 };
 
-// Writes any node's data at one point in time as an RDB file. The output gets its name only once it is complete,
+// Writes the data of all shards at one point in time as an RDB file. The output gets its name only once it is complete,
 // verified and durable.
 [[nodiscard]] Result<ExportSummary> export_rdb(const ToolOptions& login, const ExportOptions& options);
 

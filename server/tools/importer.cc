@@ -2,8 +2,8 @@
 
 #include <fmt/core.h>
 #include <algorithm>
-#include <array>
 #include <cstdio>
+#include <functional>
 #include <thread>
 #include <utility>
 
@@ -21,21 +21,33 @@ using redis_link::RdbItem;
 using redis_link::ServerAddress;
 
 constexpr std::size_t kUnansweredMax = std::size_t{8} << 20;
+constexpr std::size_t kShardBatchSize = std::size_t{2} << 20;
 constexpr std::chrono::milliseconds kPause{200};
 constexpr std::uint64_t kErrorsShown = 20;
 
-// Returns true for an error after which the command did not run, or has an unknown outcome. The importer resends such
-// commands, which is safe because they are idempotent.
-bool not_executed(std::string_view error) {
-  constexpr std::array<std::string_view, 8> kWords{"CLUSTERDOWN", "INDOUBT", "LOADING",  "MASTERDOWN",
-                                                   "MISCONF",     "OOM",     "READONLY", "TRYAGAIN"};
-  return std::ranges::any_of(kWords, [&](std::string_view word) { return error.starts_with(word); });
+// A node's free memory and disk space in bytes, where it has a limit.
+struct FreeSpace {
+  std::optional<std::uint64_t> memory;
+  std::optional<std::uint64_t> disk;
+};
+
+FreeSpace free_space_in(const std::string& info) {
+  const auto number = [&](std::string_view name) {
+    return resp::parse_uint64(redis_link::info_field(info, name)).value_or(0);
+  };
+  FreeSpace space;
+  const std::uint64_t memory_max = number("maxmemory");
+  if (memory_max != 0 && info.find("maxmemory_policy:noeviction") != std::string::npos) {
+    space.memory = memory_max - std::min(memory_max, number("used_memory_dataset"));
+  }
+  if (const std::uint64_t disk = number("raft_disk_free_bytes"); disk != 0) space.disk = disk;
+  return space;
 }
 
 }  // namespace
 
 Status Importer::import() {
-  const Result<std::unique_ptr<Items>> items = redis_link::open_items(options_.path);
+  const Result<std::unique_ptr<Items>> items = redis_link::open_all_items(options_.paths);
   if (!items) return Error{items.error().code, "Nothing was imported: " + items.error().message};
   last_answer_ = last_shown_ = std::chrono::steady_clock::now();
   Status loaded = check_server(**items);
@@ -61,7 +73,7 @@ Status Importer::load(Items& items) {
       continue;
     }
     add(*item);
-    if (Status settled = settle(kUnansweredMax); !settled) return settled;
+    if (Status settled = settle(shards_ ? kShardBatchSize : kUnansweredMax); !settled) return settled;
     show_progress(items.position(), items.size(), false);
   }
   if (Status settled = settle(0); !settled) return settled;
@@ -86,11 +98,7 @@ Status Importer::check_server(const Items& items) {
     restart(connected.error().message);
     if (std::chrono::steady_clock::now() - last_answer_ > options_.patience) return give_up();
   }
-  if (const std::uint64_t shards = count_shards(client_); shards > 1) {
-    return Error{ErrorCode::kInvalid, fmt::format("the cluster has {} shards, and an import needs a cluster with one. "
-                                                  "Nothing was imported. Import first, then add shards",
-                                                  shards)};
-  }
+  if (Status found = find_shards(); !found) return found;
   request_max_ = std::min(setting("proto-max-bulk-len").value_or(request_max_),
                           setting("client-query-buffer-limit").value_or(request_max_));
   // If the user may not run CONFIG GET, a missing database is detected later, when SELECT fails.
@@ -103,6 +111,21 @@ Status Importer::check_server(const Items& items) {
                            needed, *databases)};
 }
 
+// The proxy port refuses CLUSTER commands. It serves all keys itself, like a cluster with one shard.
+Status Importer::find_shards() {
+  if (count_shards(client_) == 1) return Done{};
+  const Result<resp::Reply> reply = client_.call({"CLUSTER", "SHARDS"});
+  if (!reply) return reply.error();
+  if (reply->type == resp::Reply::Type::kError) {
+    if (reply->text.find("cluster support disabled") != std::string::npos) return Done{};
+    return Error{ErrorCode::kInvalid,
+                 fmt::format("the cluster has several shards, and the server refused CLUSTER SHARDS: {}", reply->text)};
+  }
+  shards_.emplace(options_.login, address_, options_.patience);
+  const Result<std::uint64_t> evicted = shards_->count_evictions();
+  return evicted ? Status(Done{}) : evicted.error();
+}
+
 std::optional<std::uint64_t> Importer::setting(std::string_view name) {
   const Result<resp::Reply> reply = client_.call({"CONFIG", "GET", name});
   return reply && reply->elements.size() == 2 ? resp::parse_uint64(reply->elements[1].text) : std::nullopt;
@@ -111,23 +134,27 @@ std::optional<std::uint64_t> Importer::setting(std::string_view name) {
 // Fails if `bytes` exceeds the server's free memory or disk space. The size of an RDB file is a safe estimate, because
 // its data almost never take less space on the server.
 Status Importer::check_room(std::uint64_t bytes) {
-  const Result<resp::Reply> reply = client_.call({"INFO", "memory", "raft"});
-  if (!reply || reply->type == resp::Reply::Type::kError) return Done{};
-  const auto number = [&](std::string_view name) {
-    return resp::parse_uint64(redis_link::info_field(reply->text, name)).value_or(0);
-  };
+  FreeSpace space;
+  if (shards_) {
+    const Result<ShardLoader::Replies> replies = shards_->ask_leaders({"INFO", "memory", "raft"});
+    if (!replies) return replies.error();
+    space = {0, 0};
+    for (const auto& [shard, reply] : *replies) {
+      const FreeSpace more = free_space_in(reply.text);
+      space.memory = space.memory && more.memory ? std::optional(*space.memory + *more.memory) : std::nullopt;
+      space.disk = space.disk && more.disk ? std::optional(*space.disk + *more.disk) : std::nullopt;
+    }
+  } else if (const Result<resp::Reply> reply = client_.call({"INFO", "memory", "raft"})) {
+    space = free_space_in(reply->text);
+  }
   const auto refuse = [&](std::uint64_t room, std::string_view limit) {
     return Error{ErrorCode::kInvalid,
                  fmt::format("the file has {} MiB of data, and the server has only {} MiB free {}. "
                              "Nothing was imported",
                              bytes >> 20, room >> 20, limit)};
   };
-  const std::uint64_t memory_max = number("maxmemory");
-  const std::uint64_t memory_left = memory_max - std::min(memory_max, number("used_memory_dataset"));
-  const bool stays = reply->text.find("maxmemory_policy:noeviction") != std::string::npos;
-  if (memory_max != 0 && stays && bytes > memory_left) return refuse(memory_left, "below maxmemory");
-  const std::uint64_t disk_left = number("raft_disk_free_bytes");
-  if (disk_left != 0 && bytes > disk_left) return refuse(disk_left, "on disk");
+  if (space.memory && bytes > *space.memory) return refuse(*space.memory, "below maxmemory");
+  if (space.disk && bytes > *space.disk) return refuse(*space.disk, "on disk");
   return Done{};
 }
 
@@ -145,7 +172,7 @@ Result<std::uint64_t> Importer::count_evictions() {
 // Fails if the server has evicted keys during the import. Under an eviction policy every RESTORE succeeds, but may
 // evict keys that were imported earlier.
 Status Importer::check_evictions() {
-  const Result<std::uint64_t> evicted = count_evictions();
+  const Result<std::uint64_t> evicted = shards_ ? shards_->count_evictions() : count_evictions();
   if (!evicted) {
     return Error{ErrorCode::kIo, fmt::format("cannot check whether keys were evicted: {}", evicted.error().message)};
   }
@@ -158,11 +185,8 @@ Status Importer::check_evictions() {
 void Importer::add(const RdbItem& item) {
   Request request;
   request.db = item.db;
-  if (item.kind == RdbItem::Kind::kFunctions) {
-    request.name = "(function library)";
-  } else {
-    request.name = RdbItem::text(item.key);
-  }
+  request.is_library = item.kind == RdbItem::Kind::kFunctions;
+  request.name = request.is_library ? "(function library)" : RdbItem::text(item.key);
   request.bytes = redis_link::restore_command(item);
   if (request.bytes.size() > request_max_) {
     return leave_out(
@@ -181,6 +205,9 @@ Error Importer::give_up() const {
 }
 
 Status Importer::settle(std::size_t bytes_max) {
+  if (shards_) {
+    return bytes_ <= bytes_max ? Done{} : shards_->load(requests_, std::bind_front(&Importer::count_reply, this));
+  }
   last_answer_ = std::chrono::steady_clock::now();  // time spent reading the file must not count toward the timeout
   for (;;) {
     if (std::chrono::steady_clock::now() - last_answer_ > options_.patience) return give_up();
@@ -250,18 +277,21 @@ void Importer::take_reply(const resp::Reply& reply) {
     return;
   }
   last_answer_ = std::chrono::steady_clock::now();
-  const Request& request = requests_.front();
-  if (refused) {
+  count_reply(requests_.front(), reply);
+  requests_.pop_front();
+  --sent_;
+}
+
+void Importer::count_reply(const Request& request, const resp::Reply& reply) {
+  if (reply.type == resp::Reply::Type::kError) {
     if (++failed_ <= kErrorsShown) {
       std::fprintf(stderr, "The server refused '%s': %s\n", request.name.c_str(), reply.text.c_str());
     }
   } else {
-    ++(request.bytes.starts_with("*4\r\n$8\r\nFUNCTION") ? libraries_ : keys_);
+    ++(request.is_library ? libraries_ : keys_);
   }
   bytes_ -= request.bytes.size();
   sent_bytes_ += request.bytes.size();
-  requests_.pop_front();
-  --sent_;
 }
 
 void Importer::find_leader() {
@@ -299,18 +329,21 @@ std::optional<int> run_import_tool(std::span<const std::string> arguments) {
   if (arguments.empty() || arguments[0] != "--import") return std::nullopt;
   const auto usage = [] {
     std::fputs(
-        "Usage: redraft-server --import FILE|DIR HOST:PORT [--user NAME] [--pass PASSWORD]\n"
+        "Usage: redraft-server --import FILE|DIR... HOST:PORT [--user NAME] [--pass PASSWORD]\n"
         "       [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]\n",
         stderr);
     return 1;
   };
-  if (arguments.size() < 3) return usage();
+  // The address is the last argument before the options.
+  std::size_t end = 2;
+  while (end < arguments.size() && !arguments[end].starts_with("--")) ++end;
+  if (end < 3) return usage();
   Importer::Options options;
-  options.path = arguments[1];
-  const Result<ServerAddress> server = ServerAddress::parse(arguments[2]);
+  for (const std::string& path : arguments.subspan(1, end - 2)) options.paths.push_back(path);
+  const Result<ServerAddress> server = ServerAddress::parse(arguments[end - 1]);
   if (!server) return usage();
   options.server = *server;
-  auto given = ToolOptions::parse(arguments.subspan(3));
+  auto given = ToolOptions::parse(arguments.subspan(end));
   if (!given) {
     std::fprintf(stderr, "%s\n", given.error().message.c_str());
     return usage();

@@ -8,10 +8,12 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "server/redis_link/blocking_client.h"
 #include "server/redis_link/items.h"
 #include "server/tools/progress.h"
+#include "server/tools/shard_loader.h"
 #include "server/tools/tool_options.h"
 
 namespace redraft::tools {
@@ -19,11 +21,11 @@ namespace redraft::tools {
 // Imports data that Redis has saved (items.h) into a running cluster, as a client. Sends each key as RESTORE with
 // REPLACE and each function library as FUNCTION LOAD REPLACE, in a pipeline. Follows MOVED, and resends unanswered
 // commands after a leader change, which is safe because they are idempotent. Prints its progress to standard output
-// once a second.
+// once a second. In a cluster with several shards, a ShardLoader sends the commands.
 class Importer {
  public:
   struct Options {
-    std::string path;
+    std::vector<std::string> paths;
     redis_link::ServerAddress server;
     ToolOptions login;
     Progress progress = {};             // if set, it replaces the lines on standard output
@@ -45,15 +47,12 @@ class Importer {
   [[nodiscard]] int run();
 
  private:
-  struct Request {
-    std::uint64_t db = 0;
-    std::string bytes;
-    std::string name;  // the key's name, for error messages
-  };
+  using Request = ImportRequest;
 
   [[nodiscard]] Status load(redis_link::Items& items);
   // Checks that the server has enough databases, memory and disk space, before the first key is sent.
   [[nodiscard]] Status check_server(const redis_link::Items& items);
+  [[nodiscard]] Status find_shards();
   [[nodiscard]] Status check_room(std::uint64_t bytes);
   [[nodiscard]] std::optional<std::uint64_t> setting(std::string_view name);
   [[nodiscard]] Result<std::uint64_t> count_evictions();
@@ -68,6 +67,7 @@ class Importer {
   [[nodiscard]] Status select(std::uint64_t db);
   [[nodiscard]] Status send_new();
   void take_reply(const resp::Reply& reply);
+  void count_reply(const Request& request, const resp::Reply& reply);
   [[nodiscard]] Error give_up() const;
   // Reports the error, closes the connection and pauses briefly. The caller then reconnects to `address_`.
   void restart(const std::string& why);
@@ -78,6 +78,7 @@ class Importer {
   Options options_;
   redis_link::ServerAddress address_;
   redis_link::BlockingClient client_;
+  std::optional<ShardLoader> shards_;
   std::deque<Request> requests_;  // the unanswered requests, oldest first
   std::size_t sent_ = 0;          // how many of `requests_` have been sent on the current connection
   std::size_t bytes_ = 0;
@@ -96,7 +97,7 @@ class Importer {
   std::uint64_t left_out_ = 0;
 };
 
-// Runs the import tool if the arguments ask for it: --import FILE HOST:PORT [--user NAME] [--pass PASSWORD], with
+// Runs the import tool if the arguments ask for it: --import FILE... HOST:PORT [--user NAME] [--pass PASSWORD], with
 // redis-cli's options for TLS. The password may also come from the environment variable REDISCLI_AUTH.
 [[nodiscard]] std::optional<int> run_import_tool(std::span<const std::string> arguments);
 

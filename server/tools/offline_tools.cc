@@ -15,6 +15,7 @@
 #include "server/replica/cluster_id.h"
 #include "server/replica/disk/archive.h"
 #include "server/replica/disk/directory_report.h"
+#include "server/tools/backup_manifest.h"
 #include "server/tools/directory_owner.h"
 #include "server/tools/log_listing.h"
 #include "snapshot/snapshot_reader.h"
@@ -42,6 +43,23 @@ Result<CheckReport> check_backup(FileSystem& files, const std::string& path) {
   if (!sound) return sound.error();
   const snapshot::FileKey& key = (*snapshot)->key();
   return CheckReport{{fmt::format("Backup {}: snapshot at Raft index {}, {} bytes", path, key.index, key.size)}, {}};
+}
+
+Result<CheckReport> check_backup_of_shards(FileSystem& files, const std::string& path) {
+  const auto is_damage = [](const Error& error) {
+    return error.code == ErrorCode::kCorrupt || error.code == ErrorCode::kNotFound;
+  };
+  const Result<BackupManifest> manifest = BackupManifest::read(files, path);
+  if (!manifest && !is_damage(manifest.error())) return manifest.error();
+  if (!manifest) return CheckReport{{}, {manifest.error().message}};
+  CheckReport report{{fmt::format("Backup {}: {} shards", path, manifest->shards.size())}, {}};
+  for (const BackupManifest::Shard& shard : manifest->shards) {
+    const auto snapshot = shard.open(files, path);
+    const Status sound = snapshot ? (*snapshot)->verify() : Status(snapshot.error());
+    if (!sound && !is_damage(sound.error())) return sound.error();
+    sound ? report.lines.push_back(shard.summary()) : report.damage.push_back(sound.error().message);
+  }
+  return report;
 }
 
 // Checks a data directory. An empty folder is reported as damaged, because it may be the mount point of a missing
@@ -122,6 +140,7 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
 Result<CheckReport> check_path(FileSystem& files, const std::string& path) {
   if (files.exists(path) && !files.list(path)) return check_backup(files, path);
   const bool of_a_node = files.exists(path + "/identity") || files.exists(path + "/wal");
+  if (!of_a_node && is_backup_of_shards(files, path)) return check_backup_of_shards(files, path);
   const Result<std::string> archive = replica::find_archive(files, path);
   if (of_a_node || (!archive && archive.error().code != ErrorCode::kInvalid)) {
     return check_directory(files, path);

@@ -1,12 +1,14 @@
 #include "server/tools/restore_tool.h"
 
 #include <fmt/core.h>
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <string_view>
 #include <system_error>
@@ -14,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/crc32c.h"
 #include "base/file_system.h"
 #include "base/format_utc.h"
 #include "resp/number.h"
@@ -24,6 +27,9 @@
 #include "server/replica/disk/archive.h"
 #include "server/replica/disk/archive_manifest.h"
 #include "server/replica/disk/new_cluster.h"
+#include "server/replica/state/entry_payload.h"
+#include "server/replica/state/map_changes.h"
+#include "server/tools/backup_manifest.h"
 #include "server/tools/directory_owner.h"
 #include "server/tools/utc_time.h"
 #include "snapshot/snapshot_reader.h"
@@ -33,6 +39,7 @@ namespace {
 
 constexpr const char* kUsage =
     "Usage: redraft-server --restore FILE|ARCHIVE|- --dir DIR [--node-id ID] [--to-index INDEX | --to-time TIME]\n"
+    "       redraft-server --restore BACKUP-DIR --shard N --dir DIR [--node-id ID]\n"
     "TIME: milliseconds since 1970, or a time with its zone: 2026-01-31T12:00:00Z, 2026-01-31T13:00:00.250+01:00";
 
 Result<RestoreOptions> parse_options(std::span<const std::string> arguments) {
@@ -98,6 +105,53 @@ Result<replica::RestoredPoint> restore_backup(FileSystem& files, const RestoreOp
   return Error{ErrorCode::kCorrupt, fmt::format("the input is truncated or corrupt: {}", moment.error().message)};
 }
 
+// Returns the entry that follows a shard's snapshot in the restored log, and makes the group a shard of a new cluster.
+// All shards of one backup get the same cluster id, which is how they recognize each other.
+raft::Entry entry_of_restore(const BackupManifest& manifest, const snapshot::Metadata& metadata,
+                             const replica::NewNames& random) {
+  wal::Identity identity;
+  replica::assign_new_identity(identity, random);
+  const std::string group(identity.cluster_id.begin(), identity.cluster_id.end());
+  std::map<store::ShardId, store::SlotSet> slots;
+  for (const BackupManifest::Shard& shard : manifest.shards) slots[shard.number] = shard.slots;
+  const std::string change = replica::map_change::restore(manifest.id, group, slots);
+  replica::PayloadWriter payload;
+  payload.add({.id = commands::CommandId::kShardMap}, std::array{std::string_view(change)});
+  raft::Entry entry;
+  entry.index = raft::LogIndex{metadata.index + 1};
+  entry.term = raft::Term{metadata.term};
+  entry.payload = payload.finish({static_cast<std::uint8_t>(metadata.feature_level), metadata.clock_ms, manifest.id});
+  entry.payload_crc = crc32c(entry.payload.view());
+  return entry;
+}
+
+// Restores one shard of a backup. The files of the other shards need not be there.
+Result<RestoreSummary> restore_shard(FileSystem& files, const RestoreOptions& options,
+                                     const replica::NewNames& random) {
+  const Result<BackupManifest> manifest = BackupManifest::read(files, options.source);
+  if (!manifest) return manifest.error();
+  const auto shard = std::ranges::find(manifest->shards, options.shard, &BackupManifest::Shard::number);
+  if (shard == manifest->shards.end()) {
+    return Error{ErrorCode::kInvalid, fmt::format("{} is a backup of the shards {}: choose one of them with --shard",
+                                                  options.source, manifest->numbers())};
+  }
+  const auto snapshot = shard->open(files, options.source);
+  if (!snapshot) return snapshot.error();
+  auto cluster = replica::NewCluster::begin(files, options.directory, random, options.node);
+  if (!cluster) return cluster.error();
+  const snapshot::Metadata& metadata = (*snapshot)->metadata();
+  Status added = (*cluster)->add(**snapshot);
+  if (added) added = (*cluster)->add(entry_of_restore(*manifest, metadata, random));
+  const Result<std::string> id = added ? (*cluster)->finish() : added.error();
+  if (!id) return id.error();
+  return RestoreSummary{
+      *id,
+      {.index = raft::LogIndex{metadata.index}, .clock_ms = metadata.clock_ms},
+      fmt::format("Restored {} as the only node of shard {} of a new cluster, at Raft index {}, {}\n"
+                  "Restore all of the shards {}, and start each but the first with --meet and the first one's address",
+                  options.directory, shard->number, metadata.index, format_utc(metadata.clock_ms), manifest->numbers())};
+}
+
 // Waits until the archive covers `time_ms`, if that time has already passed. A running node extends its archive once
 // per interval, even while the cluster is idle. If the archive still ends too early, the restore reports the error.
 void wait_until_archived(FileSystem& files, const std::string& folder, std::uint64_t time_ms) {
@@ -122,8 +176,12 @@ Result<RestoreSummary> fill_directory(FileSystem& files, const RestoreOptions& o
   if (source != "-" && !files.exists(source)) {
     return Error{ErrorCode::kNotFound, fmt::format("{}: no such file or directory", source)};
   }
+  const bool of_shards = source != "-" && is_backup_of_shards(files, source);
+  if (options.shard != 0 && !of_shards) {
+    return Error{ErrorCode::kInvalid, "--shard needs the directory of a backup of several shards"};
+  }
   std::optional<std::string> archive;
-  if (std::error_code unknown; source != "-" && std::filesystem::is_directory(source, unknown)) {
+  if (std::error_code unknown; source != "-" && !of_shards && std::filesystem::is_directory(source, unknown)) {
     Result<std::string> found = replica::find_archive(files, source, options.target);
     if (!found) return found.error();
     archive = std::move(*found);
@@ -133,6 +191,7 @@ Result<RestoreSummary> fill_directory(FileSystem& files, const RestoreOptions& o
   }
   replica::NewNames random{};
   net::random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
+  if (of_shards) return restore_shard(files, options, random);
   auto cluster = replica::NewCluster::begin(files, options.directory, random, options.node);
   if (!cluster) return cluster.error();
   const Result<replica::RestoredPoint> moment =
@@ -163,6 +222,11 @@ Status RestoreOptions::set(const std::string& name, const std::string& value) {
       return invalid(fmt::format("invalid --node-id '{}': expected a positive integer", value));
     }
     node = raft::NodeId{*number};
+  } else if (name == "--shard") {
+    if (number.value_or(0) == 0 || *number > replica::kShardIdMax) {
+      return invalid(fmt::format("invalid --shard '{}': expected a shard's number, starting at 1", value));
+    }
+    shard = static_cast<std::uint32_t>(*number);
   } else if (name == "--to-index") {
     if (!number) return invalid(fmt::format("invalid --to-index '{}': expected a Raft log index", value));
     target.index = raft::LogIndex{*number};

@@ -15,8 +15,9 @@ struct RestoreOptions {
   std::string directory;
   raft::NodeId node{1};
   replica::RestoreTarget target;
+  std::uint32_t shard = 0;  // of a backup of several shards
 
-  // Sets --dir, --node-id, --to-index or --to-time from its text.
+  // Sets --dir, --node-id, --shard, --to-index or --to-time from its text.
   [[nodiscard]] Status set(const std::string& name, const std::string& value);
 };
 

@@ -28,10 +28,11 @@ constexpr std::string_view kServerUsage =
     "       redraft-server --port 7004 --dir node-4 --join 127.0.0.1:7001\n"
     "\n"
     "redraft-admin operates a cluster. Some of its commands are also modes of this program:\n"
-    "       redraft-server --import FILE HOST:PORT   (load Redis data into a running cluster)\n"
+    "       redraft-server --import FILE... HOST:PORT   (load Redis data into a running cluster)\n"
     "       redraft-server --export HOST:PORT dump.rdb   (write a running node's data as an RDB file)\n"
-    "       redraft-server --backup HOST:PORT FILE   (back up a running node)\n"
+    "       redraft-server --backup HOST:PORT FILE|DIR   (back up a running cluster; with shards, to a directory)\n"
     "       redraft-server --restore FILE|ARCHIVE|- --dir DIR   (create a new cluster's first node)\n"
+    "       redraft-server --restore BACKUP --shard N --dir DIR   (restore one shard of a backup of several)\n"
     "       redraft-server --check DIR|FILE (verify a stopped node's directory, a backup or an archive)\n"
     "       redraft-server --dump-log DIR|ARCHIVE   (print the Raft log)\n"
     "       redraft-server --recover DIR... (after quorum is permanently lost)\n";

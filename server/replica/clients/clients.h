@@ -243,7 +243,7 @@ class Clients final : public GroupClients {
   ClientPause pause_{services_, ready_};
 
   // Redis replicas, push messages and proxies
-  RedisReplicas redis_replicas_{services_, actions_, closer_};
+  RedisReplicas redis_replicas_{services_, actions_, closer_, commit_protocol_};
   Events events_{services_, running_, pubsub_, tracking_, closer_, redis_replicas_};
   ProxiedClients proxied_{services_, commit_protocol_.network(), pushes_, events_, closer_, ready_};
 

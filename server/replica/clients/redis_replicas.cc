@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "resp/number.h"
 #include "server/commands/letter_case.h"
+#include "server/replica/cluster_errors.h"
 #include "server/replica/local/node_names.h"
 
 namespace redraft::replica {
@@ -24,14 +25,16 @@ constexpr std::uint64_t kSecond_us = 1'000'000;
 
 }  // namespace
 
-RedisReplicas::RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer)
+RedisReplicas::RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer,
+ CommitProtocol& protocol)
     : group_(services.group),
       host_(services.host),
       settings_(services.settings),
       now_(services.now),
       output_(services.output),
       actions_(actions),
-      closer_(closer) {}
+      closer_(closer),
+      backup_locks_(services, protocol) {}
 
 // ---- Commands from replicas
 
@@ -48,35 +51,51 @@ void RedisReplicas::configure(Session& session, std::span<const std::string_view
       if (replica.stage == Stage::kLoading) replica.stage = Stage::kOnline;
       return;
     }
-    if (is("listening-port")) {
-      replica.port = value;
-    } else if (is("ip-address")) {
-      replica.address = value;
-    } else if (is("capa")) {
-      replica.accepts_eof_mark = replica.accepts_eof_mark || value == "eof";
-      replica.accepts_pieces = replica.accepts_pieces || value == "pieces";
-      replica.wants_progress = replica.wants_progress || value == "progress";
-      replica.accepts_stale = replica.accepts_stale || value == "stale";
-    } else if (is("rdb-only")) {
-      replica.dump_only = value == "1";
-      replica.form = replica.dump_only ? SnapshotDump::Form::kRdbAlone : SnapshotDump::Form::kRdb;
-    } else if (is("rdb-filter-only")) {
-      replica.functions_only = commands::equals_ignoring_case(value, "functions");
-      if (!replica.functions_only) return reply.error("ERR Unsupported rdb-filter-only option: " + std::string(value));
-    } else if (is("snapshot-only")) {
-      if (const store::Store* const store = group_.state().store(); store != nullptr && store->shards().several) {
-        return reply.error("ERR Backups of a cluster with several shards are not supported. Export each shard instead");
-      }
-      replica.dump_only = value == "1";
-      replica.form = replica.dump_only ? SnapshotDump::Form::kOwn : SnapshotDump::Form::kRdb;
-    } else if (is("rdb-for")) {
-      if (value != "valkey" && value != "redis-7.0") return reply.error("ERR rdb-for must be valkey or redis-7.0");
-      replica.form = value == "valkey" ? SnapshotDump::Form::kValkey : SnapshotDump::Form::kRedis70;
-    } else if (!is("version")) {
-      return reply.error("ERR Unrecognized REPLCONF option: " + std::string(options[i]));
-    }
+    if (is("shards")) return backup_locks_.serve(session, value, reply);
+    if (const std::string error = set_option(replica, options[i], value); !error.empty()) return reply.error(error);
   }
   reply.ok();
+}
+
+// Returns an error reply, or an empty string.
+std::string RedisReplicas::set_option(Replica& replica, std::string_view name, std::string_view value) {
+  const auto is = [&](std::string_view known) { return commands::equals_ignoring_case(name, known); };
+  if (is("listening-port")) {
+    replica.port = value;
+  } else if (is("ip-address")) {
+    replica.address = value;
+  } else if (is("capa")) {
+    if (value == "all-shards" && has_several_shards()) return std::string(kSeveralShards);
+    replica.accepts_eof_mark = replica.accepts_eof_mark || value == "eof";
+    replica.accepts_pieces = replica.accepts_pieces || value == "pieces";
+    replica.wants_progress = replica.wants_progress || value == "progress";
+    replica.accepts_stale = replica.accepts_stale || value == "stale";
+    replica.accepts_one_shard = replica.accepts_one_shard || value == "single-shard";
+  } else if (is("at-lock")) {
+    replica.lock_index = resp::parse_uint64(value).value_or(0);
+    if (replica.lock_index == 0) return "ERR at-lock must be a log index";
+  } else if (is("rdb-only")) {
+    replica.dump_only = value == "1";
+    replica.form = replica.dump_only ? SnapshotDump::Form::kRdbAlone : SnapshotDump::Form::kRdb;
+  } else if (is("rdb-filter-only")) {
+    replica.functions_only = commands::equals_ignoring_case(value, "functions");
+    if (!replica.functions_only) return "ERR Unsupported rdb-filter-only option: " + std::string(value);
+  } else if (is("snapshot-only")) {
+    if (has_several_shards() && !replica.accepts_one_shard) return std::string(kSeveralShards);
+    replica.dump_only = value == "1";
+    replica.form = replica.dump_only ? SnapshotDump::Form::kOwn : SnapshotDump::Form::kRdb;
+  } else if (is("rdb-for")) {
+    if (value != "valkey" && value != "redis-7.0") return "ERR rdb-for must be valkey or redis-7.0";
+    replica.form = value == "valkey" ? SnapshotDump::Form::kValkey : SnapshotDump::Form::kRedis70;
+  } else if (!is("version")) {
+    return "ERR Unrecognized REPLCONF option: " + std::string(name);
+  }
+  return {};
+}
+
+bool RedisReplicas::has_several_shards() const {
+  const store::Store* const store = group_.state().store();
+  return store != nullptr && store->shards().several;
 }
 
 void RedisReplicas::sync(Session& session, std::optional<local::StreamPosition> has, resp::Writer& reply) {
@@ -92,7 +111,7 @@ void RedisReplicas::sync(Session& session, std::optional<local::StreamPosition> 
   const bool continues = has && effects_.watching() && has->stream == stream_ && has->next > 0 &&
                          backlog_.has(has->next - 1) && !replica.dump_only;
   if (!continues) {
-    replica.stage = replica.accepts_stale ? Stage::kWaiting : Stage::kConfirming;
+    replica.stage = replica.accepts_stale || replica.lock_index != 0 ? Stage::kWaiting : Stage::kConfirming;
     replica.round = replica.joined_us = 0;
     replica.progress_us = now_.monotonic_us;
     return;
@@ -105,6 +124,7 @@ void RedisReplicas::sync(Session& session, std::optional<local::StreamPosition> 
 void RedisReplicas::closed(const Session& session) {
   const auto found = replicas_.find(session.id());
   if (found == replicas_.end()) return;
+  backup_locks_.release(session.id());
   const bool reads = found->second.stage == Stage::kDump || found->second.stage == Stage::kMeasured;
   if (reads) host_.submit(BulkRequest{.kind = BulkRequest::Kind::kDumpNoMore, .node = session.id()});
   if (found->second.stage == Stage::kOnline) left_us_ = now_.monotonic_us;
@@ -140,6 +160,14 @@ void RedisReplicas::confirm(Replica& replica) {
       "-NOMASTERLINK Can't SYNC while this node cannot confirm with a leader that it has all acknowledged writes\r\n");
 }
 
+// A snapshot for a backup of all shards begins in this event loop iteration or not at all.
+void RedisReplicas::check_lock(Replica& replica) {
+  if (group_.snapshots().taking() || !backup_locks_.is_locked_at(replica.lock_index)) {
+    replica.stage = Stage::kHandshake;
+    write(replica, "-TRYAGAIN This node could not begin a snapshot while its shard was locked\r\n");
+  }
+}
+
 bool RedisReplicas::awaits_snapshot() const {
   return std::ranges::any_of(replicas_, [](const auto& replica) {
     return replica.second.stage == Stage::kWaiting || replica.second.stage == Stage::kSnapshot;
@@ -161,6 +189,10 @@ void RedisReplicas::begin_snapshot() {
     if (replica.stage != Stage::kWaiting) continue;
     replica.stage = Stage::kSnapshot;
     replica.offset = backlog_.end();
+    if (replica.lock_index != 0) {
+      backup_locks_.describe_shard(replica.session->writer());
+      output_.report(*replica.session);
+    }
     if (replica.resumes) write(replica, "+FULLRESYNC " + stream_ + " " + std::to_string(replica.offset) + "\r\n");
   }
 }
@@ -230,7 +262,9 @@ void RedisReplicas::turn() {
   if (!effects_.watching()) end_stream();
   for (auto& [id, replica] : replicas_) {
     if (replica.stage == Stage::kConfirming) confirm(replica);
+    if (replica.stage == Stage::kWaiting && replica.lock_index != 0) check_lock(replica);
   }
+  backup_locks_.turn();
   begin_snapshot();
   if (now_.monotonic_us >= last_second_us_ + kSecond_us) each_second();
   for (auto& [id, replica] : replicas_) {

@@ -10,6 +10,7 @@
 
 #include "resp/writer.h"
 #include "server/commands/effects.h"
+#include "server/replica/clients/backup_locks.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/replication_backlog.h"
@@ -26,7 +27,7 @@ namespace redraft::replica {
 // slow is disconnected: the node never waits for it, and keeps only the newest bytes of the stream for it.
 class RedisReplicas {
  public:
-  RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer);
+  RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer, CommitProtocol& protocol);
 
   // Handles REPLCONF; `options` holds its names and values. An ACK gets no reply.
   void configure(Session& session, std::span<const std::string_view> options, resp::Writer& reply);
@@ -67,6 +68,8 @@ class RedisReplicas {
     bool accepts_stale = false;  // capa stale, our extension: this node's state is acceptable even if it is out of date
     bool resumes = false;        // the replica sent PSYNC, not SYNC
     bool dump_only = false;
+    bool accepts_one_shard = false;  // capa single-shard, our extension: a backup of this shard alone is acceptable
+    std::uint64_t lock_index = 0;    // at-lock, our extension: the snapshot must begin under the lock with this index
     bool functions_only = false;  // rdb-filter-only functions
     SnapshotDump::Form form = SnapshotDump::Form::kRdb;
     std::string port;
@@ -89,7 +92,10 @@ class RedisReplicas {
   };
 
   [[nodiscard]] std::uint64_t number(std::string_view setting) const;
+  [[nodiscard]] std::string set_option(Replica& replica, std::string_view name, std::string_view value);
+  [[nodiscard]] bool has_several_shards() const;
   void confirm(Replica& replica);
+  void check_lock(Replica& replica);
   void begin_snapshot();
   void begin_dump(Replica& replica);
   void end_dump(Replica& replica);
@@ -109,6 +115,7 @@ class RedisReplicas {
   ClientOutput& output_;
   const local::Actions& actions_;
   Closer& closer_;
+  BackupLocks backup_locks_;
   std::map<std::uint64_t, Replica> replicas_;  // by session id
   std::string stream_;                         // the replication id, which changes after each gap in the stream
   ReplicationBacklog backlog_;

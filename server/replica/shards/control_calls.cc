@@ -39,7 +39,7 @@ void ControlCalls::serve(std::string_view request, const ShardNetwork::Respond& 
     respond(store::Encoder().number(static_cast<std::uint64_t>(reply.kind)).bytes(reply.text).take());
   };
   store::Decoder from(request);
-  const auto handler = handlers_.find(from.enumerator(ControlRequest::kConfirmLoss));
+  const auto handler = handlers_.find(from.enumerator(ControlRequest::kIntroduce));
   if (handler == handlers_.end()) return answer(ControlReply::malformed());
   if (group_.feature_level() < commands::kThirdLevel) {
     return answer(ControlReply::failed(std::string(kShardsNotSupported)));

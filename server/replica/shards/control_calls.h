@@ -26,6 +26,7 @@ enum class ControlRequest : std::uint8_t {
   kChangeMembers = 10,
   kAddLearner = 11,
   kConfirmLoss = 12,
+  kIntroduce = 13,
 };
 
 struct ControlReply {

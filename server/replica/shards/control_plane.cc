@@ -37,7 +37,8 @@ void ControlPlane::begin_turn() {
 
 void ControlPlane::continue_phase() {
   using Phase = store::ShardState::Phase;
-  if (map_.copied() && !std::exchange(warned_of_copy_, true)) {
+  // A shard of a restored cluster counts as a copy only until it has applied its log.
+  if (map_.copied() && map_.leads() && !std::exchange(warned_of_copy_, true)) {
     host_.log(LogLevel::kWarning,
               "This group is a restored copy of a shard. It serves that shard's slots, but does not connect to the "
               "other shards. If the original is lost, send this group CLUSTER MEET with a node of another shard");

@@ -28,13 +28,14 @@ struct ShardJoining::Standing {
   bool left = false;
   bool may_join = false;  // it has neither keys nor other shards
   bool knows_asker = false;
+  bool awaits_shards = false;  // it was restored, and has not met all other shards of its backup
   store::SlotSet served;
   store::SlotSet assigned;  // to any shard of its cluster
   std::string obstacle;     // the error reply if it cannot be part of a sharded cluster
 
   [[nodiscard]] std::string encode() const {
     store::Encoder to;
-    to.bytes(group).number(cluster).flag(left).flag(may_join).flag(knows_asker);
+    to.bytes(group).number(cluster).flag(left).flag(may_join).flag(knows_asker).flag(awaits_shards);
     served.encode(to);
     assigned.encode(to);
     return to.bytes(obstacle).take();
@@ -42,6 +43,7 @@ struct ShardJoining::Standing {
   [[nodiscard]] static Standing decode(store::Decoder& from) {
     Standing standing{std::string(from.bytes()),
                       from.number(),
+                      from.flag(),
                       from.flag(),
                       from.flag(),
                       from.flag(),
@@ -70,6 +72,7 @@ ShardJoining::ShardJoining(const Settings& settings, Host& host, Peers& peers, S
   calls_.handle(ControlRequest::kMeet, std::bind_front(&ShardJoining::meet, this));
   calls_.handle(ControlRequest::kJoin, std::bind_front(&ShardJoining::serve_join, this));
   calls_.handle(ControlRequest::kConfirmLoss, std::bind_front(&ShardJoining::confirm_loss, this));
+  calls_.handle(ControlRequest::kIntroduce, std::bind_front(&ShardJoining::learn_restored_shards, this));
   calls_.handle(ControlRequest::kInquire, [this](store::Decoder& request, const Answer& answer) {
     answer(ControlReply::done(own_standing(request.bytes()).encode()));
   });
@@ -83,6 +86,7 @@ ShardJoining::Standing ShardJoining::own_standing(std::string_view asker) const 
   own.cluster = own.left ? 0 : map_.cluster().id;
   own.may_join = !map_.state().several && !store.has_data();
   own.knows_asker = map_.find_group(asker) != nullptr;
+  own.awaits_shards = !first_awaited_shard(map_.state()).empty();
   for (const auto& [shard, slots] : map_.slots_by_owner()) {
     if (shard == map_.self()) own.served = slots;
     if (!own.left) own.assigned.add(slots);
@@ -168,11 +172,49 @@ void ShardJoining::decide(const MemberAddress& address, Cause cause, const Stand
 void ShardJoining::finish_meeting(const MemberAddress& address, Cause cause, const Standing& other,
                                   const Answer& answer) {
   if (!other.knows_asker || map_.find_group(other.group) == nullptr) {
+    if (other.awaits_shards || !first_awaited_shard(map_.state()).empty()) return introduce(address, answer);
     return answer(ControlReply::retry("the map is still spreading"));
   }
   if (cause != Cause::kDirective) return answer(ControlReply::done(other.group));
   calls_.commit(map_change::note_met(to_text(address)), [answer, group = other.group](bool applied) {
     answer(applied ? ControlReply::done(group) : ControlReply::retry("the leader has changed"));
+  });
+}
+
+// ---- The restored shards of one backup
+
+// These shards have their cluster id and their numbers already, and only exchange the addresses that they know.
+void ShardJoining::introduce(const MemberAddress& address, const Answer& answer) {
+  store::Encoder request;
+  map_.whole().encode(request);
+  const auto learned = [answer](const ControlReply& reply) {
+    answer(reply.is_done() ? ControlReply::retry("the map is still spreading") : reply);
+  };
+  calls_.call(router_.routes().group_at(address), ControlRequest::kIntroduce, request.take(),
+              [this, learned](const ControlReply& reply) {
+                store::Decoder from(reply.text);
+                reply.is_done() ? learn_restored_shards(from, learned) : learned(reply);
+              });
+}
+
+// Logs another shard's map. The result is this shard's map.
+void ShardJoining::learn_restored_shards(store::Decoder& map, const Answer& answer) {
+  const MapUpdate update = MapUpdate::decode(map);
+  if (!map.done() || !map_.attached() || update.cluster.id != map_.cluster().id) {
+    return answer(ControlReply::malformed());
+  }
+  for (const ShardDescription& description : update.shards) {
+    const ShardDescription* const known = map_.find(description.shard);
+    const bool is_second = description.shard == map_.self() ? description.group != map_.group_id()
+                                                            : known != nullptr && known->group != description.group;
+    if (!is_second) continue;
+    return answer(ControlReply::failed(fmt::format("ERR Shard {} of this backup was restored twice", description.shard)));
+  }
+  calls_.commit(map_change::learn(update), [this, answer](bool applied) {
+    if (!applied) return answer(ControlReply::retry("the leader has changed"));
+    store::Encoder to;
+    map_.whole().encode(to);
+    answer(ControlReply::done(to.take()));
   });
 }
 

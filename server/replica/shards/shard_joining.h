@@ -36,6 +36,8 @@ class ShardJoining {
   void meet(store::Decoder& request, const Answer& answer);
   void decide(const MemberAddress& address, Cause cause, const Standing& other, const Answer& answer);
   void finish_meeting(const MemberAddress& address, Cause cause, const Standing& other, const Answer& answer);
+  void introduce(const MemberAddress& address, const Answer& answer);
+  void learn_restored_shards(store::Decoder& map, const Answer& answer);
   void reattach(const MemberAddress& address, const Answer& answer);
   void confirm_loss(store::Decoder& request, const Answer& answer);
   void serve_join(store::Decoder& request, const Answer& answer);

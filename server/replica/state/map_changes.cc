@@ -21,6 +21,7 @@ enum class MapChangeKind : std::uint8_t {
   kAdmit = 10,
   kAssign = 11,
   kReattach = 12,
+  kRestore = 13,
 };
 
 store::Encoder begin_map_change(MapChangeKind kind) {
@@ -36,7 +37,7 @@ class MapChanger {
       : store_(store), state_(store.shards()), index_(index), from_(change), cluster_(cluster_record(state_)) {}
 
   void apply() {
-    switch (from_.enumerator(MapChangeKind::kReattach)) {
+    switch (from_.enumerator(MapChangeKind::kRestore)) {
       case MapChangeKind::kStartWithoutSlots:
         if (from_.done() && !state_.active() && !store_.has_data()) state_.slots.activate(false);
         return;
@@ -62,6 +63,8 @@ class MapChanger {
         return assign();
       case MapChangeKind::kReattach:
         return reattach();
+      case MapChangeKind::kRestore:
+        return restore();
     }
   }
 
@@ -89,8 +92,8 @@ class MapChanger {
     cluster_.encode(to);
     put(map_record::kCluster, to.take());
     const auto other = state_.records.lower_bound(map_record::kShard);
-    state_.several = other != state_.records.end() && other->first.starts_with(map_record::kShard) &&
-                     !cluster_.left.contains(state_.self);
+    const bool knows_other = other != state_.records.end() && other->first.starts_with(map_record::kShard);
+    state_.several = (knows_other || !first_awaited_shard(state_).empty()) && !cluster_.left.contains(state_.self);
   }
 
   void serve() {
@@ -119,7 +122,10 @@ class MapChanger {
   }
 
   void forget_left_shards() {
-    for (const ShardId shard : cluster_.left) state_.records.erase(numbered_record(map_record::kShard, shard));
+    for (const ShardId shard : cluster_.left) {
+      state_.records.erase(numbered_record(map_record::kShard, shard));
+      state_.records.erase(numbered_record(map_record::kAwaited, shard));
+    }
     for (std::uint32_t slot = 0; slot < store::kSlotCount; ++slot) {
       const store::SlotTable::Slot known = state_.slots.at(slot);
       if (cluster_.left.contains(known.owner)) state_.slots.set_owner(slot, store::kNoShard, known.epoch);
@@ -134,6 +140,7 @@ class MapChanger {
     store::Encoder to;
     description.encode(to);
     put(name, to.take());
+    state_.records.erase(numbered_record(map_record::kAwaited, description.shard));
     for (const SlotRun& run : description.served) {
       for (std::uint32_t slot = run.range.first; slot <= run.range.last; ++slot) {
         if (run.epoch >= state_.slots.at(slot).epoch) state_.slots.set_owner(slot, description.shard, run.epoch);
@@ -194,6 +201,46 @@ class MapChanger {
     if (!from_.done() || cluster_.id == 0 || group == find_record(state_, map_record::kGroup)) return;
     put(map_record::kGroup, group);
     put(map_record::kTermBase, store::Encoder().number(term_base).take());
+  }
+
+  void restore() {
+    const std::uint64_t cluster = from_.number();
+    const std::string_view group = from_.bytes();
+    std::map<ShardId, store::SlotSet> shards;
+    for (std::size_t left = from_.count(); left > 0; --left) {
+      const ShardId shard = from_.number32(kShardIdMax);
+      shards[shard] = store::SlotSet::decode(from_);
+    }
+    if (!from_.done() || cluster == 0 || cluster_.id == 0 || !shards.contains(state_.self)) return;
+    drop_attempts();
+    for (const std::string_view prefix : {map_record::kShard, map_record::kMet, map_record::kName}) {
+      erase_records(prefix);
+    }
+    put(map_record::kGroup, group);
+    cluster_.id = cluster;
+    cluster_.last_shard = std::max(cluster_.last_shard, shards.rbegin()->first);
+    for (ShardId shard = 1; shard <= cluster_.last_shard; ++shard) {
+      if (!shards.contains(shard)) cluster_.left.insert(shard);
+    }
+    forget_left_shards();
+    shards.erase(state_.self);
+    for (const auto& [shard, slots] : shards) {
+      put(numbered_record(map_record::kAwaited, shard), std::to_string(shard));
+      for (const std::uint32_t slot : slots.slots()) state_.slots.set_owner(slot, shard, state_.slots.at(slot).epoch);
+    }
+    save_cluster();
+  }
+
+  // All shards were locked as a whole at the instant of the backup. Every decision had therefore been carried out, and
+  // any other lock belongs to a copy of slots that was not decided.
+  void drop_attempts() {
+    while (!state_.locks.empty()) {
+      const store::AttemptId id = state_.locks.all().begin()->first;
+      const store::Lock lock = state_.locks.remove(id);
+      if (lock.is_import()) store_.drop_staged_slots(lock.slots);
+    }
+    state_.decisions.clear();
+    state_.postponed_keys.clear();
   }
 
   void begin_leave() {
@@ -318,6 +365,13 @@ std::string join(std::string_view address, ShardId self, std::uint64_t hash_seed
 
 std::string reattach(std::string_view group, std::uint64_t term_base) {
   return begin_map_change(MapChangeKind::kReattach).bytes(group).number(term_base).take();
+}
+
+std::string restore(std::uint64_t cluster, std::string_view group, const std::map<ShardId, store::SlotSet>& shards) {
+  store::Encoder to = begin_map_change(MapChangeKind::kRestore);
+  to.number(cluster).bytes(group).number(shards.size());
+  for (const auto& [shard, slots] : shards) slots.encode(to.number(shard));
+  return to.take();
 }
 
 std::string begin_leave() {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -36,6 +37,10 @@ namespace map_change {
 // Lets a group that was recovered under a new id take its shard's place. `term_base` is added to its terms from now on,
 // so that its descriptions supersede those of the lost group.
 [[nodiscard]] std::string reattach(std::string_view group, std::uint64_t term_base);
+// Makes a group that was restored from a backup of all shards the same shard of the new cluster `cluster`. `shards` has
+// the slots of each shard in the backup. The addresses, locks and decisions of the old cluster are dropped.
+[[nodiscard]] std::string restore(std::uint64_t cluster, std::string_view group,
+                                  const std::map<ShardId, store::SlotSet>& shards);
 // Enters phase kLeaving. The shard must have no slots, locks or decisions.
 [[nodiscard]] std::string begin_leave();
 // Gives up joining, or leaving if this is the cluster's last shard.

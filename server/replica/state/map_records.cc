@@ -172,6 +172,12 @@ std::string numbered_record(std::string_view prefix, std::uint64_t number) {
   return std::string(prefix) + std::to_string(number);
 }
 
+std::string_view first_awaited_shard(const store::ShardState& state) {
+  const auto record = state.records.lower_bound(map_record::kAwaited);
+  if (record == state.records.end() || !record->first.starts_with(map_record::kAwaited)) return {};
+  return record->second;
+}
+
 ClusterRecord cluster_record(const store::ShardState& state) {
   store::Decoder from(find_record(state, map_record::kCluster));
   ClusterRecord record = ClusterRecord::decode(from);

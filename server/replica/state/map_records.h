@@ -18,6 +18,7 @@ using store::ShardId;
 
 // The names of the records. Those that end with a slash are prefixes.
 namespace map_record {
+inline constexpr std::string_view kAwaited = "map/awaited/";  // by number: a restored shard that has not been met yet
 inline constexpr std::string_view kCluster = "map/cluster";
 inline constexpr std::string_view kGroup = "map/group";         // the id of the Raft group that became this shard
 inline constexpr std::string_view kJoining = "map/joining";     // the address at which this group has asked to join
@@ -114,6 +115,9 @@ struct MapUpdate {
 [[nodiscard]] std::string_view find_record(const store::ShardState& state, std::string_view name);
 [[nodiscard]] std::string numbered_record(std::string_view prefix, std::uint64_t number);
 [[nodiscard]] ClusterRecord cluster_record(const store::ShardState& state);
+// Returns the number of a shard that was in the same backup as this restored one and has not met it yet, as text. It is
+// empty if there is no such shard.
+[[nodiscard]] std::string_view first_awaited_shard(const store::ShardState& state);
 // Returns kNoShard until the group has met another.
 [[nodiscard]] inline ShardId home_shard(const store::ShardState& state) {
   return cluster_record(state).home;

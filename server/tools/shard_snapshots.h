@@ -1,0 +1,33 @@
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "server/redis_link/blocking_client.h"
+#include "server/store/slot_set.h"
+#include "server/tools/tool_options.h"
+
+namespace redraft::tools {
+
+// A connection on which a shard's leader is about to send its snapshot in pieces (sync_reply.h).
+struct ShardStream {
+  std::uint32_t shard = 0;
+  redis_link::BlockingClient client;
+  store::SlotSet slots = {};  // that the shard serves in the snapshot
+};
+
+// Makes the leaders of all shards begin a snapshot at one instant (docs/internals/shard-backups.md), and returns their
+// connections in the order of the shards. `server` is any node, and `format` has the options of REPLCONF that choose
+// the form of the files. Tries again for some seconds if a leader is missing or changes. `login` must outlive the
+// result.
+[[nodiscard]] Result<std::vector<ShardStream>> begin_shard_snapshots(const ToolOptions& login,
+                                                                     const redis_link::ServerAddress& server,
+                                                                     const std::vector<std::string_view>& format);
+
+[[nodiscard]] Error error_of_shard(std::uint32_t shard, const Error& error);
+// Returns the error for --allow-stale in a cluster with several shards.
+[[nodiscard]] Error stale_needs_single_shard();
+
+}  // namespace redraft::tools
