@@ -55,8 +55,12 @@ Status take_backup(const Arguments& arguments, Console& console) {
   if (path == "-" || path == "/dev/stdout") console.free_standard_output();
   const Result<Endpoint> node = answering_node(arguments);
   if (!node) return node.error();
-  const tools::BackupOptions options{node->address, path, arguments.number("--rate", tools::BackupOptions().rate_mb),
-                                     arguments.has("--allow-stale"), console.progress_bar("Backing up"), arguments.has("--single-shard")};
+  const tools::BackupOptions options{node->address,
+                                     path,
+                                     arguments.number("--rate", tools::BackupOptions().rate_mb),
+                                     arguments.has("--allow-stale"),
+                                     console.progress_bar("Backing up"),
+                                     arguments.has("--single-shard")};
   options.progress(0, 0);
   const Result<tools::BackupSummary> summary = tools::back_up(node->login, options);
   if (!summary) return summary.error();
@@ -84,8 +88,12 @@ Status export_data(const Arguments& arguments, Console& console) {
   }
   const Result<Endpoint> node = answering_node(arguments);
   if (!node) return node.error();
-  const tools::ExportOptions options{node->address, path, arguments.text("--for"), arguments.has("--allow-stale"),
-                                     console.progress_bar("Exporting"), arguments.has("--single-shard")};
+  const tools::ExportOptions options{node->address,
+                                     path,
+                                     arguments.text("--for"),
+                                     arguments.has("--allow-stale"),
+                                     console.progress_bar("Exporting"),
+                                     arguments.has("--single-shard")};
   options.progress(0, 0);
   const Result<tools::ExportSummary> summary = tools::export_rdb(node->login, options);
   if (!summary) return summary.error();

@@ -171,7 +171,11 @@ std::span<const Command> all_commands() {
       {"import",
        "Load an RDB or append-only file into a running cluster",
        "Replaces keys that already exist. The exit status is 0 only if nothing was left out.",
-       {{"FILE", {}, "An RDB file, an append-only file or its directory, optionally compressed with gzip. For a Redis Cluster, one for each master.", kOneOrMore}},
+       {{"FILE",
+         {},
+         "An RDB file, an append-only file or its directory, optionally compressed with gzip. For a Redis Cluster, one "
+         "for each master.",
+         kOneOrMore}},
        "import dump.rdb",
        import_data},
       {"recover",

@@ -176,7 +176,8 @@ Status restore_and_count(const std::string& source, const std::string& directory
   const Result<tools::BackupManifest> manifest = tools::BackupManifest::read(*files, source);
   if (!manifest) return manifest.error();
   for (const tools::BackupManifest::Shard& shard : manifest->shards) {
-    if (Status counted = count_restored_keys(source, shard.number, directory, counts, console); !counted) return counted;
+    if (Status counted = count_restored_keys(source, shard.number, directory, counts, console); !counted)
+      return counted;
     std::error_code error;
     std::filesystem::remove_all(directory + "/data", error);
     if (error) return refusal(fmt::format("Cannot remove {}/data: {}", directory, error.message()));

@@ -32,7 +32,7 @@ Target target_without_key(const commands::Command& command, std::span<const std:
   if (command.id == CommandId::kUnwatch) return Target::kWatches;
   if (command.is(commands::kPubsub) || command.name.starts_with("pubsub|")) return Target::kChannels;
   if (commands::may_block(command) || command.name == "client|lastindex") return Target::kLastWrite;
-  return concerns_every_leader(command, arguments) ? Target::kEveryShard : Target::kOwnShard;
+  return concerns_every_leader(command, arguments) ? Target::kEveryShard : Target::kLocalShard;
 }
 
 std::optional<ReplyMode> reply_mode_named(std::string_view word) {
@@ -96,7 +96,7 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   }
   if (command.id == CommandId::kReset || command.id == CommandId::kQuit) {
     in_transaction_ = false;
-    group.target = Target::kOwnShard;
+    group.target = Target::kLocalShard;
     group.exclusive = true;
     if (command.id == CommandId::kReset) group.reply_mode = ReplyMode::kOn;
     return true;

@@ -19,7 +19,7 @@ namespace redraft::proxy {
 // each part is a group.
 struct RequestGroup {
   enum class Target : std::uint8_t {
-    kOwnShard,
+    kLocalShard,
     kSlot,       // the owner of `slot`
     kAnyShard,   // PING and ECHO
     kChannels,   // the shard that has all subscriptions
@@ -33,7 +33,7 @@ struct RequestGroup {
   std::size_t size = 0;  // of `bytes` when the group was formed
   std::size_t count = 0;
   const commands::Command* command = &kUnknownCommand;  // of the last request
-  Target target = Target::kOwnShard;
+  Target target = Target::kLocalShard;
   std::uint32_t slot = 0;
   bool exclusive = false;     // no other group may be in flight with this one, because it may change the state
   bool spans_shards = false;  // it may use more than one shard

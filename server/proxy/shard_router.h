@@ -81,7 +81,7 @@ class ShardRouter final : private ShardConnections::Listener {
 
   // The group that was sent last.
   ShardId last_shard_ = kOwnShard;
-  Target last_target_ = Target::kOwnShard;
+  Target last_target_ = Target::kLocalShard;
   bool last_spans_shards_ = false;
   ShardId last_write_shard_ = kOwnShard;
 

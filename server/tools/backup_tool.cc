@@ -160,20 +160,23 @@ std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
       redis_link::ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
   if (!server) {
     return fail(
-        "Usage: redraft-server --backup HOST:PORT FILE|DIR|- [--rate MEGABYTES-A-SECOND] [--user NAME] [--pass PASSWORD]\n"
+        "Usage: redraft-server --backup HOST:PORT FILE|DIR|- [--rate MEGABYTES-A-SECOND] [--user NAME] [--pass "
+        "PASSWORD]\n"
         "       [--allow-stale] [--single-shard] [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]");
   }
   std::string megabytes = std::to_string(BackupOptions().rate_mb);
   bool allow_stale = false;
   bool single_shard = false;
   const Result<ToolOptions> options =
-      ToolOptions::parse(arguments.subspan(3), {{"--rate", &megabytes}}, {{"--allow-stale", &allow_stale}, {"--single-shard", &single_shard}});
+      ToolOptions::parse(arguments.subspan(3), {{"--rate", &megabytes}},
+                         {{"--allow-stale", &allow_stale}, {"--single-shard", &single_shard}});
   if (!options) return fail(options.error().message);
   const std::optional<std::uint64_t> rate = resp::parse_uint64(megabytes);
   if (!rate || *rate >> 40 != 0) {
     return fail(fmt::format("invalid --rate '{}': expected megabytes per second, or 0 for no limit", megabytes));
   }
-  const Result<BackupSummary> summary = back_up(*options, {*server, arguments[2], *rate, allow_stale, {}, single_shard});
+  const Result<BackupSummary> summary =
+      back_up(*options, {*server, arguments[2], *rate, allow_stale, {}, single_shard});
   if (!summary) return fail(summary.error().message);
   std::fprintf(stderr, "%s\n", summary->text().c_str());
   return 0;

@@ -73,10 +73,11 @@ Status export_shards(const ToolOptions& login, const ExportOptions& options, Out
     const Progress progress = [whole, first = true](std::uint64_t done, std::uint64_t total) mutable {
       if (!std::exchange(first, false) && whole) whole(done, total);
     };
-    files.emplace_back([shard = stream.shard, next = verified_pieces(stream.client, progress)]() -> Result<std::string> {
-      Result<std::string> piece = next();
-      return piece ? std::move(piece) : error_of_shard(shard, piece.error());
-    });
+    files.emplace_back(
+        [shard = stream.shard, next = verified_pieces(stream.client, progress)]() -> Result<std::string> {
+          Result<std::string> piece = next();
+          return piece ? std::move(piece) : error_of_shard(shard, piece.error());
+        });
   }
   return join_rdb_files(files, target);
 }
@@ -119,9 +120,11 @@ std::optional<int> run_export_tool(std::span<const std::string> arguments) {
   bool allow_stale = false;
   bool single_shard = false;
   const Result<ToolOptions> options =
-      ToolOptions::parse(arguments.subspan(3), {{"--for", &format_for}}, {{"--allow-stale", &allow_stale}, {"--single-shard", &single_shard}});
+      ToolOptions::parse(arguments.subspan(3), {{"--for", &format_for}},
+                         {{"--allow-stale", &allow_stale}, {"--single-shard", &single_shard}});
   if (!options) return fail(options.error().message);
-  const Result<ExportSummary> summary = export_rdb(*options, {*server, arguments[2], format_for, allow_stale, {}, single_shard});
+  const Result<ExportSummary> summary =
+      export_rdb(*options, {*server, arguments[2], format_for, allow_stale, {}, single_shard});
   if (!summary) return fail(summary.error().message);
   std::fprintf(stderr, "%s\n", summary->text().c_str());
   return 0;

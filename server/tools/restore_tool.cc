@@ -149,7 +149,8 @@ Result<RestoreSummary> restore_shard(FileSystem& files, const RestoreOptions& op
       {.index = raft::LogIndex{metadata.index}, .clock_ms = metadata.clock_ms},
       fmt::format("Restored {} as the only node of shard {} of a new cluster, at Raft index {}, {}\n"
                   "Restore all of the shards {}, and start each but the first with --meet and the first one's address",
-                  options.directory, shard->number, metadata.index, format_utc(metadata.clock_ms), manifest->numbers())};
+                  options.directory, shard->number, metadata.index, format_utc(metadata.clock_ms),
+                  manifest->numbers())};
 }
 
 // Waits until the archive covers `time_ms`, if that time has already passed. A running node extends its archive once

@@ -122,8 +122,8 @@ class SnapshotRound {
     for (std::size_t i = 0; i < streams_.size(); ++i) {
       if (locks[2 * i].integer != streams_[i].shard) return changed;
       const std::string index = std::to_string(locks[2 * i + 1].integer);
-      const Status sent =
-          streams_[i].client.send(resp::encode_request({"REPLCONF", "at-lock", index}) + resp::encode_request({"SYNC"}));
+      const Status sent = streams_[i].client.send(resp::encode_request({"REPLCONF", "at-lock", index}) +
+                                                  resp::encode_request({"SYNC"}));
       if (!sent) return error_of_shard(streams_[i].shard, sent.error());
     }
     return Done{};

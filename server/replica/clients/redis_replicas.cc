@@ -26,7 +26,7 @@ constexpr std::uint64_t kSecond_us = 1'000'000;
 }  // namespace
 
 RedisReplicas::RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer,
- CommitProtocol& protocol)
+                             CommitProtocol& protocol)
     : group_(services.group),
       host_(services.host),
       settings_(services.settings),

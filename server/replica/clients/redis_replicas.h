@@ -27,7 +27,8 @@ namespace redraft::replica {
 // slow is disconnected: the node never waits for it, and keeps only the newest bytes of the stream for it.
 class RedisReplicas {
  public:
-  RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer, CommitProtocol& protocol);
+  RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer,
+                CommitProtocol& protocol);
 
   // Handles REPLCONF; `options` holds its names and values. An ACK gets no reply.
   void configure(Session& session, std::span<const std::string_view> options, resp::Writer& reply);
@@ -70,7 +71,7 @@ class RedisReplicas {
     bool dump_only = false;
     bool accepts_one_shard = false;  // capa single-shard, our extension: a backup of this shard alone is acceptable
     std::uint64_t lock_index = 0;    // at-lock, our extension: the snapshot must begin under the lock with this index
-    bool functions_only = false;  // rdb-filter-only functions
+    bool functions_only = false;     // rdb-filter-only functions
     SnapshotDump::Form form = SnapshotDump::Form::kRdb;
     std::string port;
     std::string address;

@@ -208,7 +208,8 @@ void ShardJoining::learn_restored_shards(store::Decoder& map, const Answer& answ
     const bool is_second = description.shard == map_.self() ? description.group != map_.group_id()
                                                             : known != nullptr && known->group != description.group;
     if (!is_second) continue;
-    return answer(ControlReply::failed(fmt::format("ERR Shard {} of this backup was restored twice", description.shard)));
+    return answer(
+        ControlReply::failed(fmt::format("ERR Shard {} of this backup was restored twice", description.shard)));
   }
   calls_.commit(map_change::learn(update), [this, answer](bool applied) {
     if (!applied) return answer(ControlReply::retry("the leader has changed"));
