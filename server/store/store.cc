@@ -27,6 +27,9 @@ Store::Store(Options options) : database_count_(options.databases), watch_table_
 }
 
 Store::~Store() {
+  // The observers of a slot move may be gone, or belong to another thread if a snapshot has replaced this store.
+  shared_.observer = nullptr;
+  mutations_ = nullptr;
   end_walk();
   std::size_t all = ~std::size_t{0};
   for (auto& database : databases_) free_database(*database, all);
