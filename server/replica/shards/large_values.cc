@@ -49,6 +49,13 @@ bool LargeValues::encode(store::Store& store, const Name& name, bool locked, sto
   return is_current || (budget_ == 0 && !locked);
 }
 
+bool LargeValues::must_start(store::Store& store, const Name& name) const {
+  const store::Key* const key = commands::peek_key(store, name.first, name.second);
+  if (key == nullptr || !is_large(*key)) return false;
+  const auto known = values_.find(name);
+  return known == values_.end() || known->second != key->object();
+}
+
 void LargeValues::list_names(std::set<Name>& names) const {
   for (const auto& [name, value] : values_) names.insert(name);
 }

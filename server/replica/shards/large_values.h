@@ -26,6 +26,8 @@ class LargeValues final : public store::ValueObserver {
   // change, and that this round is the last.
   [[nodiscard]] bool encode(store::Store& store, const Name& name, bool locked, store::Encoder& piece,
                             std::size_t bytes_max, store::Breather& breather);
+  // Returns true if the key has a large value of which the target has no part.
+  [[nodiscard]] bool must_start(store::Store& store, const Name& name) const;
   // Adds the keys that the target has in part.
   void list_names(std::set<Name>& names) const;
   // Returns roughly how many edits the target lacks.

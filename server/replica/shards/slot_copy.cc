@@ -1,5 +1,7 @@
 #include "server/replica/shards/slot_copy.h"
 
+#include <algorithm>
+
 #include "server/commands/key_transfer.h"
 
 namespace redraft::replica {
@@ -8,6 +10,10 @@ void SlotCopy::key_mutated(std::uint32_t db, std::string_view name, bool /*touch
   const std::uint32_t slot = store::slot_of(name);
   const bool is_ahead_of_scan = !scanned() && slot > order_[next_slot_];
   if (!is_ahead_of_scan && slots_.contains(slot)) changed_.emplace(db, name);
+}
+
+bool SlotCopy::lacks_large_value(store::Store& store) const {
+  return std::ranges::any_of(changed_, [&](const LargeValues::Name& name) { return large_.must_start(store, name); });
 }
 
 void SlotCopy::begin_round(bool locked) {

@@ -27,6 +27,8 @@ class SlotCopy final : public store::MutationObserver {
   [[nodiscard]] store::ValueObserver& values() { return large_; }
   // Returns about how many keys and elements of large values have changed since they were sent.
   [[nodiscard]] std::size_t changed_count() const { return changed_.size() + large_.backlog(); }
+  // Returns true if a changed key has a large value that must be sent from its start, for example after a RENAME.
+  [[nodiscard]] bool lacks_large_value(store::Store& store) const;
   // Returns how many changed keys the present round still has to send.
   [[nodiscard]] std::size_t resend_count() const { return resend_.size(); }
 

@@ -21,6 +21,9 @@ constexpr std::uint32_t kCatchUpRounds = 3;
 constexpr std::uint64_t kMovePatience_us = 1'000'000;
 constexpr std::uint64_t kMoveBytesPerUs = 5;  // a large piece gets more time, and twice as much after each timeout
 constexpr std::uint32_t kPatienceDoublingsMax = 5;
+// Until the slots are locked, an attempt also waits in proportion to the work that a timeout would discard.
+constexpr std::uint64_t kCopyPatienceMax_us = 4'000'000;
+constexpr std::uint64_t kMoveLockRepeat_us = 300'000;  // a participant drops a queued request that is not repeated
 constexpr std::uint64_t kMoveRetry_us = 100'000;
 
 }  // namespace
@@ -36,10 +39,11 @@ void SlotMover::turn() {
   const store::MoveJob* const job = channel_.shards().find_job(move_->job);
   const bool is_running = job != nullptr && job->state == store::MoveJob::State::kRunning;
   const bool is_idle = move_->phase == Phase::kCopying && move_->in_flight.empty();
-  if (is_idle) extend_patience();  // only the rate limit holds the copy up
+  if (is_idle) restart_timeout();  // only the rate limit holds the copy up
   if (!is_running || move_->copy.spoiled()) return end(false);
   if (channel_.now_us() >= move_->give_up_us) return give_up();
   if (move_->phase == Phase::kCopying) copy();
+  if (move_->phase == Phase::kLocking && channel_.now_us() >= move_->repeat_lock_us) request_lock();
   if (move_->phase == Phase::kSendingRest && may_send() && has_piece()) send_piece();
 }
 
@@ -115,17 +119,23 @@ void SlotMover::fail_job(std::uint64_t job, std::string_view reason) {
   begin_at_us_ = channel_.now_us() + kMoveRetry_us;
 }
 
-void SlotMover::extend_patience(std::uint64_t bytes) {
-  const std::uint64_t transfer_us = (bytes / kMoveBytesPerUs) << std::min(timeouts_, kPatienceDoublingsMax);
-  move_->give_up_us = std::max(move_->give_up_us, channel_.now_us() + kMovePatience_us) + transfer_us;
+void SlotMover::restart_timeout() {
+  const std::uint64_t transfer_us = (bytes_in_flight() / kMoveBytesPerUs) << std::min(timeouts_, kPatienceDoublingsMax);
+  const bool is_locked = move_->phase >= Phase::kSendingRest;
+  const std::uint64_t copy_us = is_locked ? 0 : std::min(move_->bytes_sent / kMoveBytesPerUs, kCopyPatienceMax_us);
+  move_->give_up_us = channel_.now_us() + kMovePatience_us + transfer_us + copy_us;
 }
 
 bool SlotMover::has_piece() const {
   return !move_->once_ids_sent || !move_->copy.scanned() || move_->copy.resend_count() > 0;
 }
 
+std::uint64_t SlotMover::bytes_in_flight() const {
+  return std::accumulate(move_->in_flight.begin(), move_->in_flight.end(), std::uint64_t{0});
+}
+
 bool SlotMover::may_send() const {
-  return std::accumulate(move_->in_flight.begin(), move_->in_flight.end(), std::uint64_t{0}) < kBytesInFlight;
+  return bytes_in_flight() < kBytesInFlight;
 }
 
 // Uses the present slot-migration-rate, so that raising it ends a long pause.
@@ -139,16 +149,21 @@ std::uint64_t SlotMover::next_piece_us() const {
 void SlotMover::copy() {
   if (!has_piece()) {
     if (!move_->in_flight.empty()) return;
-    if (move_->copy.changed_count() < kChangedAtLock || move_->rounds == kCatchUpRounds) {
+    if (move_->rounds == kCatchUpRounds ||
+        (move_->copy.changed_count() < kChangedAtLock && !move_->copy.lacks_large_value(channel_.store()))) {
       move_->phase = Phase::kLocking;
-      return channel_.send(
-          move_->id.shard,
-          {.type = ShardStep::Type::kLock, .id = move_->id, .wait = true, .slots = move_->copy.slots()});
+      return;
     }
     ++move_->rounds;
     move_->copy.begin_round(false);
   }
   if (may_send() && channel_.now_us() >= next_piece_us()) send_piece();
+}
+
+void SlotMover::request_lock() {
+  move_->repeat_lock_us = channel_.now_us() + kMoveLockRepeat_us;
+  channel_.send(move_->id.shard,
+                {.type = ShardStep::Type::kLock, .id = move_->id, .wait = true, .slots = move_->copy.slots()});
 }
 
 void SlotMover::send_piece() {
@@ -164,7 +179,8 @@ void SlotMover::send_piece() {
 
   const std::uint64_t bytes = piece.data.size() + piece.once_ids.size();
   move_->in_flight.push_back(bytes);
-  extend_patience(bytes);
+  move_->bytes_sent += bytes;
+  restart_timeout();
   last_piece_us_ = channel_.now_us();
   last_piece_bytes_ = bytes;
 }
@@ -178,11 +194,11 @@ void SlotMover::granted(ShardId from, const ShardStep& grant) {
     return end(false);
   }
   if (move_->copy.spoiled()) return end(false);
-  extend_patience();
   if (from == move_->target) {
     while (!move_->in_flight.empty() && move_->pieces_sent - move_->in_flight.size() < grant.piece) {
       move_->in_flight.pop_front();
     }
+    restart_timeout();
     if (move_->phase != Phase::kSendingRest || has_piece() || !move_->in_flight.empty()) return;
     move_->phase = Phase::kHandingOver;
     channel_.log({.type = ShardStep::Type::kHandOver, .id = move_->id, .index = grant.index, .job = move_->job});
@@ -191,6 +207,7 @@ void SlotMover::granted(ShardId from, const ShardStep& grant) {
     move_->copy.note_expired(channel_.store(), group_.state().breather());
     move_->copy.begin_round(true);
     move_->once_ids_sent = false;
+    restart_timeout();
   }
 }
 

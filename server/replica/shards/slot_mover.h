@@ -42,7 +42,9 @@ class SlotMover {
     std::uint32_t rounds = 0;  // how often the changed keys have been sent
     std::uint64_t pieces_sent = 0;
     std::deque<std::uint64_t> in_flight = {};  // the sizes of the pieces that the target has not stored yet
+    std::uint64_t bytes_sent = 0;
     std::uint64_t give_up_us = 0;
+    std::uint64_t repeat_lock_us = 0;
   };
 
   [[nodiscard]] const store::MoveJob* next_job() const;
@@ -51,12 +53,14 @@ class SlotMover {
   [[nodiscard]] bool has_piece() const;
   [[nodiscard]] bool may_send() const;
   [[nodiscard]] std::uint64_t next_piece_us() const;
+  [[nodiscard]] std::uint64_t bytes_in_flight() const;
   void copy();
+  void request_lock();
   void send_piece();
   void give_up();
   void end(bool committed);
   void fail_job(std::uint64_t job, std::string_view reason);
-  void extend_patience(std::uint64_t bytes = 0);
+  void restart_timeout();
 
   const Settings& settings_;
   Host& host_;

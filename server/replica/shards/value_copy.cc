@@ -42,19 +42,11 @@ class ListCopy final : public ValueCopy {
   }
 
   bool encode(store::Encoder& to, std::size_t bytes_max) override {
-    for (; !changes_.empty() && to.size() < bytes_max; changes_.pop_front()) {
+    for (; to.size() < bytes_max && backlog() != 0; changes_.pop_front()) {
+      if (changes_.empty()) read_ahead(std::max(bytes_max, std::min(list_.memory() / kSeeks, kReadAheadBytesMax)));
       const Change& change = changes_.front();
       if (change.erased == 0) put_edit(to, ValueEdit::kListInsert).number(change.index).bytes(change.element);
       if (change.erased != 0) put_edit(to, ValueEdit::kListErase).number(change.index).number(change.erased);
-    }
-    for (auto at = list_.cursor(first_ + count_); at.valid() && to.size() < bytes_max; at.next()) {
-      put_edit(to, ValueEdit::kListInsert).number(count_++).bytes(at.value());
-    }
-    if (first_ == 0 || to.size() >= bytes_max) return backlog() == 0;
-    for (auto at = list_.cursor(first_ - 1); at.valid() && to.size() < bytes_max; at.previous()) {
-      put_edit(to, ValueEdit::kListInsert).number(0).bytes(at.value());
-      --first_;
-      ++count_;
     }
     return backlog() == 0;
   }
@@ -67,6 +59,26 @@ class ListCopy final : public ValueCopy {
     std::size_t erased = 0;  // 0 if `element` is inserted
     std::string element;
   };
+
+  // Finding an index takes time in proportion to the list's size, so each seek reads a share of the whole list.
+  static constexpr std::size_t kSeeks = 256;
+  static constexpr std::size_t kReadAheadBytesMax = std::size_t{4} << 20;
+
+  // Extends the range by at least one element, unless it covers the list.
+  void read_ahead(std::size_t bytes_max) {
+    std::size_t bytes = 0;
+    const auto add = [&](std::size_t index, std::string_view element) {
+      changes_.push_back({index, 0, std::string(element)});
+      bytes += sizeof(Change) + element.size();
+      ++count_;
+    };
+    for (auto at = list_.cursor(first_ + count_); at.valid() && bytes < bytes_max; at.next()) add(count_, at.value());
+    if (first_ == 0 || bytes >= bytes_max) return;
+    for (auto at = list_.cursor(first_ - 1); at.valid() && bytes < bytes_max; at.previous()) {
+      add(0, at.value());
+      --first_;
+    }
+  }
 
   const store::List& list_;
   std::size_t first_ = 0;  // the range that the target has once it has `changes_`

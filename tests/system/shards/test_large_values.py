@@ -56,7 +56,8 @@ class LargeValues(unittest.TestCase):
                                        for words in commands))
 
     def change(self, commands):
-        self.assertEqual(self.run_on(self.moving, commands), self.run_on(self.staying, commands))
+        moving, staying = (repr(self.run_on(tag, commands)).replace(tag, "") for tag in (self.moving, self.staying))
+        self.assertEqual(moving, staying)
 
     def move_during(self, commands_for):
         source, slot, steps = self.cluster.nodes[0], slot_of(self.moving), iter(range(1, COUNT))
