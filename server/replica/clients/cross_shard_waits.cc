@@ -32,17 +32,24 @@ bool CrossShardWaits::in_progress(const Session& session) const {
   return wait != waits_.end() && wait->second.number == session.command_number;
 }
 
+bool CrossShardWaits::is_idle(const Session& session) const {
+  return in_progress(session) && !trying_.contains(session.id());
+}
+
 CrossShardWaits::Step CrossShardWaits::advance(Session& session, const commands::Command& command,
                                                Arguments arguments) {
   if (!in_progress(session) && !begin(session, command, arguments)) return Step::kAnswered;
   Wait& wait = of(session);
   awake_.erase(session.id());
+  if (!wait.line.empty()) lines_[wait.line][wait.ticket] = session.id();  // also after a stall
   if (wait.has_blocked && session.half_closed) return sleep(session, wait);
-  if (wait.phase == Wait::Phase::kTrying) return Step::kTry;
   if (wait.unblocked_with_error) return finish(session, wait, arguments);
+  if (wait.phase == Wait::Phase::kTrying) return Step::kTry;
   if (const std::optional<Step> step = wait.attempt ? take_answers(session, wait) : std::nullopt) {
-    if (*step == Step::kTry) wait.phase = Wait::Phase::kTrying;
-    return *step;
+    if (*step != Step::kTry) return *step;
+    wait.phase = Wait::Phase::kTrying;
+    trying_.insert(session.id());
+    return Step::kTry;
   }
   if (wait.has_blocked && has_timed_out(wait)) return finish(session, wait, arguments);
   if (wait.attempt || (wait.has_polled && !has_turn(wait))) return sleep(session, wait);
@@ -70,9 +77,22 @@ bool CrossShardWaits::begin(Session& session, const commands::Command& command, 
   }
   wait.line = wait.request.line();
   wait.ticket = ++last_ticket_;
-  if (!wait.line.empty()) lines_[wait.line][wait.ticket] = session.id();
+  if (!session.idempotency_key.empty() && !command.is(commands::kReadonly)) {
+    wait.once_id = session.idempotency_key.id();
+    supersede(wait.once_id);
+    once_ids_.emplace(wait.once_id, session.id());
+  }
   waits_.emplace(session.id(), std::move(wait));
   return true;
+}
+
+// A client that retries has given up on its earlier attempts, so they must not pop. One that is committing continues.
+void CrossShardWaits::supersede(const std::string& once_id) {
+  for (auto at = once_ids_.lower_bound({once_id, {}}); at != once_ids_.end() && at->first == once_id; ++at) {
+    if (is_consumed(at->second)) continue;
+    waits_.at(at->second).unblocked_with_error = true;
+    wake(at->second);
+  }
 }
 
 bool CrossShardWaits::has_timed_out(const Wait& wait) const {
@@ -133,6 +153,7 @@ void CrossShardWaits::block(Session& session, Wait& wait) {
 }
 
 void CrossShardWaits::found_nothing(Session& session) {
+  trying_.erase(session.id());
   block(session, of(session));
 }
 
@@ -215,6 +236,25 @@ void CrossShardWaits::end(SessionId id) {
   end_attempt(wait);
   timers_.erase({wait.wake_us, id});
   awake_.erase(id);
+  trying_.erase(id);
+  leave_line(wait);
+  if (once_ids_.erase({wait.once_id, id}) == 0) return;
+  // A retry may now find the reply of this request.
+  for (auto at = once_ids_.lower_bound({wait.once_id, {}}); at != once_ids_.end() && at->first == wait.once_id; ++at) {
+    wake(at->second);
+  }
+}
+
+// A client that cannot be dispatched must not hold up its line. It returns to its place with its next dispatch. Holds
+// that apply to all clients alike do not count.
+void CrossShardWaits::pass_turn_if_stalled(SessionId id) {
+  const Session* const session = sessions_.find(id);
+  if (session != nullptr && (session->held(Hold::kSlowReader) || session->held(Hold::kMemory))) {
+    leave_line(waits_.at(id));
+  }
+}
+
+void CrossShardWaits::leave_line(const Wait& wait) {
   const auto line = lines_.find(wait.line);
   if (line == lines_.end()) return;
   const bool was_first = line->second.begin()->first == wait.ticket;
@@ -233,8 +273,9 @@ bool CrossShardWaits::is_consumed(SessionId id) const {
 
 void CrossShardWaits::turn() {
   for (const SessionId id : std::vector(awake_.begin(), awake_.end())) {
-    if (is_consumed(id)) end(id);
+    is_consumed(id) ? end(id) : pass_turn_if_stalled(id);
   }
+  for (const SessionId id : trying_) pass_turn_if_stalled(id);
   while (!timers_.empty() && timers_.begin()->first <= now_.monotonic_us) {
     wake(timers_.extract(timers_.begin()).value().second);
   }

@@ -36,6 +36,7 @@ class CrossShardWaits {
     BlockingRequest request;
     std::uint64_t number = 0;      // on its connection
     std::uint64_t timeout_us = 0;  // the time at which it times out; 0 means never
+    std::string once_id = {};      // from CLIENT ONCE
     std::string line = {};
     std::uint64_t ticket = 0;  // its place in the line
     Phase phase = Phase::kPolling;
@@ -52,6 +53,8 @@ class CrossShardWaits {
 
   // Returns true if the request that is being dispatched has begun to wait.
   [[nodiscard]] bool in_progress(const Session& session) const;
+  // Returns true if it has begun to wait, and cannot commit in this dispatch.
+  [[nodiscard]] bool is_idle(const Session& session) const;
   // Starts or continues the wait of the request that is being dispatched.
   [[nodiscard]] Step advance(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] Wait& of(const Session& session) { return waits_.at(session.id()); }
@@ -81,6 +84,9 @@ class CrossShardWaits {
   [[nodiscard]] bool has_turn(const Wait& wait) const;
   [[nodiscard]] bool is_consumed(SessionId id) const;
   void wake(SessionId id);
+  void supersede(const std::string& once_id);
+  void leave_line(const Wait& wait);
+  void pass_turn_if_stalled(SessionId id);
   void end_attempt(Wait& wait);
 
   Host& host_;
@@ -98,6 +104,8 @@ class CrossShardWaits {
   // that a push does not make all of them take locks.
   std::map<std::string, std::map<std::uint64_t, SessionId>> lines_;
   std::uint64_t last_ticket_ = 0;
+  std::set<std::pair<std::string, SessionId>> once_ids_;
+  std::set<SessionId> trying_;
   std::set<std::pair<std::uint64_t, SessionId>> timers_;
   std::set<SessionId> awake_;  // resumed and not dispatched here yet; the dispatcher may refuse or redirect them
 };

@@ -134,12 +134,14 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
   }
   if (pause_.hold(session, *command)) return false;
   if (session.proxy.active && proxied_.hold(session, *command, arguments)) return false;
-  if (memory_.out_of_memory(session, *command)) {
+  if (memory_.out_of_memory(session, *command) && !key_router_.only_waits(session)) {
     return refusals_.refuse(session, command, "OOM command not allowed when used memory > 'maxmemory'.");
   }
   const bool writes =
       command->id == CommandId::kExec ? session.transaction.changes_data : command->is(commands::kWrite);
-  if (writes && min_replicas_.refuses(session)) return refusals_.refuse(session, command, MinReplicas::kError);
+  if (writes && min_replicas_.refuses(session) && !key_router_.only_waits(session)) {
+    return refusals_.refuse(session, command, MinReplicas::kError);
+  }
   // Loading a function library has a time limit. As in Redis, libraries from the source of REPLICAOF are exempt.
   if ((command->categories & commands::kScripting) != 0 && group_.leading() && !by_own_name &&
       !commands::libraries_load_in_time(*command, arguments, state_.scripts(), group_.feature_level(),

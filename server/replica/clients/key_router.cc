@@ -66,9 +66,7 @@ void KeyRouter::collect_keys(const Session& session, const Command& command, Arg
 
 std::optional<bool> KeyRouter::route_data(Session& session, const Command& command, Arguments arguments) {
   const store::ShardState& shards = state_.store()->shards();
-  if (group_.leading() && cross_shard_.in_progress(session)) {
-    return cross_shard_.dispatch(session, command, arguments, keys_);
-  }
+  if (group_.leading() && cross_shard_.in_progress(session)) return continue_cross_shard(session, command, arguments);
   const bool is_exec = command.id == CommandId::kExec;
   const auto is_elsewhere = [](const Watched& watched) { return watched.shard != store::kNoShard; };
   const bool watches_elsewhere = is_exec && std::ranges::any_of(session.watched, is_elsewhere);
@@ -87,6 +85,18 @@ std::optional<bool> KeyRouter::route_data(Session& session, const Command& comma
   }
   if (!session.idempotency_key.empty() && idempotency_.has_run(session) && !command.is(commands::kReadonly)) {
     return answer_locked(session, command);  // which repeats the stored reply instead
+  }
+  return cross_shard_.dispatch(session, command, arguments, keys_);
+}
+
+// A blocked request stays here when its keys move, unless it has a CLIENT ONCE id. A retry looks for that id at the
+// shard of the first key, and may have used it while this request was waiting.
+bool KeyRouter::continue_cross_shard(Session& session, const Command& command, Arguments arguments) {
+  if (!session.idempotency_key.empty() && !command.is(commands::kReadonly) &&
+      cross_shard_.waits().in_progress(session)) {
+    if (idempotency_.has_run(session)) return answer_locked(session, command);  // which repeats the stored reply
+    const std::uint32_t slot = keys_.first()->slot;
+    if (!state_.store()->shards().slots.serves(slot)) return redirect(session, command, slot);
   }
   return cross_shard_.dispatch(session, command, arguments, keys_);
 }

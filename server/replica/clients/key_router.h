@@ -23,10 +23,13 @@ class KeyRouter {
   // Returns nothing if the request is to be dispatched as in a cluster of one shard. Otherwise returns whether it is
   // consumed.
   [[nodiscard]] std::optional<bool> route(Session& session, const commands::Command& command, Arguments arguments);
+  // Returns true if the request that is being dispatched only continues to wait for keys of several shards.
+  [[nodiscard]] bool only_waits(const Session& session) const { return cross_shard_.waits().is_idle(session); }
 
  private:
   void collect_keys(const Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] std::optional<bool> route_data(Session& session, const commands::Command& command, Arguments arguments);
+  bool continue_cross_shard(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] std::optional<bool> pass_gate(Session& session, const commands::Command& command);
   bool answer_locked(Session& session, const commands::Command& command);
   bool refuse_after_misrouted(Session& session, const commands::Command& command);

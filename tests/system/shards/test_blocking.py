@@ -102,6 +102,44 @@ class Blocking(unittest.TestCase):
         self.assertEqual(client.read().plain(), [self.there, b"a"])
         self.assertEqual(pipeline(self.first, request)[1].plain(), [self.there, b"a"])
 
+    def test_a_retry_replaces_the_attempt_that_still_waits(self):
+        request = [("CLIENT", "ONCE", new_id()), ("BLPOP", *self.keys, 0)]
+        earlier = self.block(*request[1], before=request[:1])
+        self.first.ask(*request[0])
+        self.first.send(*request[1])
+        self.assertRegex(earlier.read().value, b"^UNBLOCKED")
+        self.second.ask("RPUSH", self.there, "a", "b")
+        self.assertEqual(self.first.read().plain(), [self.there, b"a"])
+
+    def test_a_pop_with_an_idempotency_key_follows_its_first_key(self):
+        request = [("CLIENT", "ONCE", new_id()), ("BLPOP", self.here, self.third, 0)]
+        earlier = self.block(*request[1], before=request[:1])
+        self.cluster.move(self.here, 1)
+        self.last.ask("RPUSH", self.third, "a", "b")
+        self.assertRegex(earlier.read().value, b"^INDOUBT")
+        self.assertEqual(pipeline(self.second, request)[1].plain(), [self.third, b"a"])
+
+    def test_limits_on_writes_do_not_end_a_wait(self):
+        first, second = (self.block("BLPOP", *self.keys, 0) for _ in range(2))
+        self.first.ask("CONFIG", "SET", "min-replicas-to-write", 1)
+        self.addCleanup(self.first.ask, "CONFIG", "SET", "min-replicas-to-write", 0)
+        first.close()  # which makes the second client renew its wait
+        wait_for(lambda: self.blocked_count() == 1, "closed client")
+        self.first.ask("CONFIG", "SET", "min-replicas-to-write", 0)
+        self.second.ask("RPUSH", self.there, "element")
+        self.assertEqual(second.read().plain(), [self.there, b"element"])
+
+    def test_a_slow_reader_holds_up_nobody(self):
+        slow = self.block("BLPOP", *self.keys, 0, before=[("CLIENT", "TRACKING", "ON", "BCAST")], protocol=3)
+        client = self.block("BLPOP", *self.keys, 0)
+        for number in range(20):  # each invalidation repeats the key's name
+            self.first.ask("SET", b"{%s}%d" % (self.here, number) + b"x" * (1 << 20), "", "PX", 1000)
+        self.second.ask("RPUSH", self.there, "a", "b")
+        self.assertEqual(client.read().plain(), [self.there, b"a"])
+        while (reply := slow.read()).raw.startswith(b">"):
+            pass
+        self.assertEqual(reply.plain(), [self.there, b"b"])
+
     def test_a_client_stays_blocked_while_its_keys_move(self):
         client = self.block("BLPOP", self.here, self.there, 0)
         self.cluster.move(self.there, 2)
