@@ -89,7 +89,7 @@ class AllShards(unittest.TestCase):
         ask(self.leaders[0], "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 4000, "NODE", self.cluster.name(2))
 
         def has_moved():
-            self.assertEqual(self.proxied.call("DBSIZE").value, 303)
+            self.assertEqual(self.proxied.call("DBSIZE").plain(), 303)
             self.assertEqual(len(self.proxied.call("KEYS", "*").value), 303)
             return cluster_info(self.leaders[0])["cluster_slots_moving"] == "0"
         wait_for(has_moved, "end of the move", step=0.001)
