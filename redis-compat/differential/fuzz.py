@@ -118,8 +118,8 @@ class Difference(AssertionError):
     pass
 
 
-def play(ports, seed, commands):
-    """One seed on both servers. Raises Difference."""
+def play(ports, seed, commands, without=()):
+    """One seed on both servers, leaving out the commands named in `without`. Raises Difference."""
     rng = random.Random(seed)
     pair = [Connection(port, protocol=2) for port in ports]
     families = [family for family in offered(pair[0]) if family in offered(pair[1])]
@@ -127,7 +127,7 @@ def play(ports, seed, commands):
     pair[1].ask("FLUSHALL")
     history = []
     for _ in range(commands // PIPELINE):
-        batch = [generator.command() for _ in range(PIPELINE)]
+        batch = [words for words in (generator.command() for _ in range(PIPELINE)) if words[0] not in without]
         for connection in pair:
             connection.send_raw(b"".join(command(*words) for words in batch))
         for words in batch:

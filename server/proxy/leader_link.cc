@@ -110,6 +110,7 @@ void LeaderLink::advance(std::uint64_t now_ms) {
   const bool late = dial_.in_flight() && now_ms > attempt_ms_ + kAttemptMax_ms;
   if (leader_ == nullptr && (late || (!dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
     redirects_ = 0;
+    if (shard_ != kOwnShard) proxied_.note_unreachable();
     connect("");
   }
   if (proxied_.open()) leaderless_ms_ = now_ms;

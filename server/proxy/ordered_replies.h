@@ -21,6 +21,7 @@ class OrderedReplies {
   void release_pushes();
 
   [[nodiscard]] std::string& bytes() { return bytes_; }
+  [[nodiscard]] std::size_t held_push_bytes() const { return pushes_.size(); }
   [[nodiscard]] std::size_t size() const { return bytes_.size() + pushes_.size(); }
 
  private:

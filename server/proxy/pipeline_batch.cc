@@ -1,5 +1,6 @@
 #include "server/proxy/pipeline_batch.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "server/proxy/node_protocol.h"
@@ -8,11 +9,12 @@
 namespace redraft::proxy {
 namespace {
 
-// A batch is applied in one turn of a leader's event loop. A read counts as several commands, because its reply may be
-// large and must be kept until all shards have answered.
+// A batch is applied in one turn of a leader's event loop.
 constexpr std::size_t kBatchCommandsMax = 4096;
 constexpr std::size_t kBatchBytesMax = std::size_t{512} << 10;
-constexpr std::size_t kCommandsPerRead = 4;
+// Replies are kept until all shards have answered, so the number of reads grows only while their replies are small.
+constexpr std::size_t kBatchReadsMax = 1024;
+constexpr std::size_t kSmallReplyBytes = std::size_t{512} << 10;
 // The time of a round trip to a leader, and of a commit, in the same unit.
 constexpr std::size_t kRoundTripCost = 1;
 constexpr std::size_t kCommitCost = 4;
@@ -25,12 +27,12 @@ constexpr std::size_t kLongRun = 128;
 RequestGroup* PipelineBatch::begin(std::deque<RequestGroup>& groups, std::size_t first, const ShardRoutes& routes) {
   members_.clear();
   if (permission_ == Permission::kDenied) return nullptr;
-  std::size_t weight = 0;
+  std::size_t reads = 0;
   std::size_t bytes = 0;
   std::size_t runs = 0;
   std::size_t cost = 0;
   bool run_writes = false;
-  for (std::size_t i = first; i < groups.size() && weight < kBatchCommandsMax; ++i) {
+  for (std::size_t i = first; i < groups.size() && members_.size() < kBatchCommandsMax && reads < reads_max_; ++i) {
     RequestGroup& group = groups[i];
     bytes += group.bytes.size();
     if (!group.batchable || group.progress != RequestGroup::Progress::kWaiting || bytes > kBatchBytesMax) break;
@@ -41,7 +43,7 @@ RequestGroup* PipelineBatch::begin(std::deque<RequestGroup>& groups, std::size_t
     }
     if (runs == 1 && members_.size() == kLongRun) return nullptr;
     if (group.may_write && !std::exchange(run_writes, true)) cost += kCommitCost - kRoundTripCost;
-    weight += group.may_write ? 1 : kCommandsPerRead;
+    reads += group.may_write ? 0 : 1;
     members_.push_back(&group);
   }
   if (cost <= kBatchCost) return nullptr;
@@ -61,6 +63,11 @@ RequestGroup* PipelineBatch::begin(std::deque<RequestGroup>& groups, std::size_t
   return &transaction_;
 }
 
+void PipelineBatch::adapt_to_reply(std::size_t reply_bytes) {
+  const auto reads = static_cast<std::size_t>(std::ranges::count(members_, false, &RequestGroup::may_write));
+  reads_max_ = reply_bytes > kSmallReplyBytes ? kReadsMin : std::clamp(2 * reads, reads_max_, kBatchReadsMax);
+}
+
 bool PipelineBatch::finish() {
   const RequestGroup transaction = std::exchange(transaction_, {});
   std::string_view reply = transaction.replies.back();
@@ -70,6 +77,7 @@ bool PipelineBatch::finish() {
     return true;
   }
   if (transaction.replies.front() != "+OK\r\n") return false;
+  if (has_run) adapt_to_reply(reply.size());
   const bool in_doubt = reply.starts_with("-INDOUBT ");
   ReplyScanner scanner;
   scanner.split_next_array();

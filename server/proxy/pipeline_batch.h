@@ -26,8 +26,13 @@ class PipelineBatch {
   // Whether the user may run MULTI and EXEC. An empty transaction finds that out.
   enum class Permission : std::uint8_t { kUnknown, kGranted, kDenied };
 
+  void adapt_to_reply(std::size_t reply_bytes);
+
+  static constexpr std::size_t kReadsMin = 64;
+
   RequestGroup transaction_;
   std::vector<RequestGroup*> members_;
+  std::size_t reads_max_ = kReadsMin;  // in the next batch
   Permission permission_ = Permission::kUnknown;
 };
 

@@ -141,6 +141,8 @@ class ProxiedConnection {
   void belong_to(const ProxiedConnection& first);
   // Sets the login that the next leader is given. Requires that the connection is not open.
   void assume_login(const ConnectionState& state);
+  // Records that the shard's last known leader could not be reached.
+  void note_unreachable() { searching_ = true; }
   void break_watch();
   [[nodiscard]] std::vector<Output>& outputs() { return outputs_; }
   [[nodiscard]] const ConnectionState& state() const { return answered_; }

@@ -16,10 +16,13 @@ using commands::CommandId;
 constexpr std::size_t kGroupsMax = 8192;
 // The smallest value of proto-max-bulk-len and client-query-buffer-limit. Only a leader knows whether it accepts more.
 constexpr std::size_t kRequestBufferedMax = std::size_t{1} << 20;
+// A client is closed if this many bytes of messages wait for a reply from a slow shard, as Redis closes a slow subscriber.
+constexpr std::size_t kHeldPushBytesMax = std::size_t{32} << 20;
 // While the shards disagree about a slot, a request follows a few redirects at once and then one at each pause.
 constexpr std::uint32_t kQuickRedirects = 3;
 constexpr std::uint32_t kSlotRedirectsMax = 50;
 constexpr std::uint64_t kRedirectPause_ms = 50;
+constexpr std::uint64_t kClientIdWait_ms = 1000;
 constexpr std::uint64_t kBlockedAfter_ms = 100;  // a blocking command without a reply for this long has blocked
 
 constexpr std::string_view kSlotMovedError = "-TRYAGAIN The command did not run, because its slot has just moved\r\n";
@@ -32,6 +35,11 @@ std::uint64_t rank_of_reply(std::string_view reply) {
   if (reply.starts_with("-NOTBUSY ") || reply.starts_with("-ERR No such client")) return 0;
   if (reply.starts_with('-')) return UINT64_MAX;
   return 1 + resp::parse_uint64(reply.substr(1, reply.find('\r') - 1)).value_or(0);
+}
+
+// Returns true if no command for another shard may be in flight with this group, even with proxy-pipeline-order shard.
+bool runs_alone(const RequestGroup& group) {
+  return group.spans_shards || commands::may_block(*group.command);
 }
 
 void answer_with(RequestGroup& group, std::string_view reply) {
@@ -51,6 +59,7 @@ ShardRouter::ShardRouter(ProxiedConnection& own, ProxiedConnection::Handover han
       routes_(routes),
       replies_(std::move(handover.replies), handover.reply_mode),
       connections_(own, sockets, routes),
+      created_ms_(now_ms),
       now_ms_(now_ms),
       input_ms_(now_ms),
       active_ms_(now_ms),
@@ -77,19 +86,25 @@ bool ShardRouter::full(std::size_t bytes_max) const {
   return grouper_.rest().size() + group_bytes_ > bytes_max && (!groups_.empty() || connections_.syncing());
 }
 
+// Held messages do not count, because they wait for a reply that has yet to be read.
 bool ShardRouter::unread() const {
-  return replies_.size() > std::max<std::uint64_t>(ProxiedConnection::kUnreadMax, bytes_in_since_read_);
+  const std::size_t readable = replies_.size() - replies_.held_push_bytes();
+  return readable > std::max<std::uint64_t>(ProxiedConnection::kUnreadMax, bytes_in_since_read_);
 }
 
 void ShardRouter::advance(std::uint64_t now_ms) {
   if (over_) return;
   now_ms_ = now_ms;
   connections_.collect(*this);
+  // A client that has killed itself gets the reply of the first shard that closes its connection.
+  if (connections_.failed() && shards_to_answer_ > 0 && !exclusive_->replies.empty()) {
+    exclusive_->progress = Progress::kAnswered;
+  }
   if (in_flight_ == 0 && misrouted_) reroute();
   if (in_flight_ == 0 && exclusive_ != nullptr) finish_exclusive();
   if (exclusive_ == nullptr) connections_.follow_routes();
   deliver();
-  over_ = over_ || connections_.failed();
+  over_ = over_ || connections_.failed() || replies_.held_push_bytes() > kHeldPushBytesMax;
   if (over_) return;
   form_groups();
   send_groups();
@@ -137,7 +152,13 @@ void ShardRouter::form_groups() {
   }
 }
 
+// The connections to other shards take the id that the own shard gives the client. They go without if it has no leader.
+bool ShardRouter::awaits_client_id() const {
+  return !own_.open() && !own_.searching() && now_ms_ < created_ms_ + kClientIdWait_ms;
+}
+
 void ShardRouter::send_groups() {
+  if (awaits_client_id()) return;
   while (exclusive_ == nullptr && !misrouted_ && !connections_.syncing() && !unread() && now_ms_ >= resend_ms_) {
     while (next_ < groups_.size() && groups_[next_].progress != Progress::kWaiting) ++next_;
     if (groups_.empty()) return send_incomplete();
@@ -219,7 +240,8 @@ ShardId ShardRouter::shard_for(const RequestGroup& group) const {
 bool ShardRouter::may_follow(const RequestGroup& group, ShardId shard) const {
   if (group.target == Target::kChannels && last_target_ != Target::kChannels) return false;
   if (routes_.orders_across_shards()) return shard == last_shard_;
-  return !group.spans_shards && !last_spans_shards_ && (shard == last_shard_ || last_target_ != Target::kChannels);
+  if (routes_version_ != routes_.version()) return false;  // a request for the same slot may be at its previous owner
+  return !runs_alone(group) && !last_runs_alone_ && (shard == last_shard_ || last_target_ != Target::kChannels);
 }
 
 void ShardRouter::send(RequestGroup& group, ShardId shard) {
@@ -232,7 +254,8 @@ void ShardRouter::send(RequestGroup& group, ShardId shard) {
   group.sent_ms = now_ms_;
   group.watching = connections_.state(shard).is_watching();
   last_target_ = group.target;
-  last_spans_shards_ = group.spans_shards;
+  last_runs_alone_ = runs_alone(group);
+  if (in_flight_ == 0) routes_version_ = routes_.version();
   if (group.may_write && group.target == Target::kSlot) last_write_shard_ = shard;
   if (group.exclusive) exclusive_ = &group;
   ++in_flight_;
@@ -269,6 +292,10 @@ void ShardRouter::on_reply(RequestGroup& group, std::string reply) {
     --group.replies_to_skip;
     return;
   }
+  // The last messages of a subscription must precede the reply that ends it.
+  const std::string_view name = group.command->name;
+  const bool subscribes = name.ends_with("subscribe") && !name.ends_with("unsubscribe");
+  if (&group == exclusive_ && !subscribes) replies_.release_pushes();
   if (shards_to_answer_ > 0) {
     if (group.replies.empty() || rank_of_reply(reply) > rank_of_reply(group.replies[0])) group.replies = {reply};
     if (--shards_to_answer_ > 0) return;

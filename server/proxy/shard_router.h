@@ -46,6 +46,7 @@ class ShardRouter final : private ShardConnections::Listener {
 
   void form_groups();
   void send_groups();
+  [[nodiscard]] bool awaits_client_id() const;
   [[nodiscard]] bool may_batch() const;
   [[nodiscard]] bool try_send(RequestGroup& group);
   [[nodiscard]] bool try_send_to_all(RequestGroup& group);
@@ -78,17 +79,19 @@ class ShardRouter final : private ShardConnections::Listener {
   std::size_t shards_to_answer_ = 0;   // of a group that has gone to every shard
   bool misrouted_ = false;             // a group was refused, so nothing is sent until all are answered
   std::uint64_t resend_ms_ = 0;
+  std::uint64_t routes_version_ = 0;  // by which the oldest group in flight was sent
 
   // The group that was sent last.
   ShardId last_shard_ = kOwnShard;
   Target last_target_ = Target::kLocalShard;
-  bool last_spans_shards_ = false;
+  bool last_runs_alone_ = false;
   ShardId last_write_shard_ = kOwnShard;
 
   // A large request is forwarded while it arrives.
   std::size_t incomplete_bytes_sent_ = 0;
   ShardId incomplete_shard_ = kOwnShard;
 
+  std::uint64_t created_ms_;
   std::uint64_t now_ms_;
   std::uint64_t input_ms_;
   std::uint64_t active_ms_;

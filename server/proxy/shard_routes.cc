@@ -1,6 +1,7 @@
 #include "server/proxy/shard_routes.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "server/proxy/node_protocol.h"
 #include "server/store/slot.h"
@@ -9,7 +10,7 @@ namespace redraft::proxy {
 
 void ShardRoutes::update(std::string_view text) {
   others_.clear();
-  owners_.clear();
+  const std::vector<ShardId> previous = std::exchange(owners_, {});
   home_ = kOwnShard;
   if (text.empty()) return;
   const auto next_shard = [&text] { return static_cast<ShardId>(take_number(text)); };
@@ -29,10 +30,12 @@ void ShardRoutes::update(std::string_view text) {
     owners_.resize(end, others_.contains(owner) ? owner : kOwnShard);
   }
   owners_.resize(store::kSlotCount, kOwnShard);
+  if (owners_ != previous) ++version_;
 }
 
 ShardId ShardRoutes::learn(std::uint32_t slot, ShardId owner) {
   if (slot < owners_.size()) owners_[slot] = renumbered(owner);
+  ++version_;
   return renumbered(owner);
 }
 

@@ -31,6 +31,8 @@ class ShardRoutes {
 
   [[nodiscard]] bool sharded() const { return !owners_.empty(); }
   [[nodiscard]] ShardId owner_of(std::uint32_t slot) const { return sharded() ? owners_[slot] : kOwnShard; }
+  // Returns a number that changes whenever the owner of any slot may have changed.
+  [[nodiscard]] std::uint64_t version() const { return version_; }
   [[nodiscard]] ShardId home() const { return home_; }
   // Returns the leaders of all shards except this node's.
   [[nodiscard]] const std::map<ShardId, Leader>& others() const { return others_; }
@@ -46,6 +48,7 @@ class ShardRoutes {
   std::uint64_t idle_timeout_ms_ = 0;
   std::map<ShardId, Leader> others_;
   std::vector<ShardId> owners_;
+  std::uint64_t version_ = 0;
 };
 
 }  // namespace redraft::proxy

@@ -142,6 +142,47 @@ class ThreeShards(unittest.TestCase):
         client.ask("SET", self.keys[1], 2)
         self.assertEqual(subscriber.ask("GET", self.keys[1]), b"2")
 
+    def test_no_message_follows_the_end_of_a_subscription(self):
+        subscriber, publisher = self.connect(), self.connect(0)
+        for _ in range(30):
+            subscriber.ask("SUBSCRIBE", "busy")
+            publisher.send_raw(command("PUBLISH", "busy", "x") * 200)
+            subscriber.read()
+            subscriber.send("UNSUBSCRIBE")
+            while subscriber.read().plain()[0] != b"unsubscribe":
+                pass
+            self.assertEqual(subscriber.ask("ECHO", "next"), b"next")
+            self.assertTrue(all(not publisher.read().is_error for _ in range(200)))
+
+    def test_messages_do_not_hold_up_a_subscription_on_a_slow_shard(self):
+        subscriber, publisher, slow = self.connect(0), self.connect(0), self.cluster.nodes[2]
+        slow.signal(signal.SIGSTOP)
+        try:
+            subscriber.send("PSUBSCRIBE", "*")
+            wait_for(lambda: publisher.ask("PUBSUB", "NUMPAT") == 1, "subscription")
+            for _ in range(3):
+                publisher.ask("PUBLISH", "large", b"x" * 1_000_000)
+        finally:
+            slow.signal(signal.SIGCONT)
+        self.assertEqual([subscriber.read().plain()[0] for _ in range(4)], [b"psubscribe"] + [b"pmessage"] * 3)
+
+    def test_a_client_has_one_id_on_all_shards(self):
+        operator = self.connect()
+        for _ in range(10):
+            client = self.connect()
+            client.send_raw(command("GET", self.keys[2]) + command("CLIENT", "ID") + command("BLPOP", self.keys[2], 0))
+            client.read()
+            number = client.read().plain()
+            wait_for(lambda: operator.ask("CLIENT", "UNBLOCK", number) == 1, "blocked client")
+            self.assertIsNone(client.read().plain())
+
+    def test_a_transaction_that_is_too_long_to_repeat(self):
+        client, value = self.connect(), b"x" * 900_000
+        client.ask("MULTI")
+        for _ in range(20):
+            client.ask("SET", self.keys[2], value)
+        self.assertEqual(client.ask("EXEC"), [b"OK"] * 20)
+
     def test_invalidations_come_from_every_shard(self):
         tracker, receiver, redirecting, writer = (self.connect(protocol=protocol) for protocol in (3, 2, 2, 2))
         receiver_id = receiver.ask("CLIENT", "ID")
