@@ -16,7 +16,8 @@ using commands::CommandId;
 constexpr std::size_t kGroupsMax = 8192;
 // The smallest value of proto-max-bulk-len and client-query-buffer-limit. Only a leader knows whether it accepts more.
 constexpr std::size_t kRequestBufferedMax = std::size_t{1} << 20;
-// A client is closed if this many bytes of messages wait for a reply from a slow shard, as Redis closes a slow subscriber.
+// A client is closed if this many bytes of messages wait for a reply from a slow shard, as Redis closes a slow
+// subscriber.
 constexpr std::size_t kHeldPushBytesMax = std::size_t{32} << 20;
 // While the shards disagree about a slot, a request follows a few redirects at once and then one at each pause.
 constexpr std::uint32_t kQuickRedirects = 3;

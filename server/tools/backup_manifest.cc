@@ -22,8 +22,11 @@ std::string checksum_line(std::string_view text) {
   return fmt::format("crc32c {:08x}\n", crc32c(text));
 }
 
-std::optional<std::uint64_t> shard_in_file_name(std::string_view name) {
-  return name.starts_with(kShardFilePrefix) ? resp::parse_uint64(name.substr(kShardFilePrefix.size())) : std::nullopt;
+// Returns the path under which the backup in `directory` has `file`. The two differ if the tool that wrote the backup
+// was interrupted while it renamed the files.
+std::string committed_path(FileSystem& files, const std::string& directory, const std::string& file) {
+  const std::string new_file = file + std::string(kNewFileSuffix);
+  return files.exists(BackupManifest::new_path(directory)) && files.exists(new_file) ? new_file : file;
 }
 
 Result<std::string> read_manifest_text(FileSystem& files, const std::string& path) {
@@ -70,11 +73,16 @@ std::optional<store::SlotSet> parse_slot_ranges(std::string_view text) {
   return slots;
 }
 
+std::optional<std::uint64_t> shard_in_file_name(std::string_view name) {
+  return name.starts_with(kShardFilePrefix) ? resp::parse_uint64(name.substr(kShardFilePrefix.size())) : std::nullopt;
+}
+
 bool is_backup_of_shards(FileSystem& files, const std::string& path) {
   const Result<std::vector<std::string>> names = files.list(path);
   return names && std::ranges::any_of(*names, [&](const std::string& name) {
            // The archives of several shards may be in folders with such names.
-           return (name == "manifest" || shard_in_file_name(name)) && !files.list(path + "/" + name);
+           return (name == "manifest" || name == kNewManifestName || shard_in_file_name(name)) &&
+                  !files.list(path + "/" + name);
          });
 }
 
@@ -84,7 +92,7 @@ std::string BackupManifest::Shard::summary() const {
 
 Result<std::unique_ptr<snapshot::SnapshotReader>> BackupManifest::Shard::open(FileSystem& files,
                                                                               const std::string& directory) const {
-  const std::string file = shard_path(directory, number);
+  const std::string file = committed_path(files, directory, shard_path(directory, number));
   if (!files.exists(file)) return Error{ErrorCode::kCorrupt, file + " is missing"};
   Result<std::unique_ptr<snapshot::SnapshotReader>> reader = snapshot::SnapshotReader::open(files, file);
   if (!reader) return reader;
@@ -98,15 +106,16 @@ std::string BackupManifest::shard_path(const std::string& directory, std::uint32
 }
 
 Result<BackupManifest> BackupManifest::read(FileSystem& files, const std::string& directory) {
-  const Result<std::string> text = read_manifest_text(files, path(directory));
+  const std::string file = committed_path(files, directory, path(directory));
+  const Result<std::string> text = read_manifest_text(files, file);
   if (!text) return text.error();
-  const Error corrupt{ErrorCode::kCorrupt, path(directory) + " is truncated or corrupt"};
+  const Error corrupt{ErrorCode::kCorrupt, file + " is truncated or corrupt"};
   const std::string body = text->substr(0, text->size() - std::min(text->size(), checksum_line({}).size()));
   if (*text != body + checksum_line(body)) return corrupt;
   std::istringstream lines(body);
   std::string line;
   if (!std::getline(lines, line) || line != kManifestFirstLine) {
-    return Error{ErrorCode::kUnsupported, path(directory) + " has a format that only a later release can read"};
+    return Error{ErrorCode::kUnsupported, file + " has a format that only a later release can read"};
   }
   BackupManifest manifest;
   lines >> line >> manifest.id >> std::ws;
@@ -135,19 +144,6 @@ std::string BackupManifest::numbers() const {
   std::string list;
   for (const Shard& shard : shards) list += fmt::format("{}{}", list.empty() ? "" : ", ", shard.number);
   return list;
-}
-
-Status BackupManifest::remove_other_shards(FileSystem& files, const std::string& directory) const {
-  const Result<std::vector<std::string>> names = files.list(directory);
-  if (!names) return names.error();
-  for (const std::string& name : *names) {
-    const std::optional<std::uint64_t> number = shard_in_file_name(name);
-    if (!number || std::ranges::count(shards, *number, &Shard::number) != 0) continue;
-    const std::string file = directory + "/" + name;
-    if (!snapshot::SnapshotReader::open(files, file)) continue;  // not a backup's file
-    if (Status removed = files.remove(file); !removed) return removed;
-  }
-  return Done{};
 }
 
 }  // namespace redraft::tools

@@ -14,6 +14,10 @@
 
 namespace redraft::tools {
 
+// The names of a backup's files end with this until they have replaced the older files (backup_directory.h).
+inline constexpr std::string_view kNewFileSuffix = ".new";
+inline constexpr std::string_view kNewManifestName = "manifest.new";
+
 // The file that ties the snapshots in a backup of several shards together (docs/internals/shard-backups.md).
 struct BackupManifest {
   struct Shard {
@@ -33,6 +37,9 @@ struct BackupManifest {
   std::vector<Shard> shards = {};
 
   [[nodiscard]] static std::string path(const std::string& directory) { return directory + "/manifest"; }
+  [[nodiscard]] static std::string new_path(const std::string& directory) {
+    return path(directory).append(kNewFileSuffix);
+  }
   [[nodiscard]] static std::string shard_path(const std::string& directory, std::uint32_t shard);
   // Returns kCorrupt if the manifest is missing or corrupt, and kUnsupported for a later version.
   [[nodiscard]] static Result<BackupManifest> read(FileSystem& files, const std::string& directory);
@@ -40,12 +47,13 @@ struct BackupManifest {
   [[nodiscard]] std::string text() const;
   // Returns the shards' numbers, as in "1, 2, 4".
   [[nodiscard]] std::string numbers() const;
-  // Deletes the snapshots that an earlier backup in `directory` had for shards that this one lacks.
-  [[nodiscard]] Status remove_other_shards(FileSystem& files, const std::string& directory) const;
 };
 
 // Returns true if `path` is a directory with a manifest or with the snapshot of a shard.
 [[nodiscard]] bool is_backup_of_shards(FileSystem& files, const std::string& path);
+
+// Returns N for the name "shard-N".
+[[nodiscard]] std::optional<std::uint64_t> shard_in_file_name(std::string_view name);
 
 // Parses the result of SlotSet::text.
 [[nodiscard]] std::optional<store::SlotSet> parse_slot_ranges(std::string_view text);

@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
-#include <deque>
 #include <thread>
 #include <vector>
 
@@ -15,6 +14,7 @@
 #include "resp/request.h"
 #include "server/net/entropy.h"
 #include "server/replica/cluster_errors.h"
+#include "server/tools/backup_directory.h"
 #include "server/tools/output_file.h"
 #include "server/tools/shard_snapshots.h"
 #include "server/tools/sync_reply.h"
@@ -73,34 +73,24 @@ Result<snapshot::FileKey> receive_snapshot(redis_link::BlockingClient& client, s
   return check.key();
 }
 
-// Gives the files their names once all of them are durable, so that a failed backup leaves an older one intact.
-Result<BackupSummary> write_shards(FileSystem& files, const ToolOptions& login, const BackupOptions& options) {
+Result<BackupSummary> write_shards(BackupDirectory& directory, const ToolOptions& login, const BackupOptions& options) {
   Result<std::vector<ShardStream>> streams =
       begin_shard_snapshots(login, options.server, {"capa", "single-shard", "snapshot-only", "1"});
   if (!streams) return streams.error();
   BackupManifest manifest{.id = net::random_seed() | 1};
-  std::deque<OutputFile> outputs;
   std::uint64_t bytes = 0;
   for (ShardStream& stream : *streams) {
-    const Progress progress = part_of(options.progress, outputs.size(), streams->size());
-    OutputFile& output = outputs.emplace_back(BackupManifest::shard_path(options.path, stream.shard));
+    const Progress progress = part_of(options.progress, manifest.shards.size(), streams->size());
+    OutputFile output(directory.new_shard_path(stream.shard));
     if (Status opened = output.open(); !opened) return opened.error();
     const Result<snapshot::FileKey> key = receive_snapshot(stream.client, options.rate_mb, output, progress);
     if (!key) return error_of_shard(stream.shard, key.error());
-    if (Status synced = output.sync(); !synced) return synced.error();
+    if (Status finished = output.finish(); !finished) return finished.error();
     stream.client.close();
     manifest.shards.push_back({stream.shard, key->index, key->size, to_hex(key->digest), stream.slots});
     bytes += key->size;
   }
-  OutputFile& last = outputs.emplace_back(BackupManifest::path(options.path));
-  Status done = last.open();
-  if (done) done = last.write(manifest.text());
-  if (done) done = last.sync();
-  for (OutputFile& output : outputs) {
-    if (done) done = output.finish();
-  }
-  if (done) done = manifest.remove_other_shards(files, options.path);
-  if (!done) return done.error();
+  if (Status committed = directory.commit(manifest); !committed) return committed.error();
   return BackupSummary{0, bytes, std::move(manifest.shards)};
 }
 
@@ -114,17 +104,19 @@ Result<BackupSummary> back_up_shards(const ToolOptions& login, const BackupOptio
                              options.path == "-" ? "standard output" : options.path)};
   }
   if (Status made = files->make_directories(options.path); !made) return made.error();
-  Result<BackupSummary> summary = write_shards(*files, login, options);
-  if (!summary && !existed) rmdir(options.path.c_str());
+  BackupDirectory directory(*files, options.path);
+  if (Status opened = directory.open(); !opened) return opened.error();
+  Result<BackupSummary> summary = write_shards(directory, login, options);
+  if (summary) return summary;
+  if (const Status cleaned = directory.clean_up(); !cleaned) {
+    return Error{summary.error().code,
+                 fmt::format("{}; cannot clean up: {}", summary.error().message, cleaned.error().message)};
+  }
+  if (!existed) rmdir(options.path.c_str());
   return summary;
 }
 
-Result<BackupSummary> write_backup(const ToolOptions& login, const BackupOptions& options) {
-  redis_link::BlockingClient client(login.tls.get());
-  if (Status connected = login.log_in(client, options.server); !connected) return connected.error();
-  const Result<bool> alone = configure_backup(client, options);
-  if (!alone) return alone.error();
-  if (!*alone) return back_up_shards(login, options);
+Result<BackupSummary> back_up_node(redis_link::BlockingClient& client, const BackupOptions& options) {
   OutputFile output(options.path);
   Status done = output.open();
   if (done) done = client.send(resp::encode_request({"SYNC"}));
@@ -132,6 +124,18 @@ Result<BackupSummary> write_backup(const ToolOptions& login, const BackupOptions
       done ? receive_snapshot(client, options.rate_mb, output, options.progress) : done.error();
   if (done = key ? output.finish() : key.error(); !done) return done.error();
   return BackupSummary{key->index, key->size};
+}
+
+Result<BackupSummary> write_backup(const ToolOptions& login, const BackupOptions& options) {
+  redis_link::BlockingClient client(login.tls.get());
+  if (Status connected = login.log_in(client, options.server); !connected) return connected.error();
+  const Result<bool> alone = configure_backup(client, options);
+  if (!alone) return alone.error();
+  if (*alone) {
+    Result<BackupSummary> summary = back_up_node(client, options);
+    if (summary || !needs_all_shards(summary.error())) return summary;
+  }
+  return back_up_shards(login, options);
 }
 
 int fail(const std::string& message) {

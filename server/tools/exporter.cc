@@ -97,7 +97,8 @@ Result<ExportSummary> export_rdb(const ToolOptions& login, const ExportOptions& 
   if (done) done = target.open();
   const Result<bool> alone = done ? configure_export(client, options) : done.error();
   if (!alone) done = alone.error();
-  if (done) done = *alone ? export_node(client, options, target) : export_shards(login, options, target, shards);
+  if (done && *alone) done = export_node(client, options, target);
+  if (done ? !*alone : needs_all_shards(done.error())) done = export_shards(login, options, target, shards);
   if (done) done = target.finish();
   if (!done) return Error{done.error().code, "Export failed: " + done.error().message};
   return ExportSummary{target.size(), shards};

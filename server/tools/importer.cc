@@ -44,6 +44,21 @@ FreeSpace free_space_in(const std::string& info) {
   return space;
 }
 
+// Returns the main ports of all nodes that the text of INFO shards lists.
+std::vector<ServerAddress> main_ports_in(std::string_view info) {
+  constexpr std::string_view kLabel = ",addrs=";
+  std::vector<ServerAddress> addresses;
+  for (std::size_t at = info.find(kLabel); at != std::string_view::npos; at = info.find(kLabel)) {
+    info.remove_prefix(at + kLabel.size());
+    for (std::string_view list = info.substr(0, info.find_first_of(",\r")); !list.empty();) {
+      const std::string_view text = list.substr(0, list.find(';'));
+      list.remove_prefix(std::min(list.size(), text.size() + 1));
+      if (const Result<ServerAddress> address = ServerAddress::parse(text)) addresses.push_back(*address);
+    }
+  }
+  return addresses;
+}
+
 }  // namespace
 
 Status Importer::import() {
@@ -111,19 +126,32 @@ Status Importer::check_server(const Items& items) {
                            needed, *databases)};
 }
 
-// The proxy port refuses CLUSTER commands. It serves all keys itself, like a cluster with one shard.
+// A proxy port, which refuses CLUSTER commands, reports the memory and evictions of only one shard. The import
+// therefore goes to the main ports.
 Status Importer::find_shards() {
   if (count_shards(client_) == 1) return Done{};
   const Result<resp::Reply> reply = client_.call({"CLUSTER", "SHARDS"});
   if (!reply) return reply.error();
-  if (reply->type == resp::Reply::Type::kError) {
-    if (reply->text.find("cluster support disabled") != std::string::npos) return Done{};
+  std::vector<ServerAddress> nodes{address_};
+  const bool is_proxy = reply->text.find("cluster support disabled") != std::string::npos;
+  if (is_proxy) {
+    const Result<resp::Reply> info = client_.call({"INFO", "shards"});
+    if (!info) return info.error();
+    nodes = main_ports_in(info->text);
+    if (nodes.empty()) {
+      return Error{ErrorCode::kInvalid, "this is a proxy port of several shards: give the main port of any node"};
+    }
+  } else if (reply->type == resp::Reply::Type::kError) {
     return Error{ErrorCode::kInvalid,
                  fmt::format("the cluster has several shards, and the server refused CLUSTER SHARDS: {}", reply->text)};
   }
-  shards_.emplace(options_.login, address_, options_.patience);
+  shards_.emplace(options_.login, std::move(nodes), options_.patience);
   const Result<std::uint64_t> evicted = shards_->count_evictions();
-  return evicted ? Status(Done{}) : evicted.error();
+  if (evicted) return Done{};
+  if (!is_proxy) return evicted.error();
+  return Error{evicted.error().code,
+               fmt::format("{} is a proxy port of several shards, so the import must reach their main ports: {}",
+                           address_.text(), evicted.error().message)};
 }
 
 std::optional<std::uint64_t> Importer::setting(std::string_view name) {

@@ -26,8 +26,6 @@ class OutputFile {
 
   [[nodiscard]] Status open();
   [[nodiscard]] Status write(std::string_view bytes);
-  // Makes the bytes of a regular file durable under its temporary name. `finish` does that too.
-  [[nodiscard]] Status sync() { return file_ != nullptr ? file_->sync_data() : Status(Done{}); }
   [[nodiscard]] Status finish();
   [[nodiscard]] std::uint64_t size() const { return size_; }
 

@@ -35,9 +35,9 @@ class ShardLoader {
   using Answered = std::function<void(const ImportRequest& request, const resp::Reply& reply)>;
   using Replies = std::map<std::string, resp::Reply>;  // by the lowest node id of each shard
 
-  // `login` must outlive this object.
-  ShardLoader(const ToolOptions& login, redis_link::ServerAddress first, std::chrono::seconds patience)
-      : login_(login), patience_(patience), nodes_{std::move(first)} {}
+  // `nodes` are the main ports of one or more nodes. `login` must outlive this object.
+  ShardLoader(const ToolOptions& login, std::vector<redis_link::ServerAddress> nodes, std::chrono::seconds patience)
+      : login_(login), patience_(patience), nodes_(std::move(nodes)) {}
 
   // Empties `requests`, and calls `answered` once for each of them.
   [[nodiscard]] Status load(std::deque<ImportRequest>& requests, const Answered& answered);

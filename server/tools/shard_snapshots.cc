@@ -22,6 +22,10 @@ constexpr std::chrono::milliseconds kSnapshotsRetryPause{200};
 constexpr std::chrono::milliseconds kPreparePause{50};
 constexpr std::chrono::microseconds kLockPollPause{500};
 constexpr int kLocksMax = 20;  // each lock pauses the clients
+// A try that fails after holding locks for this long has stalled the clients, so it is repeated later and only once.
+constexpr std::chrono::milliseconds kSlowLock{500};
+constexpr std::chrono::seconds kSlowLockPause{3};
+constexpr int kSlowLocksMax = 2;
 constexpr int kStepTimeout_ms = 5'000;
 constexpr int kTransferTimeout_ms = 30'000;
 
@@ -158,19 +162,27 @@ Result<std::vector<ShardStream>> begin_shard_snapshots(const ToolOptions& login,
                                                        const redis_link::ServerAddress& server,
                                                        const std::vector<std::string_view>& format) {
   Clock::time_point deadline = Clock::now() + kSnapshotsPatience;
-  for (int locks = 0;; std::this_thread::sleep_for(kSnapshotsRetryPause)) {
+  int locks = 0;
+  int slow_locks = 0;
+  for (std::chrono::milliseconds pause{0};; std::this_thread::sleep_for(pause)) {
+    pause = kSnapshotsRetryPause;
     SnapshotRound round(login);
     Status begun = round.connect(server, format);
     const Clock::time_point connected = Clock::now();
     if (begun) begun = round.prepare();
     if (begun) {
-      deadline += Clock::now() - connected;
+      const Clock::time_point prepared = Clock::now();
+      deadline += prepared - connected;
       ++locks;
       begun = round.lock_and_begin();
+      if (Clock::now() - prepared >= kSlowLock) {
+        ++slow_locks;
+        pause = kSlowLockPause;
+      }
     }
     if (begun) return round.take_streams();
     if (begun.error().code == ErrorCode::kInvalid) return begun.error();
-    if (Clock::now() < deadline && locks < kLocksMax) continue;
+    if (Clock::now() < deadline && locks < kLocksMax && slow_locks < kSlowLocksMax) continue;
     return Error{ErrorCode::kIo, "cannot take snapshots of all shards at one instant: " + begun.error().message};
   }
 }

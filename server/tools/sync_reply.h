@@ -6,6 +6,7 @@
 
 #include "base/result.h"
 #include "server/redis_link/blocking_client.h"
+#include "server/replica/cluster_errors.h"
 #include "server/tools/progress.h"
 
 // Reads a node's reply to SYNC for --backup and --export.
@@ -19,6 +20,11 @@ namespace redraft::tools {
           ? "\nUse another node, or add --allow-stale to accept data that may lack recent writes."
           : "";
   return {ErrorCode::kInvalid, fmt::format("the server refused SYNC: {}{}", reply, advice)};
+}
+
+// Returns true if the node has refused SYNC because it learned of other shards only while it caught up.
+[[nodiscard]] inline bool needs_all_shards(const Error& error) {
+  return error.message.ends_with(replica::kSeveralShards);
 }
 
 // Returns the next piece of the file, or an empty string at its end. The node sends empty status replies as keepalives

@@ -3,9 +3,12 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
+#include "server/commands/acl.h"
+#include "server/commands/command.h"
 #include "server/replica/shards/commit_protocol.h"
 #include "server/replica/state/map_records.h"
 
@@ -18,20 +21,41 @@ constexpr std::uint64_t kBackupPrepared_us = 2'000'000;
 
 }  // namespace
 
-BackupLocks::BackupLocks(const ClientServices& services, CommitProtocol& protocol)
-    : group_(services.group), settings_(services.settings), now_(services.now), protocol_(protocol) {}
+BackupLocks::BackupLocks(const ClientServices& services, const local::Actions& actions, CommitProtocol& protocol)
+    : group_(services.group),
+      settings_(services.settings),
+      now_(services.now),
+      actions_(actions),
+      protocol_(protocol) {}
 
 void BackupLocks::serve(const Session& session, std::string_view step, resp::Writer& reply) {
   const store::Store* const store = group_.state().store();
   if (store == nullptr) return reply.error("TRYAGAIN This node is loading its data");
   if (!store->shards().several) return reply.error("ERR This node does not belong to a cluster with several shards");
   if (step == "list") return list_leaders(session, reply);
-  if (step == "lock") return lock(session.id(), reply);
-  if (step == "prepare") {
-    group_.snapshots().postpone_until(now_.monotonic_us + kBackupPrepared_us);
-    return reply.integer(group_.snapshots().taking() ? 0 : 1);
+  if (step != "lock" && step != "prepare") return reply.error("ERR The step must be list, prepare or lock");
+  if (!may_sync(session)) {
+    return reply.error(fmt::format("NOPERM User {} has no permissions to run the 'sync' command", session.user));
   }
-  reply.error("ERR The step must be list, prepare or lock");
+  step == "lock" ? lock(session.id(), reply) : prepare(reply);
+}
+
+// Only a user who may take a backup may pause the clients and the snapshots for one.
+bool BackupLocks::may_sync(const Session& session) const {
+  if (!session.login.restricted) return true;
+  constexpr std::array<std::string_view, 1> kRequest{"sync"};
+  const commands::AclUser* const user = actions_.users().find(session.login.user_id);
+  return user != nullptr && commands::check_acl(*user, *commands::find_command(kRequest), kRequest,
+                                                group_.state().acl_databases(session.db))
+                                .ok();
+}
+
+void BackupLocks::prepare(resp::Writer& reply) {
+  if (!group_.disk_full()) {
+    prepared_until_us_ = now_.monotonic_us + kBackupPrepared_us;
+    group_.snapshots().postpone_until(prepared_until_us_);
+  }
+  reply.integer(group_.snapshots().taking() ? 0 : 1);
 }
 
 void BackupLocks::list_leaders(const Session& session, resp::Writer& reply) const {
@@ -72,8 +96,11 @@ void BackupLocks::lock(SessionId session, resp::Writer& reply) {
   const Attempts::Attempt& attempt = attempts.at(held_[session].attempt);
   if (attempt.state == Attempts::State::kAsking) return reply.array(0);
   if (attempt.state != Attempts::State::kAnswered) {
-    release(session);
-    return reply.error("TRYAGAIN A shard has not granted its lock");
+    const auto missing = std::ranges::find_if(attempt.parts, [](const auto& part) { return !part.second.answer; });
+    reply.error(missing == attempt.parts.end()
+                    ? "TRYAGAIN This node no longer leads its shard"
+                    : fmt::format("TRYAGAIN Shard {} has not granted its lock", missing->first));
+    return release(session);
   }
   reply.array(2 * attempt.parts.size());
   for (const auto& [shard, part] : attempt.parts) {
@@ -88,6 +115,11 @@ void BackupLocks::release(SessionId session) {
 
 // A failed attempt is kept as long as a successful one, so that the tool's next step learns of the failure.
 void BackupLocks::turn() {
+  // A full disk needs its snapshot at once, because only that lets the node compact its log.
+  if (now_.monotonic_us < prepared_until_us_ && group_.disk_full()) {
+    prepared_until_us_ = 0;
+    group_.snapshots().postpone_until(now_.monotonic_us);
+  }
   std::vector<SessionId> overdue;
   for (auto& [session, held] : held_) {
     if (protocol_.attempts().at(held.attempt).state == Attempts::State::kAsking) continue;

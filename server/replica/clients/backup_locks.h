@@ -6,6 +6,7 @@
 
 #include "resp/writer.h"
 #include "server/replica/clients/client_services.h"
+#include "server/replica/local/actions.h"
 #include "server/replica/session.h"
 #include "server/store/lock_table.h"
 
@@ -18,7 +19,7 @@ class CommitProtocol;
 // disconnects, and at the latest a second after the last shard has granted its lock.
 class BackupLocks {
  public:
-  BackupLocks(const ClientServices& services, CommitProtocol& protocol);
+  BackupLocks(const ClientServices& services, const local::Actions& actions, CommitProtocol& protocol);
 
   void serve(const Session& session, std::string_view step, resp::Writer& reply);
   void release(SessionId session);
@@ -35,14 +36,18 @@ class BackupLocks {
     std::uint64_t until_us = 0;  // 0 until all shards are locked
   };
 
+  [[nodiscard]] bool may_sync(const Session& session) const;
+  void prepare(resp::Writer& reply);
   void list_leaders(const Session& session, resp::Writer& reply) const;
   void lock(SessionId session, resp::Writer& reply);
 
   Group& group_;
   const Settings& settings_;
   const Time& now_;
+  const local::Actions& actions_;
   CommitProtocol& protocol_;
   std::map<SessionId, Held> held_;
+  std::uint64_t prepared_until_us_ = 0;
 };
 
 }  // namespace redraft::replica

@@ -34,7 +34,7 @@ RedisReplicas::RedisReplicas(const ClientServices& services, const local::Action
       output_(services.output),
       actions_(actions),
       closer_(closer),
-      backup_locks_(services, protocol) {}
+      backup_locks_(services, actions, protocol) {}
 
 // ---- Commands from replicas
 
@@ -66,6 +66,7 @@ std::string RedisReplicas::set_option(Replica& replica, std::string_view name, s
     replica.address = value;
   } else if (is("capa")) {
     if (value == "all-shards" && has_several_shards()) return std::string(kSeveralShards);
+    replica.needs_all_keys = replica.needs_all_keys || value == "all-shards";
     replica.accepts_eof_mark = replica.accepts_eof_mark || value == "eof";
     replica.accepts_pieces = replica.accepts_pieces || value == "pieces";
     replica.wants_progress = replica.wants_progress || value == "progress";
@@ -82,6 +83,7 @@ std::string RedisReplicas::set_option(Replica& replica, std::string_view name, s
     if (!replica.functions_only) return "ERR Unsupported rdb-filter-only option: " + std::string(value);
   } else if (is("snapshot-only")) {
     if (has_several_shards() && !replica.accepts_one_shard) return std::string(kSeveralShards);
+    replica.needs_all_keys = replica.needs_all_keys || !replica.accepts_one_shard;
     replica.dump_only = value == "1";
     replica.form = replica.dump_only ? SnapshotDump::Form::kOwn : SnapshotDump::Form::kRdb;
   } else if (is("rdb-for")) {
@@ -158,6 +160,13 @@ void RedisReplicas::confirm(Replica& replica) {
   write(
       replica,
       "-NOMASTERLINK Can't SYNC while this node cannot confirm with a leader that it has all acknowledged writes\r\n");
+}
+
+// This node may have learned of other shards since REPLCONF, for example by catching up while SYNC waited.
+void RedisReplicas::check_shards(Replica& replica) {
+  if (!has_several_shards()) return;
+  replica.stage = Stage::kHandshake;
+  write(replica, fmt::format("-{}\r\n", kSeveralShards));
 }
 
 // A snapshot for a backup of all shards begins in this event loop iteration or not at all.
@@ -256,15 +265,16 @@ void RedisReplicas::end_dump(Replica& replica) {
 // ---- The stream
 
 void RedisReplicas::turn() {
+  backup_locks_.turn();
   if (replicas_.empty() && !effects_.watching()) return;
   effects_.flush();
   effects_.unlink_expired(settings_.values().lazyfree_lazy_expire);
   if (!effects_.watching()) end_stream();
   for (auto& [id, replica] : replicas_) {
     if (replica.stage == Stage::kConfirming) confirm(replica);
+    if (replica.stage == Stage::kWaiting && replica.needs_all_keys) check_shards(replica);
     if (replica.stage == Stage::kWaiting && replica.lock_index != 0) check_lock(replica);
   }
-  backup_locks_.turn();
   begin_snapshot();
   if (now_.monotonic_us >= last_second_us_ + kSecond_us) each_second();
   for (auto& [id, replica] : replicas_) {

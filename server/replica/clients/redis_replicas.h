@@ -70,6 +70,7 @@ class RedisReplicas {
     bool resumes = false;        // the replica sent PSYNC, not SYNC
     bool dump_only = false;
     bool accepts_one_shard = false;  // capa single-shard, our extension: a backup of this shard alone is acceptable
+    bool needs_all_keys = false;     // a backup or an export that must not get only one of several shards
     std::uint64_t lock_index = 0;    // at-lock, our extension: the snapshot must begin under the lock with this index
     bool functions_only = false;     // rdb-filter-only functions
     SnapshotDump::Form form = SnapshotDump::Form::kRdb;
@@ -96,6 +97,7 @@ class RedisReplicas {
   [[nodiscard]] std::string set_option(Replica& replica, std::string_view name, std::string_view value);
   [[nodiscard]] bool has_several_shards() const;
   void confirm(Replica& replica);
+  void check_shards(Replica& replica);
   void check_lock(Replica& replica);
   void begin_snapshot();
   void begin_dump(Replica& replica);

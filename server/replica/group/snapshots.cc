@@ -83,8 +83,9 @@ Status Snapshots::begin(Time now) {
   return Done{};
 }
 
+// The time replaces an earlier postponement. A snapshot that has been requested is never delayed further.
 void Snapshots::postpone_until(std::uint64_t monotonic_us) {
-  retry_at_us_ = std::max(retry_at_us_, monotonic_us);
+  retry_at_us_ = wanted_ ? std::min(retry_at_us_, monotonic_us) : monotonic_us;
 }
 
 // The bounds change with CONFIG SET, and with the size of the data at each snapshot.
