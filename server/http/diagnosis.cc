@@ -108,6 +108,14 @@ class Diagnosis {
       add(Severity::kNote, "This node is joining a cluster.",
           "If this takes long, check the address given with --join.");
     }
+    if (info_.text("raft_shard_state") == "joining") {
+      add(Severity::kWarning, "This node is in a group that has not joined the other shards yet.",
+          "If this takes long, check the address given with --meet. The server log says why the group cannot join.");
+    }
+    if (info_.text("raft_shard_state") == "left") {
+      add(Severity::kSevere, "This node is in a shard that has left its cluster.",
+          "Send its clients to another shard, and stop the node.");
+    }
     if (info_.number("raft_stopping") != 0) {
       add(Severity::kSevere, "This node is shutting down.", "Send its clients to another node.");
     }

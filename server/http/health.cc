@@ -46,6 +46,7 @@ std::vector<Check> liveness(std::chrono::milliseconds time_since_reply) {
 
 std::vector<Check> readiness(const Info& info, std::string read_error) {
   const bool removed = info.text("raft_role") == "removed";
+  const bool shard_left = info.text("raft_shard_state") == "left";
   const std::string certificate(certificate_error(info, "server"));
   const std::string proxy_error(info.text("proxy_error"));
   return {
@@ -54,6 +55,8 @@ std::vector<Check> readiness(const Info& info, std::string read_error) {
       {"read", std::move(read_error)},
       unlisted("member", removed || info.text("raft_role") == "joining",
                removed ? "this node was removed from its cluster" : "this node has not joined a cluster yet"),
+      unlisted("shard", shard_left || info.text("raft_shard_state") == "joining",
+               shard_left ? "this shard has left its cluster" : "this group has not joined the cluster of meet yet"),
       unlisted("running", info.number("raft_stopping") != 0, "this node is shutting down"),
       unlisted("apply", info.number("raft_halted") != 0,
                fmt::format("halted before log index {}, which crashes this node", info.text("raft_halted_index"))),

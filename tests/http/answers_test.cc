@@ -135,6 +135,8 @@ TEST(Health, ProbeMetricsAndPageAgreeOnEveryState) {
       {"raft_leader_id:0", "leader", "no leader"},
       {"raft_role:joining", "member", "is joining"},
       {"raft_role:removed", "member", "was removed"},
+      {"raft_shard_state:joining", "shard", "has not joined the other shards"},
+      {"raft_shard_state:left", "shard", "has left its cluster"},
       {"raft_stopping:1", "running", "shutting down"},
       {"raft_halted:1", "apply", "is halted"},
       {"raft_writes_refused:disk-full", "writes", "disk is full"},

@@ -3,11 +3,28 @@
 {{- $name | trunc 44 | trimSuffix "-" -}}
 {{- end -}}
 
-{{/* The labels of the nodes' pods. */}}
-{{- define "redraft.selector" -}}
+{{/* The value is missing after `helm upgrade --reuse-values` from a chart that did not have it. */}}
+{{- define "redraft.shards" -}}
+{{ .Values.shards | default 1 | int }}
+{{- end -}}
+
+{{/* The labels that the nodes of all shards have, and no other pod. */}}
+{{- define "redraft.allNodesSelector" -}}
 app.kubernetes.io/name: redraft
 app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end -}}
+
+{{/* The labels of the first shard's pods. They must stay, because a StatefulSet's selector is immutable. */}}
+{{- define "redraft.selector" -}}
+{{ include "redraft.allNodesSelector" . }}
 app.kubernetes.io/component: node
+{{- end -}}
+
+{{/* The labels of the jobs' pods, which the Services must not select. */}}
+{{- define "redraft.jobLabels" -}}
+app.kubernetes.io/name: redraft-admin
+app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
 {{/* The templates for one shard take the root context with the additional field Shard, which counts from 1. */}}
@@ -16,8 +33,12 @@ app.kubernetes.io/component: node
 {{- end -}}
 
 {{- define "redraft.shardSelector" -}}
+{{- if eq .Shard 1 -}}
 {{ include "redraft.selector" . }}
-redraft/shard: {{ quote .Shard }}
+{{- else -}}
+{{ include "redraft.allNodesSelector" . }}
+app.kubernetes.io/component: node-shard{{ .Shard }}
+{{- end -}}
 {{- end -}}
 
 {{- define "redraft.labels" -}}

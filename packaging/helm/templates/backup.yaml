@@ -29,7 +29,7 @@ spec:
     spec:
       template:
         metadata:
-          labels: {{- include "redraft.labels" . | nindent 12 }}
+          labels: {{- include "redraft.jobLabels" . | nindent 12 }}
         spec:
           {{- include "redraft.podSettings" . | nindent 10 }}
           restartPolicy: OnFailure

@@ -2,7 +2,7 @@
 {{- if not (has $replicas (list 1 3 5 7)) }}
 {{- fail "replicas must be 1, 3, 5 or 7" }}
 {{- end }}
-{{- $next := add1 .Values.shards | int }}
+{{- $next := include "redraft.shards" . | add1 | int }}
 {{- if (lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-shard%d" (include "redraft.name" .) $next)).spec }}
 {{- fail "Before you lower shards, remove those shards and delete their StatefulSets. See docs/operate/kubernetes.md" }}
 {{- end }}
@@ -88,7 +88,9 @@ spec:
               umask 0077
               printf 'include %s\nnode-id %s\nrequirepass "%s"\ncluster-secret "%s"\n' /etc/redraft/conf/redraft.conf \
                 "$NODE_ID" "$(quoted "$REDISCLI_AUTH")" "$(quoted "$CLUSTER_SECRET")" >/run/redraft/redraft.conf
-              exec redraft-server /run/redraft/redraft.conf --dir /data --machine-name "$MACHINE_NAME"
+              # An image from before shards does not know machine-name.
+              case $(redraft-server --help) in *machine-name*) set -- --machine-name "$MACHINE_NAME" ;; esac
+              exec redraft-server /run/redraft/redraft.conf --dir /data "$@"
           env:
             - name: NODE_ID
               valueFrom:

@@ -1,4 +1,5 @@
-{{- if gt (int .Values.shards) 1 }}
+{{- $shards := include "redraft.shards" . | int }}
+{{- if gt $shards 1 }}
 {{- $name := include "redraft.name" . }}
 # The first shard starts with all slots. This job divides them once the other shards have joined.
 apiVersion: batch/v1
@@ -12,7 +13,7 @@ metadata:
 spec:
   template:
     metadata:
-      labels: {{- include "redraft.labels" . | nindent 8 }}
+      labels: {{- include "redraft.jobLabels" . | nindent 8 }}
     spec:
       {{- include "redraft.podSettings" . | nindent 6 }}
       restartPolicy: OnFailure
@@ -24,7 +25,7 @@ spec:
             - -ec
             - |
               admin() { redraft-admin -h "{{ $name }}-1.{{ include "redraft.domain" . }}" {{ include "redraft.adminOptions" . }} "$@"; }
-              until [ "$(admin shard list | grep -c '^[0-9]')" -ge {{ int .Values.shards }} ]; do sleep 1; done
+              until [ "$(admin shard list | grep -c '^[0-9]')" -ge {{ $shards }} ]; do sleep 1; done
               admin shard rebalance
           env:
             - name: REDISCLI_AUTH

@@ -6,11 +6,12 @@ metadata:
   labels: {{- include "redraft.labels" . | nindent 4 }}
 spec:
   type: {{ .Values.service.type }}
-  selector: {{- include "redraft.selector" . | nindent 4 }}
+  selector: {{- include "redraft.allNodesSelector" . | nindent 4 }}
   ports:
     - {name: redis, port: {{ .Values.service.port }}, targetPort: proxy}
 ---
-# Gives each pod a stable name. Nodes must find each other before they are ready, because readiness needs a leader.
+# Gives each pod a stable name. Nodes must find each other before they are ready, because readiness needs a leader
+# and, in a new shard, contact with the first shard.
 apiVersion: v1
 kind: Service
 metadata:
@@ -19,7 +20,7 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {{- include "redraft.selector" . | nindent 4 }}
+  selector: {{- include "redraft.allNodesSelector" . | nindent 4 }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: peers, port: 16379, targetPort: peers}

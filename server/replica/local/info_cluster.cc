@@ -3,11 +3,28 @@
 
 #include "server/commands/feature_level.h"
 #include "server/replica/local/info_page.h"
+#include "server/replica/local/shard_commands.h"
 #include "server/replica/metrics/latency_monitor.h"
 
 // The sections of INFO that Redis does not have, and the section about certificates.
 
 namespace redraft::replica::local {
+namespace {
+
+std::string_view shard_state(Actions& actions, const NodeView& view) {
+  if (const ShardCommands* const shards = actions.shard_commands()) {
+    return shards->has_left_cluster() ? "left" : "member";
+  }
+  const std::optional<InitialMember> target = parse_join(actions.settings().values().meet);
+  if (!target) return "none";
+  // All groups may have the same `meet` line. The group that it names has no cluster to wait for.
+  const bool names_own_group = std::ranges::any_of(view.members, [&](const MemberView& member) {
+    return member.host == target->host && member.peer_port == target->peer_port;
+  });
+  return names_own_group ? "none" : "joining";
+}
+
+}  // namespace
 
 void Info::raft() {
   constexpr std::array<std::string_view, 4> kRoles{"follower", "pre-candidate", "candidate", "leader"};
@@ -52,6 +69,7 @@ void Info::raft() {
   number("raft_disk_stalled", view_.disk_stalled ? 1 : 0);
   number("raft_repairing", view_.repairing ? 1 : 0);
   number("raft_stopping", view_.stopping ? 1 : 0);
+  field("raft_shard_state", shard_state(context_.actions, view_));
   const PoisonView& poison = view_.poison;
   number("raft_halted", poison.waits_for != HaltWait::kNothing ? 1 : 0);
   if (poison.waits_for != HaltWait::kNothing) {

@@ -25,6 +25,7 @@ class ShardCommands {
   virtual ~ShardCommands() = default;
 
   [[nodiscard]] virtual std::size_t shard_count() const = 0;
+  [[nodiscard]] virtual bool has_left_cluster() const = 0;
   [[nodiscard]] virtual ShardOverview overview() const = 0;
   // Returns the shard of the node with these 40 digits, or kNoShard.
   [[nodiscard]] virtual store::ShardId shard_of_node(std::string_view name) const = 0;

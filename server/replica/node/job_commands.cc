@@ -59,6 +59,10 @@ void JobCommands::answer_when_known(SessionId session, StartedJobs jobs, Write w
   });
 }
 
+bool JobCommands::has_left_cluster() const {
+  return control_plane_.map().left();
+}
+
 local::ShardOverview JobCommands::overview() const {
   const ShardMap& map = control_plane_.map();
   if (!map.attached() || map.left()) return {};

@@ -89,6 +89,30 @@ class Resharding(unittest.TestCase):
 
 
 class Monitoring(unittest.TestCase):
+    def test_a_new_shard_is_ready_only_while_it_is_in_the_cluster(self):
+        with Sharded(0) as cluster:
+            first_port, second_port = free_ports(2)
+            first, = cluster.start_group(1, "--cluster-enabled", "yes", "--http-port", first_port)
+            self.assertEqual(first.stop(), 0)
+            second, = cluster.start_group(1, *NO_SLOTS, "--meet", address(first), "--http-port", second_port)
+            first.http_port, second.http_port = first_port, second_port
+            wait_for(lambda: get(second, "/readyz?exclude=shard")[0] == 200, "leader")
+            self.assertIn("[-]shard failed: this group has not joined", get(second, "/readyz")[1])
+            self.assertIn("has not joined the other shards", problems(admin.ask("status", at=second, status=1)))
+
+            # A group that meets itself waits for no other.
+            second.signal(signal.SIGSTOP)
+            first.command += ["--meet", address(first)]
+            first.start()
+            wait_for(lambda: get(first, "/readyz")[0] == 200, "ready first shard")
+            second.signal(signal.SIGCONT)
+            wait_for(lambda: get(second, "/readyz")[0] == 200, "ready new shard")
+            cluster.wait_agreed()
+
+            admin.ask("shard", "remove", 2, "-y", at=first)
+            wait_for(lambda: "[-]shard failed: this shard has left" in get(second, "/readyz")[1], "unready shard")
+            self.assertEqual(get(first, "/readyz")[0], 200)
+
     def test_a_stuck_lock_and_its_holder_are_reported(self):
         with Sharded(0) as cluster:
             port, = free_ports(1)
@@ -155,7 +179,8 @@ class Operation(unittest.TestCase):
                    *(word for name, path in files.items() for word in (f"--tls-{name}-file", path))]
         with Sharded(2, 3, options) as cluster:
             ask(cluster.nodes[0], "ACL", "SETUSER", "operator", "on", ">password", "+@all", "~*")
-            tls_ports = free_ports(len(cluster.nodes))
+            proxy_port, *tls_ports = free_ports(len(cluster.nodes) + 1)
+            cluster.nodes[0].command += ["--tls-proxy-port", str(proxy_port)]
             for number, (node, port) in enumerate(zip(cluster.nodes, tls_ports)):
                 self.assertEqual(node.stop(), 0)
                 node.command += ["--tls-port", str(port)]
@@ -178,7 +203,21 @@ class Operation(unittest.TestCase):
             self.assertEqual([node["feature_level_max"] for node in secure("upgrade", "status")["nodes"]], [0] * 6)
             secure("report", directory / "report")
             self.assertIn("Node 3 of shard 2", (directory / "report").read_text())
-            self.assertEqual(column(secure("shard", "remove", 2, "-y"), "slots"), [16384])
+
+            def proxied(*words, password="password"):
+                client = ["redis-cli", "-p", proxy_port, "--tls", "--cacert", files["ca-cert"], "--cert", files["cert"],
+                          "--key", files["key"], "--user", "operator", "--pass", password, "--no-auth-warning", *words]
+                return subprocess.check_output([str(word) for word in client], text=True, timeout=60).split()
+            self.assertEqual(proxied("GET", "a", password="wrong")[0], "NOAUTH")
+            self.assertEqual(proxied("MSET", "a", "A", "b", "B"), ["OK"])
+            self.assertEqual(proxied("GET", "a") + proxied("GET", "b") + proxied("DBSIZE"), ["A", "B", "2"])
+
+            new_port, = free_ports(1)
+            cluster.start_group(1, *NO_SLOTS, "--tls-port", new_port)
+            self.assertEqual(column(secure("shard", "add", f"127.0.0.1:{new_port}", "-y"), "slots"), [8192, 8192, 0])
+            self.assertEqual(sorted(column(secure("shard", "rebalance"), "slots")), [5461, 5461, 5462])
+            self.assertEqual(column(secure("shard", "remove", 2, "-y"), "slots"), [8192, 8192])
+            self.assertEqual(proxied("MGET", "a", "b"), ["A", "B"])
 
 
 class Check(unittest.TestCase):

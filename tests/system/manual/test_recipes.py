@@ -28,7 +28,10 @@ NOT_RUN = {
         "./runtests": "runs this test",
         "redis-cli -c": "names a client",
     },
-    "backup.md": dict.fromkeys(("systemctl edit", "[Service]"), "a drop-in needs a running systemd"),
+    "backup.md": {
+        **dict.fromkeys(("systemctl edit", "[Service]"), "a drop-in needs a running systemd"),
+        **dict.fromkeys(("backup DIR", "restore DIR --shard"), "needs shards; shards/test_backup.py covers it"),
+    },
     "command-line.md": {"Usage:": "the output of the program"},
     "configuration.md": {"redis-cli --cluster": "names a client"},
     "connect.md": {
@@ -51,6 +54,7 @@ NOT_RUN = {
                                    "needs an engine; packages/test_kubernetes.py runs what the files describe"),
     "locks.md": {"UPDATE printer": "SQL for the application's own database"},
     "metrics.md": {"promtool check metrics": "http/test_http.py runs it"},
+    "migrate.md": {"redis-cli --cluster backup": "needs a Redis Cluster"},
     "performance.md": {"redis-cli --pipe": "names a client", "bench/compare": "the stage bench of runtests runs it"},
     "poison-commands.md": {"redis-cli --pipe": "names a client"},
     "retries.md": {"func once(": "a Go function without a program around it"},
@@ -67,7 +71,7 @@ NOT_RUN = {
         "apt install ": "packages/test_debian.py installs the package; released/test_released.py replaces nodes",
     },
     **{page: {"": "for developers"} for page in ("generator.md", "lua-safety.md", "testing.md")},
-    **{page: {"": "file layouts"} for page in ("snapshot-format.md", "wal-format.md")},
+    **{page: {"": "file layouts"} for page in ("shard-backups.md", "snapshot-format.md", "wal-format.md")},
 }
 RUN = {("tls.md", "tls-port 6380")}  # every machine's configuration
 
@@ -433,7 +437,7 @@ class Recipes(unittest.TestCase):
         keys = sorted(self.ask("KEYS", "*"))
         self.ask("FLUSHALL")
         self.ask("FUNCTION", "FLUSH")
-        self.paste(self.leader, load, {"FILE": "dump.rdb"})
+        self.paste(self.leader, load, {"FILE...": "dump.rdb"})
         self.assertEqual(sorted(self.ask("KEYS", "*")), keys)
 
     @runs("monitoring.md", "livenessProbe")

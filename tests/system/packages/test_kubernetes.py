@@ -105,14 +105,52 @@ class Chart(unittest.TestCase):
         for selector in (nodes["selector"], spread["labelSelector"], apart["labelSelector"],
                          objects["PodDisruptionBudget", "db-redraft"]["spec"]["selector"]):
             self.assertEqual(selector, {"matchLabels": labels})
-        for service in services:
-            self.assertEqual({**service["spec"]["selector"], "redraft/shard": "1"}, labels)
         ports = {port["name"] for port in pod["containers"][0]["ports"]}
         self.assertLessEqual({port["targetPort"] for service in services for port in service["spec"]["ports"]}, ports)
         monitored = objects["ServiceMonitor", "db-redraft"]["spec"]["selector"]["matchLabels"].items()
         self.assertEqual([monitored <= service["metadata"]["labels"].items() for service in services], [False, True])
-        job = objects["CronJob", "db-redraft-backup"]["spec"]["jobTemplate"]["spec"]["template"]
-        self.assertFalse(labels.items() <= job["metadata"]["labels"].items(), "a backup job is no node")
+
+    def test_the_first_shard_keeps_its_released_selector_and_the_services_select_all_nodes(self):
+        released = {"app.kubernetes.io/name": "redraft", "app.kubernetes.io/instance": "db",
+                    "app.kubernetes.io/component": "node"}
+        objects = render(shards=3, **{"backup.enabled": True})
+        pods = {name: one["spec"].get("jobTemplate", one)["spec"]["template"]["metadata"]["labels"]
+                for (kind, name), one in objects.items() if kind in ("StatefulSet", "Job", "CronJob")}
+        self.assertEqual((len(pods), pods["db-redraft"]), (5, released))
+
+        def selected(selector):
+            return {name for name, labels in pods.items() if selector.items() <= labels.items()}
+        shards = {"db-redraft", "db-redraft-shard2", "db-redraft-shard3"}
+        for kind in ("StatefulSet", "PodDisruptionBudget"):
+            self.assertEqual(objects[kind, "db-redraft"]["spec"]["selector"], {"matchLabels": released})
+            for name in shards:
+                self.assertEqual(selected(objects[kind, name]["spec"]["selector"]["matchLabels"]), {name})
+        for name in ("db-redraft", "db-redraft-nodes"):
+            self.assertEqual(selected(objects["Service", name]["spec"]["selector"]), shards)
+
+    def test_no_pod_needs_another_to_be_ready_first(self):
+        objects = render(shards=2)
+        self.assertTrue(objects["Service", "db-redraft-nodes"]["spec"]["publishNotReadyAddresses"])
+        for name in ("db-redraft", "db-redraft-shard2"):
+            nodes = objects["StatefulSet", name]["spec"]
+            self.assertEqual((nodes["podManagementPolicy"], nodes["serviceName"]), ("Parallel", "db-redraft-nodes"))
+
+    def test_reused_values_without_shards_mean_one_shard(self):
+        values = {"auth.existingSecret": "own", "backup.enabled": True, "monitoring.enabled": True}
+        self.assertEqual(render(shards=None, **values), render(shards=1, **values))
+
+    def test_only_a_server_that_knows_machine_name_gets_it(self):
+        objects = render()
+        pod = objects["StatefulSet", "db-redraft"]["spec"]["template"]["spec"]
+        for usage, expected in ((f"{SERVER} --help", ["--machine-name", "1"]), ("echo Usage:", [])):
+            with tempfile.TemporaryDirectory() as directory:
+                server = Path(directory, "redraft-server")
+                server.write_text(f'#!/bin/sh\nif [ "$1" = --help ]; then {usage}; else echo "$@"; fi\n')
+                server.chmod(0o755)
+                command, environment = self.container(objects, pod, Path(directory, "pod"), 1)
+                words = subprocess.check_output(command, text=True, timeout=60,
+                                                env={**environment, "PATH": f"{directory}:{os.environ['PATH']}"})
+                self.assertEqual(words.split()[3:], expected)
 
     def test_more_shards_leave_the_existing_objects_unchanged(self):
         one, two, three = (render(shards=count, **{"auth.existingSecret": "own"}) for count in (1, 2, 3))
@@ -218,6 +256,7 @@ class Chart(unittest.TestCase):
             for (name, spec), node in zip(sets.items(), pods.nodes):
                 pods.run(node, *self.container(objects, spec["template"]["spec"], pods.directory / name, 1))
             with pods:
+                wait_for(lambda: all(probe(node, "/readyz") == 200 for node in pods.nodes), "ready pods")
                 job = objects["Job", "db-redraft-rebalance"]["spec"]["template"]["spec"]
                 done = pods.execute(pods.nodes[0], *self.container(objects, job, pods.directory / "job"))
                 self.assertEqual(done.returncode, 0, done.stderr)
