@@ -9,6 +9,9 @@ namespace redraft::replica {
 using commands::Command;
 using commands::CommandId;
 
+// A proxy can repeat a transaction at another shard only up to 16 MiB of RESP, so a long one is coordinated here.
+constexpr std::size_t kMovableTransactionMax = std::size_t{2} << 20;
+
 KeyRouter::KeyRouter(const ClientServices& services, Redirects& redirects, WatchedKeys& watched_keys,
                      Idempotency& idempotency, Refusals& refusals, ShardGate& gate, CrossShardCommands& cross_shard)
     : group_(services.group),
@@ -73,7 +76,8 @@ std::optional<bool> KeyRouter::route_data(Session& session, const Command& comma
   if (!watches_elsewhere && !keys_.any_foreign(shards.slots)) return pass_gate(session, command);
 
   const RequestKeys::Key* const first = keys_.first();
-  const bool is_chosen = (is_exec || command.id == CommandId::kWatch) && !session.watched.empty();
+  const bool is_long = is_exec && session.proxy.active && session.transaction.commands.size() > kMovableTransactionMax;
+  const bool is_chosen = is_long || ((is_exec || command.id == CommandId::kWatch) && !session.watched.empty());
   if (!is_chosen && !shards.slots.serves(first->slot)) {
     if (shards.locks.blocks_part_of(first->slot)) return pass_gate(session, command);
     return redirect(session, command, first->slot);
