@@ -333,12 +333,18 @@ class Observer:
                 plain, _ = self.listener.accept()
             except OSError:
                 return
-            plain.settimeout(20)
-            try:
-                with plain, self.context.wrap_socket(plain, server_side=True) as connection:
-                    self.seen = {common_name(connection), connection.version(), connection.cipher()[0]}
-            except OSError:
-                self.seen = {REFUSED}
+            threading.Thread(target=self.shake_hands, args=(plain,), daemon=True).start()
+
+    def shake_hands(self, plain):
+        """Runs on its own thread, so that a silent connection does not hold up the others."""
+        plain.settimeout(20)
+        try:
+            with plain, self.context.wrap_socket(plain, server_side=True) as connection:
+                self.seen = {common_name(connection), connection.version(), connection.cipher()[0]}
+        except TimeoutError:
+            return  # says nothing about the node's settings
+        except OSError:
+            self.seen = {REFUSED}
 
     def close(self):
         self.listener.shutdown(socket.SHUT_RDWR)
@@ -409,7 +415,7 @@ class Outgoing(unittest.TestCase):
                     "tls-ca-cert-dir": ""})
         copy_of(ours.certificate("renewed"), ours.key("renewed")).rename(both)
         expect({"renewed"})
-        shutil.copy(theirs.certificate(), authority)
+        copy_of(theirs.certificate()).rename(authority)
         expect({REFUSED})
 
 
