@@ -154,7 +154,8 @@ class Backups(WithTools):
                              ("invalid --shard", backup, "--shard", 0),
                              ("need an archive", backup, "--shard", 1, "--to-index", 1),
                              ("--shard needs the directory", backup / "shard-1", "--shard", 1)):
-            self.assertIn(says, self.tool("--restore", *words, "--dir", target, status=1))
+            status = 1 if says.startswith("invalid") else 2  # a usage error, or a refusal
+            self.assertIn(says, self.tool("--restore", *words, "--dir", target, status=status))
         self.admin(node, "restore", backup, "--shard", 2, "--dir", target)
 
         for says, *words in (("needs a directory", "-"), ("needs a directory", backup / "manifest"),

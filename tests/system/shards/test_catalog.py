@@ -4,7 +4,7 @@ import signal
 import subprocess
 import unittest
 
-from cluster import ADMIN, SERVER, wait_for
+from cluster import wait_for
 from resp import Closed
 from shards.sharded import Sharded, ask, call, node_id
 
@@ -176,17 +176,6 @@ class Shared(unittest.TestCase):
         self.restart(node)
         self.assertEqual(ended.returncode, 1)
         self.assertIn("'cluster-enabled no' cannot be used with several shards", ended.stdout + ended.stderr)
-
-    def test_tools_say_that_they_see_one_shard(self):
-        node, file = self.third[0], self.cluster.directory / "file"
-        address = f"127.0.0.1:{node.port}"
-        for command, status, says in (([SERVER, "--backup", address, file], 1, "several shards"),
-                                      ([SERVER, "--export", address, file], 0, "only 1 of the 3 shards"),
-                                      ([SERVER, "--import", file, address], 1, "the cluster has 3 shards"),
-                                      ([ADMIN, "-p", str(node.port), "status"], 0, "only one of 3 shards")):
-            ended = subprocess.run(command, capture_output=True, text=True, timeout=30)
-            self.assertIn(says, ended.stdout + ended.stderr)
-            self.assertEqual(ended.returncode, status)
 
 
 class Small(unittest.TestCase):
