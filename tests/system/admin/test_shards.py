@@ -189,7 +189,8 @@ class Operation(unittest.TestCase):
                 self.assertEqual(cluster.call("MSET", "a", number, "b", number), b"OK")
             self.assertEqual(cluster.call("MGET", "a", "b"), [b"5", b"5"])
             ask(cluster.nodes[0], "ACL", "SETUSER", "default", "off")
-            self.assertRegex(call(cluster.nodes[-1], "PING"), "^-NOAUTH")
+            # A follower applies the change after its leader has confirmed it.
+            wait_for(lambda: str(call(cluster.nodes[-1], "PING")).startswith("-NOAUTH"), "refused login")
 
             def secure(*words, status=0):
                 return admin.ask(*words, "-p", tls_ports[0], "--tls", "--cacert", files["ca-cert"],
