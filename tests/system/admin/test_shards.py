@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 
 from admin import admin_tool as admin
-from cluster import Cluster, free_ports, wait_for
+from cluster import PEER_PORT_OFFSET, Cluster, free_ports, wait_for
 from http_port import get
 from shards.sharded import NO_SLOTS, Sharded, ask, call
 
@@ -214,8 +214,9 @@ class Operation(unittest.TestCase):
             self.assertEqual(proxied("GET", "a") + proxied("GET", "b") + proxied("DBSIZE"), ["A", "B", "2"])
 
             new_port, = free_ports(1)
-            cluster.start_group(1, *NO_SLOTS, "--tls-port", new_port)
-            self.assertEqual(column(secure("shard", "add", f"127.0.0.1:{new_port}", "-y"), "slots"), [8192, 8192, 0])
+            new, = cluster.start_group(1, *NO_SLOTS, "--tls-port", new_port)
+            new_address = f"127.0.0.1:{new_port}@{new.port + PEER_PORT_OFFSET}"
+            self.assertEqual(column(secure("shard", "add", new_address, "-y"), "slots"), [8192, 8192, 0])
             self.assertEqual(sorted(column(secure("shard", "rebalance"), "slots")), [5461, 5461, 5462])
             self.assertEqual(column(secure("shard", "remove", 2, "-y"), "slots"), [8192, 8192])
             self.assertEqual(proxied("MGET", "a", "b"), ["A", "B"])
