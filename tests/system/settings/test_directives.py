@@ -278,6 +278,7 @@ ELSEWHERE = {
                                                 "repl-timeout",
     "tests/system/settings/test_min_replicas.py": "min-replicas-max-lag",
     "tests/system/settings/test_restarts.py": "aclfile databases feature-level-max replicaof",
+    "tests/system/admin/test_shards.py": "leader-spread machine-name",
     "tests/system/shards/sharded.py": "initial-slots meet",
     "tests/system/shards/test_catalog.py": "cross-shard-max-bytes",
     "tests/system/shards/test_jobs.py": "slot-migration-rate",
