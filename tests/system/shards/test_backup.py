@@ -4,8 +4,8 @@ import json
 import os
 import shutil
 import subprocess
-import threading
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import ADMIN, SERVER, SLOWDOWN, Process, RedisServer, free_ports, wait_for
 from shards.routing import Movable, RoutingClient, pipeline
@@ -76,13 +76,13 @@ class Backups(WithTools):
         for number in range(20 if LONG else 2):
             cluster.wait_until_moved()
             ask(cluster.nodes[0], "CLUSTER", "REBALANCE", "WEIGHT", cluster.name(number % 3), 2)
-            failover = threading.Thread(target=cluster.fail_leader, args=(cluster.groups[1 + number % 2],))
-            if LONG and number % 4 > 1:
-                failover.start()
             acknowledged = sequence.steps - 1
-            self.tool("--backup", address(cluster.groups[0][-1]), backup)
-            if failover.ident:
-                failover.join()
+            # The main thread restarts the node, because a node ends with the thread that has started it.
+            with ThreadPoolExecutor(1) as pool:
+                taken = pool.submit(self.tool, "--backup", address(cluster.groups[0][-1]), backup)
+                if LONG and number % 4 > 1:
+                    cluster.fail_leader(cluster.groups[1 + number % 2])
+                taken.result()
             self.assertEqual(self.tool("--check", backup).split()[-1], "Sound")
             with Movable(0) as restored, RoutingClient(restored) as client:
                 self.restore(restored, backup)
