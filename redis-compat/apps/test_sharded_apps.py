@@ -22,11 +22,11 @@ class ShardedApps(unittest.TestCase):
     def setUp(self):
         options = ("--election-timeout", 1000 * SLOWDOWN, "--leader-priority", 1)
         self.cluster = self.enterContext(Movable(3, 3, options))
-        # The applications' node stays a follower, so it is never killed.
+        # The applications' node hands leadership on when it is elected, so it is never killed.
         self.proxy_port, = free_ports(1)
         group = self.cluster.groups[0]
         leader = self.cluster.leader(group)
-        node = next(node for node in group if node is not leader)
+        node = self.node = next(node for node in group if node is not leader)
         node.stop()
         node.command += ["--proxy-port", str(self.proxy_port), "--leader-priority", "0"]
         node.start()
@@ -37,8 +37,12 @@ class ShardedApps(unittest.TestCase):
         """Moves all slots away from a shard, and kills its leader meanwhile."""
         cluster, name = self.cluster, self.cluster.name(position)
         wait_for(lambda: ask(cluster.nodes[0], "CLUSTER", "REBALANCE", "WEIGHT", name, 0), "rebalance")
+        wait_for(lambda: cluster.leader(cluster.groups[position]) is not self.node, "preferred leader")
         cluster.fail_leader(cluster.groups[position])
         cluster.wait_until_moved()
+
+    def has_keys(self):
+        return any(b"keys=" in ask(node, "INFO", "keyspace") for node in self.cluster.leaders())
 
     def run_app(self, *command, jobs):
         environment = {**os.environ, "REDRAFT_PORTS": str(self.proxy_port), "PLAIN_CLIENTS": "1", "JOBS": str(jobs)}
@@ -48,8 +52,7 @@ class ShardedApps(unittest.TestCase):
                                    stdout=file, stderr=file)
         self.addCleanup(app.wait)
         self.addCleanup(app.terminate)
-        wait_for(lambda: app.poll() is not None or any(ask(node, "DBSIZE") for node in self.cluster.leaders()),
-                 "first key", 60)
+        wait_for(lambda: app.poll() is not None or self.has_keys(), "first key", 60)
         for number in itertools.count():
             if app.poll() is not None or (number >= 3 and b"half\n" in output.read_bytes()):
                 break
