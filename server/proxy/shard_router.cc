@@ -373,7 +373,9 @@ void ShardRouter::redirect(RequestGroup& group, bool overtaken) {
     return answer_with(group, is_exec ? connection.state().reply_to_cancelled_exec() : "+OK\r\n");
   }
   if (now_ms_ > group.sent_ms + kBlockedAfter_ms && commands::may_block(*group.command)) group.redirects = 0;
-  if (++group.redirects > kSlotRedirectsMax) return answer_with(group, kNoOwnerError);
+  // A refusal without a hint is caused by an earlier request, so it does not count toward this one's limit.
+  if (hint || group.redirects == 0) ++group.redirects;
+  if (group.redirects > kSlotRedirectsMax) return answer_with(group, kNoOwnerError);
   group.progress = Progress::kWaiting;
   group.pinned = hint.has_value();
   if (!hint) return;
