@@ -14,7 +14,7 @@ namespace redraft::replica {
 // The commands without keys that mean all shards when they come through the proxy port, and how the replies of several
 // shards become one.
 
-// What a command needs of the shards. Each value includes the earlier ones.
+// The shards and locks that a command needs. The values are ordered from the narrowest scope to the widest.
 enum class Reach : std::uint8_t {
   kOneShard,
   kScripts,      // the script caches of all shards

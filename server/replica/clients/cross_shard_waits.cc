@@ -119,7 +119,7 @@ CrossShardWaits::Step CrossShardWaits::ask(Session& session, Wait& wait) {
   return sleep(session, wait);
 }
 
-// Returns nothing if the request goes on waiting.
+// Handles the shards' answers. Returns the request's next step, or nullopt if the client stays blocked.
 std::optional<CrossShardWaits::Step> CrossShardWaits::take_answers(Session& session, Wait& wait) {
   const Attempts::Attempt& attempt = protocol_.attempts().at(*wait.attempt);
   if (attempt.state == Attempts::State::kAsking) return std::nullopt;

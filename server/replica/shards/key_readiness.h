@@ -9,8 +9,8 @@ namespace redraft::replica {
 
 class Group;
 
-// What a blocking command would do if it ran on one of its keys now. The key's owner finds that out for the shard on
-// which the client waits, so that no value has to travel.
+// The result of checking whether a blocking command could run on one of its keys now. The shard that owns the key
+// does the check and sends this result to the client's shard, so the key's value is not transferred.
 struct KeyReadiness {
   // The numbers are part of the peer protocol.
   enum class State : std::uint8_t {

@@ -32,7 +32,7 @@ enum class StepOutcome : std::uint8_t {
   kUnacceptable,  // the shard can never accept this import; `data` says why
 };
 
-// What a lock covers besides the keys that its request names.
+// The scope of a lock: only the keys in its request, or more of the shard as well.
 enum class LockScope : std::uint8_t {
   kKeys,
   kScripts,     // the script cache, against other locks of this scope or the next
