@@ -90,6 +90,7 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   group.has_transaction = group.has_transaction || in_transaction_;
   // An EXEC with arguments is refused, but also ends the transaction.
   if (command.id == CommandId::kDiscard || (found != nullptr && found->id == CommandId::kExec)) {
+    if (!valid && !in_transaction_) group.target = Target::kWatches;  // it unwatches the keys even without MULTI
     in_transaction_ = false;
     group.exclusive = group.exclusive || command.id != CommandId::kExec || group.target != Target::kSlot;
     return true;
