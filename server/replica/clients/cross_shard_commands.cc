@@ -255,6 +255,10 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
   std::vector<std::string_view> logged{"commit", encoded};
   if (!request.plan.split) logged.insert(logged.end(), inner.begin(), inner.end());
 
+  if (is_transaction && request.plan.split && session.tracking != nullptr) {
+    request.tracked_commands = session.transaction.commands;
+    request.caching = session.tracking->caching;
+  }
   request.wake_us = now_.monotonic_us + kIdleAttemptMax_us;
   if (!writes_.propose(session, is_transaction ? CommandId::kTransaction : command.id, command, inner, logged)) {
     return false;
@@ -283,6 +287,7 @@ bool CrossShardCommands::follow_commit(Session& session, Request& request) {
     const bool complete = std::ranges::all_of(attempts_.at(*request.attempt).parts, has_replies);
     if (!complete && now_.monotonic_us < request.wake_us) return false;
     join_replies(session, request);
+    invalidate_split_reads(session, request);
   }
   invalidate_foreign_keys(session, request);
   ready_.resume(session, Hold::kShards);
@@ -297,6 +302,22 @@ void CrossShardCommands::join_replies(Session& session, const Request& request) 
   const ClientOutput::Reply written(output_, session, request.silent);
   if (!request.plan.split->join(replies, group_.next_seed(), session.writer())) {
     session.writer().error("INDOUBT The command has committed, but a shard has not delivered its reply");
+  }
+}
+
+// A client must not cache what a split transaction has read. Other shards run their parts without knowing the client,
+// and this shard's keys may have changed, and been invalidated, while the reply waited for those parts.
+void CrossShardCommands::invalidate_split_reads(Session& session, const Request& request) {
+  if (session.tracking == nullptr || session.tracking->broadcast || request.tracked_commands.empty()) return;
+  CommandReader reader(request.tracked_commands);
+  std::vector<std::string_view> arguments;
+  for (CommandHeader header; reader.next(header, arguments);) {
+    const Command* const command = commands::find_command(header.id);
+    if (command != nullptr) events_.remember_read(session, *command, arguments, request.caching);
+  }
+  // `invalidate_foreign_keys` does the same for the other shards.
+  for (const std::string& key : request.plan.shares.at(request.attempt->shard).keys) {
+    events_.key_changed(session.db, key);
   }
 }
 

@@ -65,6 +65,9 @@ class CrossShardCommands {
     CrossShardPlan plan = {};
     std::optional<std::string> read_reply = {};  // waits for the second round of a read
     std::uint64_t earlier_write_index = 0;       // the connection's newest applied write when the commit was proposed
+    // The queued commands of a tracking client's split transaction, and whether CLIENT CACHING came before it.
+    std::string tracked_commands = {};
+    bool caching = false;
   };
 
   bool advance(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
@@ -84,6 +87,7 @@ class CrossShardCommands {
   // Returns true if the request has ended.
   [[nodiscard]] bool follow_commit(Session& session, Request& request);
   void join_replies(Session& session, const Request& request);
+  void invalidate_split_reads(Session& session, const Request& request);
   void invalidate_foreign_keys(const Session& session, const Request& request);
   void end_attempt(Request& request);
   void end(const Session& session);
