@@ -32,7 +32,7 @@ void ShardConnections::send(ShardId shard, RequestGroup& group, std::string_view
 
 void ShardConnections::resume(ShardId shard) {
   const auto found = peers_.find(shard);
-  if (found == peers_.end()) return;
+  if (found == peers_.end() || found->second.proxied->half_closed()) return;
   found->second.awaited.push_back({.replies = 1});
   found->second.proxied->from_client(resp::encode_request({"CLIENT", "PROXIED", "RESUME"}));
 }
@@ -49,7 +49,9 @@ void ShardConnections::collect(Listener& listener) {
         listener.on_push(output.bytes);
       }
     }
-    failed_ = failed_ || peer.proxied->over();
+    // The last request of a half-closed connection may have been misrouted, and can still go to another shard.
+    const bool has_finished = peer.proxied->half_closed() && peer.awaited.empty();
+    failed_ = failed_ || (peer.proxied->over() && !has_finished);
   }
 }
 

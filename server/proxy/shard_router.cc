@@ -97,6 +97,7 @@ void ShardRouter::advance(std::uint64_t now_ms) {
   if (over_) return;
   now_ms_ = now_ms;
   connections_.collect(*this);
+  if (connections_.failed() && awaits_change_of_users()) return;
   // A client that has killed itself gets the reply of the first shard that closes its connection.
   if (connections_.failed() && shards_to_answer_ > 0 && !exclusive_->replies.empty()) {
     exclusive_->progress = Progress::kAnswered;
@@ -113,6 +114,12 @@ void ShardRouter::advance(std::uint64_t now_ms) {
   close_if_finished();
 }
 
+// A client that deletes its own user gets the reply, although the other shards close its connections earlier.
+bool ShardRouter::awaits_change_of_users() {
+  return exclusive_ != nullptr && exclusive_->progress == Progress::kSent &&
+         exclusive_->command->name.starts_with("acl|") && !connections_.connection(exclusive_->shard).over();
+}
+
 void ShardRouter::close_if_finished() {
   if (!groups_.empty() || connections_.subscribed() || own_.state().monitors()) active_ms_ = now_ms_;
   const std::uint64_t timeout_ms = routes_.idle_timeout_ms();
@@ -123,12 +130,14 @@ void ShardRouter::close_if_finished() {
   if (groups_.empty() && !awaits_error) over_ = true;
   if (gave_up_ && connections_.awaits_leader()) over_ = true;
   if (groups_.empty()) return;
-  // The leader must learn that a blocked client has gone, or it would pop an element for it.
+  // The leader must learn that a blocked client has gone, or it would pop an element for it. If later requests may need
+  // the connection, it stays open until the command has probably blocked.
   const RequestGroup& oldest = groups_.front();
   if (oldest.progress != Progress::kSent || !commands::may_block(*oldest.command)) return;
   ProxiedConnection& connection = connections_.connection(oldest.shard);
+  const bool is_last = groups_.size() == 1 && !oldest.exclusive && connection.open();
   const bool blocked = gave_up_ || now_ms_ >= oldest.sent_ms + kBlockedAfter_ms;
-  if (blocked && !connection.half_closed()) connection.hang_up();
+  if ((is_last || blocked) && !connection.half_closed()) connection.hang_up();
 }
 
 // ---- Sending

@@ -61,6 +61,7 @@ class ShardRouter final : private ShardConnections::Listener {
   void reroute();
   void redirect(RequestGroup& group, bool overtaken);
   void deliver();
+  [[nodiscard]] bool awaits_change_of_users();
   void close_if_finished();
 
   ProxiedConnection& own_;

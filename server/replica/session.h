@@ -218,6 +218,7 @@ class Session {
   std::uint64_t command_number = 0;  // of the request that was dispatched last, counted from 1
   bool silent = false;               // the request being dispatched gets no reply
   bool closing = false;              // no more input; close once `pending` is empty
+  bool awaits_catalog = false;       // its change of users or settings is on its way to all shards
   ProxyState proxy;
   Traffic traffic;
   IdempotencyKey idempotency_key;

@@ -199,6 +199,7 @@ void Clients::answer_later(SessionId session_id, const std::function<void(resp::
   write(session->writer());
   output_.report(*session);
   ready_.resume(*session, Hold::kBlocked);
+  if (std::exchange(session->awaits_catalog, false) && session->closing) closer_.close_after_replies(*session);
 }
 
 void Clients::reset(Session& session) {

@@ -29,6 +29,10 @@ void Closer::kill(Session& session) {
 
 // A blocked command of a deleted user will never be served, so the session cannot wait for its reply.
 void Closer::close_deleted(Session& session) {
+  if (session.awaits_catalog) {  // it is closed after the reply
+    session.closing = true;
+    return;
+  }
   close_after_replies(session);
   if (!session.pending.empty() && session.pending.front().blocked) close_now(session);
 }

@@ -107,6 +107,7 @@ bool ShardServices::change_catalog_for(Session& session, commands::CommandId id,
                                  [&](resp::Writer& writer) { writer.raw(silent ? std::string_view() : reply); });
   };
   session.hold(Hold::kBlocked);
+  session.awaits_catalog = true;
   catalog_.change(std::span(&change, 1), finish);
   return true;
 }

@@ -130,6 +130,32 @@ class ThreeShards(unittest.TestCase):
         self.assertEqual([client.read().plain() for _ in range(150)][-3:], [50] * 3)
         self.assertTrue(client.at_end())
 
+    def test_a_pop_before_a_half_close_follows_its_key(self):
+        for position in 0, 1, 2, 0:
+            client, queue = self.connect(), self.keys[2]
+            client.ask("RPUSH", queue, "job")
+            self.cluster.move(queue, position)
+            client.send("BLPOP", queue, 0)
+            client.socket.shutdown(socket.SHUT_WR)
+            self.assertEqual(client.read().plain(), [queue, b"job"])
+            self.assertTrue(client.at_end())
+
+    def test_exec_with_an_argument_ends_a_watch(self):
+        client = self.connect()
+        for key in self.keys:
+            replies = pipeline(client, [("WATCH", key), ("EXEC", "now"), ("SET", key, 1), *transaction(("INCR", key))])
+            self.assertEqual(replies[-1].plain(), [2])
+
+    def test_a_client_that_deletes_its_own_user_gets_the_reply(self):
+        for port in (port for node in self.cluster.nodes for port in (node.port, node.proxy_port)):
+            with Connection(port) as client:
+                client.ask("ACL", "SETUSER", "leaving", "on", ">secret", "+@all", "~*")
+                client.ask("AUTH", "leaving", "secret")
+                for key in self.keys:
+                    client.call("GET", key)
+                self.assertEqual(client.ask("ACL", "DELUSER", "leaving"), 1)
+                self.assertTrue(client.at_end())
+
     def test_each_message_and_keyspace_event_arrives_once(self):
         subscriber, client = self.connect(2), self.connect()
         self.configure("notify-keyspace-events", "", "")
@@ -195,6 +221,19 @@ class ThreeShards(unittest.TestCase):
             writer.ask("SET", key, 1)
             self.assertEqual(tracker.read().plain(), [b"invalidate", [key]])
             self.assertEqual(receiver.read().plain()[2], [key])
+
+    def test_reads_of_a_transaction_across_shards_are_invalidated(self):
+        for options, before in ((), ()), (("OPTIN",), (("CLIENT", "CACHING", "YES"),)):
+            tracker = self.connect(protocol=3)
+            for key in self.keys:
+                tracker.ask("SET", key, 0)
+            tracker.ask("CLIENT", "TRACKING", "ON", *options)
+            replies = plain_replies(tracker, [*before, *transaction(*(("EXISTS", key) for key in self.keys))])
+            self.assertEqual(replies[-1], [1, 1, 1])
+            for key in self.keys:
+                self.connect().ask("SET", key, 1)
+            self.assertCountEqual([tracker.read().plain() for _ in self.keys],
+                                  [[b"invalidate", [key]] for key in self.keys])
 
     def test_client_kill_reaches_a_client_of_another_proxy(self):
         victim = self.connect(2)
