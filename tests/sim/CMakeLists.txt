@@ -11,8 +11,8 @@ target_link_libraries(sim PUBLIC replica proxied_connection fault_file_system PR
 set_target_properties(sim PROPERTIES UNITY_BUILD_BATCH_SIZE 21)  # some have names in common
 
 add_library(sim_shards
-  shards/cluster.cc shards/cluster_client.cc shards/faults.cc shards/history.cc shards/load.cc shards/model.cc
-  shards/operator.cc shards/plan.cc shards/requests.cc shards/run.cc)
+  shards/atomicity.cc shards/cluster.cc shards/cluster_client.cc shards/faults.cc shards/history.cc shards/load.cc
+  shards/model.cc shards/operator.cc shards/plan.cc shards/requests.cc shards/run.cc)
 target_link_libraries(sim_shards PUBLIC sim PRIVATE warnings)
 
 add_library(sim_runner planted_table.cc runner.cc)

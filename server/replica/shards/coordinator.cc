@@ -60,9 +60,9 @@ void Coordinator::asked(ShardId from, const ShardStep& question) {
   const bool is_stale = group_.raft()->term().value < question.id.term;
   if (is_stale && !planted::is(planted::Bug::kAbortFromOlderTerm)) return;
   const bool holds_lock = shards.locks.find(question.id) != nullptr;
-  if (holds_lock && planted::is(planted::Bug::kAbortWhileCommitting) && from != shards.self) {
-    return send_abort(from, question.id, question.index);
-  }
+  const bool ignores_lock = planted::is(planted::Bug::kAbortWhileCommitting) ||
+                            (planted::is(planted::Bug::kAbortBeforeTermStart) && channel_.serving_term() == 0);
+  if (holds_lock && ignores_lock && from != shards.self) return send_abort(from, question.id, question.index);
   if (open_.contains(question.id)) return;
   holds_lock ? send_abort(shards.self, question.id) : send_abort(from, question.id, question.index);
 }

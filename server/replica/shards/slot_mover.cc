@@ -6,6 +6,8 @@
 #include <numeric>
 #include <utility>
 
+#include "base/planted.h"
+
 namespace redraft::replica {
 
 namespace {
@@ -161,6 +163,7 @@ void SlotMover::copy() {
 }
 
 void SlotMover::request_lock() {
+  if (planted::is(planted::Bug::kCopyEndsBeforeLock)) channel_.store().observe_mutations(nullptr);
   move_->repeat_lock_us = channel_.now_us() + kMoveLockRepeat_us;
   channel_.send(move_->id.shard,
                 {.type = ShardStep::Type::kLock, .id = move_->id, .wait = true, .slots = move_->copy.slots()});

@@ -184,6 +184,7 @@ void Shard::note_state(Node& node, const store::Store& store) {
   newest_.node = node.id();
   newest_.id = state.self;
   newest_.member = state.phase == store::ShardState::Phase::kMember;
+  if (const Verdict broken = cluster_.atomicity.applied(state)) cluster_.fail(*broken);
   store::SlotSet served;
   if (state.active()) {
     served = state.slots.served();
@@ -212,26 +213,32 @@ void Shard::entries_written(const std::vector<raft::Entry>& entries) {
     raft::LogIndex& last = last_proposed_[entry.term];
     if (entry.index <= last || entry.type == raft::EntryType::kConfiguration) continue;
     last = entry.index;
-    for (const auto& node : nodes_) {
-      if (node->leads() && node->replica().raft()->term() == entry.term) note_proposal(*node, entry);
-    }
+    const auto proposer = std::ranges::find_if(
+        nodes_, [&](const auto& node) { return node->leads() && node->replica().raft()->term() == entry.term; });
+    note_proposal(proposer == nodes_.end() ? nullptr : proposer->get(), entry);
   }
 }
 
-void Shard::note_proposal(Node& leader, const raft::Entry& entry) {
+void Shard::note_proposal(Node* leader, const raft::Entry& entry) {
   const Result<replica::Payload> payload = replica::read_payload(entry.payload.view());
   if (!payload) return report("entry " + std::to_string(entry.index.value) + " has no payload");
   const std::uint64_t now_us = cluster_.now_us();
-  clock_samples_.push_back({now_us, static_cast<std::int64_t>(payload->header.clock_ms * kMillisecond_us - now_us)});
+  const auto ahead_us = static_cast<std::int64_t>(payload->header.clock_ms * kMillisecond_us - now_us);
+  if (leader != nullptr) clock_samples_.push_back({now_us, ahead_us});
   replica::CommandReader reader(payload->commands);
   replica::CommandHeader header;
   std::vector<std::string_view> arguments;
   while (reader.next(header, arguments)) {
     static_cast<void>(replica::take_id(header, arguments));
+    if (header.id == commands::CommandId::kShardStep) {
+      const std::optional<replica::ShardStep> logged = replica::ShardStep::decode(arguments.back());
+      if (!logged) return report("entry " + std::to_string(entry.index.value) + " has a malformed step");
+      cluster_.atomicity.logged(newest_.id, *logged);
+    }
     const std::string step = step_name(header.id, arguments);
-    if (step.empty()) continue;
-    cluster_.trace.note(now_us, "proposes", leader.id(), entry.index.value, step);
-    if (cluster_.listener != nullptr) cluster_.listener->proposed(*this, leader, entry.index, step);
+    if (step.empty() || leader == nullptr) continue;
+    cluster_.trace.note(now_us, "proposes", leader->id(), entry.index.value, step);
+    if (cluster_.listener != nullptr) cluster_.listener->proposed(*this, *leader, entry.index, step);
   }
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "server/store/shard_state.h"
+#include "tests/sim/shards/atomicity.h"
 #include "tests/sim/shards/plan.h"
 
 namespace redraft::sim::shards {
@@ -66,7 +67,8 @@ class Shard final : public Node::Watcher {
   [[nodiscard]] replica::Settings settings_of(std::uint64_t member) const;
   void report(const Verdict& broken);
   void note_state(Node& node, const store::Store& store);
-  void note_proposal(Node& leader, const raft::Entry& entry);
+  // `leader` is null if the node that proposed the entry no longer leads.
+  void note_proposal(Node* leader, const raft::Entry& entry);
 
   Cluster& cluster_;
   const std::uint64_t number_;
@@ -112,6 +114,7 @@ class Cluster {
   Trace trace;
   Network network;
   Ledger ledger;
+  AtomicityCheck atomicity;
   Outcome outcome;
   Listener* listener = nullptr;
   bool faults_on = false;

@@ -21,12 +21,23 @@ bool is_shard_message(std::string_view frame) {
   return shard_message_in(frame).has_value();
 }
 
+bool is_piece_of_move(std::string_view frame) {
+  const std::optional<replica::ShardEnvelope> message = shard_message_in(frame);
+  return message && message->channel == static_cast<std::uint8_t>(replica::ShardChannel::kImport);
+}
+
+bool waits_for_event(FaultKind kind) {
+  return kind == FaultKind::kBeforeStep || kind == FaultKind::kAfterStep || kind == FaultKind::kSlowTermStart ||
+         kind == FaultKind::kDeafLeader;
+}
+
 }  // namespace
 
 void Faults::start() {
   cluster_.faults_on = true;
   cluster_.listener = this;
-  cluster_.network.disorder = {cluster_.plan.disorder_one_of, is_shard_message};
+  cluster_.network.disorder = {cluster_.plan.disorder_one_of,
+                               cluster_.plan.disorders_only_pieces ? is_piece_of_move : is_shard_message};
   for (const auto& [kind, mean_ms] : cluster_.plan.fault_ms) recur(kind, mean_ms);
   if (cluster_.plan.disorder_one_of != 0) echo_later();
 }
@@ -58,11 +69,12 @@ void Faults::recur(FaultKind kind, std::uint64_t mean_ms) {
   cluster_.schedule.after(random_.below(2 * mean_ms * kMillisecond_us), [this, kind, mean_ms] {
     if (!cluster_.faults_on) return;
     recur(kind, mean_ms);
-    if (kind == FaultKind::kBeforeStep || kind == FaultKind::kAfterStep || kind == FaultKind::kSlowTermStart) {
+    if (waits_for_event(kind)) {
       armed_.insert(kind);
       return;
     }
     Shard& shard = any_shard();
+    if (kind == FaultKind::kFallenLeader) return depose_unnoticed(shard);
     Node& node = leader_or_any(shard);
     if (!node.up()) return;
     count(kind, node);
@@ -147,7 +159,7 @@ void Faults::inject_in_network(FaultKind kind, Shard& shard, Node& node) {
 // ---- Aimed faults
 
 void Faults::elected(Shard& shard) {
-  if (armed_.erase(FaultKind::kSlowTermStart) == 0) return;
+  if (slow_successors_.erase(shard.number()) == 0 && armed_.erase(FaultKind::kSlowTermStart) == 0) return;
   count(FaultKind::kSlowTermStart, *shard.leader());
   slow_down_commits(shard);
 }
@@ -155,7 +167,11 @@ void Faults::elected(Shard& shard) {
 void Faults::proposed(Shard& shard, Node& leader, raft::LogIndex index, const std::string& step) {
   // The participants then ask about their locks, and the deposed leader hears that too.
   const auto leaders = std::ranges::count_if(shard.nodes(), [](const auto& node) { return node->leads(); });
-  if (step == "commit" && leaders > 1 && random_.chance(1, 2)) return slow_down_commits(shard);
+  const bool decides = step == "commit" || step == "hand-over";
+  if (decides && leaders > 1 && &leader == shard.leader()) {
+    return random_.chance(1, 3) ? slow_down_commits(shard) : hide_decision_from_participants(shard, leader);
+  }
+  if (decides && armed_.erase(FaultKind::kDeafLeader) != 0) return hide_decision_from_successor(shard, leader);
   // A rare step is hit more readily than a frequent one, so that all kinds get their share.
   if (!random_.chance(2, 3 + steps_[step]++)) return;
   if (armed_.erase(FaultKind::kBeforeStep) != 0) {
@@ -204,6 +220,36 @@ void Faults::strike_leader(Shard& shard, Node& leader) {
     if (!cluster_.faults_on) return;
     dice == 0 ? pause(leader, time_us) : crash(shard, leader, dice == 1, time_us);
   });
+}
+
+// Cuts a stubborn leader off from its followers. It still talks to the other shards while its successor works.
+void Faults::depose_unnoticed(Shard& shard) {
+  Node& stubborn = *shard.nodes().front();
+  if (shard.leader() != &stubborn || cluster_.network.is_cut(stubborn.id(), shard.nodes().back()->id())) return;
+  count(FaultKind::kFallenLeader, stubborn);
+  cut(paths_between(stubborn, shard), random_.between(2'500, 4'000) * kMillisecond_us);
+}
+
+// The followers store the decision, but the leader dies without hearing that. Its successor has the entry, and cannot
+// apply it until the slow start of its term is over.
+void Faults::hide_decision_from_successor(Shard& shard, Node& leader) {
+  constexpr std::uint64_t kReplicated_us = 20'000;
+  count(FaultKind::kDeafLeader, leader);
+  Paths acknowledgements;
+  for (const auto& follower : shard.nodes()) acknowledgements.emplace_back(follower->id(), leader.id());
+  cut(acknowledgements, 2 * kReplicated_us);
+  slow_successors_.insert(shard.number());
+  cluster_.schedule.after(kReplicated_us, [this, &shard, &leader] {
+    if (cluster_.faults_on) crash(shard, leader, false, duration_us());
+  });
+}
+
+// Holds the leader's messages to other shards back for so long that the participants ask about their locks.
+void Faults::hide_decision_from_participants(Shard& shard, Node& leader) {
+  count(FaultKind::kOneWay, leader);
+  Paths outgoing = paths_to_other_shards(leader, shard);
+  std::erase_if(outgoing, [&](const auto& path) { return path.first != leader.id(); });
+  cut(outgoing, random_.between(600, 1'200) * kMillisecond_us);
 }
 
 // ---- Means

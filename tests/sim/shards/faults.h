@@ -43,6 +43,9 @@ class Faults final : public Cluster::Listener {
   void inject_in_network(FaultKind kind, Shard& shard, Node& node);
   void echo_later();
   void strike_leader(Shard& shard, Node& leader);
+  void depose_unnoticed(Shard& shard);
+  void hide_decision_from_successor(Shard& shard, Node& leader);
+  void hide_decision_from_participants(Shard& shard, Node& leader);
 
   [[nodiscard]] Shard& any_shard() { return *cluster_.shards()[random_.below(cluster_.shards().size())]; }
   [[nodiscard]] Node& leader_or_any(Shard& shard);
@@ -64,6 +67,7 @@ class Faults final : public Cluster::Listener {
   std::set<FaultKind> armed_;                   // aimed faults that wait for their event
   std::map<std::string, std::uint64_t> steps_;  // how often each step was proposed
   std::optional<Doomed> doomed_;
+  std::set<std::uint64_t> slow_successors_;  // the numbers of the shards whose next term starts slowly
   // Until `echo_until_us_`, every message between shards arrives again after `echo_us_`.
   std::uint64_t echo_until_us_ = 0;
   std::uint64_t echo_us_ = 0;

@@ -61,6 +61,24 @@ void draw_node_tuning(Random& random, ShardPlan& plan) {
   if (plan.stubborn_leaders) plan.fault_ms[FaultKind::kPartition] = 1'500;
 }
 
+// Some interleavings need several faults in a row, or a rare load, and independent draws hardly ever produce them.
+void draw_scenario(Random& random, ShardPlan& plan) {
+  const std::uint64_t dice = random.below(10);
+  if (dice == 0 && plan.nodes_per_shard > 1) {
+    plan.fault_ms[FaultKind::kDeafLeader] = 500;
+  } else if (dice == 1 && plan.nodes_per_shard > 1) {
+    plan.leases = false;
+    plan.stubborn_leaders = true;
+    plan.fault_ms[FaultKind::kFallenLeader] = 500;
+  } else if (dice == 2) {
+    plan.cold_bytes = std::max(plan.cold_bytes, random.between(70'000, 140'000));
+    plan.slots = 3;
+    if (plan.migration_rate != 0) plan.migration_rate = plan.cold_bytes * random.between(5, 50);
+    plan.disorder_one_of = random.between(2, 6);
+    plan.disorders_only_pieces = true;
+  }
+}
+
 void enlarge(ShardPlan& plan) {
   plan.nodes_per_shard = 3;
   plan.first_shards = plan.shards - plan.shards / 10;
@@ -89,7 +107,7 @@ ShardPlan ShardPlan::draw(std::uint64_t seed, ShardCount count) {
   draw_load(random, plan);
   draw_faults(random, plan);
   draw_node_tuning(random, plan);
-  if (plan.shards > kSmallMax) enlarge(plan);
+  plan.shards > kSmallMax ? enlarge(plan) : draw_scenario(random, plan);
   return plan;
 }
 
@@ -105,7 +123,7 @@ std::string ShardPlan::describe() const {
   say("follower reads", follower_reads ? 1 : 0);
   say("cold bytes", cold_bytes);
   for (const auto& [kind, mean_ms] : fault_ms) say(kFaultNames[static_cast<std::size_t>(kind)], mean_ms);
-  say("disorder one of", disorder_one_of);
+  say(disorders_only_pieces ? "disorder of pieces one of" : "disorder one of", disorder_one_of);
   say("skew", shard_skew_ms);
   say("delay", delay_max_us);
   say("disk", disk_high_us);

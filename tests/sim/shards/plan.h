@@ -41,6 +41,7 @@ struct ShardPlan {
 
   std::map<FaultKind, std::uint64_t> fault_ms;  // the mean interval of each kind of fault
   std::uint64_t disorder_one_of = 0;            // of the messages between shards, which are lost, late or repeated
+  bool disorders_only_pieces = false;           // the disorder spares all messages but the pieces of moves
   std::uint64_t shard_skew_ms = 0;              // how far each shard's wall clocks may be off
   std::uint64_t delay_max_us = 300;             // between shards
   std::uint64_t disk_high_us = 400;
