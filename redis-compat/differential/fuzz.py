@@ -30,8 +30,8 @@ RULE = {"SMEMBERS": "unordered", "SINTER": "unordered", "SUNION": "unordered", "
 
 @leaves
 def scores(reply):
-    """7.0 prints doubles with 17 digits, 7.2 with as many as it takes."""
-    text = reply.value
+    """7.0 prints doubles with 17 digits, 7.2 with as many as it takes. redraft stores a score of -0 as 0."""
+    text = b"0" if reply.value == b"-0" else reply.value
     return repr(float(text)).encode() if re.fullmatch(rb"-?\d+\.\d{9,}", text) else text
 
 
@@ -118,8 +118,8 @@ class Difference(AssertionError):
     pass
 
 
-def play(ports, seed, commands, without=()):
-    """One seed on both servers, leaving out the commands named in `without`. Raises Difference."""
+def play(ports, seed, commands, adapt=iter):
+    """One seed on both servers. `adapt` yields the commands to send, given the generated ones. Raises Difference."""
     rng = random.Random(seed)
     pair = [Connection(port, protocol=2) for port in ports]
     families = [family for family in offered(pair[0]) if family in offered(pair[1])]
@@ -127,7 +127,7 @@ def play(ports, seed, commands, without=()):
     pair[1].ask("FLUSHALL")
     history = []
     for _ in range(commands // PIPELINE):
-        batch = [words for words in (generator.command() for _ in range(PIPELINE)) if words[0] not in without]
+        batch = list(adapt(generator.command() for _ in range(PIPELINE)))
         for connection in pair:
             connection.send_raw(b"".join(command(*words) for words in batch))
         for words in batch:
