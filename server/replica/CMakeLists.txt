@@ -20,6 +20,7 @@ target_link_libraries(metrics PUBLIC settings commands basics)
 add_library(state
   state/config_plan.cc state/config_record.cc state/map_changes.cc state/map_records.cc
   state/borrowed_keys.cc state/request_keys.cc state/shard_commit.cc state/shard_entries.cc state/shard_steps.cc
+  state/split_replies.cc
   state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/fragments.cc state/logged_command.cc
   state/lookahead.cc state/skipped_commands.cc state/once.cc state/own_users.cc state/password_hash.cc state/state_machine.cc state/transactions.cc state/user_changes.cc
   state/catalog.cc state/move_jobs.cc state/shard_report.cc)

@@ -25,14 +25,14 @@ MoveJob decode_job(Decoder& from) {
 }
 
 void encode_decision(const Decision& decision, Encoder& to, bool with_work) {
-  to.number(decision.token).number(decision.parts.size());
+  to.number(decision.token).bytes(with_work ? decision.unjoined_reply : "").number(decision.parts.size());
   for (const auto& [shard, part] : decision.parts) {
     to.number(shard).number(part.lock_index).bytes(with_work ? std::string_view(part.work) : std::string_view());
   }
 }
 
 Decision decode_decision(Decoder& from) {
-  Decision decision{.token = from.number()};
+  Decision decision{.token = from.number(), .unjoined_reply = std::string(from.bytes())};
   for (std::size_t left = from.count(); left > 0; --left) {
     const ShardId shard = from.number32();
     decision.parts[shard] = {from.number(), std::string(from.bytes())};

@@ -23,6 +23,7 @@ struct Decision {
 
   std::uint64_t token = 0;  // the fencing token of the commit
   std::map<ShardId, Part> parts = {};
+  std::string unjoined_reply = {};  // encoded as in state/split_replies.h; empty for most commands
 };
 
 // A request to move slots from this shard to another.

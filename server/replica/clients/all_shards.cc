@@ -6,7 +6,6 @@
 #include <array>
 #include <map>
 
-#include "resp/number.h"
 #include "resp/reply_reader.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/scripts.h"
@@ -20,51 +19,6 @@ namespace {
 bool info_names_section(std::span<const std::string_view> arguments, std::string_view section) {
   return std::ranges::any_of(arguments.subspan(1),
                              [&](std::string_view word) { return commands::equals_ignoring_case(word, section); });
-}
-
-bool is_null_reply(std::string_view text) {
-  return text.starts_with('_') || text.starts_with("*-1") || text.starts_with("$-1");
-}
-
-// Joins arrays or maps without parsing their elements. Null replies add nothing.
-void concatenate_replies(std::span<const ShardReply> replies, resp::Writer& reply) {
-  std::size_t count = 0;
-  std::vector<std::string_view> bodies;
-  bool is_map = false;
-  for (const ShardReply& one : replies) {
-    const std::size_t header_end = one.text.find("\r\n");
-    if (is_null_reply(one.text) || header_end == std::string_view::npos) continue;
-    is_map = one.text.starts_with('%');
-    count += resp::parse_uint64(one.text.substr(1, header_end - 1)).value_or(0);
-    bodies.push_back(one.text.substr(header_end + 2));
-  }
-  if (bodies.empty()) return reply.null_array();
-  is_map ? reply.map(count) : reply.array(count);
-  for (const std::string_view body : bodies) reply.raw(body);
-}
-
-void choose_random_reply(std::span<const ShardReply> replies, std::uint64_t random, resp::Writer& reply) {
-  const auto weight = [](const ShardReply& one) { return is_null_reply(one.text) ? 0 : one.weight; };
-  std::uint64_t total = 0;
-  for (const ShardReply& one : replies) total += weight(one);
-  if (total == 0) return reply.null();
-  random %= total;
-  for (const ShardReply& one : replies) {
-    if (random < weight(one)) return reply.raw(one.text);
-    random -= weight(one);
-  }
-}
-
-// A script exists only if EVALSHA finds it on whichever shard it runs.
-void intersect_script_flags(std::span<const ShardReply> replies, resp::Writer& reply) {
-  std::vector<bool> exists;
-  for (const ShardReply& one : replies) {
-    const std::vector<resp::Reply> flags = resp::read_reply(one.text).reply.elements;
-    exists.resize(flags.size(), true);
-    for (std::size_t i = 0; i < flags.size(); ++i) exists[i] = exists[i] && flags[i].integer != 0;
-  }
-  reply.array(exists.size());
-  for (const bool flag : exists) reply.integer(flag ? 1 : 0);
 }
 
 }  // namespace
@@ -95,22 +49,6 @@ bool is_general_info(const commands::Command& command, std::span<const std::stri
   return command.name == "info" &&
          (arguments.size() == 1 || info_names_section(arguments, "default") || info_names_section(arguments, "all") ||
           info_names_section(arguments, "everything"));
-}
-
-void merge_replies(const commands::Command& command, std::span<const ShardReply> replies, std::uint64_t random,
-                   resp::Writer& reply) {
-  if (replies.size() == 1 && command.name != "randomkey") return reply.raw(replies.front().text);
-  for (const ShardReply& one : replies) {
-    if (one.text.starts_with('-')) return reply.raw(one.text);
-  }
-  const std::string_view name = command.name;
-  if (name == "keys" || name == "xread" || name == "xreadgroup") return concatenate_replies(replies, reply);
-  if (name == "randomkey") return choose_random_reply(replies, random, reply);
-  if (name == "script|exists") return intersect_script_flags(replies, reply);
-  if (name != "del" && name != "unlink" && name != "dbsize") return reply.raw(replies.front().text);
-  std::int64_t sum = 0;
-  for (const ShardReply& one : replies) sum += resp::read_reply(one.text).reply.integer;
-  reply.integer(sum);
 }
 
 std::string with_keyspace_of(std::span<const ShardReply> counts, std::string info, bool with_field_ttls) {

@@ -6,13 +6,12 @@
 #include <string_view>
 #include <vector>
 
-#include "resp/writer.h"
 #include "server/commands/command.h"
+#include "server/replica/state/split_replies.h"
 
 namespace redraft::replica {
 
-// The commands without keys that mean all shards when they come through the proxy port, and how the replies of several
-// shards become one.
+// The commands without keys that mean all shards when they come through the proxy port.
 
 // The shards and locks that a command needs. The values are ordered from the narrowest scope to the widest.
 enum class Reach : std::uint8_t {
@@ -26,16 +25,6 @@ enum class Reach : std::uint8_t {
 [[nodiscard]] Reach reach_of_queued(std::string_view queued);
 // Returns true for INFO with the keyspace section among others. It must be answered even while a shard is down.
 [[nodiscard]] bool is_general_info(const commands::Command& command, std::span<const std::string_view> arguments);
-
-struct ShardReply {
-  std::string_view text;
-  std::uint64_t weight = 1;  // for RANDOMKEY: the number of the shard's keys
-};
-
-// Writes the reply of a command that ran on several shards, on each with its own keys. If any shard has an error, that
-// is the reply. `random` chooses among the replies of RANDOMKEY.
-void merge_replies(const commands::Command& command, std::span<const ShardReply> replies, std::uint64_t random,
-                   resp::Writer& reply);
 
 // Returns the text of INFO with the sums of all shards' counts in its keyspace section. If `counts` is empty, the
 // section is removed. `with_field_ttls` adds the fields of Redis 7.4 where hash fields have a TTL.

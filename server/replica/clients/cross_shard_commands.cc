@@ -29,7 +29,7 @@ constexpr std::uint64_t kIdleAttemptMax_us = 200'000;
 constexpr std::uint64_t kKeysPatience_us = 10'000'000;  // KEYS can keep a large shard busy for seconds
 
 constexpr std::string_view kUnsplittableError =
-    "CROSSSLOT A command for all shards cannot be combined with CLIENT ONCE, scripts, SORT, node-local commands or a "
+    "CROSSSLOT A command for all shards cannot be combined with scripts, SORT, node-local commands or a "
     "command that needs values of several shards, and SCAN and INFO cannot be part of a transaction";
 constexpr std::string_view kSlotsInFluxError = "TRYAGAIN The shards did not agree on who serves which slot";
 constexpr std::string_view kTooLargeError =
@@ -83,7 +83,7 @@ bool CrossShardCommands::dispatch(Session& session, const Command& command, Argu
     session.hold(Hold::kOrder);
     return false;
   }
-  const bool blocks = BlockingRequest::may_block(command, arguments);
+  const bool blocks = BlockingRequest::may_block(command, arguments) && !idempotency_.awaits_reply(session);
   if (blocks) {
     const CrossShardWaits::Step step = waits_.advance(session, command, arguments);
     if (step != CrossShardWaits::Step::kTry) return step == CrossShardWaits::Step::kAnswered;
@@ -127,6 +127,7 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
     return fail(session, request, why);
   }
   if (!protocol_.serving()) return retry(session, request, kStaleMapPause_us, kShardDownError);
+  if (idempotency_.awaits_reply(session)) return retry(session, request, kStaleMapPause_us, kUndeliveredError);
   const bool may_write = command.id != CommandId::kWatch && !command.is(commands::kReadonly) && command.name != "info";
   if (may_write && !group_.takes_writes()) {
     if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
@@ -155,7 +156,7 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
 void CrossShardCommands::plan_blocking(const Session& session, Request& request) {
   BlockingRequest& blocking = waits_.of(session).request;
   request.plan.split.reset();
-  request.plan.form = blocking.moves() || !session.idempotency_key.empty() ? Form::kGather : Form::kSplit;
+  request.plan.form = blocking.moves() ? Form::kGather : Form::kSplit;
   for (auto& [shard, probes] : blocking.probes(state_.store()->shards())) {
     request.plan.shares[shard].probes = std::move(probes);
   }
@@ -240,6 +241,9 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
                                                : CommitPlan::Form::kGather,
                   .command = is_transaction ? CommandId::kTransaction : command.id,
                   .resp3 = session.writer().resp3()};
+  if (plan.form == CommitPlan::Form::kSplit && !session.idempotency_key.empty()) {
+    plan.reply_layout = request.plan.split->replies().encode();
+  }
   for (const auto& [shard, part] : attempts_.at(plan.id).parts) {
     CommitPlan::Part& planned = plan.parts[shard];
     planned = {part.answer->index, part.answer->token, part.answer->shift_ms};
@@ -295,13 +299,13 @@ bool CrossShardCommands::follow_commit(Session& session, Request& request) {
 }
 
 void CrossShardCommands::join_replies(Session& session, const Request& request) {
-  std::map<ShardId, std::string_view> replies;
+  PartReplies replies;
   for (const auto& [shard, part] : attempts_.at(*request.attempt).parts) {
     if (part.replies) replies[shard] = *part.replies;
   }
   const ClientOutput::Reply written(output_, session, request.silent);
-  if (!request.plan.split->join(replies, group_.next_seed(), session.writer())) {
-    session.writer().error("INDOUBT The command has committed, but a shard has not delivered its reply");
+  if (!request.plan.split->replies().join(replies, group_.next_seed(), session.writer())) {
+    session.writer().error(kUndeliveredError);
   }
 }
 

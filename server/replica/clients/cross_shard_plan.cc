@@ -34,10 +34,8 @@ void add_foreign_watches(const Session& session, CrossShardPlan& plan) {
   }
 }
 
-// CLIENT ONCE rules out the split form, because it needs the whole reply in the entry that commits.
 std::optional<SplitPlan> split_of(const Session& session, const Command& command, CrossShardPlan::Arguments arguments,
                                   const store::Store& store, const std::vector<ShardId>& all) {
-  if (!session.idempotency_key.empty() && command.name != "mset") return std::nullopt;
   const auto owner_of = [&](std::string_view key) { return owner_of_slot(store.shards(), store::slot_of(key)); };
   const SplitPlan::Layout layout{owner_of, store.shards().self, all};
   if (command.id != CommandId::kExec) return SplitPlan::of_command(command, arguments, session.db, layout);

@@ -4,6 +4,7 @@
 
 #include "server/commands/feature_level.h"
 #include "server/replica/state/once.h"
+#include "server/replica/state/split_replies.h"
 
 namespace redraft::replica {
 
@@ -37,6 +38,11 @@ bool Idempotency::has_run(const Session& session) const {
   IdempotencyTable::Answer answer;
   return id && session.authenticated && group_.leading() &&
          state_.look_up_id(*id, answer) == IdempotencyTable::Use::kAnswered;
+}
+
+bool Idempotency::awaits_reply(const Session& session) const {
+  return has_run(session) &&
+         awaits_parts(state_.store()->shards(), *IdempotencyTable::read(session.idempotency_key.id()));
 }
 
 bool Idempotency::answer_as_retry(Session& session, const Pending& head, std::string_view id_text) {

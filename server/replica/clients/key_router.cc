@@ -87,7 +87,8 @@ std::optional<bool> KeyRouter::route_data(Session& session, const Command& comma
     if (is_exec || command.id == CommandId::kWatch) return std::nullopt;
     return redirects_.redirect_or_hold(session, command, arguments);
   }
-  if (!session.idempotency_key.empty() && idempotency_.has_run(session) && !command.is(commands::kReadonly)) {
+  if (!session.idempotency_key.empty() && idempotency_.has_run(session) && !command.is(commands::kReadonly) &&
+      !idempotency_.awaits_reply(session)) {
     return answer_locked(session, command);  // which repeats the stored reply instead
   }
   return cross_shard_.dispatch(session, command, arguments, keys_);

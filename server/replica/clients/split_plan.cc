@@ -4,30 +4,11 @@
 #include <array>
 
 #include "resp/number.h"
-#include "resp/reply_reader.h"
 #include "server/commands/scripts.h"
 #include "server/replica/clients/all_shards.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
-
-namespace {
-
-// Returns the elements of an encoded array, or none if it is malformed.
-std::vector<std::string_view> elements_of_array(std::string_view array) {
-  std::vector<std::string_view> elements;
-  const std::size_t header_end = array.find('\n');
-  if (header_end == std::string_view::npos) return elements;
-  for (std::string_view rest = array.substr(header_end + 1); !rest.empty();) {
-    const resp::ReplyRead read = resp::read_reply(rest);
-    if (read.outcome != resp::ReplyRead::Outcome::kReply) return {};
-    elements.push_back(rest.substr(0, read.consumed));
-    rest.remove_prefix(read.consumed);
-  }
-  return elements;
-}
-
-}  // namespace
 
 std::optional<SplitPlan> SplitPlan::of_command(const commands::Command& command, Arguments arguments, std::uint32_t db,
                                                const Layout& layout) {
@@ -39,7 +20,7 @@ std::optional<SplitPlan> SplitPlan::of_command(const commands::Command& command,
 std::optional<SplitPlan> SplitPlan::of_transaction(std::string_view queued, std::uint32_t db, std::uint32_t db_count,
                                                    const Layout& layout) {
   SplitPlan plan(db);
-  plan.is_transaction_ = true;
+  plan.replies_.is_transaction = true;
   CommandReader reader(queued);
   std::vector<std::string_view> arguments;
   for (CommandHeader header; reader.next(header, arguments);) {
@@ -56,7 +37,7 @@ std::optional<SplitPlan> SplitPlan::of_transaction(std::string_view queued, std:
 
 SplitPlan SplitPlan::of_pieces(const commands::Command& command, std::span<const Piece> pieces, std::uint32_t db) {
   SplitPlan plan(db);
-  plan.sources_.push_back({&command});
+  plan.replies_.sources.push_back({&command});
   for (const Piece& piece : pieces) plan.append(piece.shard, command.id, piece.arguments);
   return plan;
 }
@@ -64,7 +45,7 @@ SplitPlan SplitPlan::of_pieces(const commands::Command& command, std::span<const
 bool SplitPlan::add(const commands::Command& command, Arguments arguments, const Layout& layout) {
   // Scripts and SORT check permissions as they run, which only the coordinator can do. SCAN has no shard.
   if (commands::is_script_call(command) || command.name.starts_with("sort") || command.name == "scan") return false;
-  sources_.push_back({&command});
+  replies_.sources.push_back({&command});
   if (!layout.all.empty() && reach_of(command, arguments) != Reach::kOneShard) {
     for (const store::ShardId shard : layout.all) append(shard, command.id, arguments);
     return true;
@@ -102,30 +83,12 @@ void SplitPlan::append(store::ShardId shard, commands::CommandId id, Arguments a
     ++share.count;
   }
   append_command(share.commands, {.id = id, .db = db_}, arguments);
-  sources_.back().places.emplace_back(shard, share.count++);
+  replies_.sources.back().places.emplace_back(shard, share.count++);
 }
 
 std::string_view SplitPlan::commands_of(store::ShardId shard) const {
   const auto share = shares_.find(shard);
   return share == shares_.end() ? std::string_view() : share->second.commands;
-}
-
-bool SplitPlan::join(const std::map<store::ShardId, std::string_view>& replies, std::uint64_t random,
-                     resp::Writer& reply) const {
-  std::map<store::ShardId, std::vector<std::string_view>> elements;
-  for (const auto& [shard, share] : shares_) {
-    const auto array = replies.find(shard);
-    if (array != replies.end()) elements[shard] = elements_of_array(array->second);
-    if (elements[shard].size() != share.count) return false;
-  }
-  if (is_transaction_) reply.array(sources_.size());
-  std::vector<ShardReply> parts;
-  for (const Source& source : sources_) {
-    parts.clear();
-    for (const auto& [shard, position] : source.places) parts.push_back({elements[shard][position]});
-    merge_replies(*source.command, parts, random++, reply);
-  }
-  return true;
 }
 
 }  // namespace redraft::replica

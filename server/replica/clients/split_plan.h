@@ -9,15 +9,15 @@
 #include <string_view>
 #include <vector>
 
-#include "resp/writer.h"
 #include "server/commands/command.h"
+#include "server/replica/state/split_replies.h"
 #include "server/store/slot_table.h"
 
 namespace redraft::replica {
 
 // Divides a command or transaction into commands that each shard can run on its own keys, so that no stored value has
-// to travel, and joins their replies. This is possible for MSET, DEL and UNLINK, and for a transaction in which every
-// other command has its keys on one shard. A command for all shards runs on each of them.
+// to travel. This is possible for MSET, DEL and UNLINK, and for a transaction in which every other command has its keys
+// on one shard. A command for all shards runs on each of them.
 class SplitPlan {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -44,20 +44,13 @@ class SplitPlan {
 
   // Returns a shard's commands, encoded as the queued commands of a logged EXEC.
   [[nodiscard]] std::string_view commands_of(store::ShardId shard) const;
-  // Writes the reply, given the array of replies from each shard. Returns false, and writes nothing, if one is missing.
-  [[nodiscard]] bool join(const std::map<store::ShardId, std::string_view>& replies, std::uint64_t random,
-                          resp::Writer& reply) const;
+  [[nodiscard]] const ReplyLayout& replies() const { return replies_; }
 
  private:
   struct Share {
     std::string commands;
     std::size_t count = 0;
     std::uint32_t db = 0;  // that these commands leave selected
-  };
-  // Where the reply of one of the client's commands comes from: shards, and positions in their replies.
-  struct Source {
-    const commands::Command* command = nullptr;
-    std::vector<std::pair<store::ShardId, std::size_t>> places = {};
   };
 
   explicit SplitPlan(std::uint32_t db) : first_db_(db), db_(db) {}
@@ -66,9 +59,8 @@ class SplitPlan {
 
   std::uint32_t first_db_;
   std::uint32_t db_;
-  bool is_transaction_ = false;
   std::map<store::ShardId, Share> shares_;
-  std::vector<Source> sources_;
+  ReplyLayout replies_;
 };
 
 }  // namespace redraft::replica

@@ -85,7 +85,7 @@ void CommitProtocol::receive(ShardId from, std::string_view message) {
       return attempts_.answered(from, std::move(*step));
     case Type::kFinished:
       attempts_.finished(from, step->id, step->data);
-      return coordinator_.finished(from, step->id);
+      return coordinator_.finished(from, *step);
     case Type::kAsk:
       return coordinator_.asked(from, *step);
     case Type::kHandOver:

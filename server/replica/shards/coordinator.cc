@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/planted.h"
+#include "server/replica/state/split_replies.h"
 
 namespace redraft::replica {
 
@@ -67,11 +68,12 @@ void Coordinator::asked(ShardId from, const ShardStep& question) {
   holds_lock ? send_abort(shards.self, question.id) : send_abort(from, question.id, question.index);
 }
 
-void Coordinator::finished(ShardId from, const AttemptId& id) {
-  const auto delivery = deliveries_.find(id);
-  const auto decision = channel_.shards().decisions.find(id);
+void Coordinator::finished(ShardId from, const ShardStep& answer) {
+  const auto delivery = deliveries_.find(answer.id);
+  const auto decision = channel_.shards().decisions.find(answer.id);
   if (delivery == deliveries_.end() || decision == channel_.shards().decisions.end()) return;
-  if (!delivery->second.finished.insert(from).second) return;
+  const bool needs_replies = !decision->second.unjoined_reply.empty();
+  if (!delivery->second.finished.emplace(from, needs_replies ? answer.data : std::string()).second) return;
   if (delivery->second.finished.size() < decision->second.parts.size()) return;
   delivery->second.repeat_at_us = (channel_.now_us() / kDoneInterval_us + 1) * kDoneInterval_us;
 }
@@ -101,7 +103,10 @@ void Coordinator::deliver(const AttemptId& id, const store::Decision& decision) 
     send_unlock(shard, id, decision);
     delivery.repeat_at_us += part.work.size() / kUnlockBytesPerUs;
   }
-  if (complete) channel_.log({.type = ShardStep::Type::kDone, .id = id});
+  if (!complete) return;
+  PartReplies replies;
+  if (!decision.unjoined_reply.empty()) replies.insert(delivery.finished.begin(), delivery.finished.end());
+  channel_.log({.type = ShardStep::Type::kDone, .id = id, .data = encode_part_replies(replies)});
 }
 
 void Coordinator::reset() {

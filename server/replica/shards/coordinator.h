@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "server/replica/shards/step_channel.h"
@@ -26,14 +27,14 @@ class Coordinator {
   void forget(const AttemptId& id) { open_.erase(id); }
 
   void asked(ShardId from, const ShardStep& question);
-  void finished(ShardId from, const AttemptId& id);
+  void finished(ShardId from, const ShardStep& answer);
   void turn();
   void reset();
   [[nodiscard]] bool work_is_left() const { return has_news_; }
 
  private:
   struct Delivery {
-    std::set<ShardId> finished;
+    std::map<ShardId, std::string> finished;  // with their replies, if the decision has an unjoined reply
     std::uint64_t repeat_at_us = 0;
   };
 

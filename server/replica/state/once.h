@@ -36,6 +36,11 @@ inline void add_id(const Once& once, CommandHeader& header, std::vector<std::str
   return once;
 }
 
+// Returns the id that marks a command as committed while its reply still needs those of other shards.
+[[nodiscard]] inline store::IdempotencyTable::Id commit_marker_of(const store::IdempotencyTable::Id& id) {
+  return {id.made_ms, ~id.hash};
+}
+
 inline constexpr std::string_view kIdTooOldError =
     "ONCELATE The id is too old: it is not known any more whether its command has run, and it does not run now";
 

@@ -45,6 +45,7 @@ struct Ran {
   std::string whole;                      // the reassembled command, encoded, if this was its last fragment
   std::uint64_t earlier_index = 0;  // if not 0, the command already ran in that entry and only its reply was repeated
   std::optional<store::IdempotencyTable::Id> id;  // the command's CLIENT ONCE id
+  bool reply_follows = false;  // the command has committed, and its reply still needs those of other shards
 };
 
 // Receives the replies of applied commands and notifications of their effects. The state machine does not know which

@@ -8,6 +8,7 @@
 #include "base/planted.h"
 #include "server/replica/state/borrowed_keys.h"
 #include "server/replica/state/shard_entries.h"
+#include "server/replica/state/split_replies.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::replica {
@@ -80,9 +81,24 @@ bool ShardEntries::commit_split(commands::Context& context, const CommitPlan& pl
       decision.parts[shard] = {part.lock_index, work.encode()};
     }
   }
+  ran.reply_follows = ran.id && plan.form == CommitPlan::Form::kSplit;
+  if (ran.reply_follows) {
+    const std::string own_replies = encode_part_replies({{plan.id.shard, replies}});
+    decision.unjoined_reply = UnjoinedReply{*ran.id, plan.resp3, plan.reply_layout, own_replies}.encode();
+  }
   record_decision(plan.id, std::move(decision));
   if (plan.form == CommitPlan::Form::kSplitMset) context.reply.ok();
   return true;
+}
+
+// Applies kDone: all shards have run their parts, so a reply that CLIENT ONCE needs can be stored.
+void ShardEntries::end_decision(const ShardStep& step) {
+  const auto ended = shards().decisions.extract(step.id);
+  if (ended.empty() || ended.mapped().unjoined_reply.empty()) return;
+  const store::Decision& decision = ended.mapped();
+  const UnjoinedReply unjoined = UnjoinedReply::decode(decision.unjoined_reply);
+  state_.store()->idempotency_table().add(unjoined.id, decision.token, unjoined.resp3,
+                                          unjoined.join(step.data, decision.token));
 }
 
 // Runs one shard's share of a committed command, and returns the replies as an array. Permissions and memory were
@@ -125,7 +141,7 @@ bool ShardEntries::commit_gather(commands::Context& context, const CommitPlan& p
 
 void ShardEntries::record_decision(const AttemptId& id, store::Decision decision) {
   decision.token = state_.token();
-  if (!decision.parts.empty()) shards().decisions[id] = std::move(decision);
+  if (!decision.parts.empty() || !decision.unjoined_reply.empty()) shards().decisions[id] = std::move(decision);
 }
 
 }  // namespace redraft::replica

@@ -70,7 +70,7 @@ void ShardEntries::apply_step(commands::Context& context) {
       fail_job(*step);
       break;
     case ShardStep::Type::kDone:
-      shards().decisions.erase(step->id);
+      end_decision(*step);
       break;
     default:
       fail("only the steps that change a shard's state are logged");

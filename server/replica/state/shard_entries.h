@@ -52,6 +52,7 @@ class ShardEntries {
   [[nodiscard]] bool commit_split(commands::Context& context, const CommitPlan& plan, Ran& ran, std::string& replies);
   [[nodiscard]] bool commit_gather(commands::Context& context, const CommitPlan& plan, Ran& ran);
   void record_decision(const AttemptId& id, store::Decision decision);
+  void end_decision(const ShardStep& step);
 
   StateMachine& state_;
   Replies& replies_;

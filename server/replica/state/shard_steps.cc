@@ -141,7 +141,7 @@ std::string CommitPlan::encode() const {
     encode_names(part.keys, to);
     to.bytes(part.data);
   }
-  return to.take();
+  return to.bytes(reply_layout).take();
 }
 
 std::optional<CommitPlan> CommitPlan::decode(std::string_view bytes) {
@@ -154,6 +154,7 @@ std::optional<CommitPlan> CommitPlan::decode(std::string_view bytes) {
     const ShardId shard = from.number32();
     plan.parts[shard] = {from.number(), from.number(), from.number(), decode_names(from), std::string(from.bytes())};
   }
+  plan.reply_layout = from.bytes();
   if (!from.done()) return std::nullopt;
   return plan;
 }

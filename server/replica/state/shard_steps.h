@@ -20,6 +20,8 @@ using store::AttemptId;
 using store::ShardId;
 
 inline constexpr std::string_view kLockedError = "TRYAGAIN A key is locked by a cross-shard command or a slot move";
+inline constexpr std::string_view kUndeliveredError =
+    "INDOUBT The command has committed, but a shard has not delivered its reply";
 
 // How a participant answers a request.
 enum class StepOutcome : std::uint8_t {
@@ -51,7 +53,7 @@ struct ShardStep {
     // Entries that a coordinator logs
     kHandOver,  // job, index: the target's lock
     kFailJob,   // job, data: the reason
-    kDone,
+    kDone,      // data: the other shards' replies, if the decision has an unjoined reply
     // Messages that are never logged
     kGrant,      // answers kLock and kImport: outcome, index, token, piece, slots, readiness, data: values
     kFinished,   // answers kUnlock: data: the replies of the part's commands, if they are still known
@@ -143,6 +145,7 @@ struct CommitPlan {
   commands::CommandId command = commands::CommandId::kNone;
   bool resp3 = false;
   std::map<ShardId, Part> parts = {};  // including the coordinator's
+  std::string reply_layout = {};       // in the split form with CLIENT ONCE: an encoded ReplyLayout
 
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static std::optional<CommitPlan> decode(std::string_view bytes);

@@ -21,6 +21,7 @@
 #include "server/replica/state/map_changes.h"
 #include "server/replica/state/move_jobs.h"
 #include "server/replica/state/once.h"
+#include "server/replica/state/split_replies.h"
 #include "server/replica/state/user_changes.h"
 #include "server/store/part.h"
 
@@ -463,7 +464,14 @@ store::IdempotencyTable::Policy StateMachine::id_policy() const {
 
 store::IdempotencyTable::Use StateMachine::look_up_id(const store::IdempotencyTable::Id& id,
                                                       store::IdempotencyTable::Answer& answer) const {
-  return store_->idempotency_table().look_up(id, wall_ms(), answer, id_policy());
+  using Use = store::IdempotencyTable::Use;
+  const store::IdempotencyTable& table = store_->idempotency_table();
+  const Use use = table.look_up(id, wall_ms(), answer, id_policy());
+  if (use == Use::kAnswered || !store_->shards().active()) return use;
+  if (table.look_up(commit_marker_of(id), wall_ms(), answer, id_policy()) != Use::kAnswered) return use;
+  // If the marker has come with a slot of another shard, the reply never follows.
+  if (awaits_parts(store_->shards(), id)) answer.reply = '-' + std::string(kUndeliveredError) + "\r\n";
+  return Use::kAnswered;
 }
 
 void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran& ran) {
@@ -499,7 +507,7 @@ void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran
     const Caller caller = command.caller();
     return answers.wait({caller.node, caller.connection, caller.number}, {*id, command.once.resp3});
   }
-  if (!ran.refused) answers.add(*id, token(), command.once.resp3, text);
+  if (!ran.refused) answers.add(ran.reply_follows ? commit_marker_of(*id) : *id, token(), command.once.resp3, text);
   reply.raw(text);
 }
 

@@ -1,0 +1,173 @@
+#include "server/replica/state/split_replies.h"
+
+#include <algorithm>
+
+#include "resp/number.h"
+#include "resp/reply_reader.h"
+#include "server/store/codec.h"
+
+namespace redraft::replica {
+
+namespace {
+
+bool is_null_reply(std::string_view text) {
+  return text.starts_with('_') || text.starts_with("*-1") || text.starts_with("$-1");
+}
+
+// Joins arrays or maps without parsing their elements. Null replies add nothing.
+void concatenate_replies(std::span<const ShardReply> replies, resp::Writer& reply) {
+  std::size_t count = 0;
+  std::vector<std::string_view> bodies;
+  bool is_map = false;
+  for (const ShardReply& one : replies) {
+    const std::size_t header_end = one.text.find("\r\n");
+    if (is_null_reply(one.text) || header_end == std::string_view::npos) continue;
+    is_map = one.text.starts_with('%');
+    count += resp::parse_uint64(one.text.substr(1, header_end - 1)).value_or(0);
+    bodies.push_back(one.text.substr(header_end + 2));
+  }
+  if (bodies.empty()) return reply.null_array();
+  is_map ? reply.map(count) : reply.array(count);
+  for (const std::string_view body : bodies) reply.raw(body);
+}
+
+void choose_random_reply(std::span<const ShardReply> replies, std::uint64_t random, resp::Writer& reply) {
+  const auto weight = [](const ShardReply& one) { return is_null_reply(one.text) ? 0 : one.weight; };
+  std::uint64_t total = 0;
+  for (const ShardReply& one : replies) total += weight(one);
+  if (total == 0) return reply.null();
+  random %= total;
+  for (const ShardReply& one : replies) {
+    if (random < weight(one)) return reply.raw(one.text);
+    random -= weight(one);
+  }
+}
+
+// A script exists only if EVALSHA finds it on whichever shard it runs.
+void intersect_script_flags(std::span<const ShardReply> replies, resp::Writer& reply) {
+  std::vector<bool> exists;
+  for (const ShardReply& one : replies) {
+    const std::vector<resp::Reply> flags = resp::read_reply(one.text).reply.elements;
+    exists.resize(flags.size(), true);
+    for (std::size_t i = 0; i < flags.size(); ++i) exists[i] = exists[i] && flags[i].integer != 0;
+  }
+  reply.array(exists.size());
+  for (const bool flag : exists) reply.integer(flag ? 1 : 0);
+}
+
+// Returns the elements of an encoded array, or none if it is malformed.
+std::vector<std::string_view> elements_of_array(std::string_view array) {
+  std::vector<std::string_view> elements;
+  const std::size_t header_end = array.find('\n');
+  if (header_end == std::string_view::npos) return elements;
+  for (std::string_view rest = array.substr(header_end + 1); !rest.empty();) {
+    const resp::ReplyRead read = resp::read_reply(rest);
+    if (read.outcome != resp::ReplyRead::Outcome::kReply) return {};
+    elements.push_back(rest.substr(0, read.consumed));
+    rest.remove_prefix(read.consumed);
+  }
+  return elements;
+}
+
+void decode_part_replies(std::string_view bytes, PartReplies& replies) {
+  for (store::Decoder from(bytes); from.more();) {
+    const store::ShardId shard = from.number32();
+    replies[shard] = from.bytes();
+  }
+}
+
+bool decode_reply_layout(std::string_view bytes, ReplyLayout& layout) {
+  store::Decoder from(bytes);
+  layout.is_transaction = from.flag();
+  while (from.more()) {
+    ReplyLayout::Source& source = layout.sources.emplace_back();
+    source.command = commands::find_command(static_cast<commands::CommandId>(from.number(commands::kCommandIdsEnd)));
+    for (std::size_t left = from.count(); left > 0; --left) source.places.push_back({from.number32(), from.number()});
+    if (source.command == nullptr || source.places.empty()) return false;
+  }
+  return from.done();
+}
+
+}  // namespace
+
+void merge_replies(const commands::Command& command, std::span<const ShardReply> replies, std::uint64_t random,
+                   resp::Writer& reply) {
+  if (replies.size() == 1 && command.name != "randomkey") return reply.raw(replies.front().text);
+  for (const ShardReply& one : replies) {
+    if (one.text.starts_with('-')) return reply.raw(one.text);
+  }
+  const std::string_view name = command.name;
+  if (name == "keys" || name == "xread" || name == "xreadgroup") return concatenate_replies(replies, reply);
+  if (name == "randomkey") return choose_random_reply(replies, random, reply);
+  if (name == "script|exists") return intersect_script_flags(replies, reply);
+  if (name != "del" && name != "unlink" && name != "dbsize") return reply.raw(replies.front().text);
+  std::int64_t sum = 0;
+  for (const ShardReply& one : replies) sum += resp::read_reply(one.text).reply.integer;
+  reply.integer(sum);
+}
+
+std::string encode_part_replies(const PartReplies& replies) {
+  std::size_t bytes = 0;
+  for (const auto& [shard, array] : replies) bytes += array.size();
+  if (bytes > store::IdempotencyTable::kReplyMax) return {};
+  store::Encoder to;
+  for (const auto& [shard, array] : replies) to.number(shard).bytes(array);
+  return to.take();
+}
+
+bool ReplyLayout::join(const PartReplies& replies, std::uint64_t random, resp::Writer& reply) const {
+  std::map<store::ShardId, std::vector<std::string_view>> elements;
+  for (const auto& [shard, array] : replies) elements[shard] = elements_of_array(array);
+  for (const Source& source : sources) {
+    for (const auto& [shard, position] : source.places) {
+      if (position >= elements[shard].size()) return false;
+    }
+  }
+  if (is_transaction) reply.array(sources.size());
+  std::vector<ShardReply> parts;
+  for (const Source& source : sources) {
+    parts.clear();
+    for (const auto& [shard, position] : source.places) parts.push_back({elements[shard][position]});
+    merge_replies(*source.command, parts, random++, reply);
+  }
+  return true;
+}
+
+std::string ReplyLayout::encode() const {
+  store::Encoder to;
+  to.flag(is_transaction);
+  for (const Source& source : sources) {
+    to.number(static_cast<std::uint64_t>(source.command->id)).number(source.places.size());
+    for (const auto& [shard, position] : source.places) to.number(shard).number(position);
+  }
+  return to.take();
+}
+
+std::string UnjoinedReply::encode() const {
+  store::Encoder to;
+  return to.number(id.made_ms).number(id.hash).flag(resp3).bytes(layout).bytes(own_replies).take();
+}
+
+UnjoinedReply UnjoinedReply::decode(std::string_view bytes) {
+  store::Decoder from(bytes);
+  return {{from.number(), from.number()}, from.flag(), from.bytes(), from.bytes()};
+}
+
+std::string UnjoinedReply::join(std::string_view other_replies, std::uint64_t random) const {
+  PartReplies replies;
+  decode_part_replies(own_replies, replies);
+  decode_part_replies(other_replies, replies);
+  ReplyLayout decoded;
+  std::string text;
+  resp::Writer writer(text, resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
+  return decode_reply_layout(layout, decoded) && decoded.join(replies, random, writer) ? text : std::string();
+}
+
+bool awaits_parts(const store::ShardState& shards, const store::IdempotencyTable::Id& id) {
+  return std::ranges::any_of(shards.decisions, [&id](const auto& decision) {
+    const std::string& unjoined = decision.second.unjoined_reply;
+    return !unjoined.empty() && UnjoinedReply::decode(unjoined).id == id;
+  });
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "resp/writer.h"
+#include "server/commands/command.h"
+#include "server/store/idempotency_table.h"
+#include "server/store/shard_state.h"
+
+namespace redraft::replica {
+
+// How the replies of several shards become the one reply that a client gets.
+
+struct ShardReply {
+  std::string_view text;
+  std::uint64_t weight = 1;  // for RANDOMKEY: the number of the shard's keys
+};
+
+// Writes the reply of a command that ran on several shards, on each with its own keys. If any shard has an error, that
+// is the reply. `random` chooses among the replies of RANDOMKEY.
+void merge_replies(const commands::Command& command, std::span<const ShardReply> replies, std::uint64_t random,
+                   resp::Writer& reply);
+
+// The array of replies of each shard's part of a split request.
+using PartReplies = std::map<store::ShardId, std::string_view>;
+
+// Leaves out the replies if they are too large to be stored for CLIENT ONCE.
+[[nodiscard]] std::string encode_part_replies(const PartReplies& replies);
+
+// Tells where the replies of a split request's commands are among those of its parts.
+struct ReplyLayout {
+  struct Source {
+    const commands::Command* command = nullptr;
+    std::vector<std::pair<store::ShardId, std::size_t>> places = {};  // shards, and positions in their replies
+  };
+
+  bool is_transaction = false;
+  std::vector<Source> sources;  // one for each command of the client
+
+  // Writes the request's reply. Returns false, and writes nothing, if a part's reply is missing.
+  [[nodiscard]] bool join(const PartReplies& replies, std::uint64_t random, resp::Writer& reply) const;
+  [[nodiscard]] std::string encode() const;
+};
+
+// A split request with a CLIENT ONCE id that has committed. Its reply can be stored only when all shards have run their
+// parts, so this record is kept with the decision until then.
+struct UnjoinedReply {
+  store::IdempotencyTable::Id id;
+  bool resp3 = false;
+  std::string_view layout;       // an encoded ReplyLayout
+  std::string_view own_replies;  // encoded PartReplies
+
+  [[nodiscard]] std::string encode() const;
+  // The result refers to `bytes`.
+  [[nodiscard]] static UnjoinedReply decode(std::string_view bytes);
+  // Returns the reply, given the encoded PartReplies of the other shards. It is empty if a part's reply is missing.
+  [[nodiscard]] std::string join(std::string_view other_replies, std::uint64_t random) const;
+};
+
+// Returns true if the command with this id has committed on this shard, and its reply is still unjoined.
+[[nodiscard]] bool awaits_parts(const store::ShardState& shards, const store::IdempotencyTable::Id& id);
+
+}  // namespace redraft::replica
