@@ -36,6 +36,8 @@ struct PublishingNode final : ShardPublisher::Owner {
       if (to != shard) in_flight.push_back({to, 0, std::string(batch)});
     }
   }
+  void send_to_shard(ShardId to, std::string_view batch) override { in_flight.push_back({to, 0, std::string(batch)}); }
+  void publisher_restarted(ShardId from) override { missed(from); }
   void deliver(std::string_view channel, std::string_view text) override {
     const std::size_t source = std::stoul(std::string(channel));
     const std::uint64_t number = std::stoull(std::string(text));

@@ -164,8 +164,12 @@ void ShardServices::send_to_members(std::string_view batch) {
 
 void ShardServices::send_to_other_shards(std::string_view batch) {
   for (const ShardId shard : node_.shard_network().shards()) {
-    if (shard != requests_.shard().self) node_.shard_network().send(shard, ShardChannel::kPublish, std::string(batch));
+    if (shard != requests_.shard().self) send_to_shard(shard, batch);
   }
+}
+
+void ShardServices::send_to_shard(ShardId shard, std::string_view batch) {
+  node_.shard_network().send(shard, ShardChannel::kPublish, std::string(batch));
 }
 
 void ShardServices::deliver(std::string_view channel, std::string_view text) {
@@ -177,6 +181,18 @@ void ShardServices::missed(ShardId shard) {
                                                   "disconnecting the subscribers of this node so that they notice",
                                                   shard));
   node_.clients().events().miss_messages();
+}
+
+// A proxied subscriber stays connected through a crash, as it does with one shard.
+void ShardServices::publisher_restarted(ShardId shard) {
+  node_.host().log(LogLevel::kNotice,
+                   fmt::format("A node of shard {} has restarted, and its last pub/sub messages may be lost: "
+                               "disconnecting the subscribers of this node's main port so that they notice",
+                               shard));
+  node_.clients().sessions().for_each([this](Session& session) {
+    if (session.subscribed() && !session.closing && !session.proxy.active)
+      node_.clients().closer().close_after_replies(session);
+  });
 }
 
 }  // namespace redraft::replica

@@ -53,8 +53,10 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   void send_to_member(std::uint64_t node, std::string_view batch) override { relay(batch, std::span(&node, 1)); }
   void send_to_members(std::string_view batch) override;
   void send_to_other_shards(std::string_view batch) override;
+  void send_to_shard(ShardId shard, std::string_view batch) override;
   void deliver(std::string_view channel, std::string_view text) override;
   void missed(ShardId shard) override;
+  void publisher_restarted(ShardId shard) override;
 
   Node& node_;
   AdminRequests requests_;

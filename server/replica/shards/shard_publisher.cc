@@ -12,8 +12,12 @@ constexpr std::size_t kPublishQueueMax = std::size_t{64} << 20;
 constexpr std::uint64_t kAnnounceFirst_us = 1'000'000;
 constexpr std::uint64_t kAnnounceIntervalMax_us = 16'000'000;
 constexpr std::uint64_t kNeverAnnounce = ~std::uint64_t{0};
+constexpr std::size_t kForwardedBytesMax = std::size_t{4} << 20;
+constexpr std::size_t kForwardedBatchesMax = 8192;
+constexpr std::uint64_t kResendWait_us = 500'000;
 
-// The start of a batch. A batch without messages is an announcement, and has no number of its own.
+// The start of a batch. A batch without messages is an announcement, and has no number of its own. A header without a
+// node is a leader's request to resend.
 struct PublishHeader {
   store::ShardId shard = store::kNoShard;
   std::uint64_t node = 0;
@@ -51,6 +55,11 @@ void ShardPublisher::turn(const Position& position) {
     announce_at_us_ = position.now_us + kAnnounceFirst_us;
   }
   if (position.leader != 0 && (unsent_.size() > 0 || position.now_us >= announce_at_us_)) send_batch(position);
+  if (!held_.empty() && position.now_us >= held_until_us_) {
+    asked_.clear();
+    held_bytes_ = 0;
+    for (const Received& held : std::exchange(held_, {})) receive(position, held);
+  }
   if (received_.empty()) return;
   received_bytes_ = 0;
   for (const Received& received : std::exchange(received_, {})) receive(position, received);
@@ -64,6 +73,10 @@ void ShardPublisher::stop() {
   received_.clear();
   received_bytes_ = 0;
   sources_.clear();
+  forwarded_.clear();
+  held_.clear();
+  asked_.clear();
+  forwarded_bytes_ = held_bytes_ = 0;
 }
 
 void ShardPublisher::send_batch(const Position& position) {
@@ -82,7 +95,23 @@ void ShardPublisher::send_batch(const Position& position) {
                         ? kNeverAnnounce
                         : position.now_us + std::clamp(idle_us, kAnnounceFirst_us, kAnnounceIntervalMax_us);
   const std::string batch = header.encode() + unsent_.take();
-  position.leader == position.node ? owner_.send_to_other_shards(batch) : owner_.send_to_member(position.leader, batch);
+  position.leader == position.node ? forward(batch) : owner_.send_to_member(position.leader, batch);
+}
+
+void ShardPublisher::forward(std::string_view batch) {
+  owner_.send_to_other_shards(batch);
+  if (batch.size() > kForwardedBytesMax) return;
+  forwarded_bytes_ += forwarded_.emplace_back(batch).size();
+  for (; forwarded_bytes_ > kForwardedBytesMax || forwarded_.size() > kForwardedBatchesMax; forwarded_.pop_front()) {
+    forwarded_bytes_ -= forwarded_.front().size();
+  }
+}
+
+void ShardPublisher::hold(const Position& position, ShardId source, const Received& received) {
+  if (held_.empty()) held_until_us_ = position.now_us + kResendWait_us;
+  held_.push_back({received.batch, true, true});
+  held_bytes_ += sizeof(Received) + received.batch.size();
+  if (asked_.insert(source).second) owner_.send_to_shard(source, PublishHeader{position.shard}.encode());
 }
 
 void ShardPublisher::receive(const Position& position, const Received& received) {
@@ -90,18 +119,27 @@ void ShardPublisher::receive(const Position& position, const Received& received)
   const PublishHeader header = PublishHeader::decode(from);
   if (!from.ok()) return;
   if (header.shard == position.shard) {
-    if (!received.from_leader && position.leader == position.node) owner_.send_to_other_shards(received.batch);
+    if (!received.from_leader && position.leader == position.node) forward(received.batch);
     return;
   }
-  if (received.from_leader) owner_.send_to_members(received.batch);
+  if (header.node == 0) {
+    for (const std::string& batch : forwarded_) owner_.send_to_shard(header.shard, batch);
+    return;
+  }
   Source& source = sources_[{header.shard, header.node}];
   if (header.boot < source.boot) return;
-  // Nobody can tell what a node published between its last batch that arrived here and its restart.
-  bool lost = header.boot > source.boot && source.number != 0;
-  if (header.boot > source.boot) source = {.boot = header.boot};
+  if (header.boot > source.boot) {
+    // Nobody can tell what a node published between its last batch that arrived here and its restart.
+    if (source.number != 0) owner_.publisher_restarted(header.shard);
+    source = {.boot = header.boot};
+  }
   if (header.previous < source.number) return;  // a duplicate, or it was overtaken and reported as lost
   // Batches from before this node was a member were not meant for its subscribers.
-  lost = lost || (header.previous > source.number && header.previous_age_us <= position.now_us - listening_since_us_);
+  const bool lost = header.previous > source.number && header.previous_age_us <= position.now_us - listening_since_us_;
+  if (lost && received.from_leader && !received.was_held && held_bytes_ < kPublishQueueMax) {
+    return hold(position, header.shard, received);
+  }
+  if (received.from_leader) owner_.send_to_members(received.batch);
   source.number = header.previous + (from.more() ? 1 : 0);
   if (lost) owner_.missed(header.shard);
   while (from.more()) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -12,8 +13,9 @@
 namespace redraft::replica {
 
 // Carries published messages to the nodes of the other shards. A batch of messages goes from the publishing node to its
-// leader, from there to the other leaders, and on to their members. Nothing is stored or resent. The publishing node
-// numbers its batches, so each receiving node detects a loss anywhere on that path.
+// leader, from there to the other leaders, and on to their members. The publishing node numbers its
+// batches, so each receiving node detects a loss anywhere on that path. A leader that finds a gap first asks the other
+// leader to resend its recent batches, because every failover loses some.
 class ShardPublisher {
  public:
   using ShardId = store::ShardId;
@@ -27,9 +29,12 @@ class ShardPublisher {
     virtual void send_to_members(std::string_view batch) = 0;
     // Sends a batch from this shard's leader to all other leaders.
     virtual void send_to_other_shards(std::string_view batch) = 0;
+    virtual void send_to_shard(ShardId shard, std::string_view batch) = 0;
     virtual void deliver(std::string_view channel, std::string_view text) = 0;
     // Reports that messages from this shard were lost.
     virtual void missed(ShardId shard) = 0;
+    // Reports that a node of this shard has restarted. Messages from the moment of its crash may have been lost.
+    virtual void publisher_restarted(ShardId shard) = 0;
   };
 
   // This node's place in the cluster.
@@ -58,6 +63,7 @@ class ShardPublisher {
   struct Received {
     std::string batch;
     bool from_leader = false;  // it came from another shard's leader
+    bool was_held = false;
   };
   struct Source {
     std::uint64_t boot = 0;
@@ -66,7 +72,9 @@ class ShardPublisher {
 
   void keep(std::string_view batch, bool from_leader);
   void send_batch(const Position& position);
+  void forward(std::string_view batch);
   void receive(const Position& position, const Received& received);
+  void hold(const Position& position, ShardId source, const Received& received);
 
   Owner& owner_;
   ShardId shard_ = store::kNoShard;  // the shard of which this node has been a member since `listening_since_us_`
@@ -80,6 +88,15 @@ class ShardPublisher {
 
   std::deque<Received> received_;
   std::size_t received_bytes_ = 0;
+  // The batches that this leader has recently sent to the other shards.
+  std::deque<std::string> forwarded_;
+  std::size_t forwarded_bytes_ = 0;
+  // The batches that follow a gap wait for the resent ones until `held_until_us_`.
+  std::deque<Received> held_;
+  std::size_t held_bytes_ = 0;
+  std::uint64_t held_until_us_ = 0;
+  std::set<ShardId> asked_;  // to resend
+
   std::map<std::pair<ShardId, std::uint64_t>, Source> sources_;  // by shard and node
 };
 
