@@ -22,16 +22,8 @@ class ShardedApps(unittest.TestCase):
     def setUp(self):
         options = ("--election-timeout", 1000 * SLOWDOWN, "--leader-priority", 1)
         self.cluster = self.enterContext(Movable(3, 3, options))
-        # The applications' node hands leadership on when it is elected, so it is never killed.
         self.proxy_port, = free_ports(1)
-        group = self.cluster.groups[0]
-        leader = self.cluster.leader(group)
-        node = self.node = next(node for node in group if node is not leader)
-        node.stop()
-        node.command += ["--proxy-port", str(self.proxy_port), "--leader-priority", "0"]
-        node.start()
-        node.wait_ready(60)
-        self.cluster.wait_agreed()
+        self.node = self.cluster.add_lasting_proxy(self.proxy_port)
 
     def disturb(self, position):
         """Moves all slots away from a shard, and kills its leader meanwhile."""

@@ -96,6 +96,8 @@ class ConnectionState {
   [[nodiscard]] bool watch_broken() const { return watch_.broken; }
   // Returns true if the next command or transaction has an idempotency key (CLIENT ONCE) and can be resent unchanged.
   [[nodiscard]] bool has_id() const { return has_id_ && !watch_.active && !transaction_.aborted; }
+  // Returns true if that id was made by the proxy and not by the client.
+  [[nodiscard]] bool id_is_of_proxy() const;
 
   // Returns true if this connection's reads depend only on its user, protocol and database, so that a connection shared
   // with other clients can serve them.

@@ -44,18 +44,19 @@ Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionS
   return accept(reply, state) && state.can_rebuild() ? Outcome::kAccepted : Outcome::kClose;
 }
 
-// The reply is "+term id authenticated", or ":term" or an error from earlier releases. Returns false if the client's
-// connection cannot continue at this leader.
+// The reply is "+term id authenticated wall-ms", or ":term" or an error from earlier releases. Returns false if the
+// client's connection cannot continue at this leader.
 bool Handshake::accept(std::string_view reply, const ConnectionState& state) {
-  std::array<std::uint64_t, 3> numbers{};
+  std::array<std::uint64_t, 4> numbers{};
   std::string_view rest = reply.substr(1);
   for (std::uint64_t& number : numbers) number = take_number(rest);
-  const auto [term, client_id, authenticated] = numbers;
+  const auto [term, client_id, authenticated, wall_ms] = numbers;
   const bool kept_id = sends_notes_ && reply.front() == '+';
   is_first_release_ = reply.front() == '-';
   sends_notes_ = reply.front() == '+';
   const bool closed_on_purpose = std::exchange(closed_by_leader_, false) && !is_first_release_ && term == term_;
   term_ = term;
+  wall_ms_ = wall_ms;
   id_conflicts_ = 0;
   if (closed_on_purpose || (!kept_id && state.knows_its_id())) return false;
   if (!sends_notes_) return true;

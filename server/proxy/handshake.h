@@ -46,8 +46,9 @@ class Handshake {
   void closed_by_leader() { closed_by_leader_ = true; }
 
   [[nodiscard]] bool pending() const { return pending_; }
-  // These describe the node that last accepted a handshake. The term is 0 if it is not known.
+  // These describe the node that last accepted a handshake. The term and the time are 0 if they are not known.
   [[nodiscard]] std::uint64_t term() const { return term_; }
+  [[nodiscard]] std::uint64_t wall_ms() const { return wall_ms_; }
   [[nodiscard]] bool needs_no_password() const { return needs_no_password_; }
   [[nodiscard]] bool sends_notes() const { return sends_notes_; }
   // Returns true if the node runs release 76a1af7, which has neither CLIENT PROXIED nor CLIENT ONCE.
@@ -66,6 +67,7 @@ class Handshake {
   bool needs_no_password_ = false;
   std::uint32_t id_conflicts_ = 0;
   std::uint64_t term_ = 0;
+  std::uint64_t wall_ms_ = 0;
   std::uint64_t client_id_ = 0;
 };
 

@@ -16,6 +16,8 @@ namespace redraft::proxy {
 // The messages of a node that are meant for the proxy and not for its client; see server/replica/proxy_link.h.
 inline constexpr std::string_view kDismissed = "-CLOSED by the server";
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
+// The text after the time in a CLIENT ONCE id that the proxy has made.
+inline constexpr std::string_view kProxyIdTag = "-proxy:";
 
 // Returns the first element of an array or push message of strings, such as "message". `reply` may be incomplete.
 [[nodiscard]] inline std::string_view kind_of(std::string_view reply) {

@@ -17,6 +17,8 @@ constexpr std::string_view kInDoubt =
     "-INDOUBT outcome unknown: the connection to the leader was lost, and the write may or may not take effect\r\n";
 constexpr std::string_view kOvertaken =
     "-INDOUBT outcome unknown: the leader changed, and a later command of the pipeline may have run\r\n";
+// A request with an idempotency key is resent for this long to a leader that keeps answering INDOUBT.
+constexpr std::uint64_t kDoubtMax_ms = 5000;
 constexpr std::string_view kTooLate = "The command did not run: the leader changed after the client had disconnected";
 
 }  // namespace
@@ -239,7 +241,11 @@ bool ProxiedConnection::is_push(std::string_view reply) const {
 bool ProxiedConnection::refuses(const Request& request, std::string_view reply) const {
   if (is_misrouted(reply)) return !routed_;  // the next connection will be handed over to a router
   if (reply.front() != '-') return reply.starts_with(kNodeSpeaks) && is_redirect(reply.substr(kNodeSpeaks.size()));
-  if (!is_redirect(reply)) return request.has_id && reply.starts_with("-INDOUBT ");
+  if (!is_redirect(reply)) {
+    const bool is_final =
+        settled_ == 0 && oldest_.doubted_term == term() && now_ms_ > oldest_.doubted_ms + kDoubtMax_ms;
+    return request.has_id && reply.starts_with("-INDOUBT ") && !is_final;
+  }
   return handshake_.is_first_release() || !commands::is_script_call(*request.command);
 }
 
@@ -276,7 +282,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   queue_.pop_front();
   oldest_.since_ms = now_ms_;
   oldest_.interrupted = false;
-  oldest_.rank = 0;
+  oldest_.rank = oldest_.doubted_term = 0;
   oldest_.retry_as.clear();
   return verdict.shown;
 }
@@ -319,6 +325,7 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
     case Handshake::Outcome::kAccepted:
       open_ = true;
       searching_ = false;
+      accepted_ms_ = now_ms_;
       return rebuild();
     case Handshake::Outcome::kSendBasic:
       to_leader_ += handshake_.basic_request();
@@ -332,6 +339,10 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
     case Handshake::Outcome::kClose:
       over_ = true;
   }
+}
+
+std::uint64_t ProxiedConnection::leader_time_ms() const {
+  return handshake_.wall_ms() == 0 ? 0 : handshake_.wall_ms() + (now_ms_ - accepted_ms_);
 }
 
 void ProxiedConnection::rebuild() {
@@ -399,6 +410,9 @@ void ProxiedConnection::settle(Request& request, std::string_view reply) {
     note_leader(reply);
     request.in_doubt = reply.starts_with("-INDOUBT ");
     request.outcome = Outcome::kRefused;
+    if (request.in_doubt && settled_ == 0 && std::exchange(oldest_.doubted_term, term()) != term()) {
+      oldest_.doubted_ms = now_ms_;
+    }
   } else {
     over_ = request.has_parts && reply.front() != '-';  // only the oldest request's multi-part reply can be matched
     const bool harmless = (request.queued ? reply == "+QUEUED\r\n" : !request.in_doubt) ||
@@ -468,6 +482,7 @@ void ProxiedConnection::doubt_overtaken_writes() {
 void ProxiedConnection::leave_leader() {
   ensure(settled_ == queue_.size(), "every request that the node was sent has an outcome");
   leave_shared_reads();
+  if (std::ranges::any_of(queue_, [](const Request& request) { return request.has_id && request.in_doubt; })) ++doubts_;
   doubt_overtaken_writes();
   bool blocks = oldest_.interrupted;
   for (; !queue_.empty() && queue_.back().outcome != Outcome::kMayHaveRun; queue_.pop_back()) {
@@ -505,11 +520,12 @@ void ProxiedConnection::leave_leader() {
 }
 
 // Answers the oldest request without sending it. A CLIENT ONCE command gets INDOUBT: an earlier attempt may have run.
+// For the ids of the proxy, WriteIds knows whether there was such an attempt.
 void ProxiedConnection::answer_unsent(std::string_view refusal) {
   Request& request = queue_.front();
   const commands::Command& command = *request.command;
   request.outcome = Outcome::kRefused;
-  std::string_view reply = request.has_id ? kInDoubt : refusal;
+  std::string_view reply = request.has_id && !answered_.id_is_of_proxy() ? kInDoubt : refusal;
   if (answered_.queues(command)) {
     if (&command != &kUnknownCommand) reply = "+QUEUED\r\n";
   } else if (prepares(command) && is_valid_in(answered_, command)) {

@@ -148,6 +148,10 @@ class ProxiedConnection {
   [[nodiscard]] const ConnectionState& state() const { return answered_; }
   [[nodiscard]] bool authenticated() const { return handshake_.needs_no_password() || answered_.logged_in(); }
   [[nodiscard]] bool searching() const { return searching_; }
+  // Returns the wall-clock time of the last leader that has accepted a handshake, or 0 if it is not known.
+  [[nodiscard]] std::uint64_t leader_time_ms() const;
+  // Returns how often a leader was left while a request with an idempotency key may have run there.
+  [[nodiscard]] std::uint64_t doubts() const { return doubts_; }
   [[nodiscard]] std::size_t unsent() const { return to_leader_.size() + requests_.size() - parsed_ - ahead_; }
 
  private:
@@ -175,10 +179,12 @@ class ProxiedConnection {
   };
   // The state of the oldest unanswered request, which the proxy passes to the next leader.
   struct Oldest {
-    std::uint64_t since_ms = 0;  // when all earlier requests had been answered
-    bool interrupted = false;    // the request is a blocking command that a change of leader has interrupted
-    std::uint64_t rank = 0;      // the client's position among the previous leader's blocked clients; 0 if unknown
-    std::string retry_as;        // if not empty, the request to send to the next leader instead of the original
+    std::uint64_t since_ms = 0;      // when all earlier requests had been answered
+    bool interrupted = false;        // the request is a blocking command that a change of leader has interrupted
+    std::uint64_t rank = 0;          // the client's position among the previous leader's blocked clients; 0 if unknown
+    std::string retry_as;            // if not empty, the request to send to the next leader instead of the original
+    std::uint64_t doubted_term = 0;  // the term of the last leader that answered INDOUBT, and when it first did
+    std::uint64_t doubted_ms = 0;
   };
 
   [[nodiscard]] bool may_send() const;
@@ -228,6 +234,8 @@ class ProxiedConnection {
   bool transferring_ = false;
   std::optional<std::string> successor_;  // the next leader, once the node has named it in a note
   std::uint64_t last_input_ms_ = 0;
+  std::uint64_t accepted_ms_ = 0;  // when the last handshake was accepted
+  std::uint64_t doubts_ = 0;
 
   // The search for the next leader.
   bool wants_another_ = false;

@@ -86,6 +86,7 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   group.command = &command;
   ++group.count;
 
+  if (command.id == CommandId::kClientOnce) group.has_client_id = true;
   if (command.id == CommandId::kMulti) in_transaction_ = true;
   group.has_transaction = group.has_transaction || in_transaction_;
   // An EXEC with arguments is refused, but also ends the transaction.

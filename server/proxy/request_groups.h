@@ -40,6 +40,7 @@ struct RequestGroup {
   bool batchable = false;     // it behaves the same inside a transaction that is split by shard
   bool may_write = false;
   bool has_script = false;
+  bool has_client_id = false;           // the client has sent CLIENT ONCE
   bool has_transaction = false;         // or a part of one
   std::optional<ReplyMode> reply_mode;  // that this CLIENT REPLY or RESET sets
 
@@ -55,6 +56,15 @@ struct RequestGroup {
   ConnectionState::Step preparation;
   std::size_t replies_to_skip = 0;
   std::vector<std::string> replies;
+
+  // The idempotency key that the proxy has given to the group (WriteIds).
+  struct Id {
+    std::string request;  // the CLIENT ONCE, or empty
+    std::uint64_t time_ms = 0;
+    std::uint64_t doubts = 0;   // of the connection, when the group was last sent
+    bool may_have_run = false;  // an earlier attempt
+  };
+  Id id;
 };
 
 // Divides a client's input into groups.

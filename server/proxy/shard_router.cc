@@ -14,6 +14,8 @@ namespace {
 using commands::CommandId;
 
 constexpr std::size_t kGroupsMax = 8192;
+// The writes of a longer pipeline get no ids, because a bulk load would push all other ids out of the leaders' tables.
+constexpr std::size_t kGroupsWithIdsMax = 64;
 // The smallest value of proto-max-bulk-len and client-query-buffer-limit. Only a leader knows whether it accepts more.
 constexpr std::size_t kRequestBufferedMax = std::size_t{1} << 20;
 // A client is closed if this many bytes of messages wait for a reply from a slow shard, as Redis closes a slow
@@ -254,7 +256,18 @@ bool ShardRouter::may_follow(const RequestGroup& group, ShardId shard) const {
   return !runs_alone(group) && !last_runs_alone_ && (shard == last_shard_ || last_target_ != Target::kChannels);
 }
 
+// An exclusive group may change the connection's state, which a stored reply would not repeat.
+bool ShardRouter::needs_id(const RequestGroup& group) const {
+  if (!routes_.retries_writes() || !group.may_write || group.target != Target::kSlot) return false;
+  if (group.has_client_id || group.command->id == CommandId::kMigrate) return false;
+  return batch_.is(group) || (!group.exclusive && in_flight_ < kGroupsWithIdsMax);
+}
+
 void ShardRouter::send(RequestGroup& group, ShardId shard) {
+  const ProxiedConnection& connection = connections_.connection(shard);
+  if (needs_id(group)) ids_.assign(group, connection);
+  group.id.doubts = connection.doubts();
+  last_sent_ = &group;
   const bool repeats_preparation = group.redirects > 0 && !group.preparation.request.empty();
   const std::size_t bytes_sent = std::exchange(group.bytes_sent, 0);
   group.replies_to_skip = repeats_preparation ? group.preparation.replies : 0;
@@ -269,7 +282,11 @@ void ShardRouter::send(RequestGroup& group, ShardId shard) {
   if (group.may_write && group.target == Target::kSlot) last_write_shard_ = shard;
   if (group.exclusive) exclusive_ = &group;
   ++in_flight_;
-  const std::size_t count = group.replies_to_skip + group.count;
+  if (!group.id.request.empty()) {
+    ++group.replies_to_skip;
+    connections_.send(shard, group, group.id.request, 1);
+  }
+  const std::size_t count = (repeats_preparation ? group.preparation.replies : 0) + group.count;
   if (repeats_preparation) {
     connections_.send(shard, group, scripts_.prepare(group.preparation.request + group.bytes, shard), count);
   } else if (group.has_script && bytes_sent == 0) {
@@ -316,11 +333,16 @@ void ShardRouter::on_reply(RequestGroup& group, std::string reply) {
   }
   group.progress = Progress::kAnswered;
   --in_flight_;
+  if (group.id.request.empty() || !ids_.answered(group, connections_.connection(group.shard))) return;
+  if (&group != last_sent_ || group.exclusive) return;  // a later request may have run, so the order would change
+  group.progress = Progress::kWaiting;
+  next_ = 0;
 }
 
 void ShardRouter::finish_exclusive() {
-  const RequestGroup& group = *std::exchange(exclusive_, nullptr);
+  RequestGroup& group = *std::exchange(exclusive_, nullptr);
   if (batch_.is(group)) {
+    WriteIds::conclude(group);
     over_ = !batch_.finish();
     return;
   }
@@ -398,6 +420,7 @@ void ShardRouter::deliver() {
   if (connections_.syncing() && !connections_.failed()) return;
   while (!groups_.empty() && groups_.front().progress == Progress::kAnswered) {
     if (misrouted_ && std::ranges::any_of(groups_.front().replies, is_misrouted)) break;
+    WriteIds::conclude(groups_.front());
     if (!replies_.write(groups_.front())) over_ = true;
     group_bytes_ -= groups_.front().size;
     groups_.pop_front();

@@ -12,6 +12,7 @@
 #include "server/proxy/script_texts.h"
 #include "server/proxy/shard_connections.h"
 #include "server/proxy/shard_routes.h"
+#include "server/proxy/write_ids.h"
 
 namespace redraft::proxy {
 
@@ -52,6 +53,7 @@ class ShardRouter final : private ShardConnections::Listener {
   [[nodiscard]] bool try_send_to_all(RequestGroup& group);
   [[nodiscard]] ShardId shard_for(const RequestGroup& group) const;
   [[nodiscard]] bool may_follow(const RequestGroup& group, ShardId shard) const;
+  [[nodiscard]] bool needs_id(const RequestGroup& group) const;
   void send(RequestGroup& group, ShardId shard);
   void send_incomplete();
 
@@ -71,6 +73,7 @@ class ShardRouter final : private ShardConnections::Listener {
   ShardConnections connections_;
   PipelineBatch batch_;
   ScriptTexts scripts_;
+  WriteIds ids_;
 
   std::deque<RequestGroup> groups_;  // those whose replies the client has not got yet
   std::size_t group_bytes_ = 0;
@@ -83,6 +86,7 @@ class ShardRouter final : private ShardConnections::Listener {
   std::uint64_t routes_version_ = 0;  // by which the oldest group in flight was sent
 
   // The group that was sent last.
+  const RequestGroup* last_sent_ = nullptr;
   ShardId last_shard_ = kOwnShard;
   Target last_target_ = Target::kLocalShard;
   bool last_runs_alone_ = false;

@@ -17,6 +17,7 @@ void ShardRoutes::update(std::string_view text) {
   self_ = next_shard();
   home_ = renumbered(next_shard());
   orders_across_shards_ = take_word(text) == "all";
+  retries_writes_ = take_word(text) == "yes";
   idle_timeout_ms_ = take_number(text) * 1000;
   for (std::uint64_t left = take_number(text); left > 0; --left) {
     Leader& leader = others_[next_shard()];

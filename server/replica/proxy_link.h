@@ -16,6 +16,8 @@ inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
 inline constexpr std::string_view kMisrouted = "MISROUTED";
 // The first element of a note: a push message that is meant for the proxy and never reaches its client.
 inline constexpr std::string_view kProxyNote = "proxy-note";
+// The text after the time in a CLIENT ONCE id that a proxy has given to a write of its client.
+inline constexpr std::string_view kProxyIdTag = "-proxy:";
 
 // The state of a proxied connection whose proxy understands proxy-note push messages. Connections from proxies of
 // earlier releases, and connections that multiplex the reads of several clients, have no ProxyLink.

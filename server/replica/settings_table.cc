@@ -452,6 +452,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     integer("proxy-port", kOurs | kAtStart, "0", 0, 65535),
     integer("tls-proxy-port", kOurs | kAtStart, "0", 0, 65535), text("proxy-unixsocket", kOurs | kAtStart),
     choice("proxy-pipeline-order", kOurs, "all", "all shard"),
+    flag("proxy-retry-writes", kOurs, true),
     flag("http-show-arguments", kOurs | kAtStart, false),
     special("http-bind", Type::kWords, kOurs | kAtStart | kMulti, "127.0.0.1 -::1"),
     choice("log-format", kOurs, "legacy", "legacy logfmt json"),

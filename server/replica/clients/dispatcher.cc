@@ -54,6 +54,11 @@ bool asks_whether_loading(const commands::Command& command, Dispatcher::Argument
   return arguments.size() == 1 || commands::equals_ignoring_case(arguments[1], "persistence");
 }
 
+bool is_id_of_proxy(const Session& session, std::span<const std::string_view> client_once) {
+  return session.proxy.link != nullptr && !session.transaction.open && client_once.size() == 3 &&
+         client_once[2].find(kProxyIdTag) != std::string_view::npos && IdempotencyTable::read(client_once[2]);
+}
+
 }  // namespace
 
 Dispatcher::Dispatcher(const ClientServices& services, Users& users, ConfigSync& config_sync, ProxiedClients& proxied,
@@ -123,6 +128,12 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
       (session.proxy.redirected || !group_.leading() || config_sync_.withholds_data()) &&
       !session.is_proxied_replica()) {
     return redirects_.redirect_or_hold(session, *command, arguments);
+  }
+  // The client has not sent this request, so its permissions do not apply, and MONITOR and the statistics omit it.
+  if (command != nullptr && command->id == CommandId::kClientOnce && is_id_of_proxy(session, arguments)) {
+    session.idempotency_key.set(arguments[2], session.command_number);
+    output_.answer(session, [](resp::Writer& reply) { reply.ok(); });
+    return true;
   }
   if (const std::string why = check(session, command, arguments); !why.empty()) {
     return why == kLoadingError ? dispatch_while_loading(session, *command, arguments)

@@ -110,7 +110,9 @@ void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> 
     last_return_us_ = now_.monotonic_us;
   }
   sessions_.link(session, link);
-  reply.simple(std::to_string(term) + ' ' + std::to_string(link.client_id) + (session.authenticated ? " 1" : " 0"));
+  const store::Store* const store = group_.state().store();
+  const std::int64_t wall_ms = store == nullptr ? 0 : store->to_wall_ms(group_.clock_ms());
+  reply.simple(fmt::format("{} {} {} {}", term, link.client_id, session.authenticated ? 1 : 0, wall_ms));
   if (transferring_) note(session, {"transfer"});
 }
 
@@ -125,15 +127,16 @@ std::uint64_t ProxiedClients::new_client_id() {
 }
 
 // Handles CLIENT PROXIED SHARDS. The reply is null without other shards. Otherwise it is a line of words: this shard,
-// the home shard, proxy-pipeline-order, timeout and the number of shards; then each shard's number, term and leader;
-// then the last slot and the owner of each run of slots.
+// the home shard, proxy-pipeline-order, proxy-retry-writes, timeout and the number of shards; then each shard's number,
+// term and leader; then the last slot and the owner of each run of slots.
 void ProxiedClients::describe_shards(const Session& session, resp::Writer& reply) const {
   const store::Store* const store = group_.state().store();
   if (store == nullptr || !store->shards().several) return reply.null();
   const store::ShardState& state = store->shards();
   const std::vector<ShardId> shards = shard_network_.shards();
-  std::string text = fmt::format("{} {} {} {} {}", state.self, shard_network_.home(),
-                                 *settings_.find("proxy-pipeline-order"), settings_.values().timeout_s, shards.size());
+  std::string text =
+      fmt::format("{} {} {} {} {} {}", state.self, shard_network_.home(), *settings_.find("proxy-pipeline-order"),
+                  *settings_.find("proxy-retry-writes"), settings_.values().timeout_s, shards.size());
   for (const ShardId shard : shards) {
     const ShardNetwork::Endpoint leader = shard_network_.leader_of(shard).value_or(ShardNetwork::Endpoint{});
     const std::uint16_t port = session.address().tls && leader.tls_port != 0 ? leader.tls_port : leader.port;

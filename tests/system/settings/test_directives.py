@@ -283,6 +283,7 @@ ELSEWHERE = {
     "tests/system/shards/test_catalog.py": "cross-shard-max-bytes",
     "tests/system/shards/test_jobs.py": "slot-migration-rate",
     "tests/system/shards/test_proxy.py": "proxy-pipeline-order",
+    "tests/system/shards/test_proxy_retries.py": "proxy-retry-writes",
     "tests/system/stalls/test_stalls.py": "busy-keepalive-limit",
     "tests/system/start/test_service.py": "daemonize logfile supervised",
     "tests/system/start/test_stopping.py": "election-timeout shutdown-on-sigint shutdown-on-sigterm shutdown-timeout",

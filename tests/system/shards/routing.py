@@ -151,6 +151,18 @@ class Movable(Sharded):
                  "end of the moves", timeout)
         self.wait_agreed()
 
+    def add_lasting_proxy(self, port):
+        """Opens a proxy port on a node that hands leadership on when it is elected, so that `fail_leader` spares it.
+        The other nodes need a `leader-priority` above 0. Returns the node."""
+        leader = self.leader(self.groups[0])
+        node = next(node for node in self.groups[0] if node is not leader)
+        node.stop()
+        node.command += ["--proxy-port", str(port), "--leader-priority", "0"]
+        node.start()
+        node.wait_ready(60)
+        self.wait_agreed()
+        return node
+
     def fail_leader(self, group, number=signal.SIGKILL):
         """Kills or pauses the leader, and brings it back once another node leads."""
         leader = self.leader(group)

@@ -1,0 +1,66 @@
+#include "server/proxy/write_ids.h"
+
+#include <chrono>
+#include <random>
+#include <string_view>
+
+#include "resp/request.h"
+#include "server/proxy/node_protocol.h"
+#include "server/store/idempotency_table.h"
+
+namespace redraft::proxy {
+namespace {
+
+constexpr std::string_view kEarlierAttemptError =
+    "-INDOUBT outcome unknown: the leader changed, and the write may or may not take effect\r\n";
+constexpr std::string_view kReplyLostError = "-INDOUBT The command has run, but its reply was lost\r\n";
+constexpr std::string_view kStaleIdError = "-TRYAGAIN The command did not run, because it was delayed\r\n";
+
+std::uint64_t system_time_ms() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
+}
+
+std::string make_secret() {
+  std::random_device device;
+  return std::to_string(std::uniform_int_distribution<std::uint64_t>()(device));
+}
+
+}  // namespace
+
+void WriteIds::assign(RequestGroup& group, const ProxiedConnection& connection) {
+  if (!group.id.request.empty() || clock_is_wrong_) return;
+  group.id.time_ms = connection.leader_time_ms() != 0 ? connection.leader_time_ms() : system_time_ms();
+  if (secret_.empty()) secret_ = make_secret();
+  const std::string id =
+      std::to_string(group.id.time_ms).append(kProxyIdTag).append(secret_) + ':' + std::to_string(++count_);
+  group.id.request = resp::encode_request({"CLIENT", "ONCE", id});
+}
+
+bool WriteIds::answered(RequestGroup& group, const ProxiedConnection& connection) {
+  group.id.may_have_run = group.id.may_have_run || connection.doubts() != group.id.doubts;
+  std::string& reply = group.replies.back();
+  if (group.id.may_have_run && reply.starts_with("-ONCEDONE ")) reply = kReplyLostError;
+  const bool too_old = reply.starts_with("-ONCELATE The id is too old");
+  if (!too_old && !reply.starts_with("-ERR The time in the id is in the future")) return false;
+  // A leader accepts every id with its present time.
+  const std::uint64_t now_ms = connection.leader_time_ms();
+  if (now_ms >= group.id.time_ms && now_ms < group.id.time_ms + store::IdempotencyTable::kCurrent_ms) {
+    clock_is_wrong_ = true;
+  }
+  // A script can return any error, also after writing.
+  const bool may_have_run = group.id.may_have_run || group.has_script;
+  reply = may_have_run ? kEarlierAttemptError : kStaleIdError;
+  if (!may_have_run) group.id = {};
+  return !may_have_run;
+}
+
+void WriteIds::conclude(RequestGroup& group) {
+  if (!group.id.may_have_run) return;
+  std::string& reply = group.replies.back();
+  if (is_misrouted(reply) || reply.starts_with("-CLUSTERDOWN ") || reply.starts_with("-TRYAGAIN ")) {
+    reply = kEarlierAttemptError;
+  }
+}
+
+}  // namespace redraft::proxy
