@@ -133,13 +133,20 @@ class Failovers(unittest.TestCase):
         subscriber, client = (self.enterContext(Connection(self.port, timeout=60 * SLOWDOWN)) for _ in range(2))
         subscriber.ask("SUBSCRIBE", "quiet")
         keys = [self.cluster.new_key(position) for position in (1, 2)]
-        for position in 0, 1, 0:
-            with ThreadPoolExecutor() as pool:
-                failure = pool.submit(self.fail_leader, position)
-                while not failure.done():
-                    for key in keys:
-                        pipeline(client, transaction(("INCR", key), ("PUBLISH", "busy", "x")))
-            failure.result()
+        stopping = threading.Event()
+
+        def publish():
+            while not stopping.is_set():
+                for key in keys:
+                    pipeline(client, transaction(("INCR", key), ("PUBLISH", "busy", "x")))
+        with ThreadPoolExecutor() as pool:
+            publishing = pool.submit(publish)
+            try:
+                for position in 0, 1, 0:
+                    self.fail_leader(position)
+            finally:
+                stopping.set()
+        publishing.result()
         for key in keys:
             pipeline(client, transaction(("INCR", key), ("PUBLISH", "quiet", key)))
             self.assertEqual(subscriber.read().plain(), [b"message", b"quiet", key])
