@@ -29,7 +29,7 @@ constexpr std::uint64_t kIdleAttemptMax_us = 200'000;
 constexpr std::uint64_t kKeysPatience_us = 10'000'000;  // KEYS can keep a large shard busy for seconds
 
 constexpr std::string_view kUnsplittableError =
-    "CROSSSLOT A command for all shards cannot be combined with scripts, SORT, node-local commands or a "
+    "CROSSSLOT A command for all shards cannot be combined with CLIENT ONCE, scripts, SORT, node-local commands or a "
     "command that needs values of several shards, and SCAN and INFO cannot be part of a transaction";
 constexpr std::string_view kSlotsInFluxError = "TRYAGAIN The shards did not agree on who serves which slot";
 constexpr std::string_view kTooLargeError =

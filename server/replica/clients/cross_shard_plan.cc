@@ -34,8 +34,10 @@ void add_foreign_watches(const Session& session, CrossShardPlan& plan) {
   }
 }
 
+// Any shard can coordinate a command for all shards, so a retry might not find its CLIENT ONCE id.
 std::optional<SplitPlan> split_of(const Session& session, const Command& command, CrossShardPlan::Arguments arguments,
                                   const store::Store& store, const std::vector<ShardId>& all) {
+  if (!all.empty() && !session.idempotency_key.empty()) return std::nullopt;
   const auto owner_of = [&](std::string_view key) { return owner_of_slot(store.shards(), store::slot_of(key)); };
   const SplitPlan::Layout layout{owner_of, store.shards().self, all};
   if (command.id != CommandId::kExec) return SplitPlan::of_command(command, arguments, session.db, layout);

@@ -77,13 +77,9 @@ class AllShards(unittest.TestCase):
         self.assertEqual(pipeline(self.proxied, transaction(*commands))[-1].plain(),
                          [b"value", 3, b"OK", b"OK", [there], there])
         for commands in (transaction(("FLUSHALL",), ("RENAME", here, there)), transaction(("SCAN", 0)),
-                         transaction(("INFO",))):
+                         transaction(("INFO",)), [("CLIENT", "ONCE", new_id()), ("FLUSHALL",)]):
             self.assertRegex(pipeline(self.proxied, commands)[-1].value, b"^CROSSSLOT A command for all shards")
         self.assertEqual(self.sizes(), [1, 0, 0, 0])
-
-    def test_a_flush_with_an_id_runs_once(self):
-        request = [("CLIENT", "ONCE", new_id()), ("FLUSHALL",), ("INCR", self.keys[1])]
-        self.assertEqual([pipeline(self.proxied, request)[-1].plain() for _ in range(2)], [1, 2])
 
     def test_counts_and_flushes_are_exact_while_slots_move(self):
         pairs = [word for number in range(300) for word in (f"moving{number}", "x" * 200)]
