@@ -14,10 +14,11 @@ constexpr std::uint64_t kAnnounceIntervalMax_us = 16'000'000;
 constexpr std::uint64_t kNeverAnnounce = ~std::uint64_t{0};
 constexpr std::size_t kForwardedBytesMax = std::size_t{4} << 20;
 constexpr std::size_t kForwardedBatchesMax = 8192;
+constexpr std::uint64_t kResentAgeMax_us = 30'000'000;
 constexpr std::uint64_t kResendWait_us = 500'000;
 
 // The start of a batch. A batch without messages is an announcement, and has no number of its own. A header without a
-// node is a leader's request to resend.
+// node is a leader's request to resend, and its age is the time for which that leader has been a member.
 struct PublishHeader {
   store::ShardId shard = store::kNoShard;
   std::uint64_t node = 0;
@@ -95,15 +96,16 @@ void ShardPublisher::send_batch(const Position& position) {
                         ? kNeverAnnounce
                         : position.now_us + std::clamp(idle_us, kAnnounceFirst_us, kAnnounceIntervalMax_us);
   const std::string batch = header.encode() + unsent_.take();
-  position.leader == position.node ? forward(batch) : owner_.send_to_member(position.leader, batch);
+  position.leader == position.node ? forward(position, batch) : owner_.send_to_member(position.leader, batch);
 }
 
-void ShardPublisher::forward(std::string_view batch) {
+void ShardPublisher::forward(const Position& position, std::string_view batch) {
   owner_.send_to_other_shards(batch);
   if (batch.size() > kForwardedBytesMax) return;
-  forwarded_bytes_ += forwarded_.emplace_back(batch).size();
+  forwarded_.push_back({std::string(batch), position.now_us});
+  forwarded_bytes_ += batch.size();
   for (; forwarded_bytes_ > kForwardedBytesMax || forwarded_.size() > kForwardedBatchesMax; forwarded_.pop_front()) {
-    forwarded_bytes_ -= forwarded_.front().size();
+    forwarded_bytes_ -= forwarded_.front().batch.size();
   }
 }
 
@@ -111,7 +113,8 @@ void ShardPublisher::hold(const Position& position, ShardId source, const Receiv
   if (held_.empty()) held_until_us_ = position.now_us + kResendWait_us;
   held_.push_back({received.batch, true, true});
   held_bytes_ += sizeof(Received) + received.batch.size();
-  if (asked_.insert(source).second) owner_.send_to_shard(source, PublishHeader{position.shard}.encode());
+  const PublishHeader request{.shard = position.shard, .previous_age_us = position.now_us - listening_since_us_};
+  if (asked_.insert(source).second) owner_.send_to_shard(source, request.encode());
 }
 
 void ShardPublisher::receive(const Position& position, const Received& received) {
@@ -119,11 +122,14 @@ void ShardPublisher::receive(const Position& position, const Received& received)
   const PublishHeader header = PublishHeader::decode(from);
   if (!from.ok()) return;
   if (header.shard == position.shard) {
-    if (!received.from_leader && position.leader == position.node) forward(received.batch);
+    if (!received.from_leader && position.leader == position.node) forward(position, received.batch);
     return;
   }
   if (header.node == 0) {
-    for (const std::string& batch : forwarded_) owner_.send_to_shard(header.shard, batch);
+    const std::uint64_t age_max_us = std::min(header.previous_age_us, kResentAgeMax_us);
+    for (const Forwarded& old : forwarded_) {
+      if (position.now_us - old.sent_us <= age_max_us) owner_.send_to_shard(header.shard, old.batch);
+    }
     return;
   }
   Source& source = sources_[{header.shard, header.node}];

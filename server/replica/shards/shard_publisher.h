@@ -65,6 +65,10 @@ class ShardPublisher {
     bool from_leader = false;  // it came from another shard's leader
     bool was_held = false;
   };
+  struct Forwarded {
+    std::string batch;
+    std::uint64_t sent_us = 0;
+  };
   struct Source {
     std::uint64_t boot = 0;
     std::uint64_t number = 0;  // of the newest batch that arrived or was reported as lost
@@ -72,7 +76,7 @@ class ShardPublisher {
 
   void keep(std::string_view batch, bool from_leader);
   void send_batch(const Position& position);
-  void forward(std::string_view batch);
+  void forward(const Position& position, std::string_view batch);
   void receive(const Position& position, const Received& received);
   void hold(const Position& position, ShardId source, const Received& received);
 
@@ -89,7 +93,7 @@ class ShardPublisher {
   std::deque<Received> received_;
   std::size_t received_bytes_ = 0;
   // The batches that this leader has recently sent to the other shards.
-  std::deque<std::string> forwarded_;
+  std::deque<Forwarded> forwarded_;
   std::size_t forwarded_bytes_ = 0;
   // The batches that follow a gap wait for the resent ones until `held_until_us_`.
   std::deque<Received> held_;
