@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
+#include "server/commands/scripts.h"
 
 namespace redraft::proxy {
 namespace {
@@ -230,6 +231,7 @@ void ConnectionState::unsubscribe(Kind kind, Arguments names) {
 void ConnectionState::queue(const commands::Command& command, Arguments arguments) {
   if (transaction_.aborted) return;
   transaction_.writes = transaction_.writes || !command.is(commands::kReadonly);
+  transaction_.has_script = transaction_.has_script || commands::is_script_call(command);
   if (command.id == CommandId::kClientOnce) {
     has_id_ = true;
   } else if (&command == &kUnknownCommand) {

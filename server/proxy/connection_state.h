@@ -85,6 +85,7 @@ class ConnectionState {
   [[nodiscard]] bool in_transaction() const { return transaction_.open; }
   [[nodiscard]] bool queues(const commands::Command& command) const;
   [[nodiscard]] bool transaction_writes() const { return transaction_.writes; }
+  [[nodiscard]] bool transaction_has_script() const { return transaction_.has_script; }
   // Redis's reply to an EXEC that runs nothing, because a watched key has changed or a queued command was refused.
   [[nodiscard]] std::string_view reply_to_cancelled_exec() const {
     if (transaction_.aborted) return "-EXECABORT Transaction discarded because of previous errors.\r\n";
@@ -137,6 +138,7 @@ class ConnectionState {
   struct Transaction {
     bool open = false;
     bool writes = false;
+    bool has_script = false;
     bool aborted = false;   // a command was refused, so EXEC will run nothing and no request is kept
     bool too_long = false;  // the transaction exceeded kTransactionMax, so `requests` was discarded
     std::size_t count = 0;

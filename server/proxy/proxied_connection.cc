@@ -134,6 +134,10 @@ ProxiedConnection::Request ProxiedConnection::describe(Arguments arguments, std:
     request.in_doubt = !request.queued && !is_repeatable(*command);
   }
   request.has_id = request.in_doubt && sent_.has_id() && !handshake_.is_first_release();
+  if (request.has_id) {
+    request.may_leave_id_unused =
+        commands::is_script_call(*command) || commands::may_block(*command) || sent_.transaction_has_script();
+  }
   if (sent_.concerns(*command)) {
     request.has_parts = ReplyMatcher::splits(sent_, *command) ? !request.discards
                                                               : !request.queued && command->name.ends_with("subscribe");
@@ -463,7 +467,8 @@ void ProxiedConnection::lost() {
 }
 
 // Keeps a pipeline in order across a change of leader. A resent read could see the effect of a later CLIENT ONCE write
-// that may already have run, so such a write is answered with INDOUBT instead of being resent.
+// that may already have run, so such a write is answered with INDOUBT instead of being resent. The same holds
+// after a request that may have left its id unused, and would then run again.
 void ProxiedConnection::doubt_overtaken_writes() {
   bool repeats = false;
   for (Request& request : queue_) {
@@ -473,7 +478,7 @@ void ProxiedConnection::doubt_overtaken_writes() {
       request.outcome = Outcome::kMayHaveRun;
       request.reply = kInDoubt;
     }
-    repeats = repeats || !(in_doubt || request.queued || prepares(*request.command));
+    repeats = repeats || request.may_leave_id_unused || !(in_doubt || request.queued || prepares(*request.command));
   }
 }
 

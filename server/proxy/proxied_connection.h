@@ -174,8 +174,9 @@ class ProxiedConnection {
     bool discards = false;    // the request is an EXEC that must fail because of WATCH; DISCARD was sent instead
     bool has_parts = false;   // the reply may have several parts (ReplyMatcher)
     bool has_id = false;      // the request has an idempotency key (CLIENT ONCE), so it may be resent
-    bool in_doubt = true;     // without a reply, it is unknown whether the request has changed something
-    std::string reply = {};   // the reply, buffered because an earlier request was refused
+    bool may_leave_id_unused = false;  // a script may only read, and a blocking command may time out
+    bool in_doubt = true;              // without a reply, it is unknown whether the request has changed something
+    std::string reply = {};            // the reply, buffered because an earlier request was refused
   };
   // The state of the oldest unanswered request, which the proxy passes to the next leader.
   struct Oldest {

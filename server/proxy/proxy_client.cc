@@ -1,6 +1,7 @@
 #include "server/proxy/proxy_client.h"
 
 #include <exception>
+#include <stdexcept>
 #include <utility>
 
 #include "base/check.h"
@@ -15,6 +16,15 @@ constexpr std::size_t kHeldMax = std::size_t{64} << 20;
 constexpr std::size_t kUnansweredMax = std::size_t{16} << 20;
 constexpr std::size_t kUnansweredMin = std::size_t{1} << 20;
 constexpr std::uint64_t kHandshakeMax_ms = 30'000;
+
+WriteIds make_write_ids(uv_loop_t* loop) {
+  std::uint64_t secret = 0;
+  uv_timeval64_t now{};
+  if (uv_random(nullptr, nullptr, &secret, sizeof secret, 0, nullptr) != 0 || uv_gettimeofday(&now) != 0) {
+    throw std::runtime_error("the system provides no random numbers or no time");
+  }
+  return {secret, static_cast<std::uint64_t>(now.tv_sec * 1000 + now.tv_usec / 1000) - uv_now(loop)};
+}
 
 }  // namespace
 
@@ -94,7 +104,7 @@ void ProxyClient::process() noexcept {
 void ProxyClient::route_if_sharded() {
   if (!upstream_.routes.sharded() || router_ || !own_.proxied().can_hand_over()) return;
   router_ = std::make_unique<ShardRouter>(own_.proxied(), static_cast<ShardConnections::Sockets&>(*this),
-                                          upstream_.routes, uv_now(upstream_.loop));
+                                          upstream_.routes, make_write_ids(upstream_.loop), uv_now(upstream_.loop));
 }
 
 void ProxyClient::hang_up() {

@@ -52,16 +52,17 @@ void answer_with(RequestGroup& group, std::string_view reply) {
 
 }  // namespace
 
-ShardRouter::ShardRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardRoutes& routes,
+ShardRouter::ShardRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardRoutes& routes, WriteIds ids,
                          std::uint64_t now_ms)
-    : ShardRouter(own, own.hand_over(), sockets, routes, now_ms) {}
+    : ShardRouter(own, own.hand_over(), sockets, routes, ids, now_ms) {}
 
 ShardRouter::ShardRouter(ProxiedConnection& own, ProxiedConnection::Handover handover,
-                         ShardConnections::Sockets& sockets, ShardRoutes& routes, std::uint64_t now_ms)
+                         ShardConnections::Sockets& sockets, ShardRoutes& routes, WriteIds ids, std::uint64_t now_ms)
     : own_(own),
       routes_(routes),
       replies_(std::move(handover.replies), handover.reply_mode),
       connections_(own, sockets, routes),
+      ids_(ids),
       created_ms_(now_ms),
       now_ms_(now_ms),
       input_ms_(now_ms),
@@ -256,16 +257,19 @@ bool ShardRouter::may_follow(const RequestGroup& group, ShardId shard) const {
   return !runs_alone(group) && !last_runs_alone_ && (shard == last_shard_ || last_target_ != Target::kChannels);
 }
 
-// An exclusive group may change the connection's state, which a stored reply would not repeat.
+// An exclusive group may change the connection's state, which a stored reply would not repeat. After a blocking
+// command, an id could become too old before its write runs.
 bool ShardRouter::needs_id(const RequestGroup& group) const {
   if (!routes_.retries_writes() || !group.may_write || group.target != Target::kSlot) return false;
   if (group.has_client_id || group.command->id == CommandId::kMigrate) return false;
-  return batch_.is(group) || (!group.exclusive && in_flight_ < kGroupsWithIdsMax);
+  return batch_.is(group) || (!group.exclusive && !may_be_blocked_ && in_flight_ < kGroupsWithIdsMax);
 }
 
 void ShardRouter::send(RequestGroup& group, ShardId shard) {
   const ProxiedConnection& connection = connections_.connection(shard);
-  if (needs_id(group)) ids_.assign(group, connection);
+  if (in_flight_ == 0) may_be_blocked_ = false;
+  if (needs_id(group)) ids_.assign(group, connection, now_ms_);
+  may_be_blocked_ = may_be_blocked_ || commands::may_block(*group.command);
   group.id.doubts = connection.doubts();
   last_sent_ = &group;
   const bool repeats_preparation = group.redirects > 0 && !group.preparation.request.empty();

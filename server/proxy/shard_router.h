@@ -22,7 +22,8 @@ namespace redraft::proxy {
 class ShardRouter final : private ShardConnections::Listener {
  public:
   // Takes over the client of `own`, for which `can_hand_over` must be true.
-  ShardRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardRoutes& routes, std::uint64_t now_ms);
+  ShardRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardRoutes& routes, WriteIds ids,
+              std::uint64_t now_ms);
 
   void from_client(std::string_view bytes, std::uint64_t now_ms);
   // Records that the client has half-closed its connection.
@@ -43,7 +44,7 @@ class ShardRouter final : private ShardConnections::Listener {
   using Target = RequestGroup::Target;
 
   ShardRouter(ProxiedConnection& own, ProxiedConnection::Handover handover, ShardConnections::Sockets& sockets,
-              ShardRoutes& routes, std::uint64_t now_ms);
+              ShardRoutes& routes, WriteIds ids, std::uint64_t now_ms);
 
   void form_groups();
   void send_groups();
@@ -81,6 +82,7 @@ class ShardRouter final : private ShardConnections::Listener {
   std::size_t in_flight_ = 0;
   RequestGroup* exclusive_ = nullptr;  // the exclusive group that is in flight, or was answered in this turn
   std::size_t shards_to_answer_ = 0;   // of a group that has gone to every shard
+  bool may_be_blocked_ = false;        // a blocking command was sent since the last time that nothing was in flight
   bool misrouted_ = false;             // a group was refused, so nothing is sent until all are answered
   std::uint64_t resend_ms_ = 0;
   std::uint64_t routes_version_ = 0;  // by which the oldest group in flight was sent

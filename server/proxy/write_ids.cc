@@ -1,7 +1,6 @@
 #include "server/proxy/write_ids.h"
 
-#include <chrono>
-#include <random>
+#include <string>
 #include <string_view>
 
 #include "resp/request.h"
@@ -16,29 +15,21 @@ constexpr std::string_view kEarlierAttemptError =
 constexpr std::string_view kReplyLostError = "-INDOUBT The command has run, but its reply was lost\r\n";
 constexpr std::string_view kStaleIdError = "-TRYAGAIN The command did not run, because it was delayed\r\n";
 
-std::uint64_t system_time_ms() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
-}
-
-std::string make_secret() {
-  std::random_device device;
-  return std::to_string(std::uniform_int_distribution<std::uint64_t>()(device));
-}
-
 }  // namespace
 
-void WriteIds::assign(RequestGroup& group, const ProxiedConnection& connection) {
+void WriteIds::assign(RequestGroup& group, const ProxiedConnection& connection, std::uint64_t now_ms) {
   if (!group.id.request.empty() || clock_is_wrong_) return;
-  group.id.time_ms = connection.leader_time_ms() != 0 ? connection.leader_time_ms() : system_time_ms();
-  if (secret_.empty()) secret_ = make_secret();
+  // This machine's clock may be wrong, and a script whose id is refused cannot be sent again.
+  if (connection.leader_time_ms() == 0 && group.has_script) return;
+  group.id.time_ms = connection.leader_time_ms() != 0 ? connection.leader_time_ms() : wall_offset_ms_ + now_ms;
   const std::string id =
-      std::to_string(group.id.time_ms).append(kProxyIdTag).append(secret_) + ':' + std::to_string(++count_);
+      std::to_string(group.id.time_ms).append(kProxyIdTag) + std::to_string(secret_) + ':' + std::to_string(++count_);
   group.id.request = resp::encode_request({"CLIENT", "ONCE", id});
 }
 
 bool WriteIds::answered(RequestGroup& group, const ProxiedConnection& connection) {
   group.id.may_have_run = group.id.may_have_run || connection.doubts() != group.id.doubts;
+  if (group.id.may_have_run) group.batchable = false;  // a batch has another id
   std::string& reply = group.replies.back();
   if (group.id.may_have_run && reply.starts_with("-ONCEDONE ")) reply = kReplyLostError;
   const bool too_old = reply.starts_with("-ONCELATE The id is too old");

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
 
 #include "server/proxy/proxied_connection.h"
 #include "server/proxy/request_groups.h"
@@ -13,8 +12,12 @@ namespace redraft::proxy {
 // never sees an id, nor an error about one.
 class WriteIds {
  public:
+  // `secret` is random, so that no other client can use an id first or read its reply. `wall_offset_ms` is the
+  // difference between this machine's wall clock and the monotonic time.
+  WriteIds(std::uint64_t secret, std::uint64_t wall_offset_ms) : secret_(secret), wall_offset_ms_(wall_offset_ms) {}
+
   // Gives `group` an id, unless it has one from an earlier attempt.
-  void assign(RequestGroup& group, const ProxiedConnection& connection);
+  void assign(RequestGroup& group, const ProxiedConnection& connection, std::uint64_t now_ms);
   // Call this when a group with an id has all its replies. If the leader has refused the id, the last reply is
   // replaced. Returns true if the group has then certainly not run, and can be sent again with a new id.
   [[nodiscard]] bool answered(RequestGroup& group, const ProxiedConnection& connection);
@@ -23,7 +26,8 @@ class WriteIds {
   static void conclude(RequestGroup& group);
 
  private:
-  std::string secret_;  // random, so that no other client can use an id first or read its reply
+  std::uint64_t secret_;
+  std::uint64_t wall_offset_ms_;
   std::uint64_t count_ = 0;
   bool clock_is_wrong_ = false;  // a leader's clock has been set since its handshake
 };

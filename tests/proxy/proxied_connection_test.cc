@@ -223,6 +223,21 @@ TEST_F(ProxiedConnectionTest, AWriteWithAnIdIsSentAgainAndRunsOnce) {
   EXPECT_TRUE(proxied_.to_client().ends_with("\r\n:4\r\n")) << "no id is left";
 }
 
+// A script that has only read leaves its id unused. Sent again, it would see the effect of the write after it.
+TEST_F(ProxiedConnectionTest, AScriptWithAnIdIsNotSentAgainBeforeAWriteThatMayHaveRun) {
+  settle();
+  ask({"CLIENT", "ONCE", "1-a"});
+  ask({"EVAL", "return redis.call('GET', 'x')", "0"});
+  ask({"CLIENT", "ONCE", "1-b"});
+  ask({"INCR", "x"});
+  kill_leader();
+  settle();
+  const std::vector<Reply> all = replies();
+  ASSERT_EQ(all.size(), 4U);
+  EXPECT_TRUE(all[1].text.starts_with("INDOUBT ")) << all[1].text;
+  EXPECT_TRUE(all[3].text.starts_with("INDOUBT ")) << all[3].text;
+}
+
 TEST_F(ProxiedConnectionTest, AWriteWithAnIdThatFindsNoLeaderAgainIsInDoubt) {
   settle();
   ask({"CLIENT", "ONCE", "1-a"});
