@@ -11,7 +11,8 @@ const connectCluster = () => new Redis.Cluster(nodes, {
 });
 const connect = process.env.PLAIN_CLIENTS ? connectPlain : connectCluster;
 const options = () => ({ connection: connect(), prefix: '{bull}' });
-const quiet = (emitter) => emitter.on('error', () => {});
+const errors = new Set();
+const quiet = (emitter) => emitter.on('error', (error) => errors.add(error.message));
 
 const queue = quiet(new Queue('work', options()));
 const events = quiet(new QueueEvents('work', options()));
@@ -33,7 +34,10 @@ await until(async () => {
   const done = await queue.getCompletedCount();
   tellHalf(done);
   return done === jobs;
-}, 'all jobs completed', 60000);
+}, 'all jobs completed', 60000).catch(async (error) => {
+  console.log(await queue.getJobCounts(), (await queue.getFailed(0, 5)).map((job) => job.failedReason), errors);
+  throw error;
+});
 await afterTheKill(() => queue.getCompletedCount());
 
 const completed = await queue.getCompleted(0, jobs);
