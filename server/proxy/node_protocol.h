@@ -18,6 +18,8 @@ inline constexpr std::string_view kDismissed = "-CLOSED by the server";
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
 // The text after the time in a CLIENT ONCE id that the proxy has made.
 inline constexpr std::string_view kProxyIdTag = "-proxy:";
+// The end of such an id if the leader must store it even for a script that only reads.
+inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
 
 // Returns the first element of an array or push message of strings, such as "message". `reply` may be incomplete.
 [[nodiscard]] inline std::string_view kind_of(std::string_view reply) {

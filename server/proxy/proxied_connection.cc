@@ -135,8 +135,9 @@ ProxiedConnection::Request ProxiedConnection::describe(Arguments arguments, std:
   }
   request.has_id = request.in_doubt && sent_.has_id() && !handshake_.is_first_release();
   if (request.has_id) {
-    request.may_leave_id_unused =
-        commands::is_script_call(*command) || commands::may_block(*command) || sent_.transaction_has_script();
+    // With an id of the proxy, a script either stores its id or has no request after it.
+    request.may_leave_id_unused = (commands::is_script_call(*command) && !sent_.id_is_of_proxy()) ||
+                                  commands::may_block(*command) || sent_.transaction_has_script();
   }
   if (sent_.concerns(*command)) {
     request.has_parts = ReplyMatcher::splits(sent_, *command) ? !request.discards

@@ -62,6 +62,7 @@ struct RequestGroup {
     std::string request;  // the CLIENT ONCE, or empty
     std::uint64_t time_ms = 0;
     std::uint64_t doubts = 0;   // of the connection, when the group was last sent
+    bool pipelined = false;     // the id ends with kPipelinedIdEnd
     bool may_have_run = false;  // an earlier attempt
   };
   Id id;

@@ -251,6 +251,8 @@ ShardId ShardRouter::shard_for(const RequestGroup& group) const {
 
 // A leader keeps the order of one connection. After a misrouted command it refuses those that use data, but no others.
 bool ShardRouter::may_follow(const RequestGroup& group, ShardId shard) const {
+  // A script that only reads stores no id. If it were resent, it would see the effect of a write after it.
+  if (last_is_lone_script_) return false;
   if (group.target == Target::kChannels && last_target_ != Target::kChannels) return false;
   if (routes_.orders_across_shards()) return shard == last_shard_;
   if (routes_version_ != routes_.version()) return false;  // a request for the same slot may be at its previous owner
@@ -268,10 +270,11 @@ bool ShardRouter::needs_id(const RequestGroup& group) const {
 void ShardRouter::send(RequestGroup& group, ShardId shard) {
   const ProxiedConnection& connection = connections_.connection(shard);
   if (in_flight_ == 0) may_be_blocked_ = false;
-  if (needs_id(group)) ids_.assign(group, connection, now_ms_);
+  if (needs_id(group)) ids_.assign(group, connection, groups_.size() > 1, now_ms_);
   may_be_blocked_ = may_be_blocked_ || commands::may_block(*group.command);
   group.id.doubts = connection.doubts();
   last_sent_ = &group;
+  last_is_lone_script_ = group.has_script && !group.id.request.empty() && !group.id.pipelined;
   const bool repeats_preparation = group.redirects > 0 && !group.preparation.request.empty();
   const std::size_t bytes_sent = std::exchange(group.bytes_sent, 0);
   group.replies_to_skip = repeats_preparation ? group.preparation.replies : 0;

@@ -92,6 +92,7 @@ class ShardRouter final : private ShardConnections::Listener {
   ShardId last_shard_ = kOwnShard;
   Target last_target_ = Target::kLocalShard;
   bool last_runs_alone_ = false;
+  bool last_is_lone_script_ = false;
   ShardId last_write_shard_ = kOwnShard;
 
   // A large request is forwarded while it arrives.

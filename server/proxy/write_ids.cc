@@ -17,13 +17,15 @@ constexpr std::string_view kStaleIdError = "-TRYAGAIN The command did not run, b
 
 }  // namespace
 
-void WriteIds::assign(RequestGroup& group, const ProxiedConnection& connection, std::uint64_t now_ms) {
+void WriteIds::assign(RequestGroup& group, const ProxiedConnection& connection, bool pipelined, std::uint64_t now_ms) {
   if (!group.id.request.empty() || clock_is_wrong_) return;
   // This machine's clock may be wrong, and a script whose id is refused cannot be sent again.
   if (connection.leader_time_ms() == 0 && group.has_script) return;
   group.id.time_ms = connection.leader_time_ms() != 0 ? connection.leader_time_ms() : wall_offset_ms_ + now_ms;
-  const std::string id =
-      std::to_string(group.id.time_ms).append(kProxyIdTag) + std::to_string(secret_) + ':' + std::to_string(++count_);
+  std::string id = std::to_string(group.id.time_ms).append(kProxyIdTag);
+  id += std::to_string(secret_) + ':' + std::to_string(++count_);
+  group.id.pipelined = pipelined;
+  if (pipelined) id += kPipelinedIdEnd;
   group.id.request = resp::encode_request({"CLIENT", "ONCE", id});
 }
 

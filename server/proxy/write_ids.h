@@ -16,8 +16,9 @@ class WriteIds {
   // difference between this machine's wall clock and the monotonic time.
   WriteIds(std::uint64_t secret, std::uint64_t wall_offset_ms) : secret_(secret), wall_offset_ms_(wall_offset_ms) {}
 
-  // Gives `group` an id, unless it has one from an earlier attempt.
-  void assign(RequestGroup& group, const ProxiedConnection& connection, std::uint64_t now_ms);
+  // Gives `group` an id, unless it has one from an earlier attempt. `pipelined` says that the client has other
+  // unanswered requests.
+  void assign(RequestGroup& group, const ProxiedConnection& connection, bool pipelined, std::uint64_t now_ms);
   // Call this when a group with an id has all its replies. If the leader has refused the id, the last reply is
   // replaced. Returns true if the group has then certainly not run, and can be sent again with a new id.
   [[nodiscard]] bool answered(RequestGroup& group, const ProxiedConnection& connection);

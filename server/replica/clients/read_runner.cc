@@ -17,6 +17,17 @@ constexpr std::size_t kPrefetchScanMax = 128;  // the most pending requests that
 
 }  // namespace
 
+namespace {
+
+// Returns true if a script that has only read must be logged, because the proxy may resend it together with later
+// writes of its pipeline. A script that has failed may have been killed, and is never logged.
+bool needs_stored_id(const commands::Command& command, const Once& once, std::string_view reply) {
+  return commands::is_script_call(command) && once.id.find(kProxyIdTag) != std::string_view::npos &&
+         once.id.ends_with(":pipelined") && !reply.starts_with('-');
+}
+
+}  // namespace
+
 ReadRunner::ReadRunner(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes,
                        Monitors& monitors, Events& events, ProxiedClients& proxied, ReadWaits& read_waits,
                        Migrations& migrations, Closer& closer, Redirects& redirects, WatchedKeys& watched_keys,
@@ -152,9 +163,11 @@ bool ReadRunner::execute(Session& session, Pending& head, Arguments arguments, c
     events_.remember_read(session, *head.command, arguments, head.caching);
   }
   const bool needs_clock = state_.store()->end_read() && by_leader_clock;
-  const bool again = state_.scripts().wants_log() || needs_clock || !still_leads(head);
+  const bool stores_id =
+      head.tries && needs_stored_id(*head.command, once, session.output_from(begin)) && writes_.accepts_script(session);
+  const bool again = state_.scripts().wants_log() || stores_id || needs_clock || !still_leads(head);
   output_.inner_runs().end_read(session, !again, now_.wall_ms);
-  if (state_.scripts().take_wants_log()) {
+  if (state_.scripts().take_wants_log() || stores_id) {
     session.writer().rollback(start);
     return writes_.promote_script(session, head, arguments, once);
   }

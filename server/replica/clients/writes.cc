@@ -103,6 +103,11 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
   return true;
 }
 
+bool Writes::accepts_script(const Session& session) const {
+  return group_.leading() && group_.takes_writes() && !group_.lacks_memory() && !min_replicas_.refuses(session) &&
+         !state_.disputed();
+}
+
 bool Writes::promote_script(Session& session, Pending& head, Arguments arguments, const Once& once) {
   if (!head.tries) {
     // The function had the no-writes flag when it was called, but has since been replaced by one that writes. Later

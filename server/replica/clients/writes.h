@@ -31,6 +31,8 @@ class Writes {
   // Turns the read at the front of the session into a write, because its script wants to write. Returns true if the
   // request was answered with an error instead.
   bool promote_script(Session& session, Pending& head, Arguments arguments, const Once& once);
+  // Returns true if nothing about this node's state would refuse a script that is logged now.
+  [[nodiscard]] bool accepts_script(const Session& session) const;
 
  private:
   Host& host_;

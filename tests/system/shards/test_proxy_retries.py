@@ -16,6 +16,7 @@ from shards.sharded import ask
 
 SEED = int(os.environ.get("REDRAFT_SEED", 1))
 FAILURES = 30 if os.environ.get("REDRAFT_LONG") else 3
+PEEK = "return tonumber(redis.call('GET', KEYS[1]) or 0)"
 
 
 class Client(threading.Thread):
@@ -34,10 +35,13 @@ class Client(threading.Thread):
         push = ("LPUSH", rng.choice(self.lists), b"%d" % self.rounds)
         pop = ("BRPOP", *rng.sample(self.lists, 3), 0) if any(self.elements.values()) else push
         return rng.choice([increments[:1], increments[:1] * 5, increments * 10, [push], [pop],
+                           [("EVAL", PEEK, 1, increments[0][1]), increments[0]] * 3,
                            transaction(*increments, push), [("DEL", *self.counters)],
                            [("EVAL", "return redis.call('INCR', KEYS[2])", 2, *rng.sample(self.counters, 2))]])
 
     def model(self, name, *words):
+        if words[0] == PEEK:
+            return self.counts[words[-1]]
         if name in ("INCR", "EVAL"):
             self.counts[words[-1]] += 1
             return self.counts[words[-1]]
@@ -62,6 +66,8 @@ class Client(threading.Thread):
 
     def run(self):
         try:
+            for key in self.counters:  # a client's first request to a shard must not be a script
+                self.connection.ask("GET", key)
             while not self.stopping:
                 commands = self.request()
                 self.check(commands, pipeline(self.connection, commands))
@@ -84,6 +90,7 @@ class Failovers(unittest.TestCase):
         group = self.cluster.groups[position]
         wait_for(lambda: self.cluster.leader(group) is not self.node, "preferred leader")
         self.cluster.fail_leader(group, number)
+        self.cluster.wait_agreed()
 
     def test_every_write_runs_once_and_gets_its_reply(self):
         rng = random.Random(SEED)
