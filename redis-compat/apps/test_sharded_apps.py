@@ -29,7 +29,7 @@ class ShardedApps(unittest.TestCase):
         """Moves all slots away from a shard, and kills its leader meanwhile."""
         cluster, name = self.cluster, self.cluster.name(position)
         wait_for(lambda: ask(cluster.nodes[0], "CLUSTER", "REBALANCE", "WEIGHT", name, 0), "rebalance")
-        wait_for(lambda: cluster.leader(cluster.groups[position]) is not self.node, "preferred leader")
+        cluster.spare(self.node)
         cluster.fail_leader(cluster.groups[position])
         cluster.wait_until_moved()
 

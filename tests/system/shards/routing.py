@@ -152,8 +152,8 @@ class Movable(Sharded):
         self.wait_agreed()
 
     def add_lasting_proxy(self, port):
-        """Opens a proxy port on a node that hands leadership on when it is elected, so that `fail_leader` spares it.
-        The other nodes need a `leader-priority` above 0. Returns the node."""
+        """Opens a proxy port on a node that does not lead by choice, if the others have a `leader-priority` above 0.
+        Returns the node."""
         leader = self.leader(self.groups[0])
         node = next(node for node in self.groups[0] if node is not leader)
         node.stop()
@@ -162,6 +162,16 @@ class Movable(Sharded):
         node.wait_ready(60)
         self.wait_agreed()
         return node
+
+    def spare(self, node):
+        """Makes sure that a node of the first shard does not lead, so that `fail_leader` does not kill it."""
+        def is_follower():
+            if self.leader(self.groups[0]) is not node:
+                return True
+            with random.choice([other for other in self.groups[0] if other is not node]).connect() as connection:
+                connection.send("CLUSTER", "FAILOVER")
+                connection.read()  # a node that has just started refuses
+        wait_for(is_follower, "other leader", 60, 0.1)
 
     def fail_leader(self, group, number=signal.SIGKILL):
         """Kills or pauses the leader, and brings it back once another node leads."""

@@ -88,7 +88,7 @@ class Failovers(unittest.TestCase):
 
     def fail_leader(self, position, number=signal.SIGKILL):
         group = self.cluster.groups[position]
-        wait_for(lambda: self.cluster.leader(group) is not self.node, "preferred leader")
+        self.cluster.spare(self.node)
         self.cluster.fail_leader(group, number)
         self.cluster.wait_agreed()
 
@@ -149,7 +149,7 @@ class Failovers(unittest.TestCase):
         with ThreadPoolExecutor() as pool:
             publishing = pool.submit(publish)
             try:
-                for position in 0, 1, 0:
+                for position in itertools.islice(itertools.cycle((0, 1)), FAILURES - 1):
                     self.fail_leader(position)
             finally:
                 stopping.set()
