@@ -15,7 +15,9 @@ constexpr std::uint64_t kNeverAnnounce = ~std::uint64_t{0};
 constexpr std::size_t kForwardedBytesMax = std::size_t{4} << 20;
 constexpr std::size_t kForwardedBatchesMax = 8192;
 constexpr std::uint64_t kResentAgeMax_us = 30'000'000;
-constexpr std::uint64_t kResendWait_us = 500'000;
+constexpr std::uint64_t kResendWait_us = 1'000'000;
+// The request is repeated, because a new leader's link to the other leader may not be ready yet.
+constexpr std::uint64_t kAskAgain_us = 100'000;
 
 // The start of a batch. A batch without messages is an announcement, and has no number of its own. A header without a
 // node is a leader's request to resend, and its age is the time for which that leader has been a member.
@@ -109,9 +111,25 @@ void ShardPublisher::forward(const Position& position, std::string_view batch) {
   }
 }
 
+// Resends the batches of the time for which the asking leader has been a member. That leader judges by their ages that
+// the batches before them were not meant for it, so the time is extended by the length of a slow round trip.
+void ShardPublisher::resend(const Position& position, ShardId to, std::uint64_t member_for_us) {
+  const std::uint64_t age_max_us = std::min(member_for_us, kResentAgeMax_us) + kAskAgain_us;
+  for (const Forwarded& old : forwarded_) {
+    const std::uint64_t age_us = position.now_us - old.sent_us;
+    if (age_us > age_max_us) continue;
+    store::Decoder from(old.batch);
+    PublishHeader header = PublishHeader::decode(from);
+    const std::size_t header_size = std::min(header.encode().size(), old.batch.size());
+    header.previous_age_us += age_us;
+    owner_.send_to_shard(to, header.encode().append(old.batch, header_size));
+  }
+}
+
 void ShardPublisher::hold(const Position& position, ShardId source, const Received& received) {
-  if (held_.empty()) held_until_us_ = position.now_us + kResendWait_us;
-  held_.push_back({received.batch, true, true});
+  if (held_.empty()) held_until_us_ = position.now_us + kAskAgain_us;
+  held_.push_back(
+      {received.batch, true, received.give_up_us != 0 ? received.give_up_us : position.now_us + kResendWait_us});
   held_bytes_ += sizeof(Received) + received.batch.size();
   const PublishHeader request{.shard = position.shard, .previous_age_us = position.now_us - listening_since_us_};
   if (asked_.insert(source).second) owner_.send_to_shard(source, request.encode());
@@ -125,13 +143,7 @@ void ShardPublisher::receive(const Position& position, const Received& received)
     if (!received.from_leader && position.leader == position.node) forward(position, received.batch);
     return;
   }
-  if (header.node == 0) {
-    const std::uint64_t age_max_us = std::min(header.previous_age_us, kResentAgeMax_us);
-    for (const Forwarded& old : forwarded_) {
-      if (position.now_us - old.sent_us <= age_max_us) owner_.send_to_shard(header.shard, old.batch);
-    }
-    return;
-  }
+  if (header.node == 0) return resend(position, header.shard, header.previous_age_us);
   Source& source = sources_[{header.shard, header.node}];
   if (header.boot < source.boot) return;
   if (header.boot > source.boot) {
@@ -142,7 +154,8 @@ void ShardPublisher::receive(const Position& position, const Received& received)
   if (header.previous < source.number) return;  // a duplicate, or it was overtaken and reported as lost
   // Batches from before this node was a member were not meant for its subscribers.
   const bool lost = header.previous > source.number && header.previous_age_us <= position.now_us - listening_since_us_;
-  if (lost && received.from_leader && !received.was_held && held_bytes_ < kPublishQueueMax) {
+  const bool may_wait = received.give_up_us == 0 || position.now_us < received.give_up_us;
+  if (lost && received.from_leader && may_wait && held_bytes_ < kPublishQueueMax) {
     return hold(position, header.shard, received);
   }
   if (received.from_leader) owner_.send_to_members(received.batch);

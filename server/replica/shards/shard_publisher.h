@@ -62,8 +62,8 @@ class ShardPublisher {
  private:
   struct Received {
     std::string batch;
-    bool from_leader = false;  // it came from another shard's leader
-    bool was_held = false;
+    bool from_leader = false;      // it came from another shard's leader
+    std::uint64_t give_up_us = 0;  // if the batch is held: when the gap before it counts as a loss
   };
   struct Forwarded {
     std::string batch;
@@ -78,6 +78,7 @@ class ShardPublisher {
   void send_batch(const Position& position);
   void forward(const Position& position, std::string_view batch);
   void receive(const Position& position, const Received& received);
+  void resend(const Position& position, ShardId to, std::uint64_t member_for_us);
   void hold(const Position& position, ShardId source, const Received& received);
 
   Owner& owner_;
@@ -95,7 +96,7 @@ class ShardPublisher {
   // The batches that this leader has recently sent to the other shards.
   std::deque<Forwarded> forwarded_;
   std::size_t forwarded_bytes_ = 0;
-  // The batches that follow a gap wait for the resent ones until `held_until_us_`.
+  // The batches that follow a gap wait for the resent ones. They are looked at again at `held_until_us_`.
   std::deque<Received> held_;
   std::size_t held_bytes_ = 0;
   std::uint64_t held_until_us_ = 0;
