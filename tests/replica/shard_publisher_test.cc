@@ -13,6 +13,8 @@
 namespace redraft::replica {
 namespace {
 
+using store::ShardId;
+
 constexpr std::uint64_t kPublisherShards = 3;
 constexpr std::uint64_t kPublisherMembers = 2;
 
