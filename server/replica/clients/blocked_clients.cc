@@ -7,6 +7,7 @@
 #include "server/replica/clients/request_encoding.h"
 #include "server/replica/clients/unblocking.h"
 #include "server/replica/slice.h"
+#include "server/replica/state/once.h"
 
 namespace redraft::replica {
 
@@ -63,6 +64,7 @@ void BlockedClients::end(const Served& served) {
   std::vector<std::string_view> arguments;
   const bool whole = reader.next(header, arguments);
   ensure(whole, "a waiting request is kept whole");
+  static_cast<void>(take_id(header, arguments));  // the slow log must not show a CLIENT ONCE id as an argument
   output_.executed_later(session, *head.command, arguments, reply);
   output_.count_errors(session, served.begin);
   output_.report(session);
