@@ -47,6 +47,7 @@ ON_ONE_SHARD = {
     "rights and memory between MULTI and EXEC": names("acl", "Rights that change between MULTI and EXEC")
     | names("maxmemory", "Transactions without memory"),
     "pub/sub in a transaction": names("pubsub", "Inside MULTI", "PUBLISH in MULTI reaches subscribers"),
+    "the events of different shards arrive in any order": names("pubsub", "Keyspace events"),
     "MIGRATE across shards": names("serialization", "MIGRATE where nobody listens, and what is no MIGRATE"),
     "reads across shards are invalidated at once": names(
         "tracking", "Invalidations by push", "CACHING before MULTI", "Reads inside scripts and transactions"),
