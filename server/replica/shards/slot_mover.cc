@@ -28,6 +28,17 @@ constexpr std::uint64_t kCopyPatienceMax_us = 4'000'000;
 constexpr std::uint64_t kMoveLockRepeat_us = 300'000;  // a participant drops a queued request that is not repeated
 constexpr std::uint64_t kMoveRetry_us = 100'000;
 
+// Returns true if a command that committed before the move's lock has yet to store its reply for CLIENT ONCE. The last
+// pieces of the move wait for such replies until `until_us`, so that a retry finds them at the target.
+bool awaits_stored_replies(StepChannel& channel, const AttemptId& move, std::uint64_t until_us) {
+  const store::ShardState& shards = channel.shards();
+  const store::Lock* const lock = shards.locks.find(move);
+  if (lock == nullptr || channel.now_us() >= until_us) return false;
+  return std::ranges::any_of(shards.decisions, [&](const auto& decision) {
+    return !decision.second.unjoined_reply.empty() && decision.second.token <= lock->index + shards.token_base;
+  });
+}
+
 }  // namespace
 
 void SlotMover::turn() {
@@ -46,7 +57,8 @@ void SlotMover::turn() {
   if (channel_.now_us() >= move_->give_up_us) return give_up();
   if (move_->phase == Phase::kCopying) copy();
   if (move_->phase == Phase::kLocking && channel_.now_us() >= move_->repeat_lock_us) request_lock();
-  if (move_->phase == Phase::kSendingRest && may_send() && has_piece()) send_piece();
+  if (move_->phase != Phase::kSendingRest || awaits_stored_replies(channel_, move_->id, move_->repeat_lock_us)) return;
+  if (may_send() && has_piece()) send_piece();
 }
 
 void SlotMover::give_up() {
@@ -65,6 +77,7 @@ void SlotMover::reset() {
 std::uint64_t SlotMover::next_step_us() const {
   if (move_ == nullptr) return next_job() == nullptr ? ~std::uint64_t{0} : begin_at_us_;
   if (!may_send() || !has_piece()) return move_->give_up_us;
+  if (awaits_stored_replies(channel_, move_->id, move_->repeat_lock_us)) return move_->repeat_lock_us;
   return move_->phase == Phase::kCopying ? next_piece_us() : 0;
 }
 
