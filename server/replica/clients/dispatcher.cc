@@ -54,6 +54,16 @@ bool asks_whether_loading(const commands::Command& command, Dispatcher::Argument
   return arguments.size() == 1 || commands::equals_ignoring_case(arguments[1], "persistence");
 }
 
+// The stored reply of a retried transaction says that its SELECT has succeeded, so the connection must use that
+// database.
+void repeat_select(Session& session, const StateMachine& state) {
+  IdempotencyTable::Answer answer;
+  static_cast<void>(state.look_up_id(*IdempotencyTable::read(session.idempotency_key.id()), answer));
+  if (answer.reply && answer.reply->starts_with('*') && !answer.reply->starts_with("*-1")) {
+    session.db = *session.transaction.selected_db;
+  }
+}
+
 bool is_id_of_proxy(const Session& session, std::span<const std::string_view> client_once) {
   return session.proxy.link != nullptr && !session.transaction.open && client_once.size() == 3 &&
          client_once[2].find(kProxyIdTag) != std::string_view::npos && IdempotencyTable::read(client_once[2]);
@@ -163,6 +173,13 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
   if (!session.idempotency_key.empty()) {
     if (const std::string_view why = idempotency_.check(session, *command); !why.empty()) {
       return refusals_.refuse(session, command, why);
+    }
+    if (command->id == CommandId::kExec && session.transaction.selected_db && idempotency_.has_run(session)) {
+      if (!session.pending.empty()) {  // an earlier transaction sets the database when it is applied
+        session.hold(Hold::kOrder);
+        return false;
+      }
+      repeat_select(session, state_);
     }
   }
   if (state_.store() != nullptr && state_.store()->shards().active()) {
