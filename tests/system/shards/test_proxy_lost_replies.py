@@ -1,0 +1,324 @@
+"""Writes that the proxy resends after a crash count once, also with TLS, snapshots, a Redis replica and maxmemory.
+
+The proxy reaches the second shard's leader through a relay that drops the replies. Every write has therefore committed,
+and is still unanswered, when that leader is killed.
+"""
+
+import contextlib
+import signal
+import socket
+import socketserver
+import tempfile
+import threading
+import unittest
+
+from cluster import PEER_PORT_OFFSET, SLOWDOWN, RedisServer, free_ports, wait_for
+from resp import Connection, command
+from shards.routing import Movable, pipeline, plain, transaction
+from shards.sharded import NO_SLOTS, SLOTS, ask, call
+from shards.test_proxy_retries import PEEK, Client
+from tls.certificates import Authority, SecureConnection
+
+MEGABYTE = 1 << 20
+INCREMENT = "return redis.call('INCR', KEYS[#KEYS])"
+
+
+class Relay(socketserver.ThreadingTCPServer):
+    """Forwards connections to a port, and drops the replies or the requests on demand."""
+
+    allow_reuse_address = daemon_threads = True
+    request_queue_size = 64
+
+    def __init__(self, target_port):
+        self.port, self.target_port = free_ports(1)[0], target_port
+        super().__init__(("127.0.0.1", self.port), None)
+        self.source_ports = set()  # of the connections to the target
+        self.dropping, self.dropped = set(), set()  # these hold "requests" and "replies"
+        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+    def finish_request(self, request, _):
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.target_port)) as target:
+            self.source_ports.add(target.getsockname()[1])
+            replies = threading.Thread(target=self.forward, args=(target, request, "replies"), daemon=True)
+            replies.start()
+            self.forward(request, target, "requests")
+            replies.join()
+
+    def forward(self, source, sink, direction):
+        with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(1 << 16):
+                if direction in self.dropping:
+                    self.dropped.add(direction)
+                else:
+                    sink.sendall(data)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
+
+
+def requests_for(counters, lists):
+    """Returns the requests by name. The second counter and the second list are on the shard that does not fail."""
+    increments = [("INCR", key) for key in counters]
+    return {
+        "one write": increments[:1],
+        "pipeline": increments[:1] * 5,
+        "pipeline across shards": increments * 10,
+        "transaction": transaction(increments[0], ("LPUSH", lists[0], b"pushed")),
+        "transaction across shards": transaction(*increments, ("LPUSH", lists[1], b"pushed")),
+        "script": [("EVAL", INCREMENT, 1, counters[0])],
+        "script across shards": [("EVAL", INCREMENT, 2, *counters[:2])],
+        "pipelined scripts that only read": [("EVAL", PEEK, 1, counters[0]), increments[0]] * 3,
+        "pop": [("BRPOP", lists[0], 0)],
+        "pop across shards": [("BRPOP", lists[2], lists[1], 0)],
+    }
+
+
+class Writer(Client):
+    """Repeats one request, with sending and reading as separate steps. Its thread is never started."""
+
+    def __init__(self, connection, keys, name):
+        super().__init__(connection.port, keys, 0)
+        self.connection.close()
+        self.connection, self.name = connection, name
+        self.commands = requests_for(self.counters, self.lists)[name]
+        self.send([("LPUSH", key, b"%d" % number) for key in self.lists[:2] for number in range(5)])
+        self.expect_replies()
+
+    def send(self, commands=None):
+        commands = commands or self.commands
+        if commands[0] == ("MULTI",):
+            queued = commands[1:-1]
+            self.expected = [b"OK", *[b"QUEUED"] * len(queued), [self.model(*words) for words in queued]]
+        else:
+            self.expected = [self.model(*words) for words in commands]
+        self.connection.send_raw(b"".join(command(*words) for words in commands))
+
+    def expect_replies(self):
+        replies = [self.connection.read().plain() for _ in self.expected]
+        assert replies == self.expected, (self.name, replies, self.expected)
+
+    def data(self):
+        """Returns the expected reply to a read of each key."""
+        counts = {("GET", key): b"%d" % count if count else None for key, count in self.counts.items()}
+        return counts | {("LRANGE", key, 0, -1): list(elements) for key, elements in self.elements.items()}
+
+
+def index_of(node, name):
+    with node.connect() as connection:
+        return int(connection.info("raft")[f"raft_{name}_index"])
+
+
+class LostReplies(unittest.TestCase):
+    """The first shard is one node, which has the proxy port. The second has three nodes and loses its leader."""
+
+    @classmethod
+    def setUpClass(cls):
+        options = ("--election-timeout", 1000 * SLOWDOWN, "--snapshot-tail-entries", 0)
+        cluster = cls.cluster = cls.enterClassContext(Movable(0, options=options, proxy=True))
+        home, cls.group = [cluster.start_group(size, *NO_SLOTS, *cls.options(), wait=False) for size in (1, 3)]
+        cls.proxy = cluster.leader(home)
+        ask(cls.proxy, "CLUSTER", "ADDSLOTSRANGE", 0, SLOTS // 2 - 1)
+        ask(cluster.leader(cls.group), "CLUSTER", "ADDSLOTSRANGE", SLOTS // 2, SLOTS - 1)
+        ask(cls.group[0], "CLUSTER", "MEET", "127.0.0.1", cls.proxy.port)
+
+    @classmethod
+    def options(cls):
+        return ()
+
+    def setUp(self):
+        for node in self.group:
+            if not node.alive:
+                node.start()
+                node.wait_ready(60)
+        self.cluster.wait_agreed()
+        self.leader = self.cluster.leader(self.group)
+        self.followers = [node for node in self.group if node is not self.leader]
+
+    def connect(self):
+        return Connection(self.proxy.proxy_port, timeout=60 * SLOWDOWN)
+
+    def announce_relay(self):
+        relay = self.enterContext(Relay(self.leader.port))
+        ask(self.leader, "CONFIG", "SET", "cluster-announce-port", relay.port,
+            "cluster-announce-bus-port", self.leader.port + PEER_PORT_OFFSET)
+        return relay
+
+    def start_writers(self):
+        """Connects the writers through the relay, and lets each run its request once."""
+        names = [*requests_for("abc", "def"), "one write"]
+        keys = [[self.cluster.new_key(position) for position in (1, 0, 1) * 2] for _ in names]
+        self.on_second_shard = {key for own in keys for key in own if key not in own[1::3]}
+        self.relay = self.announce_relay()
+
+        def uses_relay():
+            with self.connect() as client:
+                name = self.id().rpartition(".")[2] + str(client.socket.getsockname()[1])
+                client.ask("CLIENT", "SETNAME", name)
+                client.ask("GET", keys[0][0])
+                lines = ask(self.leader, "CLIENT", "LIST").decode().splitlines()
+            return any(f" name={name} " in line and f" addr=127.0.0.1:{port} " in line
+                       for line in lines for port in set(self.relay.source_ports))
+        wait_for(uses_relay, "connection through the relay")
+        self.writers = [Writer(self.enterContext(self.connect()), own, name) for own, name in zip(keys, names)]
+        self.late_writer = self.writers.pop()
+        self.repeat_requests()
+
+    def repeat_requests(self):
+        for writer in self.writers:
+            writer.send()
+        self.expect_replies()
+
+    def expect_replies(self):
+        for writer in self.writers:
+            writer.expect_replies()
+
+    def data(self):
+        return {words: reply for writer in self.writers for words, reply in writer.data().items()}
+
+    def differences(self, node, on_second_shard=True):
+        """Reads the writers' keys of one shard, and returns the replies that differ from the model's."""
+        data = {words: reply for words, reply in self.data().items()
+                if (words[1] in self.on_second_shard) == on_second_shard}
+        with node.connect() as connection:
+            replies = map(plain, pipeline(connection, list(data)))
+        return {words: (reply, data[words]) for words, reply in zip(data, replies) if reply != data[words]}
+
+    @contextlib.contextmanager
+    def writes_in_flight(self):
+        """Leaves every writer's request committed and unanswered, and loses that of `late_writer` on its way. The body
+        kills the leader. The proxy is paused meanwhile, so that it resends only after the body."""
+        self.relay.dropping.add("replies")
+        for writer in self.writers:
+            writer.send()
+        wait_for(lambda: not self.differences(self.leader) and not self.differences(self.proxy, False), "commits")
+        self.relay.dropping.add("requests")
+        self.late_writer.send()
+        wait_for(lambda: "requests" in self.relay.dropped, "lost request")
+        self.proxy.signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.proxy.signal(signal.SIGCONT)
+
+    def expect_data(self):
+        self.assertEqual(self.differences(self.cluster.leader(self.group)), {})
+        self.assertEqual(self.differences(self.proxy, False), {})
+
+    def expect_each_write_once(self):
+        self.writers.append(self.late_writer)
+        self.expect_replies()
+        self.expect_data()
+        self.repeat_requests()
+
+
+class Plain(LostReplies):
+    def save(self, node, index):
+        wait_for(lambda: index_of(node, "applied") >= index, "applied writes")
+        ask(node, "SAVE")
+        self.assertGreaterEqual(index_of(node, "snapshot"), index)
+
+    def test_the_new_leader_has_restarted_from_a_snapshot(self):
+        self.start_writers()
+        with self.writes_in_flight():
+            index = index_of(self.leader, "commit")
+            for node in self.followers:
+                self.save(node, index)
+            for node in (self.leader, *self.followers):
+                node.kill()
+            for node in self.followers:
+                node.start()
+            self.cluster.leader(self.followers)
+        self.expect_each_write_once()
+
+    def test_the_new_leader_has_caught_up_by_a_snapshot(self):
+        successor = self.followers[0]
+        self.start_writers()
+        successor.kill()
+        with self.writes_in_flight():
+            index = index_of(self.leader, "commit")
+            self.save(self.leader, index)
+            successor.start()
+            wait_for(lambda: min(index_of(successor, "snapshot"), index_of(successor, "applied")) >= index,
+                     "snapshot from the leader")
+            self.leader.kill()
+
+            def successor_leads():
+                if self.cluster.leader(self.followers) is successor:
+                    return True
+                call(successor, "CLUSTER", "FAILOVER")  # a node that has just started refuses
+            wait_for(successor_leads, "leadership transfer", 60, 0.1)
+        self.expect_each_write_once()
+
+    def test_a_redis_replica_gets_each_write_once(self):
+        source, marker = self.followers[0], self.cluster.new_key(1)
+        options = ("--replicaof", "127.0.0.1", source.port, "--repl-diskless-load", "swapdb")
+        replica = self.enterContext(RedisServer(*options))
+        wait_for(lambda: b"master_link_status:up" in ask(replica, "INFO", "replication"), "replication link")
+        self.start_writers()
+        with self.writes_in_flight():
+            self.leader.kill()
+        self.expect_each_write_once()
+        self.late_writer.connection.ask("SET", marker, "last")
+        wait_for(lambda: ask(replica, "GET", marker), "last write at the replica")
+        self.assertEqual(self.differences(replica), {})
+        # A second full resync would hide a write that the replication stream has carried twice.
+        self.assertEqual(replica.log.read_text().count("Full resync from master"), 1)
+
+    def test_maxmemory_refuses_only_the_write_that_has_not_run(self):
+        filler = self.cluster.new_key(1)
+        ask(self.proxy, "CONFIG", "SET", "maxmemory", 4 * MEGABYTE)
+        self.addCleanup(ask, self.proxy, "CONFIG", "SET", "maxmemory", 0)
+        self.start_writers()
+        with self.writes_in_flight():
+            self.leader.kill()
+            successor = self.cluster.leader(self.followers)
+            wait_for(lambda: str(call(successor, "RPUSH", filler, "x" * (MEGABYTE // 2))).startswith("-OOM"),
+                     "full shard", step=0)
+        self.expect_replies()
+        self.assertRegex(self.late_writer.connection.read().value, b"^OOM ")
+        self.expect_data()
+        ask(successor, "DEL", filler)
+        self.assertEqual(self.late_writer.connection.ask(*self.late_writer.commands[0]), 1)
+        self.repeat_requests()
+
+
+class Encrypted(LostReplies):
+    """TLS is used from the clients to the proxy, from the proxy to the leaders, and between the nodes."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.authority = Authority(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.context = cls.authority.context(cls.authority.sign("client"))
+        cls.authority.sign("server")
+        cls.proxy_port, = free_ports(1)
+        super().setUpClass()
+        cls.cluster.wait_agreed()
+        cls.tls_ports = dict(zip(cls.cluster.nodes, free_ports(4)))
+        for node, port in cls.tls_ports.items():
+            ask(node, "CONFIG", "SET", "tls-port", port)
+        cls.proxy.stop()
+        cls.proxy.command += ["--tls-port", str(cls.tls_ports[cls.proxy]), "--tls-proxy-port", str(cls.proxy_port)]
+        cls.proxy.start()
+        cls.cluster.leader([cls.proxy])
+
+    @classmethod
+    def options(cls):
+        return ("--tls-cluster", "yes", *cls.authority.server_options())
+
+    def connect(self):
+        return SecureConnection(self.proxy_port, self.context, timeout=60 * SLOWDOWN)
+
+    def announce_relay(self):
+        relay = self.enterContext(Relay(self.tls_ports[self.leader]))
+        ask(self.leader, "CONFIG", "SET", "cluster-announce-tls-port", relay.port)
+        return relay
+
+    def test_writes_are_resent_over_tls(self):
+        self.start_writers()
+        with self.writes_in_flight():
+            self.leader.kill()
+        self.expect_each_write_once()
