@@ -17,7 +17,7 @@ namespace redraft::proxy {
 inline constexpr std::string_view kDismissed = "-CLOSED by the server";
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
 // The text after the time in a CLIENT ONCE id that the proxy has made.
-inline constexpr std::string_view kProxyIdTag = "-proxy:";
+inline constexpr std::string_view kProxyIdTag = "-\001proxy:";
 // The end of such an id if the leader must store it even for a script that only reads.
 inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
 

@@ -17,7 +17,10 @@ inline constexpr std::string_view kMisrouted = "MISROUTED";
 // The first element of a note: a push message that is meant for the proxy and never reaches its client.
 inline constexpr std::string_view kProxyNote = "proxy-note";
 // The text after the time in a CLIENT ONCE id that a proxy has given to a write of its client.
-inline constexpr std::string_view kProxyIdTag = "-proxy:";
+// It contains a control character, so that no id of a client has it by accident.
+inline constexpr std::string_view kProxyIdTag = "-\001proxy:";
+// The end of such an id if the leader must store it even for a script that only reads.
+inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
 
 // The state of a proxied connection whose proxy understands proxy-note push messages. Connections from proxies of
 // earlier releases, and connections that multiplex the reads of several clients, have no ProxyLink.

@@ -23,7 +23,7 @@ namespace {
 // writes of its pipeline. A script that has failed may have been killed, and is never logged.
 bool needs_stored_id(const commands::Command& command, const Once& once, std::string_view reply) {
   return commands::is_script_call(command) && once.id.find(kProxyIdTag) != std::string_view::npos &&
-         once.id.ends_with(":pipelined") && !reply.starts_with('-');
+         once.id.ends_with(kPipelinedIdEnd) && !reply.starts_with('-');
 }
 
 }  // namespace
