@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "resp/number.h"
 #include "server/replica/clients/prefetching.h"
 #include "server/replica/clients/unblocking.h"
 
@@ -25,6 +26,20 @@ std::span<const std::string_view> sent(const Command& command, const Applied& ap
   CommandHeader header;
   if (!reader.next(header, words) || !same(header.id)) words.assign(1, command.name);
   return words;
+}
+
+// A transaction that was logged again before its first attempt was applied gets the stored reply. That reply says that
+// its SELECT has succeeded, so the connection must use that database.
+void repeat_select(Session& session, const Applied& command, std::string_view reply, const store::Store& store) {
+  if (command.header.id != CommandId::kTransaction || command.arguments.size() != 3) return;
+  if (!reply.starts_with('*') || reply.starts_with("*-1")) return;
+  CommandReader reader(command.arguments[2]);
+  std::vector<std::string_view> arguments;
+  for (CommandHeader header; reader.next(header, arguments);) {
+    if (header.id != CommandId::kSelect || arguments.size() != 2) continue;
+    const std::int64_t db = resp::parse_int64(arguments[1]).value_or(-1);
+    if (db >= 0 && db < static_cast<std::int64_t>(store.database_count())) session.db = static_cast<std::uint32_t>(db);
+  }
 }
 
 }  // namespace
@@ -106,6 +121,7 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
   }
   Session& session = *serving_.session;
   if (ran.selected) session.db = *ran.selected;
+  if (ran.earlier_index != 0) repeat_select(session, command, session.output_from(serving_.begin), *state_.store());
   const Pending& head = session.pending.front();
   if (ran.waits) {  // the command is counted when it is unblocked
     if (monitors_.any() && session.blocked_command == nullptr) {

@@ -155,7 +155,9 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
   }
   if (pause_.hold(session, *command)) return false;
   if (session.proxy.active && proxied_.hold(session, *command, arguments)) return false;
-  if (memory_.out_of_memory(session, *command) && !key_router_.only_waits(session)) {
+  // The SELECT of a transaction that has already run is queued, so that its EXEC can repeat it.
+  const bool repeats_select = command->id == CommandId::kSelect && idempotency_.has_run(session);
+  if (!repeats_select && memory_.out_of_memory(session, *command) && !key_router_.only_waits(session)) {
     return refusals_.refuse(session, command, "OOM command not allowed when used memory > 'maxmemory'.");
   }
   const bool writes =

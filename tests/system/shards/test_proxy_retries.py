@@ -10,7 +10,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import SLOWDOWN, free_ports, wait_for
-from resp import Connection
+from resp import Connection, command
 from shards.routing import NOT_RUN, Movable, new_id, pipeline, plain, transaction
 from shards.sharded import ask
 
@@ -173,6 +173,41 @@ class Ids(unittest.TestCase):
             self.assertEqual(client.ask("INCR", key), 1)
             lines = (monitor.read().value.lower() for _ in itertools.count())
             self.assertIn(b'"incr"', next(line for line in lines if b'"incr"' in line or b'"once"' in line))
+
+    def test_the_id_of_a_client_is_not_mistaken_for_one_of_the_proxy(self):
+        node = self.cluster.nodes[0]
+        ask(node, "ACL", "SETUSER", "counter", "on", ">secret", "~*", "+incr")
+        with Connection(node.proxy_port) as client:
+            client.ask("AUTH", "counter", "secret")
+            request = [("CLIENT", "ONCE", new_id() + "-web-proxy:1"), ("INCR", self.cluster.new_key(0))]
+            self.assertRegex(pipeline(client, request)[0].value, b"^NOPERM ")
+
+    def test_a_retry_repeats_its_select_before_the_first_attempt_is_applied(self):
+        node, key = self.cluster.nodes[0], self.cluster.new_key(0)
+        request = [("CLIENT", "ONCE", new_id()), *transaction(("SELECT", 3), ("INCR", key))]
+        with node.connect() as first, node.connect() as second:
+            for client in (first, second):
+                client.ask("PING")
+            node.signal(signal.SIGSTOP)  # the node then reads both attempts in one event loop iteration
+            try:
+                for client in (first, second):
+                    client.send_raw(b"".join(command(*words) for words in request))
+            finally:
+                node.signal(signal.SIGCONT)
+            for client in (first, second):
+                self.assertEqual([plain(client.read()) for _ in request][-1], [b"OK", 1])
+                self.assertEqual(client.ask("GET", key), b"1")
+
+    def test_a_retry_repeats_its_select_at_maxmemory(self):
+        node, key = self.cluster.nodes[0], self.cluster.new_key(0)
+        request = [("CLIENT", "ONCE", new_id()), *transaction(("SELECT", 3), ("INCR", key))]
+        with node.connect() as first, node.connect() as second:
+            self.assertEqual(plain(pipeline(first, request)[-1]), [b"OK", 1])
+            self.addCleanup(ask, node, "CONFIG", "SET", "maxmemory", 0)
+            ask(node, "CONFIG", "SET", "maxmemory", 1)
+            wait_for(lambda: first.call("SET", b"{%s}other" % key, 1).raw.startswith(b"-OOM"), "full shard")
+            self.assertEqual(plain(pipeline(second, request)[-1]), [b"OK", 1])
+            self.assertEqual(second.ask("GET", key), b"1")
 
     def test_a_request_with_an_id_does_not_fetch_values(self):
         node, here, there = self.cluster.nodes[0], self.cluster.new_key(0), self.cluster.new_key(1)
