@@ -135,7 +135,8 @@ ProxiedConnection::Request ProxiedConnection::describe(Arguments arguments, std:
   }
   request.has_id = request.in_doubt && sent_.has_id() && !handshake_.is_first_release();
   if (request.has_id) {
-    // With an id of the proxy, a script either stores its id or has no request after it.
+    // With an id of the proxy, a script that succeeds either stores its id or has no request after it. Failed scripts
+    // and refused writes are not covered (docs/operate/shards.md, "Failovers").
     request.may_leave_id_unused = (commands::is_script_call(*command) && !sent_.id_is_of_proxy()) ||
                                   commands::may_block(*command) || sent_.transaction_has_script();
   }
