@@ -98,6 +98,16 @@ std::optional<Certificate> first_to_expire(const SSL_CTX* context) {
   return first;
 }
 
+// OpenSSL parses a certificate's extensions at its first use, and publishes them with an atomic flag that
+// ThreadSanitizer cannot see. Parsing them now leaves the CA certificates read-only when threads share the context.
+void parse_ca_extensions(const SSL_CTX* context) {
+  const STACK_OF(X509_OBJECT)* all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+  for (int i = 0; i < sk_X509_OBJECT_num(all); ++i) {
+    if (X509* certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i))) X509_get_extension_flags(certificate);
+  }
+  ERR_clear_error();  // an invalid extension is reported by the handshake that needs the certificate
+}
+
 Status read_dh_params(SSL_CTX* context, const std::string& path) {
   const std::unique_ptr<BIO, FreeBy<BIO_free>> file(BIO_new_file(path.c_str(), "r"));
   EVP_PKEY* params = nullptr;
@@ -140,6 +150,7 @@ Status configure(SSL_CTX* context, const Options& options, const KeyPair& pair) 
     return invalid(fmt::format("Failed to configure CA certificate(s) file/directory: {}{}: {}", options.ca_cert_file,
                                options.ca_cert_dir, last_error()));
   }
+  parse_ca_extensions(context);
   if (!options.ciphers.empty() && SSL_CTX_set_cipher_list(context, options.ciphers.c_str()) != 1) {
     return invalid("Failed to configure ciphers: " + options.ciphers);
   }
