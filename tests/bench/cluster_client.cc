@@ -1,8 +1,11 @@
 // Closed-loop load on a Redis Cluster, for bench/shards.
-//   cluster_client PORT set|get|load|mset|mget CLIENTS PIPELINE REQUESTS KEYSPACE VALUE_BYTES
+//   cluster_client PORT MODE CLIENTS PIPELINE REQUESTS KEYSPACE VALUE_BYTES
 // Each client has one connection to each master that it uses, and follows -MOVED. A client sends its next PIPELINE
-// commands when all earlier ones are answered. `load` writes each key once. `mset` and `mget` name one key from each
-// third of the slots. After SIGTERM no more commands are sent.
+// commands when all earlier ones are answered. After SIGTERM no more commands are sent. The modes are:
+//   set, get              random keys
+//   local-set, local-get  random keys of the master at PORT
+//   load                  writes each key once
+//   mset, mget            one key from each third of the slots
 // Prints one line: requests per second, p50, p99 and the maximum of a pipeline's time in ms, and the number of errors.
 
 #include <arpa/inet.h>
@@ -135,11 +138,19 @@ class ClusterLoad {
 
   std::string random_key() { return "key:" + std::to_string(random_.below(options_.keyspace)); }
 
+  std::string local_key() {
+    std::string key = random_key();
+    while (ports_[redraft::store::slot_of(key)] != options_.port) key = random_key();
+    return key;
+  }
+
   std::vector<std::string> next_command() {
     const std::string value(options_.value_bytes, 'v');
     if (options_.mode == "load") return {"SET", "key:" + std::to_string(sent_), value};
     if (options_.mode == "set") return {"SET", random_key(), value};
     if (options_.mode == "get") return {"GET", random_key()};
+    if (options_.mode == "local-set") return {"SET", local_key(), value};
+    if (options_.mode == "local-get") return {"GET", local_key()};
     std::vector<std::string> words{options_.mode};
     for (std::uint32_t third = 0; third < 3; ++third) {
       std::string key = random_key();
@@ -217,7 +228,7 @@ class ClusterLoad {
 
 int main(int count, char** words) try {
   if (count != 8) {
-    std::fputs("usage: cluster_client PORT set|get|load|mset|mget CLIENTS PIPELINE REQUESTS KEYSPACE BYTES\n", stderr);
+    std::fputs("usage: cluster_client PORT MODE CLIENTS PIPELINE REQUESTS KEYSPACE BYTES\n", stderr);
     return 2;
   }
   std::signal(SIGTERM, [](int) { stopping = 1; });
