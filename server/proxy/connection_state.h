@@ -46,6 +46,8 @@ class ConnectionState {
     bool keeps_watches = false;
     // How long the client could not receive published messages; unset if the leader cannot check for missed ones.
     std::optional<std::uint64_t> gap_ms;
+    // The client's unanswered requests, if some of them may have run under ids of the proxy.
+    std::string_view resent = {};
   };
 
   // Returns what to send in place of a request that Redis does not answer, or an empty string. The substitute needs the

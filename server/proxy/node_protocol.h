@@ -56,7 +56,7 @@ inline std::uint64_t take_number(std::string_view& text) {
 
 // Returns true if the leader has not run a request because it, or an earlier one, is for another shard.
 [[nodiscard]] inline bool is_misrouted(std::string_view reply) {
-  return reply.starts_with("|0\r\n-MISROUTED");
+  return reply.starts_with('|') && reply.starts_with("|0\r\n-MISROUTED");  // the first test is inlined
 }
 
 struct Misrouted {

@@ -135,8 +135,7 @@ ProxiedConnection::Request ProxiedConnection::describe(Arguments arguments, std:
   }
   request.has_id = request.in_doubt && sent_.has_id() && !handshake_.is_first_release();
   if (request.has_id) {
-    // With an id of the proxy, a script that succeeds either stores its id or has no request after it. Failed scripts
-    // and refused writes are not covered (docs/operate/shards.md, "Failovers").
+    // The leader does not run a resent request with an id of the proxy after a later one (CLIENT PROXIED RESENDS).
     request.may_leave_id_unused = (commands::is_script_call(*command) && !sent_.id_is_of_proxy()) ||
                                   commands::may_block(*command) || sent_.transaction_has_script();
   }
@@ -216,7 +215,7 @@ void ProxiedConnection::begin_passing() {
 }
 
 void ProxiedConnection::take(std::string_view reply) {
-  if (reply.starts_with(kDismissed)) {
+  if (reply.front() == '-' && reply.starts_with(kDismissed)) {
     over_ = true;
   } else if (is_note(reply)) {
     on_note(Note(reply));
@@ -245,6 +244,7 @@ bool ProxiedConnection::is_push(std::string_view reply) const {
 // Returns true if the request must be resent to the next leader, which knows whether a CLIENT ONCE command has run.
 // A script can return any error, even after writing, so its redirects count only if marked with kNodeSpeaks.
 bool ProxiedConnection::refuses(const Request& request, std::string_view reply) const {
+  if (reply.front() != '-' && reply.front() != kNodeSpeaks.front()) return false;
   if (is_misrouted(reply)) return !routed_;  // the next connection will be handed over to a router
   if (reply.front() != '-') return reply.starts_with(kNodeSpeaks) && is_redirect(reply.substr(kNodeSpeaks.size()));
   if (!is_redirect(reply)) {
@@ -354,6 +354,7 @@ std::uint64_t ProxiedConnection::leader_time_ms() const {
 void ProxiedConnection::rebuild() {
   ConnectionState::Move move{.keeps_watches = handshake_.sends_notes() && !lost_, .gap_ms = {}};
   if (handshake_.sends_notes() && gap_began_ms_) move.gap_ms = now_ms_ - *gap_began_ms_;
+  if (routed_ && doubts_ > 0 && authenticated()) move.resent = std::string_view(requests_).substr(done_);
   for (Step& step : answered_.rebuild(move)) {
     to_leader_ += std::exchange(step.request, {});
     steps_.push_back(std::move(step));

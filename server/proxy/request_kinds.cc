@@ -1,7 +1,11 @@
 #include "server/proxy/request_kinds.h"
 
+#include <vector>
+
 #include "resp/parser.h"
+#include "resp/request.h"
 #include "server/commands/scripts.h"
+#include "server/store/idempotency_table.h"
 
 namespace redraft::proxy {
 
@@ -54,6 +58,21 @@ bool is_error_without_effect(const commands::Command& command, std::string_view 
   if (reply.front() != '-' || reply.starts_with("-INDOUBT ") || commands::is_script_call(command)) return false;
   return &command != &kUnknownCommand || reply.starts_with("-ERR unknown ") ||
          reply.starts_with("-ERR wrong number ") || reply.starts_with("-EXECABORT ");
+}
+
+std::string announce_resent_ids(std::string_view requests) {
+  std::vector<std::string> words{"CLIENT", "PROXIED", "RESENDS"};
+  std::size_t count = 0;
+  auto parser = resp::RequestParser::without_limits();
+  for (; parser.parse(requests) == resp::RequestParser::Outcome::kRequest; requests.remove_prefix(parser.consumed())) {
+    const commands::Command* const command = commands::find_command(parser.arguments());
+    if (command == nullptr || command->id != CommandId::kClientOnce || parser.arguments().size() != 3) continue;
+    if (const auto id = store::IdempotencyTable::read(parser.arguments()[2])) {
+      words.insert(words.end(), {std::to_string(id->made_ms), std::to_string(id->hash)});
+      ++count;
+    }
+  }
+  return count < 2 ? std::string() : resp::encode_request(std::vector<std::string_view>(words.begin(), words.end()));
 }
 
 }  // namespace redraft::proxy

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <string>
 #include <string_view>
 
 #include "server/commands/command.h"
@@ -32,5 +33,9 @@ namespace redraft::proxy {
 [[nodiscard]] bool may_need_substitute(std::string_view begun, std::size_t missing);
 // Returns true if the beginning of a request is larger than a node allows before the client has authenticated.
 [[nodiscard]] bool exceeds_limits_before_login(std::string_view begun);
+
+// Returns the CLIENT PROXIED RESENDS that lists the CLIENT ONCE ids in `requests`, whose order the leader must keep.
+// Returns an empty string if there are fewer than two ids.
+[[nodiscard]] std::string announce_resent_ids(std::string_view requests);
 
 }  // namespace redraft::proxy

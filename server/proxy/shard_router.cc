@@ -363,7 +363,7 @@ void ShardRouter::finish_exclusive() {
 // Decides about the refused groups, once all others are answered. Groups after a refused one on the same shard have
 // normally been refused too, or have only read, and are sent again with it. A write among them can have run only if the
 // shard's leader has changed in between. The refused group then fails, because it must not take effect after that
-// write.
+// write. The error of a resent write is final too, because later writes may have run before the leader changed.
 void ShardRouter::reroute() {
   misrouted_ = false;
   next_ = 0;
@@ -388,7 +388,7 @@ void ShardRouter::reroute() {
     if (refused(group)) {
       if (refusing.insert(group.shard).second) connections_.resume(group.shard);
       redirect(group, overtaken);
-    } else if (refusing.contains(group.shard) && !overtaken) {
+    } else if (refusing.contains(group.shard) && !overtaken && !group.id.may_have_run) {
       group.progress = Progress::kWaiting;
     }
   }

@@ -2,6 +2,9 @@
 
 #include <cstdint>
 #include <string_view>
+#include <vector>
+
+#include "server/store/idempotency_table.h"
 
 namespace redraft::replica {
 
@@ -38,6 +41,9 @@ struct ProxyLink {
   std::uint64_t wait_rank = 0;      // the client's position among the previous leader's blocked clients; 0: unknown
 
   std::uint64_t blocked_rank = 0;  // the position of the client's newest blocking pop among this node's blocked clients
+
+  // The CLIENT ONCE ids of the requests that the proxy resends on this connection, in pipeline order.
+  std::vector<store::IdempotencyTable::Id> resent_ids = {};
 };
 
 }  // namespace redraft::replica

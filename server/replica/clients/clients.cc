@@ -108,11 +108,9 @@ void Clients::end_waits() {
   proxied_.turn();
   startup_wait_.release();
   const bool is_sharded = state_.store()->shards().active();
-  if (is_sharded) {
-    if (std::exchange(slots_have_left_, false)) blocked_reads_.restart();
-    gate_.release([this](Session& session) { reply_order_.drain(session); });
-    cross_shard_.turn();
-  }
+  if (is_sharded && std::exchange(slots_have_left_, false)) blocked_reads_.restart();
+  gate_.release([this](Session& session) { reply_order_.drain(session); });
+  if (is_sharded) cross_shard_.turn();
   input_.process_resumed();
   // Clients that have waited for a lock go first, before the next lock on their keys is proposed.
   if (is_sharded) commit_protocol_.turn();

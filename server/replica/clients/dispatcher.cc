@@ -176,6 +176,7 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
     if (const std::string_view why = idempotency_.check(session, *command); !why.empty()) {
       return refusals_.refuse(session, command, why);
     }
+    if (const std::optional<bool> consumed = key_router_.keep_resent_order(session, *command)) return *consumed;
     if (command->id == CommandId::kExec && session.transaction.selected_db && idempotency_.has_run(session)) {
       if (!session.pending.empty()) {  // an earlier transaction sets the database when it is applied
         session.hold(Hold::kOrder);

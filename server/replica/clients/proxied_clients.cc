@@ -84,6 +84,11 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   } else if (is("resume", 0)) {
     session.proxy.misrouted = false;
     return reply.ok();
+  } else if (is("resends", numbers.size()) && numbers.size() % 2 == 0) {  // the time and the hash of each id
+    std::vector<store::IdempotencyTable::Id>& ids = session.proxy.link->resent_ids;
+    ids.clear();
+    for (std::size_t i = 0; i < numbers.size(); i += 2) ids.push_back({numbers[i], numbers[i + 1]});
+    return reply.ok();
   } else if (is("missed", 1)) {
     return missed_messages(session, numbers[0]) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
   } else if (is("watched", 2)) {

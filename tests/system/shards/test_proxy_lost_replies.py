@@ -14,13 +14,16 @@ import unittest
 
 from cluster import PEER_PORT_OFFSET, SLOWDOWN, RedisServer, free_ports, wait_for
 from resp import Connection, command
-from shards.routing import Movable, pipeline, plain, transaction
+from shards.generated import plain_with_errors
+from shards.routing import Movable, new_id, pipeline, plain, slot_of, transaction
 from shards.sharded import NO_SLOTS, SLOTS, ask, call
 from shards.test_proxy_retries import PEEK, Client
 from tls.certificates import Authority, SecureConnection
 
 MEGABYTE = 1 << 20
 INCREMENT = "return redis.call('INCR', KEYS[#KEYS])"
+INCREMENT_IF_SET = "if not redis.call('GET', KEYS[1]) then return redis.error_reply('ERR unset') end " + INCREMENT
+NO_EFFECT = b"-ERR The command had no effect, and its reply was lost with the connection to the leader\r\n"
 
 
 class Relay(socketserver.ThreadingTCPServer):
@@ -110,6 +113,10 @@ class Writer(Client):
 def index_of(node, name):
     with node.connect() as connection:
         return int(connection.info("raft")[f"raft_{name}_index"])
+
+
+def fill(node, key):
+    wait_for(lambda: str(call(node, "RPUSH", key, "x" * (MEGABYTE // 2))).startswith("-OOM"), "full shard", step=0)
 
 
 class LostReplies(unittest.TestCase):
@@ -276,14 +283,80 @@ class Plain(LostReplies):
         with self.writes_in_flight():
             self.leader.kill()
             successor = self.cluster.leader(self.followers)
-            wait_for(lambda: str(call(successor, "RPUSH", filler, "x" * (MEGABYTE // 2))).startswith("-OOM"),
-                     "full shard", step=0)
+            fill(successor, filler)
         self.expect_replies()
         self.assertRegex(self.late_writer.connection.read().value, b"^OOM ")
         self.expect_data()
         ask(successor, "DEL", filler)
         self.assertEqual(self.late_writer.connection.ask(*self.late_writer.commands[0]), 1)
         self.repeat_requests()
+
+
+class FailedWrites(LostReplies):
+    """A request that has failed stores no id. When it is resent, it must not run after the later writes."""
+
+    def setUp(self):
+        super().setUp()
+        self.keys, self.foreign_key = [self.cluster.new_key(1) for _ in range(4)], self.cluster.new_key(0)
+        self.start_writers()
+
+    def lose_replies(self, pipelines):
+        """Sends each pipeline on a connection of its own, and returns the connections."""
+        clients = [self.enterContext(self.connect()) for _ in pipelines]
+        for client in clients:
+            client.ask("GET", self.keys[0])
+        self.relay.dropping.add("replies")
+        for client, commands in zip(clients, pipelines):
+            client.send_raw(b"".join(command(*words) for words in commands))
+        return clients
+
+    def expect(self, client, replies):
+        self.assertEqual([plain_with_errors(client.read()) for _ in replies], replies)
+
+    def test_a_failed_script_does_not_run_after_a_later_write(self):
+        keys = self.keys
+        later = [
+            ([("SET", keys[0], 1)], [b"OK"]),
+            (transaction(("SET", keys[1], 1)), [b"OK", b"QUEUED", [b"OK"]]),
+            ([("MSET", keys[2], 1, self.foreign_key, 1)], [b"OK"]),
+            ([("CLIENT", "ONCE", new_id()), ("SET", keys[3], 1)], [b"OK", b"OK"]),
+        ]
+        clients = self.lose_replies([[("INCR", b"{%s}n" % key), ("EVAL", INCREMENT_IF_SET, 2, key, b"{%s}n" % key),
+                                      *commands] for key, (commands, _) in zip(keys, later)])
+        wait_for(lambda: ask(self.leader, "EXISTS", *keys) == len(keys), "later writes")
+        self.leader.kill()
+        for client, key, (_, replies) in zip(clients, keys, later):
+            self.expect(client, [1, NO_EFFECT, *replies])
+            self.assertEqual(client.ask("EVAL", INCREMENT_IF_SET, 2, key, b"{%s}n" % key), 2)
+
+    def test_a_write_that_maxmemory_refused_runs_only_if_no_later_write_has(self):
+        key, last, filler = self.keys[:3]
+        ask(self.proxy, "CONFIG", "SET", "maxmemory", 4 * MEGABYTE)
+        self.addCleanup(ask, self.proxy, "CONFIG", "SET", "maxmemory", 0)
+        fill(self.leader, filler)
+        client, = self.lose_replies([[("SET", key, 1), *transaction(("SET", key, 2)),
+                                      ("MSET", key, 3, self.foreign_key, 3), ("DEL", key, filler)]])
+        wait_for(lambda: not ask(self.leader, "EXISTS", filler), "later write")
+        self.relay.dropping.add("requests")
+        client.send_raw(command("INCR", last) * 2)
+        wait_for(lambda: "requests" in self.relay.dropped, "lost requests")
+        self.leader.kill()
+        self.expect(client, [NO_EFFECT, b"OK", b"QUEUED", NO_EFFECT, NO_EFFECT, 1, 1, 2])
+        self.assertIsNone(client.ask("GET", key))
+
+    def test_a_denied_write_does_not_run_at_the_shard_that_its_slot_has_moved_to(self):
+        first, denied, last = self.keys[:3]
+        ask(self.proxy, "ACL", "SETUSER", "default", "-append")
+        self.addCleanup(ask, self.proxy, "ACL", "SETUSER", "default", "+@all")
+        client, = self.lose_replies([[("INCR", first), ("APPEND", denied, 1), ("INCR", last)]])
+        wait_for(lambda: ask(self.leader, "EXISTS", last), "later write")
+        ask(self.proxy, "ACL", "SETUSER", "default", "+@all")
+        for key in (first, denied):
+            ask(self.leader, "CLUSTER", "SETSLOT", slot_of(key), "NODE", self.cluster.name(0))
+            wait_for(lambda: isinstance(call(self.proxy, "EXISTS", key), int), "slot move")
+        self.leader.kill()
+        self.expect(client, [1, NO_EFFECT, 1])
+        self.assertIsNone(client.ask("GET", denied))
 
 
 class Encrypted(LostReplies):
