@@ -41,6 +41,16 @@ std::uint64_t fetched_bytes(const Attempts::Attempt& attempt) {
   return bytes;
 }
 
+// Returns true if all shards have confirmed in the first round of a read, and the coordinator's keys are still the
+// same.
+bool is_confirmed_early(const Attempts::Attempt& attempt, ShardId self, const StateMachine& state) {
+  const auto has_confirmed = [&](const auto& one) {
+    const auto& [shard, part] = one;
+    return shard == self ? !state.watched_changed(part.request.watched) : part.answer->last;
+  };
+  return attempt.parts.contains(self) && std::ranges::all_of(attempt.parts, has_confirmed);
+}
+
 }  // namespace
 
 CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready,
@@ -146,7 +156,12 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
   if (!all.empty() && request.plan.form == Form::kGather) return fail(session, request, kUnsplittableError);
   if (request.blocks) plan_blocking(session, request);
   if (request.plan.shares.contains(store::kNoShard)) return fail(session, request, kUnassignedSlotError);
-  request.attempt = attempts_.begin(session.id(), request.plan.requests(*state_.store(), session.db, request.contended),
+  Attempts::Requests requests = request.plan.requests(*state_.store(), session.db, request.contended);
+  if (request.plan.form == Form::kRead && request.read_failures == 0) {
+    const std::vector<std::string>& own_keys = request.plan.shares.at(state_.store()->shards().self).keys;
+    protocol_.remote_reads().ask_for_early_confirmation(requests, own_keys, session.db);
+  }
+  request.attempt = attempts_.begin(session.id(), std::move(requests),
                                     command.name == "keys" ? kKeysPatience_us : Attempts::kPatience_us);
   session.hold(Hold::kShards);
   return false;
@@ -272,7 +287,7 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
     end(session);
     return true;
   }
-  attempts_.mark_committing(plan.id);
+  attempts_.mark_committing(plan.id, is_mset);
   request.earlier_write_index = session.writes.last_index;
   request.wake_us = 0;
   session.hold(Hold::kShards);
@@ -337,12 +352,15 @@ void CrossShardCommands::invalidate_foreign_keys(const Session& session, const R
 // ---- Reads and WATCH
 
 // Runs the command on the fetched values and this shard's own, and asks all shards to confirm that nothing has changed.
-// All values were then current at one instant between the two rounds.
+// All values were then current at one instant between the two rounds. There is no second round if the first one has
+// confirmed all values.
 bool CrossShardCommands::run_read(Session& session, Request& request, Arguments arguments) {
   store::Store& store = *state_.store();
   const AttemptId id = *request.attempt;
+  const bool is_confirmed = is_confirmed_early(attempts_.at(id), id.shard, state_);
   Attempts::Requests confirmations;
   confirmations[id.shard] = {.type = ShardStep::Type::kConfirm,
+                             .last = true,
                              .watched = describe_for_watch(store, request.plan.shares.at(id.shard).keys, session.db,
                                                            store.clock_ms(), state_.applied().value)};
   std::string reply;
@@ -358,10 +376,11 @@ bool CrossShardCommands::run_read(Session& session, Request& request, Arguments 
   {
     BorrowedKeys borrowed(store, context.surroundings, state_.breather());
     for (const auto& [shard, part] : attempts_.at(id).parts) {
+      if (shard == id.shard) continue;
       if (!borrowed.borrow(part.request.keys, part.answer->data, part.answer->shift_ms)) {
         return handle_refusal(session, request, StepOutcome::kChanged);
       }
-      confirmations[shard] = {.type = ShardStep::Type::kConfirm, .watched = part.answer->watched};
+      confirmations[shard] = {.type = ShardStep::Type::kConfirm, .last = true, .watched = part.answer->watched};
     }
     store.begin_read(context.clock_ms);
     try {
@@ -373,7 +392,9 @@ bool CrossShardCommands::run_read(Session& session, Request& request, Arguments 
     static_cast<void>(store.end_read());
   }
   request.read_reply = std::move(reply);
-  if (planted::is(planted::Bug::kReadWithoutConfirmation)) return answer_read(session, request, arguments);
+  if (is_confirmed || planted::is(planted::Bug::kReadWithoutConfirmation)) {
+    return answer_read(session, request, arguments);
+  }
   attempts_.ask_again(id, std::move(confirmations));
   session.hold(Hold::kShards);
   return false;

@@ -38,6 +38,7 @@ ShardGate::Passage ShardGate::decide(const RequestKeys& keys, ShardWait::Start& 
   const store::ShardState& shards = state_.store()->shards();
   const RequestKeys::Verdict verdict = keys.check(shards, wait.index);
   bool locked = verdict == RequestKeys::Verdict::kLocked;
+  if (locked) protocol_.participant().lock_was_met();
   if (may_write && shards.several && group_.leading()) {
     const store::LockTable& proposed = protocol_.participant().proposed();
     const bool only_reads_all = keys.keys().empty() && !keys.writes_all_keys();

@@ -151,6 +151,10 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // and that client gets the reply.
   std::uint64_t log(const CommandHeader& header, Arguments arguments, SessionId writer = kNoSession);
   std::uint64_t log(commands::CommandId id, const std::vector<std::string>& words) override;
+  // Logs an internal command that may wait for up to `delay_us` to share an entry with another command. `end_deferral`
+  // ends that wait. The order of the commands is kept.
+  void log_deferred(const CommandHeader& header, Arguments arguments, std::uint64_t delay_us);
+  void end_deferral() { pipeline_.end_deferral(); }
   // Records how long a command took to apply, which determines how many commands of its kind fit into an entry.
   void command_took(commands::CommandId id, std::uint64_t ns) { pipeline_.applied(id, ns); }
   [[nodiscard]] std::uint64_t open_batch() const { return pipeline_.open_number(); }

@@ -7,14 +7,15 @@
 
 namespace redraft::replica {
 
-std::uint64_t Pipeline::add(SessionId writer, const CommandHeader& header,
-                            std::span<const std::string_view> arguments) {
+std::uint64_t Pipeline::add(SessionId writer, const CommandHeader& header, std::span<const std::string_view> arguments,
+                            std::uint64_t due_us) {
   const std::size_t size = encoded_size(header, arguments);
   const std::uint64_t expected_ns = costs_.expected_ns(header.id);
   if (!has_room(size, expected_ns)) {
     full_bytes_ += open_.payload.size();
     full_.push_back(cut());
   }
+  open_.due_us = empty() ? due_us : std::min(open_.due_us, due_us);
   open_.payload.add(header, arguments, size);
   open_.expected_ns += expected_ns;
   ensure(open_.payload.size() <= kPayloadMax, "an open batch fits into an entry");
@@ -24,6 +25,7 @@ std::uint64_t Pipeline::add(SessionId writer, const CommandHeader& header,
 
 std::uint64_t Pipeline::want_entry(SessionId reader) {
   wanted_ = true;
+  end_deferral();
   if (reader != kNoSession) open_.readers.push_back(reader);
   return open_number();
 }
@@ -33,14 +35,14 @@ bool Pipeline::should_close(std::uint64_t now_us) const {
 }
 
 std::uint64_t Pipeline::close_at_us() const {
-  if (uncommitted_ > 0) return last_close_us_ + close_interval_us_;
-  if (wanted_ || open_.payload.count() >= expected_commands_) return committed_us_;
-  return committed_us_ + std::min(usual_commit_us() / 2, close_interval_us_);
+  if (uncommitted_ > 0) return std::max(open_.due_us, last_close_us_ + close_interval_us_);
+  if (wanted_ || open_.payload.count() >= expected_commands_) return std::max(open_.due_us, committed_us_);
+  return std::max(open_.due_us, committed_us_ + std::min(usual_commit_us() / 2, close_interval_us_));
 }
 
 Pipeline::Gathering Pipeline::cut() {
   Gathering taken{open_.payload.cut(), std::exchange(open_.writers, {}), std::exchange(open_.readers, {}),
-                  std::exchange(open_.expected_ns, 0)};
+                  std::exchange(open_.expected_ns, 0), std::exchange(open_.due_us, 0)};
   wanted_ = false;
   if (!spare_.empty()) {
     open_.writers = std::move(spare_.back());

@@ -30,6 +30,7 @@ struct Batch {
 // - otherwise half of the usual commit time after that commit, but no later than the close interval;
 // - one close interval after the previous batch, if that is still uncommitted;
 // - when it is full. The next batch then opens, and full batches wait in order until Raft accepts them.
+// A batch that holds only deferred commands stays open until the first of them is due.
 // Under load, one append, one frame per follower and one fdatasync carry hundreds of commands.
 class Pipeline {
  public:
@@ -45,8 +46,12 @@ class Pipeline {
   }
 
   // Adds a command to the open batch, opening a new batch if that one is full, and returns the batch's number. The
-  // command must pass `fits`. `writer` is kNoSession if no client of this node waits for the reply.
-  std::uint64_t add(SessionId writer, const CommandHeader& header, std::span<const std::string_view> arguments);
+  // command must pass `fits`. `writer` is kNoSession if no client of this node waits for the reply. With `due_us` the
+  // command is deferred: it may wait until that time for another command to share its entry.
+  std::uint64_t add(SessionId writer, const CommandHeader& header, std::span<const std::string_view> arguments,
+                    std::uint64_t due_us = 0);
+  // Makes the deferred commands due now.
+  void end_deferral() { open_.due_us = 0; }
   // Records how long a command took to apply. A batch holds only as much as one event loop iteration can apply.
   void applied(commands::CommandId id, std::uint64_t ns) { costs_.took(id, ns); }
   // Makes the open batch close soon even if it is empty, because a newer clock has to be logged. Returns its number.
@@ -89,6 +94,7 @@ class Pipeline {
     std::vector<SessionId> writers;
     std::vector<SessionId> readers;
     std::uint64_t expected_ns = 0;  // the estimated time to apply the batch
+    std::uint64_t due_us = 0;       // the earliest of its commands' due times
   };
 
   static constexpr std::uint64_t kUsual = 8;

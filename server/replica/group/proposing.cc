@@ -38,6 +38,14 @@ std::uint64_t Group::log(commands::CommandId id, const std::vector<std::string>&
   return log({.id = id}, arguments);
 }
 
+void Group::log_deferred(const CommandHeader& header, Arguments arguments, std::uint64_t delay_us) {
+  if (Pipeline::fits(encoded_size(header, arguments))) {
+    pipeline_.add(kNoSession, header, arguments, delay_us == 0 ? 0 : now_.monotonic_us + delay_us);
+  } else {
+    log(header, arguments);
+  }
+}
+
 // Returns true if a snapshot's disk is too slow and copy-on-write data has piled up. No changes are applied meanwhile.
 bool Group::snapshot_iteration_lags() const {
   return state_.store() != nullptr && state_.store()->walked_ahead() > kCopyOnWriteMax;

@@ -48,6 +48,12 @@ void Attempts::send_unanswered(Attempt& attempt) {
   }
 }
 
+void Attempts::mark_committing(const AttemptId& id, bool defer_parts) {
+  Attempt& attempt = attempts_.at(id);
+  attempt.state = State::kCommitting;
+  attempt.defer_parts = defer_parts;
+}
+
 void Attempts::end(const AttemptId& id) {
   const auto node = attempts_.extract(id);
   const Attempt& attempt = node.mapped();
@@ -71,6 +77,7 @@ void Attempts::answered(ShardId from, ShardStep answer) {
   const auto part = attempt.parts.find(from);
   if (part == attempt.parts.end() || part->second.answer) return;
   if (answer.type != answer_type_of(part->second.request.type)) return;
+  if (answer.type == ShardStep::Type::kConfirmed && answer.last != part->second.request.last) return;  // of round one
   const bool skips_own_lock =
       planted::is(planted::Bug::kCommitWithoutLock) && from == answer.id.shard && answer.outcome == StepOutcome::kBusy;
   if (answer.outcome != StepOutcome::kOk && !skips_own_lock) {
@@ -89,6 +96,7 @@ void Attempts::committed(const AttemptId& id, std::string_view own_replies) {
   const auto found = attempts_.find(id);
   if (found == attempts_.end()) return;
   found->second.parts.at(id.shard).replies = own_replies;
+  if (found->second.defer_parts) coordinator_.defer_parts(id);
   settle(found->second, State::kCommitted);
 }
 

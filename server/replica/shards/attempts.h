@@ -42,6 +42,7 @@ class Attempts {
     std::uint64_t patience_us = 0;
     std::uint64_t repeat_at_us = 0;
     std::uint64_t silent_at_us = 0;
+    bool defer_parts = false;
   };
 
   Attempts(StepChannel& channel, Coordinator& coordinator) : channel_(channel), coordinator_(coordinator) {}
@@ -52,7 +53,8 @@ class Attempts {
   [[nodiscard]] AttemptId begin(SessionId owner, Requests requests, std::uint64_t patience_us = kPatience_us);
   // Starts the next round of an attempt that has taken no locks.
   void ask_again(const AttemptId& id, Requests requests);
-  void mark_committing(const AttemptId& id) { attempts_.at(id).state = State::kCommitting; }
+  // With `defer_parts`, nobody waits for the other shards' parts, which may therefore wait to share a log entry.
+  void mark_committing(const AttemptId& id, bool defer_parts = false);
   // Ends an attempt, and aborts it unless it has committed.
   void end(const AttemptId& id);
   [[nodiscard]] const Attempt& at(const AttemptId& id) const { return attempts_.at(id); }

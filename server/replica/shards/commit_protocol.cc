@@ -31,7 +31,7 @@ void CommitProtocol::follow_term() {
   remote_reads_.reset();
   remote_queries_.reset();
   key_waits_.reset();
-  channel_.forget_clocks();
+  channel_.reset();
   ++lock_changes_;
 }
 
@@ -102,6 +102,7 @@ void CommitProtocol::step_applied(const ShardStep& step, StepOutcome outcome, st
     has_news_ = true;
   }
   participant_.step_applied(step, outcome, result);
+  if (step.type == ShardStep::Type::kAbort) coordinator_.abort_applied(step.id);
   if (step.type == ShardStep::Type::kHandOver) mover_.handed_over(step.id, outcome == StepOutcome::kOk);
 }
 

@@ -32,6 +32,7 @@ class CommitProtocol final : private ShardStepListener {
   // Returns a number that changes whenever a lock may have ended.
   [[nodiscard]] std::uint64_t lock_changes() const { return lock_changes_; }
   [[nodiscard]] Participant& participant() { return participant_; }
+  [[nodiscard]] const RemoteReads& remote_reads() const { return remote_reads_; }
   [[nodiscard]] Attempts& attempts() { return attempts_; }
   [[nodiscard]] const Attempts& attempts() const { return attempts_; }
   [[nodiscard]] const ShardNetwork& network() const { return network_; }
@@ -47,7 +48,7 @@ class CommitProtocol final : private ShardStepListener {
   ShardNetwork& network_;
   StepChannel channel_;
   Participant participant_{group_, host_, channel_};
-  RemoteReads remote_reads_{group_, channel_};
+  RemoteReads remote_reads_{group_, channel_, participant_};
   RemoteQueries remote_queries_{group_, channel_};
   KeyWaits key_waits_{group_, channel_};
   Coordinator coordinator_{group_, channel_};

@@ -11,6 +11,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kUnlockRepeat_us = 200'000;
+constexpr std::uint64_t kAbortRepeat_us = 500'000;
 // Nobody waits for Done, so those of this interval share one log entry.
 constexpr std::uint64_t kDoneInterval_us = 20'000;
 constexpr std::uint64_t kUnlockBytesPerUs = 10;  // a large part is repeated only after it could have been sent
@@ -29,19 +30,25 @@ void Coordinator::close(const AttemptId& id, std::vector<ShardId> shards, bool c
     for (const ShardId shard : shards) send_abort(shard, id);
     return;
   }
-  send_abort(id.shard, id);
-  closing_.emplace(id, std::move(shards));
+  closing_[id].participants = std::move(shards);
   has_news_ = true;
+}
+
+void Coordinator::abort_applied(const AttemptId& id) {
+  const auto closed = closing_.extract(id);
+  if (closed.empty() || channel_.shards().decisions.contains(id)) return;
+  for (const ShardId shard : closed.mapped().participants) send_abort(shard, id);
 }
 
 void Coordinator::send_abort(ShardId to, const AttemptId& id, std::uint64_t index) {
   channel_.send(to, {.type = ShardStep::Type::kAbort, .id = id, .index = index});
 }
 
-void Coordinator::send_unlock(ShardId to, const AttemptId& id, const store::Decision& decision) {
+void Coordinator::send_unlock(ShardId to, const AttemptId& id, const store::Decision& decision, bool deferred) {
   const store::Decision::Part& part = decision.parts.at(to);
   channel_.send(to, {.type = ShardStep::Type::kUnlock,
                      .id = id,
+                     .wait = deferred,
                      .index = part.lock_index,
                      .token = decision.token,
                      .data = part.work});
@@ -64,7 +71,7 @@ void Coordinator::asked(ShardId from, const ShardStep& question) {
   const bool ignores_lock = planted::is(planted::Bug::kAbortWhileCommitting) ||
                             (planted::is(planted::Bug::kAbortBeforeTermStart) && channel_.serving_term() == 0);
   if (holds_lock && ignores_lock && from != shards.self) return send_abort(from, question.id, question.index);
-  if (open_.contains(question.id)) return;
+  if (open_.contains(question.id) || closing_.contains(question.id)) return;
   holds_lock ? send_abort(shards.self, question.id) : send_abort(from, question.id, question.index);
 }
 
@@ -81,13 +88,11 @@ void Coordinator::finished(ShardId from, const ShardStep& answer) {
 void Coordinator::turn() {
   has_news_ = false;
   const store::ShardState& shards = channel_.shards();
-  std::erase_if(closing_, [&](const auto& closing) {
-    const auto& [id, participants] = closing;
-    if (shards.locks.find(id) != nullptr) return false;
-    if (shards.decisions.contains(id)) return true;
-    for (const ShardId shard : participants) send_abort(shard, id);
-    return true;
-  });
+  for (auto& [id, closing] : closing_) {
+    if (channel_.now_us() < closing.repeat_at_us) continue;
+    closing.repeat_at_us = channel_.now_us() + kAbortRepeat_us;
+    channel_.log({.type = ShardStep::Type::kAbort, .id = id});
+  }
   std::erase_if(deliveries_, [&](const auto& delivery) { return !shards.decisions.contains(delivery.first); });
   for (const auto& [id, decision] : shards.decisions) deliver(id, decision);
 }
@@ -100,7 +105,7 @@ void Coordinator::deliver(const AttemptId& id, const store::Decision& decision) 
   for (const auto& [shard, part] : decision.parts) {
     if (delivery.finished.contains(shard) || channel_.has_left(shard)) continue;
     complete = false;
-    send_unlock(shard, id, decision);
+    send_unlock(shard, id, decision, delivery.deferred);
     delivery.repeat_at_us += part.work.size() / kUnlockBytesPerUs;
   }
   if (!complete) return;

@@ -17,6 +17,9 @@ constexpr std::uint64_t kLockCheckInterval_us = 50'000;
 constexpr std::uint64_t kAskAfter_us = 500'000;
 constexpr std::uint64_t kQueuedMax_us = 1'000'000;     // a coordinator that still waits repeats its request sooner
 constexpr std::uint64_t kProposalLost_us = 3'000'000;  // a proposal that takes longer may be repeated
+constexpr std::uint64_t kUnlockDelay_us = 1'000;
+constexpr std::uint64_t kContention_us = 10'000;  // no Unlock is deferred for this long after a request has met a lock
+constexpr std::uint64_t kOwnLockDelay_us = 10'000;
 constexpr std::size_t kKeptRepliesMax = std::size_t{8} << 20;  // bytes
 constexpr std::size_t kKeptReplyOverhead = 128;
 
@@ -24,6 +27,14 @@ constexpr std::size_t kKeptReplyOverhead = 128;
 store::Lock lock_for(ShardStep& step, const store::ShardState& shards) {
   if (step.scope == LockScope::kWholeShard) step.slots = shards.slots.served();
   return step.lock();
+}
+
+// Returns true for a coordinator's own lock on keys that needs nothing from its entry, and will succeed if it conflicts
+// with no applied or proposed lock. Such a lock can share the entry of its Commit, which fails without it in any case.
+bool can_grant_unapplied(const ShardStep& step, const store::ShardState& shards) {
+  const auto is_served = [&](const std::string& key) { return shards.slots.serves(store::slot_of(key)); };
+  return step.id.shard == shards.self && step.scope == LockScope::kKeys && step.slots.empty() && step.watched.empty() &&
+         step.probes.empty() && std::ranges::all_of(step.keys, is_served);
 }
 
 }  // namespace
@@ -71,6 +82,12 @@ void Participant::turn() {
   if (std::exchange(queue_is_stale_, false)) serve_queue();
 }
 
+// The request may have arrived before the Unlock that it waits for, so the next ones are not deferred either.
+void Participant::lock_was_met() {
+  group_.end_deferral();
+  wanted_until_us_ = channel_.now_us() + kContention_us;
+}
+
 void Participant::reset() {
   queue_.clear();
   queued_locks_ = {};
@@ -97,6 +114,7 @@ void Participant::request_lock(ShardStep step) {
   }
   store::Lock lock = lock_for(step, channel_.shards());
   if (!is_blocked(lock)) return propose_lock(std::move(step), std::move(lock));
+  lock_was_met();
   if (!step.wait) return grant(step, StepOutcome::kBusy);
   queued_locks_.add(step.id, std::move(lock));
   queue_.push_back({std::move(step), until_us});
@@ -118,7 +136,10 @@ void Participant::serve_queue() {
 
 void Participant::propose_lock(ShardStep step, store::Lock lock) {
   if (step.needs_memory && lacks_memory(0)) return grant(step, StepOutcome::kOutOfMemory);
-  if (group_.state().disputed() || !channel_.log(step)) return;  // the coordinator repeats its request or gives up
+  const bool grants_now = can_grant_unapplied(step, channel_.shards());
+  // If the lock cannot be proposed, the coordinator repeats its request or gives up.
+  if (group_.state().disputed() || !channel_.log(step, grants_now ? kOwnLockDelay_us : 0)) return;
+  if (grants_now) channel_.send(step.id.shard, {.type = ShardStep::Type::kGrant, .id = step.id});
   proposed_.add(step.id, std::move(lock));
   proposed_us_[step.id] = channel_.now_us();
   ++proposed_count_;
@@ -160,7 +181,9 @@ void Participant::grant(const ShardStep& request, StepOutcome outcome, std::stri
 void Participant::request_unlock(const ShardStep& step) {
   const store::Lock* const lock = channel_.shards().locks.find(step.id);
   if (lock != nullptr && (lock->index == step.index || planted::is(planted::Bug::kUnlockWithoutIndex))) {
-    if (!proposed_us_.contains(step.id) && channel_.log(step)) proposed_us_[step.id] = channel_.now_us();
+    const bool is_wanted = channel_.now_us() < wanted_until_us_ || !queue_.empty();
+    const std::uint64_t delay_us = step.wait && !is_wanted ? kUnlockDelay_us : 0;
+    if (!proposed_us_.contains(step.id) && channel_.log(step, delay_us)) proposed_us_[step.id] = channel_.now_us();
     return;
   }
   if (group_.state().applied().value < step.index) return;  // this node has been replaced as the leader

@@ -22,6 +22,8 @@ class Participant {
   void receive(ShardStep step);
   void step_applied(const ShardStep& step, StepOutcome outcome, std::string_view result);
   void locks_changed() { queue_is_stale_ = true; }
+  // Call it when a request has to wait for a lock. It makes a deferred Unlock due.
+  void lock_was_met();
   void turn();
   // Drops what belongs to a term as the leader.
   void reset();
@@ -60,6 +62,7 @@ class Participant {
   store::LockTable queued_locks_;  // what they wait for; later requests do not overtake them
   bool queue_is_stale_ = false;
   std::uint64_t paused_until_us_ = 0;
+  std::uint64_t wanted_until_us_ = 0;  // until then no Unlock is deferred
   store::LockTable proposed_;
   std::uint64_t proposed_count_ = 0;
   std::map<AttemptId, std::uint64_t> proposed_us_;  // when a Lock or Unlock that is not applied yet was proposed

@@ -22,6 +22,8 @@ void StepChannel::send(ShardId to, const ShardStep& step) {
   if (!group_.leading()) return;
   store::Encoder message;
   message.number(group_.raft()->term().value).number(static_cast<std::uint64_t>(std::max<std::int64_t>(wall_ms(), 0)));
+  // The rest of an entry that is being applied may still set an earlier expiry time, so that entry does not count.
+  message.number(group_.state().applied().value - (group_.applying() ? 1 : 0)).number(store().next_deadline());
   const ShardChannel channel = step.type == ShardStep::Type::kImport ? ShardChannel::kImport : ShardChannel::kCommit;
   network_.send(to, channel, message.bytes(step.encode()).take());
 }
@@ -30,10 +32,22 @@ std::optional<ShardStep> StepChannel::open(ShardId from, std::string_view messag
   store::Decoder fields(message);
   const std::uint64_t term = fields.number();
   const auto sent_ms = static_cast<std::int64_t>(fields.number(std::numeric_limits<std::int64_t>::max() / 2));
+  const Progress progress{fields.number(), fields.number()};
   std::optional<ShardStep> step = ShardStep::decode(fields.bytes());
   if (!step || !fields.done()) return std::nullopt;
+  progress_[from] = progress;
   step->shift_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(note_offset(from, term, wall_ms() - sent_ms), 0));
   return step;
+}
+
+const StepChannel::Progress* StepChannel::progress_of(ShardId shard) const {
+  const auto found = progress_.find(shard);
+  return found == progress_.end() ? nullptr : &found->second;
+}
+
+void StepChannel::reset() {
+  offsets_.clear();
+  progress_.clear();
 }
 
 std::int64_t StepChannel::note_offset(ShardId from, std::uint64_t term, std::int64_t offset_ms) {
@@ -47,10 +61,11 @@ std::int64_t StepChannel::note_offset(ShardId from, std::uint64_t term, std::int
   return std::min(offset.current_ms, offset.previous_ms);
 }
 
-bool StepChannel::log(const ShardStep& step) {
+bool StepChannel::log(const ShardStep& step, std::uint64_t delay_us) {
   if (!group_.leading() || !group_.takes_writes()) return false;
   const std::string encoded = step.encode();
-  group_.log({.id = commands::CommandId::kShardStep}, std::array<std::string_view, 2>{step.name(), encoded});
+  const std::array<std::string_view, 2> arguments{step.name(), encoded};
+  group_.log_deferred({.id = commands::CommandId::kShardStep}, arguments, delay_us);
   return true;
 }
 

@@ -12,9 +12,16 @@
 namespace redraft::replica {
 
 // Carries the steps of the commit protocol to the leaders of other shards and into this shard's log. Each message also
-// has the sender's clock, from which the receiver learns by how much its own clock may be ahead.
+// has the sender's clock, from which the receiver learns by how much its own clock may be ahead, and the sender's
+// Progress.
 class StepChannel {
  public:
+  // A state that a shard has reached before its message arrived.
+  struct Progress {
+    std::uint64_t applied = 0;
+    std::uint64_t next_expiry_ms = 0;  // the earliest expiry time in that state, by that shard's clock; 0: none
+  };
+
   StepChannel(Group& group, ShardNetwork& network, const Time& now) : group_(group), network_(network), now_(now) {}
 
   // Returns this node's term if it leads a shard and has applied all entries of earlier terms, and otherwise 0.
@@ -27,10 +34,13 @@ class StepChannel {
   void send(ShardId to, const ShardStep& step);
   // Decodes a message and sets its `shift_ms`. Returns nothing if the message is malformed.
   [[nodiscard]] std::optional<ShardStep> open(ShardId from, std::string_view message);
-  // Proposes a step. Returns false if the log accepts no entries now.
-  bool log(const ShardStep& step);
+  // Proposes a step, which may wait for up to `delay_us` to share an entry. Returns false if the log accepts no entries
+  // now.
+  bool log(const ShardStep& step, std::uint64_t delay_us = 0);
+  // Returns the progress in the last message from `shard`, or null if none has arrived in this term.
+  [[nodiscard]] const Progress* progress_of(ShardId shard) const;
   // Call it when this node's term as the leader begins or ends.
-  void forget_clocks() { offsets_.clear(); }
+  void reset();
 
  private:
   // The smallest recent difference between this shard's clock at a message's arrival and the clock in the message. Each
@@ -49,6 +59,7 @@ class StepChannel {
   ShardNetwork& network_;
   const Time& now_;
   std::map<ShardId, Offset> offsets_;
+  std::map<ShardId, Progress> progress_;
 };
 
 }  // namespace redraft::replica

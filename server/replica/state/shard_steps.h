@@ -48,7 +48,7 @@ struct ShardStep {
     // Requests that a participant logs
     kLock,    // scope, keys, slots, watched, wait, fetch, max_bytes, needs_memory, probes
     kImport,  // piece, last, slots (in piece 0), data: keys, once_ids, shift_ms
-    kUnlock,  // index, token, data: a PartWork, shift_ms
+    kUnlock,  // index, token, data: a PartWork, shift_ms, wait: its entry may be deferred
     kAbort,   // index, or 0 for whichever lock the attempt holds
     // Entries that a coordinator logs
     kHandOver,  // job, index: the target's lock
@@ -58,10 +58,10 @@ struct ShardStep {
     kGrant,      // answers kLock and kImport: outcome, index, token, piece, slots, readiness, data: values
     kFinished,   // answers kUnlock: data: the replies of the part's commands, if they are still known
     kAsk,        // index: a participant asks for the decision on its lock
-    kRead,       // db, keys, fetch, max_bytes
-    kValues,     // answers kRead: outcome, watched, data: values. It also answers the last three types.
-    kConfirm,    // watched
-    kConfirmed,  // answers kConfirm: outcome
+    kRead,       // db, keys, fetch, max_bytes, watched: a state of the receiver from before the read began
+    kValues,     // answers kRead and the last three types: outcome, watched, data: values, last: they are confirmed
+    kConfirm,    // watched, last: it belongs to the second round
+    kConfirmed,  // answers kConfirm: outcome, last: as in the request
     kQuery,      // db, probes: one command without keys. The answer has slots, index: the key count, data: the reply
     kPoll,       // probes. The answer has outcome and readiness
     kAwait,      // probes. The answer is kChanged once a command would not block, or kOk after a while
