@@ -1,4 +1,6 @@
+add_subdirectory(json)
 add_subdirectory(store)
+add_subdirectory(search)
 add_subdirectory(scripting)
 add_subdirectory(commands)
 add_subdirectory(replica)

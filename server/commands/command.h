@@ -72,6 +72,9 @@ enum Category : std::uint32_t {
   kTransactionCategory = 1u << 19,
   kScripting = 1u << 20,
   kArrayCategory = 1u << 21,
+  kJsonCategory = 1u << 22,
+  kBloomCategory = 1u << 23,
+  kSearchCategory = 1u << 24,
 };
 
 // First key, last key (negative counts from the end) and step, as COMMAND INFO reports them; first 0 means no key.

@@ -66,6 +66,9 @@ constexpr auto kCategoryNames = std::to_array<std::pair<Category, std::string_vi
     {kConnection, "connection"},
     {kTransactionCategory, "transaction"},
     {kScripting, "scripting"},
+    {kJsonCategory, "json"},
+    {kBloomCategory, "bloom"},
+    {kSearchCategory, "search"},
 });
 
 constexpr auto kCommandHelp = std::to_array<std::string_view>({

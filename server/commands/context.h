@@ -16,6 +16,10 @@ class Store;
 class Breather;
 }  // namespace redraft::store
 
+namespace redraft::search {
+class Indexes;
+}
+
 namespace redraft::commands {
 
 class Effects;
@@ -41,6 +45,7 @@ enum class Event : std::uint8_t {
   kSortedSet,
   kStream,
   kArray,
+  kModule,  // JSON documents and Bloom filters
   kExpired,
   kEvicted,
   kNew,
@@ -91,6 +96,8 @@ class Surroundings {
   virtual ScriptHost* script_host() { return nullptr; }
   // Who has to know what applied commands do; nullptr: nobody.
   virtual Effects* effects() { return nullptr; }
+  // Returns this node's search indexes, or nullptr if it keeps none.
+  virtual search::Indexes* indexes() { return nullptr; }
 };
 
 struct ReadWait;

@@ -140,6 +140,10 @@ std::uint64_t nominal_size(Context& context, const store::Object& value) {
     case store::Type::kArray:
       for (store::Array::Cursor at(static_cast<const store::Array&>(value)); at.next();) add(at.value().size());
       break;
+    case store::Type::kJson:
+    case store::Type::kBloom:
+      bytes += value.size();
+      break;
     case store::Type::kString:
       break;
   }

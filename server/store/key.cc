@@ -39,6 +39,10 @@ std::string_view type_name(Type type) {
       return "zset";
     case Type::kArray:
       return "array";
+    case Type::kJson:
+      return "ReJSON-RL";
+    case Type::kBloom:
+      return "MBbloom--";
     case Type::kStream:
       break;
   }

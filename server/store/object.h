@@ -20,7 +20,17 @@ namespace redraft::store {
 class ExpiringFields;
 class Object;
 
-enum class Type : std::uint8_t { kString = 0, kList = 1, kSet = 2, kHash = 3, kSortedSet = 4, kStream = 5, kArray = 6 };
+enum class Type : std::uint8_t {
+  kString = 0,
+  kList = 1,
+  kSet = 2,
+  kHash = 3,
+  kSortedSet = 4,
+  kStream = 5,
+  kArray = 6,
+  kJson = 7,
+  kBloom = 8,
+};
 [[nodiscard]] std::string_view type_name(Type type);
 
 // What all values of one store share: its memory count and the walk under way.

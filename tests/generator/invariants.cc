@@ -307,6 +307,10 @@ void check_value(const Object& object) {
       return check_stream(static_cast<const Stream&>(object));
     case Type::kArray:
       return check_array(static_cast<const Array&>(object));
+    case Type::kJson:
+      return;
+    case Type::kBloom:
+      return;
   }
 }
 

@@ -254,6 +254,9 @@ std::uint16_t save_value(const store::Store& store, const store::Key& key, std::
     case store::Type::kArray:
       save_array(static_cast<const store::Array&>(*key.object()), to, steps);
       return kVersionOfArrays;
+    case store::Type::kJson:
+    case store::Type::kBloom:
+      break;
     case store::Type::kStream:
       return save_stream(store, static_cast<const store::Stream&>(*key.object()), to, steps, version_max);
   }

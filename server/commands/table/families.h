@@ -9,16 +9,19 @@
 #include "server/commands/table/acl.h"
 #include "server/commands/table/arrays.h"
 #include "server/commands/table/bitmaps.h"
+#include "server/commands/table/bloom.h"
 #include "server/commands/table/cluster.h"
 #include "server/commands/table/connection.h"
 #include "server/commands/table/generic.h"
 #include "server/commands/table/geo.h"
 #include "server/commands/table/hashes.h"
 #include "server/commands/table/hyperloglogs.h"
+#include "server/commands/table/json.h"
 #include "server/commands/table/lists.h"
 #include "server/commands/table/monitoring.h"
 #include "server/commands/table/pubsub.h"
 #include "server/commands/table/scripting.h"
+#include "server/commands/table/search.h"
 #include "server/commands/table/sentinel.h"
 #include "server/commands/table/server.h"
 #include "server/commands/table/sets.h"
@@ -39,16 +42,19 @@ inline constexpr auto kFamilies = std::to_array<Family>({
     {"server", kAclCommands},
     {"array", kArrayCommands},
     {"bitmap", kBitmapCommands},
+    {"bf", kBloomCommands},
     {"cluster", kClusterCommands},
     {"connection", kConnectionCommands},
     {"generic", kGenericCommands},
     {"geo", kGeoCommands},
     {"hash", kHashCommands},
     {"hyperloglog", kHyperLogLogCommands},
+    {"json", kJsonCommands},
     {"list", kListCommands},
     {"server", kMonitoringCommands},
     {"pubsub", kPubsubCommands},
     {"scripting", kScriptingCommands},
+    {"search", kSearchCommands},
     {"sentinel", kSentinelCommands},
     {"server", kServerCommands},
     {"set", kSetCommands},

@@ -43,6 +43,8 @@ inline constexpr std::string_view kAllEvents = "g$lshzxetda";  // what A stands 
       return event_bit('t');
     case Event::kArray:
       return event_bit('a');
+    case Event::kModule:
+      return event_bit('d');
     case Event::kExpired:
       return event_bit('x');
     case Event::kEvicted:

@@ -1,0 +1,1 @@
+# JSON values, their text and their paths; see README.md.

@@ -1,0 +1,1 @@
+# Search indexes over hashes and JSON documents; see README.md.
