@@ -59,6 +59,8 @@ class Request {
 
   virtual ~Request() = default;
   [[nodiscard]] virtual std::unique_ptr<Scan> begin_scan() const = 0;
+  // As `begin_scan`, if the merge will get no other partial result. The scan can then skip the rows before the page.
+  [[nodiscard]] virtual std::unique_ptr<Scan> begin_sole_scan() const { return begin_scan(); }
   // `results` has the partial result of each shard. A malformed one makes `Merge::advance` fail.
   [[nodiscard]] virtual std::unique_ptr<Merge> begin_merge(std::vector<std::string> results) const = 0;
   [[nodiscard]] virtual CursorOptions cursor() const { return {}; }

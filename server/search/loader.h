@@ -1,0 +1,49 @@
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "server/search/definition.h"
+
+namespace redraft::store {
+class Key;
+}
+namespace redraft::json {
+class Path;
+}
+
+namespace redraft::search {
+
+// Reads one attribute, hash field or JSON path from keys, for RETURN, SORTBY and LOAD.
+class Loader {
+ public:
+  // `name` has no leading `@`. It is an attribute of the schema, or else a hash field or a JSON path. The function
+  // fails for a malformed path.
+  [[nodiscard]] static Result<Loader> make(const Definition& definition, std::string_view name, int dialect);
+
+  // Returns the position in the schema, if the name is an attribute or the identifier of one.
+  [[nodiscard]] std::optional<std::size_t> field() const { return field_; }
+
+  // Requires a key of the definition's type. For JSON, dialects 1 and 2 give the first match: a string without quotes,
+  // a boolean as 1 or 0, nothing for null, and anything else as JSON text. Dialect 3 gives a JSON array of all matches.
+  [[nodiscard]] std::optional<std::string> load(const store::Key& key) const;
+  // Returns the first scalar value in any dialect, and looks into an array to find it. Sorting uses this.
+  [[nodiscard]] std::optional<std::string> load_first(const store::Key& key) const;
+
+ private:
+  std::optional<std::size_t> field_;
+  std::string identifier_;
+  std::shared_ptr<const json::Path> path_;
+  bool all_matches_ = false;
+};
+
+// Visits every field of a hash, or the name `$` with the text of a JSON document.
+void load_all(const store::Key& key, int dialect,
+              const std::function<void(std::string_view name, std::string_view value)>& visit);
+
+}  // namespace redraft::search
