@@ -1,0 +1,45 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "server/json/budget.h"
+
+namespace redraft::json {
+
+// Builds a document from its values in document order, for encodings other than text. Any sequence of calls is safe:
+// `finish` fails if they do not form one valid document. A caller that recurses must stop when `failed` is true.
+class Builder {
+ public:
+  void null();
+  void boolean(bool value);
+  void integer(std::int64_t value);
+  void unsigned_integer(std::uint64_t value);
+  void number(double value);  // NaN and infinity are errors
+  void string(std::string_view bytes);
+  void begin_array() { open('['); }
+  void end_array() { close(']'); }
+  void begin_object() { open('{'); }
+  void name(std::string_view bytes);  // of the next member
+  void end_object() { close('}'); }
+
+  // Returns true once the document is too deep or too large, or has a number that JSON lacks.
+  [[nodiscard]] bool failed() const { return !error_.empty(); }
+  // Returns the canonical text.
+  [[nodiscard]] Result<std::string> finish(Budget* budget = nullptr);
+
+ private:
+  [[nodiscard]] bool begin_value();
+  void open(char bracket);
+  void close(char bracket);
+
+  std::string text_;
+  std::string_view error_;
+  std::size_t depth_ = 0;
+  bool needs_comma_ = false;
+};
+
+}  // namespace redraft::json

@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "server/json/budget.h"
+#include "server/json/value.h"
+
+namespace redraft::json {
+
+struct PathSyntax;
+
+// A parsed path in either language: JSONPath, which begins with `$`, or the legacy form such as `.a.b[0]`. It is
+// immutable and cheap to copy. Error messages have no error code.
+class Path {
+ public:
+  static constexpr std::size_t kLengthMax = 64 << 10;  // bytes
+  static constexpr std::size_t kMatchesMax = 4'000'000;
+  static constexpr std::uint64_t kStepsMax = 200'000'000;  // the budget of one command
+
+  Path() = default;  // `$`
+  [[nodiscard]] static Result<Path> parse(std::string_view text, Budget* budget = nullptr);
+
+  [[nodiscard]] bool legacy() const { return legacy_; }
+  [[nodiscard]] bool is_root() const { return syntax_ == nullptr; }
+  // Returns true if the path has only single names and indexes, so that it matches at most one value.
+  [[nodiscard]] bool is_static() const;
+
+  // Appends the matches. Fails if the budget is exhausted or there are more than kMatchesMax.
+  [[nodiscard]] Status select(const Value& root, std::vector<Value>& matches, Budget& budget) const;
+
+  // These two functions require a static path other than the root. The first returns the last step's name as canonical
+  // text without quotes, or nothing if that step is an index. The second selects with all steps before the last.
+  [[nodiscard]] std::optional<std::string_view> last_name() const;
+  [[nodiscard]] Status select_parent(const Value& root, std::vector<Value>& matches, Budget& budget) const;
+
+ private:
+  std::shared_ptr<const PathSyntax> syntax_;
+  bool legacy_ = false;
+};
+
+[[nodiscard]] Error too_many_steps();
+
+}  // namespace redraft::json
