@@ -31,6 +31,9 @@ enum class CommandId : std::uint16_t {
   kShardStep = 22,    // a step of the two-phase commit between shards (state/shard_steps.h)
   kShardCommit = 23,  // the decision for a client's cross-shard command, with that command
   kMoveJobs = 24,     // starts or cancels jobs that move slots
+
+  kSearchChange = 25,  // an FT.* write that a follower has forwarded (state/search_changes.h)
+
   kAclDeluser = 102,
   kAclLoad = 108,
   kAclSetuser = 111,
@@ -108,6 +111,21 @@ enum class CommandId : std::uint16_t {
   kClientOnce = 540,
   kClusterReplicated = 491,
   kDelex = 520,
+  kFtList = 615,
+  kFtAggregate = 616,
+  kFtAliasadd = 617,
+  kFtAliasdel = 618,
+  kFtAliasupdate = 619,
+  kFtAlter = 620,
+  kFtConfigGet = 622,
+  kFtConfigSet = 623,
+  kFtCreate = 624,
+  kFtCursorDel = 626,
+  kFtCursorRead = 627,
+  kFtDropindex = 628,
+  kFtInfo = 629,
+  kFtSearch = 630,
+  kFtTagvals = 631,
 };
 // All are below.
 inline constexpr std::size_t kCommandIdsEnd = 1024;

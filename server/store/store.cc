@@ -30,6 +30,7 @@ Store::~Store() {
   // The observers of a slot move may be gone, or belong to another thread if a snapshot has replaced this store.
   shared_.observer = nullptr;
   mutations_ = nullptr;
+  key_observer_ = nullptr;
   end_walk();
   std::size_t all = ~std::size_t{0};
   for (auto& database : databases_) free_database(*database, all);
@@ -159,6 +160,7 @@ Key* Store::find_for_change(std::uint32_t db, std::string_view name) {
   }
   before_change(*found.database, found.slot, *found.at.leaf);
   note_mutation(db, name);
+  report_key(*found.database, *found.key());
   access_clock_.touch(*found.key());
   // The commands of consumer groups change a stream without calling `touch`.
   if (access_clock_.counts_only_changes() && found.key()->type() == Type::kStream)
@@ -180,6 +182,7 @@ void Store::insert(const Place& place, Key* key) {
   database.slot(slot).insert(place.hash, key, shared_.hash_seed, shared_.epoch,
                              [&](KeyTrie::Leaf& leaf) { before_change(database, slot, leaf); });
   ++database.keys;
+  report_key(database, *key);
   if (key->has_deadline()) database.deadlines.insert(*key);
   if (key->fields_expire()) database.field_deadlines.insert(*key);
   shared_.memory += static_cast<std::int64_t>(key->memory());
@@ -190,6 +193,10 @@ void Store::replace(Place& place, Key* key, bool keep_object) {
   before_change(*place.database, place.slot, *place.at.leaf);
   Key* const old = place.key();
   tell_expired(*place.database, *old);
+  if (key_observer_ != nullptr) [[unlikely]] {
+    report_key(*place.database, *old);
+    report_key(*place.database, *key);
+  }
   place.database->deadlines.replace(*old, *key);
   place.database->field_deadlines.replace(*old, *key);
   shared_.memory += static_cast<std::int64_t>(key->memory()) - static_cast<std::int64_t>(old->memory());
@@ -203,6 +210,7 @@ void Store::erase(const Place& place, bool keep_object) {
   const std::uint32_t slot = place.slot;
   Key* const key = place.key();
   tell_expired(database, *key);
+  report_key(database, *key);
   if (key->has_deadline()) database.deadlines.erase(*key);
   if (key->fields_expire()) database.field_deadlines.erase(*key);
   shared_.memory -= static_cast<std::int64_t>(key->memory());
@@ -303,6 +311,7 @@ void Store::set_deadline(std::uint32_t db, std::string_view name, std::uint64_t 
   if (key.deadline_ms() == deadline_ms) return;
   if (key.has_deadline() && deadline_ms != 0) {
     before_change(*found.database, found.slot, *found.at.leaf);
+    report_key(*found.database, key);
     found.database->deadlines.erase(key);
     KeyBlock::set_deadline(key, deadline_ms);
     found.database->deadlines.insert(key);
@@ -345,6 +354,7 @@ void Store::copy(std::uint32_t from_db, std::string_view from, std::uint32_t to_
 void Store::flush(std::uint32_t db) {
   if (databases_[db]->keys == 0) return;
   if (mutations_ != nullptr) mutations_->database_mutated();
+  if (key_observer_ != nullptr && db == 0) key_observer_->database_changes();
   discard_database(db);
   databases_[db] = std::make_unique<Database>();
 }
@@ -379,6 +389,7 @@ void Store::flush_all() {
 }
 
 void Store::swap(std::uint32_t a, std::uint32_t b) {
+  if (key_observer_ != nullptr && (a == 0) != (b == 0)) key_observer_->database_changes();
   std::swap(databases_[a], databases_[b]);
 }
 

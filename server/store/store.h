@@ -22,6 +22,7 @@
 #include "server/store/idempotency_table.h"
 #include "server/store/key.h"
 #include "server/store/key_hashes.h"
+#include "server/store/key_observer.h"
 #include "server/store/list.h"
 #include "server/store/long_string.h"
 #include "server/store/record_splitter.h"
@@ -112,6 +113,8 @@ class Store {
   // releases kept a larger count, so their logs may use those databases.
   void adopt_database_count(bool may_shrink);
   [[nodiscard]] const Key* find(std::uint32_t db, std::string_view name) const;
+  // As `find`, but also returns a key that has expired, and counts neither as an access nor as a hit or miss.
+  [[nodiscard]] const Key* peek(std::uint32_t db, std::string_view name) const;
   // Brings what lookups of these names will read into the processor's caches, for all of them at once; then, where the
   // name is a collection's, what the lookup of its element will. At most kPrefetchMax of them; has no other effect.
   struct KeyName {
@@ -238,6 +241,8 @@ class Store {
   void observe_for_readers(Observer* observer) { readers_ = observer; }
   // As the changes, for those who repeat them elsewhere (commands/effects.h).
   void observe_effects(Observer* observer) { effects_ = observer; }
+  // For search indexes. Unlike the observers above, this one does not depend on commands calling `touch`.
+  void observe_keys(KeyObserver* observer) { key_observer_ = observer; }
 
   [[nodiscard]] Waiters& waiters() { return waiters_; }
   [[nodiscard]] const Waiters& waiters() const { return waiters_; }
@@ -287,6 +292,9 @@ class Store {
   // Visits a few live keys of a slot. Start with cursor 0; the result is the next cursor, or 0 at the end.
   std::uint64_t scan_slot(std::uint32_t db, std::uint32_t slot, std::uint64_t cursor,
                           const std::function<void(const Key&)>& visit) const;
+  // As `scan_slot`, but also visits the keys that have expired, and advances `cursor` in place.
+  void peek_slot(std::uint32_t db, std::uint32_t slot, std::uint64_t& cursor,
+                 const std::function<void(const Key&)>& visit) const;
   // Visits the keys that have expired or may have expired fields, and that this node has not freed yet.
   void for_each_due(const std::function<void(std::uint32_t db, const Key&)>& visit) const;
   // The following functions raise no events. Dropped keys are freed by `free_some`.
@@ -298,6 +306,18 @@ class Store {
   [[nodiscard]] std::optional<std::string> setting(std::string_view name) const;
   [[nodiscard]] std::uint64_t setting_number(std::string_view name, std::uint64_t otherwise) const;
   void set_setting(std::string_view name, std::string_view value);
+
+  // ---- The records of search/catalog.h. They are stored as settings whose names begin with kSearchRecord.
+  static constexpr std::string_view kSearchRecord = "search:";
+  // The view is valid until the next change of a record.
+  [[nodiscard]] std::optional<std::string_view> search_record(std::string_view name) const;
+  // Visits the records whose names begin with `prefix`, in the order of their names.
+  void for_each_search_record(std::string_view prefix,
+                              const std::function<void(std::string_view name, std::string_view value)>& visit) const;
+  // Deletes the record if there is no `value`.
+  void set_search_record(std::string_view name, std::optional<std::string_view> value);
+  // Counts the calls of `set_search_record`. Node-local.
+  [[nodiscard]] std::uint64_t search_record_changes() const { return search_record_changes_; }
 
   // ---- ACL users: a number that is never used again and the rules, by name. What they mean is commands/acl.h's.
   struct User {
@@ -436,6 +456,11 @@ class Store {
   void note_mutation(std::uint32_t db, std::string_view name, bool touched = false) const {
     if (mutations_ != nullptr) mutations_->key_mutated(db, name, touched);
   }
+  void report_key(const Database& database, const Key& key) const {
+    if (key_observer_ != nullptr && &database == databases_[0].get()) [[unlikely]] {
+      key_observer_->key_changes(key);
+    }
+  }
 
   Shared shared_;
   ExpiryClock& clock_ = shared_.clock;
@@ -461,6 +486,8 @@ class Store {
   std::uint32_t next_user_ = 1;
   ShardState shards_;
   MutationObserver* mutations_ = nullptr;
+  KeyObserver* key_observer_ = nullptr;
+  std::uint64_t search_record_changes_ = 0;
   Observer* changes_ = nullptr;
   Observer* watched_ = nullptr;
   Observer* misses_ = nullptr;

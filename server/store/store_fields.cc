@@ -22,6 +22,7 @@ void Store::fields_expire(std::uint32_t db, std::string_view name) {
   const Place found = place(db, name);
   ensure(static_cast<bool>(found), "a field of a key that exists got a deadline");
   Key& key = *found.key();
+  report_key(*found.database, key);
   ExpiringFields& fields = hash_of(key).expiring();
   Deadlines& deadlines = found.database->field_deadlines;
   if (fields.held() == 0) {  // no field of the hash has a TTL any more
@@ -115,6 +116,7 @@ void Store::free_fields(std::uint32_t db, Key& key, std::vector<std::string> fie
   const Place found = place(db, key.name());
   before_change(*found.database, found.slot, *found.at.leaf);
   note_mutation(db, key.name());
+  report_key(*found.database, key);
   Hash& hash = hash_of(key);
   std::vector<std::string> names;
   deadlines.erase(key);

@@ -53,6 +53,8 @@ void Store::move_slot(Database& from, Database& to, std::uint32_t slot, bool ind
 }
 
 void Store::discard_slots(std::uint32_t first_db, const SlotSet& slots) {
+  // This also covers `adopt_staged_slots`, which drops the slots first.
+  if (key_observer_ != nullptr && first_db == 0) key_observer_->slots_change(slots);
   const std::vector<std::uint32_t> numbers = slots.slots();
   for (std::uint32_t db = first_db; db < first_db + database_count() && db < databases_.size(); ++db) {
     if (databases_[db]->keys == 0) continue;

@@ -1,0 +1,21 @@
+#pragma once
+
+#include <span>
+#include <string_view>
+
+#include "server/replica/session_id.h"
+
+namespace redraft::replica {
+
+// Collects the partial results of a search from all shards. `Searches` uses it in a cluster of several shards.
+class SearchGatherer {
+ public:
+  virtual ~SearchGatherer() = default;
+  // Called after this node's read barrier, for a command that is permitted and parses, with an alias replaced by the
+  // index's name. The gatherer must later call `Searches::gathered`, but not from inside this call.
+  virtual void gather(SessionId session, std::span<const std::string_view> command) = 0;
+  // The client has gone, or its search has timed out.
+  virtual void abandon(SessionId session) = 0;
+};
+
+}  // namespace redraft::replica

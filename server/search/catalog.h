@@ -1,0 +1,44 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+
+namespace redraft::store {
+class Store;
+}
+
+// The catalog is the replicated part of search: index definitions, aliases and the values of FT.CONFIG. It lives in the
+// store's search records, so snapshots and digests include it. Error messages are complete error lines for the client.
+namespace redraft::search {
+
+struct Definition;
+
+// Returns the name of the index that `name_or_alias` stands for, or nothing if there is none.
+[[nodiscard]] std::optional<std::string> resolve_index(const store::Store& store, std::string_view name_or_alias);
+// Returns the names of all indexes, sorted.
+[[nodiscard]] std::vector<std::string> index_names(const store::Store& store);
+// Parses the stored definition of an index. Fails if there is none.
+[[nodiscard]] Result<Definition> load_definition(const store::Store& store, std::string_view name);
+
+// `command` is a whole FT.CREATE, FT.ALTER, FT.DROPINDEX, FT.ALIASADD, FT.ALIASUPDATE, FT.ALIASDEL or FT.CONFIG SET.
+// `check_change` returns what `change_catalog` would. A failed change changes nothing. Neither deletes any key.
+[[nodiscard]] Status check_change(const store::Store& store, std::span<const std::string_view> command);
+[[nodiscard]] Status change_catalog(store::Store& store, std::span<const std::string_view> command);
+// Drops all indexes and aliases, as FLUSHALL does.
+void drop_indexes(store::Store& store);
+
+// Returns the FT.CREATE, FT.ALTER and FT.ALIASADD commands that create the catalog's indexes and aliases again.
+[[nodiscard]] std::vector<std::vector<std::string>> catalog_commands(const store::Store& store);
+
+// The whole catalog as bytes, which are empty for an empty catalog. Equal catalogs have equal bytes.
+[[nodiscard]] std::string encode_catalog(const store::Store& store);
+// Replaces the catalog. An index whose definition stays the same is not rebuilt. Malformed bytes change nothing.
+[[nodiscard]] Status replace_catalog(store::Store& store, std::string_view bytes);
+
+}  // namespace redraft::search
