@@ -10,6 +10,7 @@
 #include "base/little_endian.h"
 #include "server/search/vector/half.h"
 #include "server/search/vector/kernels.h"
+#include "server/search/vector/planes.h"
 
 namespace redraft::search {
 namespace {
@@ -109,7 +110,7 @@ std::optional<Vector> Vector::from_blob(const VectorSpace& space, std::string_vi
   if (blob.size() != space.blob_size()) return std::nullopt;
   Vector vector(space);
   std::memcpy(vector.blocks_.data(), blob.data(), blob.size());
-  vector.compute_norm();
+  vector.prepare();
   return vector;
 }
 
@@ -121,12 +122,18 @@ std::optional<Vector> Vector::from_numbers(const VectorSpace& space, std::span<c
   for (std::size_t i = 0; i < numbers.size(); ++i) {
     if (!store_element(space.type, bytes + i * size, numbers[i])) return std::nullopt;
   }
-  vector.compute_norm();
+  vector.prepare();
   return vector;
 }
 
+void Vector::prepare() {
+  if (space_.metric == Metric::kCosine) compute_norm();
+  if (!has_planes(space_)) return;
+  planes_.resize(2 * plane_blocks(space_));
+  plane_error_ = split_planes(blocks_, planes_.data(), planes_.data() + plane_blocks(space_));
+}
+
 void Vector::compute_norm() {
-  if (space_.metric != Metric::kCosine) return;
   const Kernel kernel = best_kernels().select(space_.type, Sum::kProducts);
   const VectorBlock* const self = blocks_.data();
   kernel(self, blocks_.size(), {&self, 1}, &squared_norm_);

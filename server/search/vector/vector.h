@@ -40,6 +40,14 @@ struct alignas(64) VectorBlock {
   char bytes[64];
 };
 
+// How much sums with a vector's upper plane (planes.h) can differ from those with the vector.
+struct PlaneError {
+  double norm = 0;  // of the vector
+  // The distance between the vector and its upper plane, plus a margin for the rounding of the kernels. It is infinite
+  // if sums might overflow or vanish.
+  double slack = 0;
+};
+
 // A vector of a document or a query, prepared for a VectorStore.
 class Vector {
  public:
@@ -53,14 +61,20 @@ class Vector {
   [[nodiscard]] std::span<const VectorBlock> blocks() const { return blocks_; }
   // Returns the inner product of the vector with itself for Metric::kCosine, and 0 for the other metrics.
   [[nodiscard]] double squared_norm() const { return squared_norm_; }
+  // If the space has planes (planes.h), returns the upper one followed by the lower one.
+  [[nodiscard]] std::span<const VectorBlock> planes() const { return planes_; }
+  [[nodiscard]] PlaneError plane_error() const { return plane_error_; }
 
  private:
   explicit Vector(const VectorSpace& space);
+  void prepare();
   void compute_norm();
 
   VectorSpace space_;
   std::vector<VectorBlock> blocks_;
   double squared_norm_ = 0;
+  std::vector<VectorBlock> planes_;
+  PlaneError plane_error_;
 };
 
 [[nodiscard]] inline std::size_t block_count(const VectorSpace& space) {

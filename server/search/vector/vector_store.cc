@@ -16,6 +16,10 @@ namespace {
 
 constexpr std::size_t kChunkBytes = std::size_t{2} << 20;  // one huge page
 
+Sum sum_for(Metric metric) {
+  return metric == Metric::kL2 ? Sum::kSquaredDifferences : Sum::kProducts;
+}
+
 }  // namespace
 
 void VectorStore::FreeBlocks::operator()(VectorBlock* blocks) const {
@@ -24,31 +28,44 @@ void VectorStore::FreeBlocks::operator()(VectorBlock* blocks) const {
 
 VectorStore::VectorStore(const VectorSpace& space)
     : space_(space),
-      kernel_(
-          best_kernels().select(space.type, space.metric == Metric::kL2 ? Sum::kSquaredDifferences : Sum::kProducts)),
-      blocks_(block_count(space)) {
+      planes_(has_planes(space) ? 2 : 1),
+      blocks_(has_planes(space) ? plane_blocks(space) : block_count(space)),
+      kernel_(best_kernels().select(space.type, sum_for(space.metric))),
+      plane_kernel_(best_kernels().select(VectorType::kBfloat16, sum_for(space.metric))) {
   ensure(space.dimension >= 1 && space.dimension <= kVectorDimensionMax, "a vector field's dimension was checked");
-  chunk_capacity_ = kChunkBytes / (blocks_ * sizeof(VectorBlock));
+  chunk_capacity_ = kChunkBytes / (planes_ * blocks_ * sizeof(VectorBlock));
   shift_ = std::countr_zero(std::bit_ceil(chunk_capacity_));
   mask_ = (Slot{1} << shift_) - 1;
 }
 
+std::size_t VectorStore::bytes_for(std::size_t capacity) const {
+  return capacity == chunk_capacity_ ? kChunkBytes : capacity * planes_ * blocks_ * sizeof(VectorBlock);
+}
+
 std::size_t VectorStore::memory_for(std::size_t capacity) const {
-  const std::size_t bytes = capacity == chunk_capacity_ ? kChunkBytes : capacity * blocks_ * sizeof(VectorBlock);
-  return bytes + capacity * (sizeof(Owner) + (space_.metric == Metric::kCosine ? sizeof(double) : 0));
+  const std::size_t norm_size = space_.metric == Metric::kCosine ? sizeof(double) : 0;
+  return bytes_for(capacity) + capacity * (sizeof(Owner) + norm_size + (planes_ == 2 ? sizeof(PlaneError) : 0));
+}
+
+VectorBlock* VectorStore::address(Slot slot, std::size_t plane) const {
+  const Chunk& chunk = chunks_[slot >> shift_];
+  return chunk.blocks.get() + (plane * chunk.capacity + (slot & mask_)) * blocks_;
 }
 
 void VectorStore::grow(Chunk& chunk, std::size_t capacity) {
   const bool full_size = capacity == chunk_capacity_;
-  void* const bytes = full_size ? std::aligned_alloc(kChunkBytes, kChunkBytes)
-                                : std::aligned_alloc(alignof(VectorBlock), capacity * blocks_ * sizeof(VectorBlock));
+  void* const bytes = std::aligned_alloc(full_size ? kChunkBytes : alignof(VectorBlock), bytes_for(capacity));
   if (bytes == nullptr) fail("out of memory for the vectors of a search index");
   if (full_size) madvise(bytes, kChunkBytes, MADV_HUGEPAGE);  // only a hint, which saves a scan its TLB misses
   auto* const blocks = static_cast<VectorBlock*>(bytes);
-  std::copy_n(chunk.blocks.get(), chunk.owners.size() * blocks_, blocks);
+  for (std::size_t plane = 0; plane < planes_; ++plane) {
+    const std::size_t used = chunk.capacity * blocks_;
+    std::copy_n(chunk.blocks.get() + plane * used, used, blocks + plane * capacity * blocks_);
+  }
   chunk.blocks.reset(blocks);
   chunk.owners.reserve(capacity);
   if (space_.metric == Metric::kCosine) chunk.squared_norms.reserve(capacity);
+  if (planes_ == 2) chunk.errors.reserve(capacity);
   memory_ += memory_for(capacity) - memory_for(chunk.capacity);
   chunk.capacity = capacity;
 }
@@ -77,16 +94,21 @@ VectorStore::Slot VectorStore::add(const Vector& vector, Owner owner) {
     chunk.free.push_back(static_cast<std::uint32_t>(chunk.owners.size()));
     chunk.owners.emplace_back();
     if (space_.metric == Metric::kCosine) chunk.squared_norms.emplace_back();
+    if (planes_ == 2) chunk.errors.emplace_back();
   }
   const std::uint32_t position = chunk.free.back();
   chunk.free.pop_back();
   if (chunk.free.empty() && chunk.owners.size() == chunk_capacity_) open_.erase(number);
 
-  std::ranges::copy(vector.blocks(), chunk.blocks.get() + position * blocks_);
+  const Slot slot = static_cast<Slot>(number << shift_) + position;
+  const VectorBlock* const source = planes_ == 2 ? vector.planes().data() : vector.blocks().data();
+  for (std::size_t plane = 0; plane < planes_; ++plane)
+    std::copy_n(source + plane * blocks_, blocks_, address(slot, plane));
+  if (planes_ == 2) chunk.errors[position] = vector.plane_error();
   chunk.owners[position] = owner;
   if (space_.metric == Metric::kCosine) chunk.squared_norms[position] = vector.squared_norm();
   ++size_;
-  return static_cast<Slot>(number << shift_) + position;
+  return slot;
 }
 
 void VectorStore::remove(Slot slot) {
@@ -119,23 +141,45 @@ double VectorStore::to_distance(double sum, const Vector& query, Slot slot) cons
   return space_.type == VectorType::kFloat64 ? result : static_cast<float>(result);
 }
 
-double VectorStore::distance(const Vector& query, Slot slot) const {
+double VectorStore::distance(const Vector& query, Slot slot, double bound) const {
   double result = 0;
-  distances(query, {&slot, 1}, {&result, 1});
+  distances(query, {&slot, 1}, {&result, 1}, bound);
   return result;
 }
 
-void VectorStore::distances(const Vector& query, std::span<const Slot> slots, std::span<double> out) const {
-  ensure(query.space() == space_ && out.size() >= slots.size(), "a query has its field's type and room for results");
+void VectorStore::compute_sums(Kernel kernel, const VectorBlock* query, std::span<const Slot> slots,
+                               double* sums) const {
   std::array<const VectorBlock*, 256> vectors;
   for (std::size_t first = 0; first < slots.size(); first += vectors.size()) {
     const std::size_t count = std::min(vectors.size(), slots.size() - first);
-    for (std::size_t i = 0; i < count; ++i) {
-      const Slot slot = slots[first + i];
-      vectors[i] = chunks_[slot >> shift_].blocks.get() + (slot & mask_) * blocks_;
+    for (std::size_t i = 0; i < count; ++i) vectors[i] = address(slots[first + i]);
+    kernel(query, blocks_, {vectors.data(), count}, sums + first);
+  }
+}
+
+void VectorStore::distances(const Vector& query, std::span<const Slot> slots, std::span<double> out,
+                            double bound) const {
+  ensure(query.space() == space_ && out.size() >= slots.size(), "a query has its field's type and room for results");
+  if (planes_ == 1) {
+    compute_sums(kernel_, query.blocks().data(), slots, out.data());
+    for (std::size_t i = 0; i < slots.size(); ++i) out[i] = to_distance(out[i], query, slots[i]);
+    return;
+  }
+
+  const bool estimated = bound < kNoBound && std::isfinite(query.plane_error().slack);
+  if (estimated) compute_sums(plane_kernel_, query.planes().data(), slots, out.data());
+  joined_.resize(query.blocks().size());
+  const VectorBlock* const joined = joined_.data();
+  for (std::size_t i = 0; i < slots.size(); ++i) {
+    const Slot slot = slots[i];
+    const PlaneError error = chunks_[slot >> shift_].errors[slot & mask_];
+    if (estimated && std::isfinite(error.slack)) {
+      out[i] = to_distance(nearest_possible_sum(space_.metric, out[i], query.plane_error(), error), query, slot);
+      if (out[i] > bound) continue;
     }
-    kernel_(query.blocks().data(), blocks_, {vectors.data(), count}, &out[first]);
-    for (std::size_t i = first; i < first + count; ++i) out[i] = to_distance(out[i], query, slots[i]);
+    join_planes(address(slot, 0), address(slot, 1), joined_);
+    kernel_(query.blocks().data(), joined_.size(), {&joined, 1}, &out[i]);
+    out[i] = to_distance(out[i], query, slot);
   }
 }
 
