@@ -36,7 +36,7 @@ class Index {
   // Returns true if the index has a record of the key, which may be an indexing failure.
   [[nodiscard]] bool contains(std::string_view name) const;
   [[nodiscard]] std::uint64_t document_count() const;
-  // Returns an estimate in bytes, in constant time.
+  // Returns an estimate in bytes, in time that does not depend on the number of documents.
   [[nodiscard]] std::size_t memory() const;
 
   // Frees about `steps` blocks of memory, and returns true when nothing is left. After the first call, only this

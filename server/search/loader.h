@@ -11,13 +11,21 @@
 #include "server/search/definition.h"
 
 namespace redraft::store {
+class Breather;
 class Key;
-}
+}  // namespace redraft::store
 namespace redraft::json {
 class Path;
 }
 
 namespace redraft::search {
+
+// The cost of some loads.
+struct LoadWork {
+  store::Breather* breather = nullptr;  // long loads yield to it
+  std::size_t steps = 0;
+  std::optional<Error> error = {};  // set if a path has exceeded its limits, in which case the load returns nothing
+};
 
 // Reads one attribute, hash field or JSON path from keys, for RETURN, SORTBY and LOAD.
 class Loader {
@@ -31,9 +39,9 @@ class Loader {
 
   // Requires a key of the definition's type. For JSON, dialects 1 and 2 give the first match: a string without quotes,
   // a boolean as 1 or 0, nothing for null, and anything else as JSON text. Dialect 3 gives a JSON array of all matches.
-  [[nodiscard]] std::optional<std::string> load(const store::Key& key) const;
+  [[nodiscard]] std::optional<std::string> load(const store::Key& key, LoadWork* work = nullptr) const;
   // Returns the first scalar value in any dialect, and looks into an array to find it. Sorting uses this.
-  [[nodiscard]] std::optional<std::string> load_first(const store::Key& key) const;
+  [[nodiscard]] std::optional<std::string> load_first(const store::Key& key, LoadWork* work = nullptr) const;
 
  private:
   std::optional<std::size_t> field_;
@@ -44,6 +52,7 @@ class Loader {
 
 // Visits every field of a hash, or the name `$` with the text of a JSON document.
 void load_all(const store::Key& key, int dialect,
-              const std::function<void(std::string_view name, std::string_view value)>& visit);
+              const std::function<void(std::string_view name, std::string_view value)>& visit,
+              LoadWork* work = nullptr);
 
 }  // namespace redraft::search

@@ -7,13 +7,11 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "server/search/document.h"
 #include "server/search/query.h"
 #include "server/search/request.h"
 
 namespace redraft::search {
-
-// Document ids are local to one index on one node. They only grow, and a key gets a new id whenever it changes.
-using DocumentId = std::uint64_t;
 
 // The views are valid during the call of `HitSink::add`.
 struct Hit {
@@ -22,6 +20,7 @@ struct Hit {
   double score = 0;
   // One for each of `Query::distance_names`. It is NaN if the document matched without that clause.
   std::span<const double> distances;
+  const Document* document = nullptr;
 };
 
 // Receives the changes of a scan's result. Hits arrive in an order that differs between nodes.

@@ -19,13 +19,15 @@ namespace redraft::search {
 inline constexpr std::size_t kQueryBytesMax = std::size_t{1} << 20;
 inline constexpr std::size_t kQueryDepthMax = 128;
 inline constexpr std::size_t kQueryClausesMax = 4096;  // a list of tags is one clause, and so is each word of a phrase
-inline constexpr std::size_t kResultsMax = 1'000'000;  // for LIMIT and KNN
+inline constexpr std::size_t kQueryValuesMax = 100'000;  // for tags, for INKEYS and for PARAMS
+inline constexpr std::size_t kResultsMax = 1'000'000;    // for LIMIT and KNN
 
 enum class Scorer : std::uint8_t { kBm25, kTfIdf, kTfIdfByLength, kDisMax, kDocumentScore };
 
 // The options that FT.SEARCH and FT.AGGREGATE have in common, and those of FT.SEARCH that restrict the matches.
 struct QueryOptions {
   int dialect = 1;
+  std::uint64_t timeout_ms = 0;
   std::map<std::string, std::string, std::less<>> parameters;
   bool verbatim = false;
   bool keep_stop_words = false;
@@ -43,12 +45,13 @@ struct QueryOptions {
 [[nodiscard]] Result<bool> parse_query_option(Arguments arguments, std::size_t& at, QueryOptions& options);
 
 struct Clause;
+class Vector;
 
 // The part of a query after `=>[KNN`.
 struct Nearest {
   std::size_t count = 0;
   std::size_t field = 0;
-  std::string vector;
+  std::shared_ptr<const Vector> vector;
 };
 
 // A parsed query, which is valid for the definition that it was parsed with.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <string>
@@ -64,6 +65,8 @@ class Request {
   // `results` has the partial result of each shard. A malformed one makes `Merge::advance` fail.
   [[nodiscard]] virtual std::unique_ptr<Merge> begin_merge(std::vector<std::string> results) const = 0;
   [[nodiscard]] virtual CursorOptions cursor() const { return {}; }
+  // Returns the value of TIMEOUT, which the caller enforces. 0 means no limit.
+  [[nodiscard]] virtual std::uint64_t timeout_ms() const { return 0; }
 };
 
 // `arguments` are the whole command. Each function checks the syntax, the limits and the fields.

@@ -22,8 +22,8 @@ namespace redraft::search {
 class VectorStore {
  public:
   using Slot = std::uint32_t;
-  using Owner = std::uint32_t;  // the caller's name for a vector's document
-  static constexpr Owner kNoOwner = UINT32_MAX;
+  using Owner = std::uint64_t;  // the caller's name for a vector's document
+  static constexpr Owner kNoOwner = UINT64_MAX;
   static constexpr double kNoBound = std::numeric_limits<double>::infinity();
 
   explicit VectorStore(const VectorSpace& space);

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+#include "server/search/index_data.h"
+#include "server/search/plan.h"
+#include "server/search/query.h"
+
+namespace redraft::search {
+
+// Lists documents that may match one clause. It resumes by ids, terms and keys, so the index may change between calls.
+// It lists every matching document that exists from its creation to its end, and may list others, dead ids and repeats.
+class CandidateSource {
+ public:
+  virtual ~CandidateSource() = default;
+  // Appends a few hundred ids at most, and subtracts its work from `steps`. Returns false after the last ones.
+  [[nodiscard]] virtual bool read(std::vector<DocumentId>& ids, std::size_t& steps) = 0;
+};
+
+// Requires one of the sources of a CandidatePlan.
+[[nodiscard]] std::unique_ptr<CandidateSource> open_source(const Clause& clause, const IndexData& index);
+// Lists the documents that have a vector within `radius` of `vector`. The caller may reduce the radius between calls.
+[[nodiscard]] std::unique_ptr<CandidateSource> open_vector_source(const VectorStore& vectors, const Vector& vector,
+                                                                  const double& radius);
+
+}  // namespace redraft::search

@@ -1,0 +1,251 @@
+#include "server/search/field_indexes.h"
+
+#include "base/check.h"
+#include "server/search/geo.h"
+#include "server/search/syntax.h"
+#include "server/store/hash.h"
+#include "server/store/json.h"
+#include "server/store/key.h"
+
+namespace redraft::search {
+namespace {
+
+constexpr std::size_t kDocumentVectorBytesMax = std::size_t{1} << 30;
+
+template <class Buffer>
+void release_if_large(Buffer& buffer) {
+  if (buffer.capacity() > 4096) Buffer().swap(buffer);
+}
+
+}  // namespace
+
+VectorSpace space_of(const Field& field) {
+  const std::optional<VectorType> type = parse_vector_type(field.vector.type);
+  const std::optional<Metric> metric = parse_metric(field.vector.metric);
+  ensure(type && metric, "a vector field has a type and a metric that were checked by parse_create");
+  return {*type, *metric, field.vector.dimensions};
+}
+
+FieldIndexes::FieldIndexes(const Definition& definition, const std::uint64_t& seed, store::Breather& breather)
+    : definition_(definition),
+      breather_(breather),
+      steps_(breather),
+      stop_words_(definition),
+      stemmer_(definition.language),
+      words_(seed, &stemmer_),
+      fields_(definition.fields.size()) {
+  for (std::size_t i = 0; i < fields_.size(); ++i) {
+    const Field& field = definition.fields[i];
+    if (field.kind == FieldKind::kTag) fields_[i].tags = std::make_unique<Dictionary>(seed, nullptr);
+    if (field.kind == FieldKind::kVector) fields_[i].vectors = std::make_unique<VectorStore>(space_of(field));
+    if (!definition.is_json()) continue;
+    // A path that this release cannot parse makes every document an indexing failure.
+    if (Result<json::Path> path = json::Path::parse(field.identifier)) fields_[i].path = *std::move(path);
+  }
+}
+
+std::size_t FieldIndexes::memory() const {
+  std::size_t bytes = words_.memory() + missing_memory_;
+  for (const OfField& field : fields_) {
+    bytes += sizeof(OfField) + field.numbers.memory();
+    if (field.tags != nullptr) bytes += field.tags->memory();
+    if (field.vectors != nullptr) bytes += field.vectors->memory();
+  }
+  return bytes;
+}
+
+Document* FieldIndexes::add(Document header, const store::Key& key, std::string& failure) {
+  header_ = header;
+  ends_.clear();
+  cells_.clear();
+  vector_bytes_ = 0;
+  steps_ = store::Steps(breather_);
+  const store::Object& value = *key.object();
+  for (std::size_t i = 0; i < fields_.size(); ++i) {
+    const Field& field = definition_.fields[i];
+    const Outcome outcome = definition_.is_json() ? add_json_field(i, static_cast<const store::Json&>(value).root())
+                                                  : add_hash_field(i, static_cast<const store::Hash&>(value));
+    ends_.push_back(static_cast<std::uint32_t>(cells_.size()) |
+                    (outcome == Outcome::kMissing ? 0 : Document::kPresent));
+    if (outcome == Outcome::kMissing && field.index_missing) fields_[i].missing.add(header_.id, missing_memory_);
+    if (outcome == Outcome::kUnsuitable || outcome == Outcome::kTooMany) {
+      failure = outcome == Outcome::kTooMany ? "Too many values for " : "Invalid value for ";
+      failure.append(kind_name(field.kind)).append(" field ").append(quoted_excerpt(field.name));
+      break;
+    }
+  }
+  Document* document = Document::make(header_, key.name(), ends_, cells_);
+  shrink_buffers();
+  return document;
+}
+
+FieldIndexes::Outcome FieldIndexes::add_hash_field(std::size_t field, const store::Hash& hash) {
+  store::NumberText scratch;
+  const std::optional<std::string_view> value = hash.get(definition_.fields[field].identifier, scratch);
+  if (!value) return Outcome::kMissing;
+  const FieldKind kind = definition_.fields[field].kind;
+  if (kind == FieldKind::kNumeric) return add_number(field, parse_number(*value));
+  if (kind == FieldKind::kVector) return add_vector(field, Vector::from_blob(fields_[field].vectors->space(), *value));
+  return add_string(field, *value);
+}
+
+FieldIndexes::Outcome FieldIndexes::add_json_field(std::size_t field, const json::Value& root) {
+  if (!fields_[field].path) return Outcome::kUnsuitable;
+  json::Budget budget(json::Path::kStepsMax, [this] { breather_.breathe(); });
+  matches_.clear();
+  if (!fields_[field].path->select(root, matches_, budget)) return Outcome::kTooMany;
+  const bool is_vector = definition_.fields[field].kind == FieldKind::kVector;
+  Outcome outcome = Outcome::kMissing;
+  for (const json::Value& match : matches_) {
+    if (match.is_null()) continue;
+    if (is_vector || !match.is_array()) {
+      outcome = add_json_value(field, match);
+    } else {
+      outcome = Outcome::kAdded;
+      for (auto element = match.first(); element && outcome == Outcome::kAdded; element = element->next(&budget)) {
+        if (!element->is_null()) outcome = add_json_value(field, *element);
+        if (!budget.spend(1)) outcome = Outcome::kTooMany;
+      }
+    }
+    if (outcome != Outcome::kAdded) break;
+  }
+  return outcome;
+}
+
+FieldIndexes::Outcome FieldIndexes::add_json_value(std::size_t field, const json::Value& value) {
+  steps_.step();
+  const FieldKind kind = definition_.fields[field].kind;
+  if (kind == FieldKind::kNumeric) return value.is_number() ? add_number(field, value.number()) : Outcome::kUnsuitable;
+  if (kind == FieldKind::kVector) {
+    const VectorSpace& space = fields_[field].vectors->space();
+    elements_.clear();
+    if (!value.read_numbers(elements_, space.dimension)) return Outcome::kUnsuitable;
+    return add_vector(field, Vector::from_numbers(space, elements_));
+  }
+  if (kind == FieldKind::kTag && value.is_boolean()) return add_string(field, value.token());
+  return value.is_string() ? add_string(field, value.string(unescaped_)) : Outcome::kUnsuitable;
+}
+
+FieldIndexes::Outcome FieldIndexes::add_string(std::size_t field, std::string_view value) {
+  const Field& options = definition_.fields[field];
+  if (options.no_index) return Outcome::kAdded;
+  if (options.kind == FieldKind::kText) return add_words(field, value);
+  return options.kind == FieldKind::kTag ? add_tags(field, value) : add_point(field, value);
+}
+
+FieldIndexes::Outcome FieldIndexes::add_words(std::size_t field, std::string_view text) {
+  if (cells_.size() >= kDocumentValuesMax) return Outcome::kTooMany;
+  if (cells_.size() > (ends_.empty() ? 0 : ends_.back() & ~Document::kPresent)) cells_.push_back({.term = nullptr});
+  if (text.empty() && definition_.fields[field].index_empty) cells_.push_back({.term = &words_.add("", header_.id)});
+  Tokenizer tokenizer(text, folded_, steps_);
+  for (std::string_view word = tokenizer.next(); !word.empty(); word = tokenizer.next()) {
+    if (stop_words_.contains(word)) continue;
+    if (cells_.size() >= kDocumentValuesMax) return Outcome::kTooMany;
+    cells_.push_back({.term = &words_.add(word, header_.id)});
+    ++header_.words;
+  }
+  return Outcome::kAdded;
+}
+
+FieldIndexes::Outcome FieldIndexes::add_tags(std::size_t field, std::string_view text) {
+  const Field& options = definition_.fields[field];
+  for (;;) {
+    const std::size_t end = options.separator == 0 ? std::string_view::npos : text.find(options.separator);
+    const std::string_view tag = options.separator == 0 ? text : trim_spaces(text.substr(0, end));
+    steps_.step(tag.size());
+    if (!tag.empty() || options.index_empty) {
+      if (cells_.size() >= kDocumentValuesMax) return Outcome::kTooMany;
+      const std::string_view stored = options.case_sensitive ? tag : fold_case(tag, folded_, steps_);
+      cells_.push_back({.term = &fields_[field].tags->add(stored, header_.id)});
+    }
+    if (end == std::string_view::npos) return Outcome::kAdded;
+    text.remove_prefix(end + 1);
+  }
+}
+
+// A field with NOINDEX keeps its cells for SORTBY.
+FieldIndexes::Outcome FieldIndexes::add_number(std::size_t field, std::optional<double> number) {
+  if (!number) return Outcome::kUnsuitable;
+  if (cells_.size() >= kDocumentValuesMax) return Outcome::kTooMany;
+  cells_.push_back({.number = *number});
+  if (!definition_.fields[field].no_index) fields_[field].numbers.insert({number_key(*number), header_.id});
+  return Outcome::kAdded;
+}
+
+FieldIndexes::Outcome FieldIndexes::add_point(std::size_t field, std::string_view text) {
+  const std::optional<GeoPoint> point = GeoPoint::parse(text);
+  if (!point) return Outcome::kUnsuitable;
+  if (cells_.size() >= kDocumentValuesMax) return Outcome::kTooMany;
+  cells_.push_back({.number = point->longitude});
+  cells_.push_back({.number = point->latitude});
+  fields_[field].numbers.insert({point->key(), header_.id});
+  return Outcome::kAdded;
+}
+
+FieldIndexes::Outcome FieldIndexes::add_vector(std::size_t field, const std::optional<Vector>& vector) {
+  if (!vector) return Outcome::kUnsuitable;
+  vector_bytes_ += vector->blocks().size_bytes();
+  if (cells_.size() >= kDocumentValuesMax || vector_bytes_ > kDocumentVectorBytesMax) return Outcome::kTooMany;
+  steps_.step(vector->blocks().size_bytes());
+  cells_.push_back({.slot = fields_[field].vectors->add(*vector, header_.id)});
+  return Outcome::kAdded;
+}
+
+void FieldIndexes::remove(const Document& document, const DocumentTable& documents) {
+  steps_ = store::Steps(breather_);
+  for (std::size_t i = 0; i < document.field_count; ++i) remove_field(i, document, documents);
+  if (unused_terms_.empty()) return;
+  for (const auto& [dictionary, term] : unused_terms_) {
+    steps_.step(term->size);
+    dictionary->erase(*term);
+  }
+  unused_terms_.clear();
+  release_if_large(unused_terms_);
+}
+
+void FieldIndexes::remove_field(std::size_t field, const Document& document, const DocumentTable& documents) {
+  const Field& options = definition_.fields[field];
+  OfField& own = fields_[field];
+  if (options.index_missing && !document.has(field)) own.missing.count_removal(documents, missing_memory_);
+  if (options.no_index) return;
+  const std::span<const Cell> cells = document.cells(field);
+  Dictionary& dictionary = own.tags != nullptr ? *own.tags : words_;
+  for (std::size_t i = 0; i < cells.size(); ++i) {
+    steps_.step();
+    if (options.kind == FieldKind::kNumeric) {
+      own.numbers.erase({number_key(cells[i].number), document.id});
+    } else if (options.kind == FieldKind::kGeo) {
+      own.numbers.erase({GeoPoint{cells[i].number, cells[i + 1].number}.key(), document.id});
+      ++i;
+    } else if (options.kind == FieldKind::kVector) {
+      own.vectors->remove(cells[i].slot);
+    } else if (cells[i].term != nullptr && dictionary.remove(*cells[i].term, document.id, documents)) {
+      unused_terms_.emplace_back(&dictionary, cells[i].term);
+    }
+  }
+}
+
+void FieldIndexes::shrink_buffers() {
+  release_if_large(cells_);
+  release_if_large(unescaped_);
+  release_if_large(folded_);
+  release_if_large(matches_);
+}
+
+bool FieldIndexes::free_some(std::size_t& steps) {
+  constexpr std::size_t kStepsForVectorChunk = 1000;
+  while (!fields_.empty() && steps > 0) {
+    OfField& field = fields_.back();
+    if (!field.numbers.free_some(steps) || (field.tags != nullptr && !field.tags->free_some(steps))) return false;
+    if (field.vectors != nullptr) {
+      if (!field.vectors->free_some()) field.vectors.reset();
+      charge_steps(steps, kStepsForVectorChunk);
+    } else {
+      if (field.missing.free_some(missing_memory_)) fields_.pop_back();
+      charge_steps(steps, 1);
+    }
+  }
+  return fields_.empty() && words_.free_some(steps);
+}
+
+}  // namespace redraft::search

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include "server/search/clause.h"
+#include "server/search/index_data.h"
+
+namespace redraft::search {
+
+// Clauses without children, such that each match of a query matches at least one of them. The choice affects only the
+// speed of a scan.
+struct CandidatePlan {
+  std::vector<const Clause*> sources;
+  std::size_t cost = 0;    // an estimate of the documents that the sources list
+  bool needs_all = false;  // visiting every document is necessary or cheaper; `sources` is empty
+};
+
+// Takes bounded time, whatever the size of the index.
+[[nodiscard]] CandidatePlan plan_candidates(const Clause& root, const IndexData& index);
+
+// Returns the ranges that a kRange or kCircle clause reads from its field's NumberTree.
+[[nodiscard]] std::vector<KeyRange> key_ranges_of(const Clause& clause);
+// Returns the dictionary of a kText or kTags clause.
+[[nodiscard]] const Dictionary& dictionary_of(const Clause& clause, const IndexData& index);
+// Returns the terms that a kText clause matches, if its pattern is kExact.
+[[nodiscard]] std::vector<const Term*> forms_of(const Clause& clause, const IndexData& index);
+
+}  // namespace redraft::search

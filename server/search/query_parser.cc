@@ -1,0 +1,517 @@
+#include <algorithm>
+#include <array>
+#include <numeric>
+#include <utility>
+
+#include "server/search/clause.h"
+#include "server/search/query.h"
+#include "server/search/query_text.h"
+#include "server/search/syntax.h"
+#include "server/search/value_clauses.h"
+
+namespace redraft::search {
+namespace {
+
+// An exact scan has no use for these attributes of vector clauses.
+constexpr auto kIgnoredVectorAttributes = std::to_array<std::string_view>(
+    {"EF_RUNTIME", "EPSILON", "HYBRID_POLICY", "BATCH_SIZE", "SHARD_K_RATIO", "SEARCH_WINDOW_SIZE"});
+
+// A recursive descent parser for the grammar in README.md. A function returns no clause for text that has only stop
+// words, and such text does not restrict the clauses around it.
+class QueryParser {
+ public:
+  QueryParser(const Definition& definition, const QueryOptions& options)
+      : definition_(definition), options_(options), text_(options) {}
+
+  Result<Query> parse(std::string_view text) {
+    std::vector<std::size_t> searched;
+    for (std::size_t i = 0; i < definition_.fields.size(); ++i) {
+      const std::string& name = definition_.fields[i].name;
+      if (!options_.text_fields || std::ranges::count(*options_.text_fields, name) > 0) searched.push_back(i);
+    }
+    const Scope everywhere = make_scope(std::move(searched), 0, false);
+    std::vector<Clause> required;
+    text_.start(text);
+    required.push_back(parse_expression(everywhere).value_or(Clause()));
+    if (text_.accept("=>")) parse_nearest();
+    expect_end();
+    for (const std::string& filter : options_.filters) {
+      text_.start(filter);
+      required.push_back(parse_expression(everywhere).value_or(Clause()));
+      expect_end();
+    }
+    if (text_.error()) return *text_.error();
+    if (options_.keys) {
+      std::vector<std::string>& keys = required.emplace_back(Clause::Kind::kKeys).values = *options_.keys;
+      std::ranges::sort(keys);
+      keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+    }
+    Clause root = *combine(Clause::Kind::kAnd, std::move(required));
+    if (query_.nearest) shift_distances(root);
+    query_.root = std::make_shared<const Clause>(std::move(root));
+    query_.scorer = options_.scorer;
+    return std::move(query_);
+  }
+
+ private:
+  using Parsed = std::optional<Clause>;
+
+  // The fields to which a part of the query applies.
+  struct Scope {
+    std::vector<std::size_t> fields;
+    std::shared_ptr<const std::vector<std::size_t>> text_fields;  // those that words can match
+    std::size_t offset = 0;
+    bool is_named = false;
+  };
+
+  [[nodiscard]] Scope make_scope(std::vector<std::size_t> fields, std::size_t offset, bool is_named) const {
+    std::vector<std::size_t> text_fields;
+    for (const std::size_t i : fields) {
+      const Field& field = definition_.fields[i];
+      if (field.kind == FieldKind::kText && !field.no_index) text_fields.push_back(i);
+    }
+    return {std::move(fields), std::make_shared<std::vector<std::size_t>>(std::move(text_fields)), offset, is_named};
+  }
+
+  [[nodiscard]] bool is_legacy() const { return options_.dialect == 1; }
+
+  void expect_end() {
+    text_.skip_spaces();
+    if (!text_.at_end()) text_.fail_syntax();
+  }
+
+  void count_clauses(std::size_t count) {
+    clauses_ += count;
+    if (clauses_ > kQueryClausesMax) text_.fail(over_limit("the query", kQueryClausesMax, "clauses"));
+  }
+
+  // Skips white space and the punctuation that has no meaning here. Returns true if an operand follows.
+  bool find_operand() {
+    while (!text_.at_end()) {
+      const char c = text_.peek();
+      if (text_.rest().starts_with("=>") || c == ')' || c == '|') return false;
+      if (text_.at_word() || text_.at_parameter()) return true;
+      if (std::string_view("@(\"*%~{}[]:;").find(c) != std::string_view::npos) return true;
+      // A hyphen inside a word and the sign of a number separate words, as they do in documents.
+      const bool before_digit = text_.peek(1) >= '0' && text_.peek(1) <= '9';
+      if (c == '-' && !before_digit && !(text_.follows_word() && text_.at_word(1))) return true;
+      if (c == '\'' && !is_legacy() && !text_.follows_word() && text_.rest().find('\'', 1) != std::string_view::npos) {
+        return true;
+      }
+      text_.take(1);
+      while ((static_cast<std::uint8_t>(text_.peek()) & 0xc0) == 0x80) text_.take(1);
+    }
+    return false;
+  }
+
+  static void collect(std::vector<Clause>& clauses, Parsed clause) {
+    if (clause) clauses.push_back(*std::move(clause));
+  }
+
+  static Parsed combine(Clause::Kind kind, std::vector<Clause> children) {
+    if (children.empty()) return std::nullopt;
+    if (children.size() == 1) return std::move(children.front());
+    Clause clause(kind);
+    clause.children = std::move(children);
+    return clause;
+  }
+
+  [[nodiscard]] Parsed intersect(std::vector<Clause> children) const {
+    const bool is_new = children.size() > 1;
+    Parsed clause = combine(Clause::Kind::kAnd, std::move(children));
+    if (is_new) {
+      clause->slop = options_.slop;
+      clause->in_order = options_.in_order;
+    }
+    return clause;
+  }
+
+  // In dialect 1, `|` binds more tightly than the space between two operands. In later dialects it binds less tightly.
+  Parsed parse_expression(const Scope& scope) {
+    if (!find_operand()) return std::nullopt;
+    if (is_legacy()) return parse_sequence(scope);
+    std::vector<Clause> alternatives;
+    do {
+      if (!find_operand()) text_.fail_syntax();
+      collect(alternatives, parse_sequence(scope));
+    } while (text_.accept("|"));
+    return combine(Clause::Kind::kOr, std::move(alternatives));
+  }
+
+  Parsed parse_sequence(const Scope& scope) {
+    std::vector<Clause> operands;
+    while (find_operand()) collect(operands, is_legacy() ? parse_legacy_union(scope, false) : parse_operand(scope));
+    return intersect(std::move(operands));
+  }
+
+  Parsed parse_legacy_union(const Scope& scope, bool only_words) {
+    std::vector<Clause> alternatives;
+    collect(alternatives, parse_operand(scope));
+    while (!find_operand() && text_.peek() == '|') {
+      if (only_words && word_size(trim_spaces(text_.rest().substr(1)).substr(0, 4)) == 0) break;
+      text_.take(1);
+      collect(alternatives, parse_operand(scope));
+    }
+    return combine(Clause::Kind::kOr, std::move(alternatives));
+  }
+
+  // Every recursion of the parser passes through this function.
+  Parsed parse_operand(const Scope& scope) {
+    if (!find_operand()) text_.fail_syntax();
+    if (depth_ == kQueryDepthMax) text_.fail(over_limit("the query", kQueryDepthMax, "levels of nesting"));
+    count_clauses(1);
+    if (text_.error()) return std::nullopt;
+    ++depth_;
+    Parsed clause = parse_primary(scope);
+    --depth_;
+    while (accept_attributes()) {
+      Clause unused;
+      parse_attributes([&](std::string_view name, std::string_view value) {
+        return set_attribute(clause ? *clause : unused, name, value);
+      });
+    }
+    return clause;
+  }
+
+  Parsed parse_primary(const Scope& scope) {
+    const char c = text_.peek();
+    if (c == '-' || c == '~') {
+      text_.take(1);
+      Parsed operand = parse_operand(scope);
+      if (!operand) return std::nullopt;
+      Clause clause(c == '-' ? Clause::Kind::kNot : Clause::Kind::kOptional);
+      clause.children.push_back(*std::move(operand));
+      return clause;
+    }
+    if (text_.accept("(")) {
+      Parsed clause = parse_expression(scope);
+      text_.expect(")");
+      return clause;
+    }
+    if (c == '@') return parse_field_clause();
+    if (c == '{' && scope.is_named) return parse_braces(scope);
+    if (c == '[' && scope.is_named) return parse_brackets(scope);
+    if (c == '*' && !text_.at_word(1) && text_.peek(1) != '$') {
+      text_.take(1);
+      return Clause(Clause::Kind::kAll);
+    }
+    if (at_missing()) return parse_missing();
+    if (scope.is_named && std::ranges::any_of(scope.fields, [&](std::size_t i) {
+          return definition_.fields[i].kind != FieldKind::kText;
+        })) {
+      reject_field("Expected a TEXT field", scope.offset);
+    }
+    if (c == '"' || c == '\'') return parse_phrase(scope);
+    if (c == '%') return parse_fuzzy(scope);
+    if (!is_legacy()) return parse_word(scope);
+    // In dialect 1 a run of words is one operand, so a `-` or a field name applies to all of them.
+    std::vector<Clause> words;
+    collect(words, parse_word(scope));
+    while (find_operand() && text_.at_word() && !at_missing()) {
+      count_clauses(1);
+      collect(words, parse_word(scope));
+    }
+    return intersect(std::move(words));
+  }
+
+  // ---- Fields
+
+  // In dialect 1, a clause for an unknown field or a field of another kind matches nothing.
+  void reject_field(std::string_view problem, std::size_t offset) {
+    if (!is_legacy()) text_.fail_at(problem, offset);
+  }
+
+  Parsed parse_field_clause() {
+    const std::size_t offset = text_.offset();
+    text_.take(1);
+    std::vector<std::size_t> fields;
+    do {
+      text_.accept("@");
+      const std::optional<std::size_t> field = definition_.find_field(text_.take_name());
+      if (!field) reject_field("Unknown field", offset);
+      if (field && std::ranges::count(fields, *field) == 0) fields.push_back(*field);
+      count_clauses(text_.peek() == '|' ? 1 : 0);
+    } while (text_.peek() == '|' && text_.accept("|"));
+    std::ranges::sort(fields);
+    const Scope scope = make_scope(std::move(fields), offset, true);
+    if (text_.accept(":")) {
+      charge_steps(clauses_, 1);  // the field name and its operand count as one clause
+      const bool is_text = !scope.text_fields->empty();
+      return is_legacy() && is_text ? parse_legacy_union(scope, true) : parse_operand(scope);
+    }
+    if (std::string_view("=!<>").find(text_.peek()) == std::string_view::npos) text_.fail_syntax();
+    const std::optional<std::size_t> field = only_field(scope, FieldKind::kNumeric);
+    Clause clause = parse_comparison(text_, field.value_or(0));
+    return field ? std::move(clause) : Clause();
+  }
+
+  // Returns the scope's field, if it has exactly one, which is of this kind and is indexed.
+  std::optional<std::size_t> only_field(const Scope& scope, FieldKind kind) {
+    if (scope.fields.size() != 1 || definition_.fields[scope.fields[0]].kind != kind) {
+      reject_field(std::string("Expected a ").append(kind_name(kind)).append(" field"), scope.offset);
+      return std::nullopt;
+    }
+    return definition_.fields[scope.fields[0]].no_index ? std::nullopt : std::optional(scope.fields[0]);
+  }
+
+  Clause parse_braces(const Scope& scope) {
+    text_.take(1);
+    const std::optional<std::size_t> field = only_field(scope, FieldKind::kTag);
+    if (!field) return skip_clause("}");
+    Clause clause = parse_tags(text_, definition_.fields[*field], *field, tags_left_);
+    count_clauses(clause.patterns.size());
+    return clause;
+  }
+
+  Clause parse_brackets(const Scope& scope) {
+    text_.take(1);
+    FieldKind kind = scope.fields.empty() ? FieldKind::kNumeric : definition_.fields[scope.fields[0]].kind;
+    if (kind != FieldKind::kGeo && kind != FieldKind::kVector) kind = FieldKind::kNumeric;
+    const std::optional<std::size_t> field = only_field(scope, kind);
+    if (!field) return skip_clause("]");
+    Clause clause = kind == FieldKind::kNumeric ? parse_range(text_, *field)
+                    : kind == FieldKind::kGeo   ? parse_circle(text_, *field)
+                                                : parse_vector_range(text_, definition_.fields[*field], *field);
+    text_.expect("]");
+    return clause;
+  }
+
+  Clause skip_clause(std::string_view closing) {
+    text_.take_until(closing);
+    text_.expect(closing);
+    return {};
+  }
+
+  [[nodiscard]] bool at_missing() const { return is_word(text_.rest().substr(0, 10), "ismissing("); }
+
+  Clause parse_missing() {
+    text_.take(10);
+    const std::optional<std::size_t> field = take_known_field();
+    text_.expect(")");
+    if (field && !definition_.fields[*field].index_missing) {
+      text_.fail(invalid_input("ERR ismissing() needs a field with INDEXMISSING, which " +
+                               quoted_excerpt(definition_.fields[*field].name) + " is not"));
+    }
+    return Clause(Clause::Kind::kMissing, field.value_or(0));
+  }
+
+  std::optional<std::size_t> take_known_field() {
+    text_.skip_spaces();
+    const std::size_t offset = text_.offset();
+    text_.expect("@");
+    const std::optional<std::size_t> field = definition_.find_field(text_.take_name());
+    if (!field) text_.fail_at("Unknown field", offset);
+    return field;
+  }
+
+  // ---- Words
+
+  Clause text_clause(const Scope& scope, Pattern pattern) {
+    Clause clause(Clause::Kind::kText);
+    clause.patterns.push_back(std::move(pattern));
+    clause.text_fields = scope.text_fields;
+    clause.word_number = words_++;
+    return clause;
+  }
+
+  Clause empty_text_clause(const Scope& scope) {
+    const auto indexes_empty = [&](std::size_t i) { return definition_.fields[i].index_empty; };
+    if (scope.is_named && !scope.fields.empty() && std::ranges::none_of(scope.fields, indexes_empty)) {
+      text_.fail(empty_value_error());
+    }
+    return text_clause(scope, {});
+  }
+
+  bool is_stop_word(std::string_view word) {
+    if (options_.keep_stop_words) return false;
+    if (!stop_words_) stop_words_.emplace(definition_);
+    return stop_words_->contains(word);
+  }
+
+  std::string take_folded_word() {
+    if (text_.at_parameter()) return fold_case(text_.take_parameter());
+    std::string scratch;
+    store::Steps steps(nullptr);
+    std::string word(Tokenizer(text_.take_word(), scratch, steps).next());
+    if (word.empty()) text_.fail_syntax();
+    return word;
+  }
+
+  Parsed parse_word(const Scope& scope) {
+    if (text_.rest().starts_with("w'")) return text_clause(scope, parse_wildcard(text_, true));
+    const bool any_before = text_.accept("*");
+    std::string word = take_folded_word();
+    const bool any_after = text_.peek() == '*' && text_.accept("*");
+    if (any_before || any_after)
+      return text_clause(scope, affix_pattern(text_, std::move(word), any_before, any_after));
+    if (word.empty()) return empty_text_clause(scope);
+    if (is_stop_word(word)) return std::nullopt;
+    Clause clause = text_clause(scope, {Pattern::Kind::kExact, word});
+    if (!options_.verbatim) {
+      if (!stemmer_) stemmer_.emplace(options_.language.empty() ? definition_.language : options_.language);
+      clause.stem = stemmer_->stem(word);
+    }
+    return clause;
+  }
+
+  Parsed parse_phrase(const Scope& scope) {
+    if (text_.rest().starts_with("\"w'")) {
+      text_.take(1);
+      Clause clause = text_clause(scope, parse_wildcard(text_, true));
+      text_.expect("\"");
+      return clause;
+    }
+    const std::string_view inside = text_.take_quoted();
+    if (inside.empty()) return empty_text_clause(scope);
+    std::string scratch;
+    store::Steps steps(nullptr);
+    Tokenizer tokenizer(inside, scratch, steps);
+    std::vector<Clause> words;
+    for (std::string_view word = tokenizer.next(); !word.empty() && !text_.error(); word = tokenizer.next()) {
+      count_clauses(1);
+      if (!is_stop_word(word)) words.push_back(text_clause(scope, {Pattern::Kind::kExact, std::string(word)}));
+    }
+    Parsed phrase = combine(Clause::Kind::kAnd, std::move(words));
+    if (phrase) {
+      phrase->slop = 0;
+      phrase->in_order = true;
+    }
+    return phrase;
+  }
+
+  Clause parse_fuzzy(const Scope& scope) {
+    std::size_t distance = 0;
+    for (; distance < 3 && text_.peek() == '%'; ++distance) text_.take(1);
+    std::string word = take_folded_word();
+    if (word.size() > Pattern::kBytesMax) text_.fail(over_limit("a fuzzy word", Pattern::kBytesMax, "bytes"));
+    text_.expect(std::string(distance, '%'));
+    return text_clause(scope, {Pattern::Kind::kFuzzy, std::move(word), distance});
+  }
+
+  // ---- Attributes and KNN
+
+  // Reads `=>{`, and leaves a `=>` alone that something else follows.
+  bool accept_attributes() {
+    const std::string_view rest = text_.rest();
+    const std::size_t arrow = rest.find_first_not_of(" \t\r\n");
+    if (arrow == std::string_view::npos || !rest.substr(arrow).starts_with("=>")) return false;
+    const std::size_t brace = rest.find_first_not_of(" \t\r\n", arrow + 2);
+    if (brace == std::string_view::npos || rest[brace] != '{') return false;
+    text_.take(brace + 1);
+    return true;
+  }
+
+  template <class Set>
+  void parse_attributes(Set set) {
+    while (!text_.accept("}") && !text_.error()) {
+      text_.expect("$");
+      const std::string_view name = text_.take_word();
+      text_.expect(":");
+      const std::string_view value = text_.take_argument();
+      if (!text_.error() && !set(name, value)) fail_attribute(name, value);
+      if (!text_.accept(";") && text_.peek() != '}') text_.fail_syntax();
+    }
+  }
+
+  void fail_attribute(std::string_view name, std::string_view value) {
+    text_.fail(invalid_input("Invalid attribute " + quoted_excerpt(name) + " with value " + quoted_excerpt(value)));
+  }
+
+  bool set_attribute(Clause& clause, std::string_view name, std::string_view value) {
+    const bool is_true = is_word(value, "true") || value == "1";
+    const bool is_false = is_word(value, "false") || value == "0";
+    if (is_word(name, "weight")) {
+      clause.weight = parse_number(value).value_or(-1);
+      return clause.weight >= 0 && clause.weight <= 1e9;
+    }
+    if (is_word(name, "slop")) {
+      clause.slop = parse_count(value);
+      return clause.slop || value == "-1";
+    }
+    if (is_word(name, "inorder")) {
+      clause.in_order = is_true;
+      return is_true || is_false;
+    }
+    if (is_word(name, "phonetic")) {
+      if (is_true) text_.fail(unsupported_feature("PHONETIC"));
+      return is_false;
+    }
+    if (clause.kind != Clause::Kind::kVectorRange) return false;
+    if (!is_word(name, "yield_distance_as")) return !find_word(name, kIgnoredVectorAttributes).empty();
+    if (clause.distance_number) return false;
+    clause.distance_number = query_.distance_names.size();
+    query_.distance_names.push_back(checked_distance_name(unescape_query_text(value)));
+    return true;
+  }
+
+  std::string checked_distance_name(std::string name) {
+    constexpr std::size_t kDistancesMax = 64;
+    if (query_.distance_names.size() == kDistancesMax) text_.fail(over_limit("the query", kDistancesMax, "distances"));
+    if (definition_.find_field(name)) {
+      text_.fail(invalid_input("Property " + quoted_excerpt(name) + " already exists in schema"));
+    }
+    if (std::ranges::count(query_.distance_names, name) > 0) {
+      text_.fail(invalid_input("Property " + quoted_excerpt(name) + " specified more than once"));
+    }
+    return name;
+  }
+
+  void parse_nearest() {
+    text_.expect("[");
+    text_.skip_spaces();
+    const std::size_t offset = text_.offset();
+    if (!is_word(text_.take_word(), "KNN")) text_.fail_at("Syntax error", offset);
+    const std::optional<std::size_t> count = parse_count(text_.take_argument());
+    if (!count) text_.fail_at("Syntax error: expected a count", offset);
+    if (count > kResultsMax) text_.fail(over_limit("KNN", kResultsMax, "results"));
+    const std::optional<std::size_t> position = take_known_field();
+    if (!count || !position) return;
+    const Field& field = definition_.fields[*position];
+    if (field.kind != FieldKind::kVector) return text_.fail_at("Expected a VECTOR field", offset);
+    query_.nearest = {*count, *position, parse_query_vector(text_, field)};
+    std::string distance_name = std::string("__").append(field.name).append("_score");
+    const auto set = [&](std::string_view name, std::string_view value) {
+      if (!is_word(name, "AS") && !is_word(name, "yield_distance_as")) {
+        return !find_word(name, kIgnoredVectorAttributes).empty();
+      }
+      distance_name = unescape_query_text(value);
+      return true;
+    };
+    while (!text_.accept("]") && !text_.error()) {
+      if (!text_.at_word()) text_.fail_syntax();
+      const std::string_view name = text_.take_word();
+      const std::string_view value = text_.take_argument();
+      if (!set(name, value)) fail_attribute(name, value);
+    }
+    if (accept_attributes()) parse_attributes(set);
+    query_.distance_names.insert(query_.distance_names.begin(), checked_distance_name(std::move(distance_name)));
+  }
+
+  // Makes room for the distance of KNN, which comes first.
+  static void shift_distances(Clause& clause) {
+    if (clause.distance_number) ++*clause.distance_number;
+    for (Clause& child : clause.children) shift_distances(child);
+  }
+
+  const Definition& definition_;
+  const QueryOptions& options_;
+  QueryText text_;
+  Query query_;
+  std::optional<StopWords> stop_words_;
+  std::optional<Stemmer> stemmer_;
+  std::size_t depth_ = 0;
+  std::size_t clauses_ = 0;
+  std::size_t words_ = 0;
+  std::size_t tags_left_ = kQueryValuesMax;
+};
+
+}  // namespace
+
+Result<Query> parse_query(const Definition& definition, std::string_view text, const QueryOptions& options) {
+  std::size_t bytes = text.size();
+  for (const std::string& filter : options.filters) bytes += filter.size();
+  if (bytes > kQueryBytesMax) return over_limit("the query", kQueryBytesMax, "bytes");
+  return QueryParser(definition, options).parse(text);
+}
+
+}  // namespace redraft::search

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "server/search/query.h"
+
+namespace redraft::search {
+
+// The text of a query and a position in it. It keeps the first error, after which it is at its end, so a parser needs
+// no checks between its steps.
+class QueryText {
+ public:
+  explicit QueryText(const QueryOptions& options) : options_(options) {}
+
+  void start(std::string_view text);
+  [[nodiscard]] std::size_t offset() const { return at_; }
+  [[nodiscard]] std::string_view rest() const { return text_.substr(at_); }
+  [[nodiscard]] bool at_end() const { return at_ == text_.size(); }
+  // Returns 0 past the end.
+  [[nodiscard]] char peek(std::size_t ahead = 0) const {
+    return at_ + ahead < text_.size() ? text_[at_ + ahead] : '\0';
+  }
+  [[nodiscard]] bool at_word(std::size_t ahead = 0) const;
+  [[nodiscard]] bool follows_word() const { return at_ > 0 && at_ == word_end_; }
+  // Returns true at a `$` that begins a parameter. In dialect 1, an unknown name is ordinary text.
+  [[nodiscard]] bool at_parameter() const;
+
+  std::string_view take(std::size_t size);
+  void skip_spaces();
+  // Both functions skip white space first.
+  bool accept(std::string_view symbol);
+  void expect(std::string_view symbol);
+
+  // Returns a word with its backslashes, or an empty view.
+  std::string_view take_word();
+  // Returns a field name without backslashes. Besides the characters of a word, it may have `.`, `-` and `$`.
+  std::string take_name();
+  // Returns the text up to an unescaped character of `stops`, or to the end, with its backslashes.
+  std::string_view take_until(std::string_view stops);
+  // Returns the text between the quote at the position and the next one, with its backslashes.
+  std::string_view take_quoted();
+  // Reads `$name`, and returns the parameter's value.
+  std::string_view take_parameter();
+  // Skips white space, and reads a parameter or the text up to white space or a bracket.
+  std::string_view take_argument();
+  double take_number();
+  [[nodiscard]] std::string_view parameter(std::string_view name);
+
+  void fail(Error error);
+  void fail_syntax() { fail_at("Syntax error", at_); }
+  void fail_at(std::string_view problem, std::size_t offset);
+  [[nodiscard]] const std::optional<Error>& error() const { return error_; }
+
+ private:
+  const QueryOptions& options_;
+  std::string_view text_;
+  std::size_t at_ = 0;
+  std::size_t word_end_ = 0;
+  std::size_t parameter_bytes_ = 0;
+  std::optional<Error> error_;
+};
+
+// Removes each backslash that precedes a character other than an ASCII letter or digit.
+[[nodiscard]] std::string unescape_query_text(std::string_view text);
+
+}  // namespace redraft::search
