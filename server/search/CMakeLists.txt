@@ -1,6 +1,7 @@
 # Search indexes over hashes and JSON documents; see README.md.
 add_subdirectory(rows)
 add_subdirectory(vector)
+add_subdirectory(aggregate)
 
 add_library(search
   best_hits.cc candidates.cc definition.cc dictionary.cc document.cc evaluator.cc field_indexes.cc geo.cc index.cc

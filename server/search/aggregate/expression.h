@@ -1,0 +1,40 @@
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "base/result.h"
+#include "server/search/aggregate/budget.h"
+#include "server/search/aggregate/functions.h"
+#include "server/search/rows/value.h"
+
+namespace redraft::search::aggregate {
+
+// An expression of APPLY or FILTER, compiled to postfix order so that evaluation does not recurse.
+class Expression {
+ public:
+  // Returns the position in a row of the property with this name.
+  using Resolver = std::function<Result<std::size_t>(std::string_view name)>;
+
+  [[nodiscard]] static Result<Expression> parse(std::string_view text, const Resolver& resolve);
+
+  // `row` must have every position that the resolver returned. The result is meaningless if the budget has failed.
+  [[nodiscard]] Value evaluate(const Row& row, Budget& budget) const;
+
+ private:
+  class Parser;
+  struct Property {
+    std::size_t slot;
+  };
+  struct Call {
+    const Function* function;
+    std::size_t operands;
+  };
+
+  std::vector<std::variant<Value, Property, Call>> program_;
+};
+
+}  // namespace redraft::search::aggregate

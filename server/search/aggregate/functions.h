@@ -1,0 +1,33 @@
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string_view>
+
+#include "server/search/aggregate/budget.h"
+#include "server/search/rows/value.h"
+
+namespace redraft::search::aggregate {
+
+using Operands = std::span<const Value>;
+
+// A function or an operator of the expression language. It returns null for operands of the wrong kind. Its caller
+// charges for reading the operands, and the function charges for any work beyond that.
+struct Function {
+  std::string_view name;
+  std::size_t operands_min;
+  std::size_t operands_max;
+  Value (*call)(Operands operands, Budget& budget);
+};
+
+// `name` is a name in lower case or an operator. Unary minus is "u-". Returns nullptr if there is no such function.
+[[nodiscard]] const Function* find_function(std::string_view name);
+
+// The families that `find_function` searches besides the operators and the numeric functions.
+[[nodiscard]] std::span<const Function> string_functions();
+[[nodiscard]] std::span<const Function> time_functions();
+
+// Returns false for null, 0, and an empty string or array.
+[[nodiscard]] bool is_true(const Value& value);
+
+}  // namespace redraft::search::aggregate

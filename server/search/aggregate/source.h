@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "base/result.h"
+#include "server/search/aggregate/budget.h"
+#include "server/search/definition.h"
+#include "server/search/loader.h"
+#include "server/search/matcher.h"
+#include "server/search/rows/value.h"
+
+namespace redraft::search::aggregate {
+
+// Fills one slot of a row from a matching document.
+class Source {
+ public:
+  enum class Kind : std::uint8_t {
+    kKey,
+    kScore,
+    kDistance,
+    kText,       // a field as the reply shows it
+    kTyped,      // a field as steps use it: a NUMERIC attribute or a JSON number is a number
+    kAttribute,  // as kTyped, for an attribute without LOAD. SORTABLE without UNF puts a hash's text in lower case.
+    kAllFields,
+  };
+
+  [[nodiscard]] static Result<Source> make(const Definition& definition, Kind kind, std::string_view identifier,
+                                           int dialect);
+
+  [[nodiscard]] bool needs_key() const { return kind_ >= Kind::kText; }
+  // `key` may be null unless `needs_key()`. Returns null for a missing field.
+  [[nodiscard]] Value read(const Hit& hit, const store::Key* key, LoadWork& work, Budget& budget) const;
+
+  std::size_t slot = 0;
+  std::size_t distance = 0;  // the position in Hit::distances
+
+ private:
+  [[nodiscard]] Value read_typed(const store::Key& key, LoadWork& work) const;
+  [[nodiscard]] Value read_all(const store::Key& key, LoadWork& work, Budget& budget) const;
+
+  Kind kind_ = Kind::kKey;
+  int dialect_ = 1;
+  Loader loader_;
+  std::optional<Loader> json_loader_;  // gives JSON text, in which a number and a string of digits differ
+  bool numeric_ = false;
+  bool first_value_ = false;
+  bool lower_case_ = false;
+};
+
+}  // namespace redraft::search::aggregate
