@@ -13,19 +13,24 @@ class Budget {
   static constexpr std::uint64_t kUnlimited = ~std::uint64_t{0};
 
   explicit Budget(std::uint64_t steps_max = kUnlimited) : steps_max_(steps_max) {}
-  // `yield` is called about once a millisecond. It must not change any document.
-  Budget(std::uint64_t steps_max, std::function<void()> yield) : steps_max_(steps_max), yield_(std::move(yield)) {}
+  // `on_yield` is called about once a millisecond. It must not change any document.
+  Budget(std::uint64_t steps_max, std::function<void()> on_yield)
+      : steps_max_(steps_max), yield_(std::move(on_yield)) {}
 
   // Returns false once the budget is exhausted.
   bool spend(std::uint64_t steps) {
     spent_ += steps;
     if (spent_ >= next_yield_) [[unlikely]] {
       next_yield_ = spent_ + kStepsBetweenYields;
-      if (yield_) yield_();
+      yield();
     }
     return !exhausted();
   }
   bool spend_on_text(std::uint64_t bytes) { return spend(1 + bytes / 16); }
+  void exhaust() { steps_max_ = 0, ++spent_; }
+  void yield() const {
+    if (yield_) yield_();
+  }
   [[nodiscard]] bool exhausted() const { return spent_ > steps_max_; }
   [[nodiscard]] std::uint64_t spent() const { return spent_; }
 

@@ -16,7 +16,14 @@ struct Parsed {
 
 // Checks JSON text (RFC 8259) and converts it to canonical text. The result views `text` if that is canonical already,
 // and `scratch` otherwise. An error's message says what is wrong and where, and has no error code. The budget only
-// provides yield points, because the work is linear in the text.
+// provides yield points: its steps depend on the library's sorting, so it must not be one that limits a write.
 [[nodiscard]] Result<Parsed> parse(std::string_view text, std::string& scratch, Budget* budget = nullptr);
+
+// Checks text that was stored as canonical, so that a corrupt copy cannot mislead a `Value`. It is faster than `parse`
+// because it does not convert doubles.
+[[nodiscard]] bool is_intact(std::string_view canonical, Budget* budget = nullptr);
+
+inline constexpr std::string_view kTooDeep = "recursion limit exceeded: a document may be 128 levels deep";
+inline constexpr std::string_view kTooLarge = "the document would exceed 512 MiB";
 
 }  // namespace redraft::json

@@ -26,7 +26,11 @@ class Json : public Object {
   // Makes a value for Store::put_object. The text must be canonical, as json::parse and json::Builder return it.
   [[nodiscard]] static std::unique_ptr<Json> make(Store& store, std::string_view canonical);
   [[nodiscard]] static std::unique_ptr<Json> make(Shared& shared, std::string_view canonical);
-  // Makes a value from any JSON text, or from what `encode` wrote.
+  // Makes a value from what `encode` wrote. Returns null if the text is corrupt.
+  [[nodiscard]] static std::unique_ptr<Json> restore(Shared& shared, std::string_view encoded);
+  // Makes an empty object for `restore_header`.
+  [[nodiscard]] static std::unique_ptr<Json> restore_in_parts(Shared& shared);
+  // Makes a value from any JSON text.
   [[nodiscard]] static Result<std::unique_ptr<Json>> parse(Store& store, std::string_view text);
   [[nodiscard]] static Result<std::unique_ptr<Json>> parse(Shared& shared, std::string_view text);
 
@@ -36,12 +40,14 @@ class Json : public Object {
   [[nodiscard]] virtual std::string_view text(std::string& scratch) const = 0;
 
   // These functions change the document, after Store::find_for_change. They return null if they did so in place.
-  // Otherwise this object is unchanged or obsolete, and the caller must put the result in its place.
+  // Otherwise this object is unchanged, and the caller must put the result in its place.
   [[nodiscard]] virtual std::unique_ptr<Json> assign(std::string_view canonical) = 0;
   [[nodiscard]] virtual std::unique_ptr<Json> apply(const json::Edits& edits) = 0;
 
   [[nodiscard]] Type type() const final { return Type::kJson; }
   [[nodiscard]] std::string_view encoding() const final { return "raw"; }
+  // An object's size is fixed when it is made, so `restore` takes the place of this function.
+  [[nodiscard]] Status decode(std::string_view /*from*/) final { return malformed("JSON document"); }
 
  protected:
   using Object::Object;

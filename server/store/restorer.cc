@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "server/store/array.h"
+#include "server/store/json.h"
 #include "server/store/store.h"
 #include "server/store/stream.h"
 
@@ -25,6 +26,8 @@ std::unique_ptr<Object> make_object(std::uint8_t type, Shared& shared) {
       return std::make_unique<Stream>(shared);
     case Type::kArray:
       return std::make_unique<Array>(shared);
+    case Type::kJson:
+      return Json::restore_in_parts(shared);
     default:
       return nullptr;
   }
@@ -155,9 +158,11 @@ Result<Key*> Restorer::read_key(std::string_view& body) {
     if (claimed.empty()) return malformed("value: its object is missing");
     return KeyBlock::make(name, KeyBlock::object_value(claimed.mapped().release()), deadline, access);
   }
-  std::unique_ptr<Object> object = make_object(detail, store_->shared_);
-  if (object == nullptr || !take_bytes(body, bytes)) return malformed("value");
-  if (Status decoded = object->decode(bytes); !decoded) return decoded.error();
+  if (!take_bytes(body, bytes)) return malformed("value");
+  const bool is_json = static_cast<Type>(detail) == Type::kJson;
+  std::unique_ptr<Object> object = is_json ? Json::restore(store_->shared_, bytes) : make_object(detail, store_->shared_);
+  if (object == nullptr) return malformed("value");
+  if (Status decoded = is_json ? Done{} : object->decode(bytes); !decoded) return decoded.error();
   return KeyBlock::make(name, KeyBlock::object_value(object.release()), deadline, access);
 }
 

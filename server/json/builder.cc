@@ -1,0 +1,70 @@
+#include "server/json/builder.h"
+
+#include <cmath>
+#include <utility>
+
+#include "server/json/parse.h"
+#include "server/json/print.h"
+
+namespace redraft::json {
+
+bool Builder::begin_value() {
+  if (text_.size() > kTextMax) error_ = kTooLarge;
+  if (failed()) return false;
+  if (std::exchange(needs_comma_, true)) text_ += ',';
+  return true;
+}
+
+void Builder::null() {
+  if (begin_value()) text_ += "null";
+}
+
+void Builder::boolean(bool value) {
+  if (begin_value()) text_ += value ? "true" : "false";
+}
+
+void Builder::integer(std::int64_t value) {
+  if (begin_value()) print_integer(value, text_);
+}
+
+void Builder::unsigned_integer(std::uint64_t value) {
+  if (begin_value()) text_ += std::to_string(value);
+}
+
+void Builder::number(double value) {
+  if (!std::isfinite(value)) error_ = "a number is infinite or NaN";
+  if (begin_value()) print_double(value, text_);
+}
+
+void Builder::string(std::string_view bytes) {
+  if (bytes.size() > kTextMax) error_ = kTooLarge;
+  if (begin_value()) print_string(bytes, text_);
+}
+
+void Builder::name(std::string_view bytes) {
+  string(bytes);
+  if (!failed()) text_ += ':';
+  needs_comma_ = false;
+}
+
+void Builder::open(char bracket) {
+  if (++depth_ > kDepthMax) error_ = kTooDeep;
+  if (begin_value()) text_ += bracket;
+  needs_comma_ = false;
+}
+
+void Builder::close(char bracket) {
+  if (depth_ > 0) --depth_;
+  if (!failed()) text_ += bracket;
+  needs_comma_ = true;
+}
+
+Result<std::string> Builder::finish(Budget* budget) {
+  if (failed()) return Error{ErrorCode::kInvalid, std::string(error_)};
+  std::string scratch;
+  const Result<Parsed> parsed = parse(text_, scratch, budget);
+  if (!parsed) return parsed.error();
+  return std::move(parsed->text.data() == text_.data() ? text_ : scratch);
+}
+
+}  // namespace redraft::json

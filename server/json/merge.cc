@@ -1,0 +1,127 @@
+#include "server/json/merge.h"
+
+#include <algorithm>
+#include <map>
+#include <span>
+#include <utility>
+
+#include "server/json/path.h"
+
+namespace redraft::json {
+namespace {
+
+// Looks up many members of one object. It scans for each name until that has cost as much as an index of all names.
+class MemberFinder {
+ public:
+  MemberFinder(const Value& object, Budget& budget) : object_(object), budget_(budget), spent_before_(budget.spent()) {}
+
+  std::optional<Value> find(std::string_view name) {
+    constexpr std::size_t kLookupsWithoutIndex = 64;
+    constexpr std::uint64_t kStepsPerMember = 32;
+    if (++lookups_ == kLookupsWithoutIndex) size_ = object_.size(&budget_);
+    if (index_.empty() && size_ != 0 && size_ <= Path::kMatchesMax &&
+        budget_.spent() - spent_before_ > size_ * kStepsPerMember) {
+      for (auto member = object_.first(); member; member = member->next(&budget_)) {
+        budget_.spend(kStepsPerMember);
+        index_.emplace(member->escaped_name(), *member);
+      }
+    }
+    if (index_.empty()) return object_.find_escaped(name, &budget_);
+    budget_.spend(kStepsPerMember);
+    const auto found = index_.find(name);
+    return found == index_.end() ? std::nullopt : std::optional(found->second);
+  }
+
+ private:
+  Value object_;
+  Budget& budget_;
+  std::uint64_t spent_before_;
+  std::size_t lookups_ = 0;
+  std::size_t size_ = 0;
+  std::map<std::string_view, Value> index_;
+};
+
+void append_member_name(const Value& member, std::string& to) {
+  to.append(member.begin_with_name().at, member.begin().at);
+}
+
+void merge_one(const Value& target, const Value& patch, Edits& edits) {
+  Budget& budget = edits.budget();
+  if (!patch.is_object()) {
+    if (patch.is_null() && target.begin_with_name() != target.begin()) return edits.remove(target, target);
+    return edits.replace(target, {patch.begin().at, patch.end(&budget).at});
+  }
+  std::string added;
+  if (!target.is_object()) {
+    append_merged(patch, added, budget);
+    return edits.replace(target, edits.keep(std::move(added)));
+  }
+  MemberFinder finder(target, budget);
+  std::size_t removed = 0;
+  for (auto member = patch.first(); member && !edits.failed(); member = member->next(&budget)) {
+    budget.spend_on_text(member->escaped_name().size());
+    if (const std::optional<Value> found = finder.find(member->escaped_name())) {
+      merge_one(*found, *member, edits);
+      if (member->is_null()) ++removed;
+    } else if (!member->is_null()) {
+      added += ',';
+      append_member_name(*member, added);
+      append_merged(*member, added, budget);
+    }
+  }
+  if (added.empty()) return;
+  const bool any_remains = target.at(removed, &budget).has_value();
+  edits.append(target, edits.keep(std::move(added)).substr(any_remains ? 0 : 1));
+}
+
+// Requires distinct targets in document order.
+Status merge_all(std::span<const Value> targets, const Value& patch, Edits& edits) {
+  Budget& budget = edits.budget();
+  while (!targets.empty() && !edits.failed()) {
+    const Value& outer = targets.front();
+    std::size_t count = 1;
+    if (targets.size() > 1) {
+      const Position end = outer.end(&budget);
+      while (count < targets.size() && targets[count].begin() < end) ++count;
+    }
+    if (count == 1 || !patch.is_object()) {
+      merge_one(outer, patch, edits);
+    } else {
+      // The edits of nested targets could contradict each other, so the outer one is patched in a copy.
+      Edits inner(outer, budget);
+      if (Status merged = merge_all(targets.subspan(1, count - 1), patch, inner); !merged) return merged;
+      if (Status finished = inner.finish(); !finished) return finished;
+      const std::string text = inner.result();
+      Edits own(Value(text), budget);
+      merge_one(Value(text), patch, own);
+      if (Status finished = own.finish(); !finished) return finished;
+      edits.replace(outer, edits.keep(own.result()));
+    }
+    targets = targets.subspan(count);
+  }
+  return Done{};
+}
+
+}  // namespace
+
+Status merge(std::vector<Value> targets, const Value& patch, Edits& edits) {
+  Budget pace(Budget::kUnlimited, [&] { edits.budget().yield(); });
+  std::ranges::sort(targets, [&](const Value& a, const Value& b) { return pace.spend(1), a.begin() < b.begin(); });
+  const auto same = [](const Value& a, const Value& b) { return a.begin() == b.begin(); };
+  targets.erase(std::unique(targets.begin(), targets.end(), same), targets.end());
+  return merge_all(targets, patch, edits);
+}
+
+void append_merged(const Value& patch, std::string& to, Budget& budget) {
+  if (!patch.is_object()) return patch.append_text(to, &budget);
+  char separator = '{';
+  for (auto member = patch.first(); member && !budget.exhausted(); member = member->next(&budget)) {
+    if (member->is_null()) continue;
+    to += std::exchange(separator, ',');
+    append_member_name(*member, to);
+    append_merged(*member, to, budget);
+  }
+  to += separator == '{' ? "{}" : "}";
+}
+
+}  // namespace redraft::json

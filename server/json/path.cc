@@ -1,0 +1,246 @@
+#include "server/json/path.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "server/json/path_syntax.h"
+
+namespace redraft::json {
+namespace {
+
+// Applies segments to values. Its recursion is bounded by the nesting of the path's filters.
+class Evaluator {
+ public:
+  Evaluator(const Value& root, Budget& budget) : root_(root), budget_(budget) {}
+
+  Status run(std::span<const Segment> segments, std::vector<Value>& matches) {
+    std::vector<Value> found = select(segments, root_);
+    if (too_many_ || found.size() > Path::kMatchesMax) {
+      return Error{ErrorCode::kInvalid, "the path matches more than 4000000 values"};
+    }
+    if (budget_.exhausted()) return too_many_steps();
+    if (matches.empty()) {
+      matches = std::move(found);
+    } else {
+      matches.insert(matches.end(), found.begin(), found.end());
+    }
+    return Done{};
+  }
+
+ private:
+  [[nodiscard]] bool stopped() const { return too_many_ || budget_.exhausted(); }
+
+  void add(const std::optional<Value>& value, std::vector<Value>& to) {
+    if (!value) return;
+    budget_.spend(2);
+    too_many_ = too_many_ || ++held_ > 2 * Path::kMatchesMax;
+    to.push_back(*value);
+  }
+
+  std::vector<Value> select(std::span<const Segment> segments, const Value& start) {
+    const std::size_t held_before = held_;
+    std::vector<Value> values{start};
+    budget_.spend(4);
+    for (const Segment& segment : segments) {
+      if (values.empty() || stopped()) break;
+      budget_.spend(4);
+      std::vector<Value> next;
+      for (auto value = values.begin(); value != values.end() && !stopped(); ++value) {
+        segment.descends ? descend(segment, *value, next) : apply(segment, *value, next);
+      }
+      values = std::move(next);
+      held_ = held_before + values.size();
+    }
+    held_ = held_before;
+    return values;
+  }
+
+  // Applies the segment to a value and to all containers in it, each before its children.
+  void descend(const Segment& segment, const Value& top, std::vector<Value>& to) {
+    apply(segment, top, to);
+    std::vector<Value> parents;
+    for (std::optional<Value> value = top.first(); (value || !parents.empty()) && !stopped();) {
+      if (!value) {
+        value = parents.back().next(&budget_);
+        parents.pop_back();
+      } else if (value->is_container()) {
+        apply(segment, *value, to);
+        parents.push_back(*value);
+        value = value->first();
+      } else {
+        value = value->next(&budget_);
+      }
+    }
+  }
+
+  void apply(const Segment& segment, const Value& value, std::vector<Value>& to) {
+    budget_.spend(1);
+    if (!value.is_container()) return;
+    for (const Selector& selector : segment.selectors) {
+      if (stopped()) return;
+      budget_.spend_on_text(selector.name.size());
+      switch (selector.type) {
+        case Selector::Type::kName:
+          add(value.find_escaped(selector.name, &budget_), to);
+          break;
+        case Selector::Type::kIndex:
+          if (value.is_array()) add_element(value, selector.index, to);
+          break;
+        case Selector::Type::kSlice:
+          if (value.is_array()) add_slice(value, selector, to);
+          break;
+        case Selector::Type::kAll:
+        case Selector::Type::kFilter:
+          for (auto child = value.first(); child && !stopped(); child = child->next(&budget_)) {
+            if (selector.filter == nullptr || holds(*selector.filter, *child)) add(child, to);
+          }
+          break;
+      }
+    }
+  }
+
+  void add_element(const Value& array, std::int64_t index, std::vector<Value>& to) {
+    if (index < 0) index += static_cast<std::int64_t>(array.size(&budget_));
+    if (index >= 0) add(array.at(static_cast<std::size_t>(index), &budget_), to);
+  }
+
+  void add_slice(const Value& array, const Selector& slice, std::vector<Value>& to) {
+    const bool from_end = slice.index < 0 || slice.stop.value_or(0) < 0;
+    const auto size = static_cast<std::int64_t>(from_end ? array.size(&budget_) : 0);
+    const auto resolve = [size](std::int64_t index) {
+      return index < 0 ? std::max<std::int64_t>(index + size, 0) : index;
+    };
+    const std::int64_t start = resolve(slice.index);
+    const std::int64_t count = resolve(slice.stop.value_or(static_cast<std::int64_t>(kTextMax))) - start;
+    std::optional<Value> element = array.at(static_cast<std::size_t>(start), &budget_);
+    for (std::int64_t i = 0; i < count && element && !stopped(); ++i, element = element->next(&budget_)) {
+      if (i % slice.step == 0) add(element, to);
+    }
+  }
+
+  std::vector<Value> values_of(const Operand& operand, const Value& current) {
+    return select(operand.path.segments, operand.type == Operand::Type::kRoot ? root_ : current);
+  }
+  // A path has a value only if it has exactly one match.
+  std::optional<Value> value_of(const Operand& operand, const Value& current) {
+    if (operand.type == Operand::Type::kLiteral) return Value(operand.literal);
+    if (operand.type == Operand::Type::kCurrent && operand.path.segments.empty()) return current;
+    const std::vector<Value> values = values_of(operand, current);
+    return values.size() == 1 ? std::optional(values.front()) : std::nullopt;
+  }
+
+  std::string_view string_of(const Value& value, std::string& scratch) {
+    const std::string_view bytes = value.string(scratch);
+    budget_.spend_on_text(bytes.data() == scratch.data() ? 8 * bytes.size() : bytes.size());
+    return bytes;
+  }
+
+  std::partial_ordering compare(const Value& a, const Value& b) {
+    if (a.is_number() && b.is_number()) return budget_.spend(4), compare_numbers(a, b);
+    if (a.is_boolean() && b.is_boolean()) return a.boolean() <=> b.boolean();
+    if (a.is_string() && b.is_string()) {
+      std::string first;
+      std::string second;
+      return string_of(a, first) <=> string_of(b, second);
+    }
+    return equal(a, b, budget_) ? std::partial_ordering::equivalent : std::partial_ordering::unordered;
+  }
+
+  bool matches_pattern(const Condition& condition, const Value& text, const Value& pattern) {
+    if (!text.is_string() || !pattern.is_string()) return false;
+    std::string scratch;
+    if (condition.pattern) return condition.pattern->occurs_in(string_of(text, scratch), budget_);
+    // A pattern from the document is data, so an invalid one matches nothing.
+    if (const std::string_view source = string_of(pattern, scratch); source != last_source_) {
+      last_source_ = source;
+      Result<Pattern> compiled = Pattern::compile(source, budget_);
+      last_pattern_ = compiled ? std::optional(std::move(*compiled)) : std::nullopt;
+    }
+    return last_pattern_ && last_pattern_->occurs_in(string_of(text, scratch), budget_);
+  }
+
+  bool holds(const Condition& condition, const Value& current) {
+    using Type = Condition::Type;
+    if (!budget_.spend(1)) return false;
+    const auto part_holds = [&](const Condition& part) { return holds(part, current); };
+    if (condition.type == Type::kOr) return std::ranges::any_of(condition.parts, part_holds);
+    if (condition.type == Type::kAnd) return std::ranges::all_of(condition.parts, part_holds);
+    if (condition.type == Type::kNot) return !part_holds(condition.parts.front());
+    const Operand& left = condition.operands.front();
+    if (condition.type == Type::kExists) {
+      return left.type == Operand::Type::kLiteral ? left.literal != "false" : !values_of(left, current).empty();
+    }
+    const std::optional<Value> a = value_of(left, current);
+    const std::optional<Value> b = value_of(condition.operands.back(), current);
+    if (!a || !b) return condition.type == Type::kNotEqual;
+    if (condition.type == Type::kMatches) return matches_pattern(condition, *a, *b);
+    const std::partial_ordering order = compare(*a, *b);
+    switch (condition.type) {
+      case Type::kEqual:
+        return order == 0;
+      case Type::kNotEqual:
+        return order != 0;
+      case Type::kLess:
+        return order < 0;
+      case Type::kLessOrEqual:
+        return order <= 0;
+      case Type::kGreater:
+        return order > 0;
+      default:
+        return order >= 0;
+    }
+  }
+
+  Value root_;
+  Budget& budget_;
+  std::size_t held_ = 0;  // the values in all lists under construction, including those of enclosing filters
+  bool too_many_ = false;
+  std::optional<std::string> last_source_;
+  std::optional<Pattern> last_pattern_;
+};
+
+}  // namespace
+
+Error too_many_steps() {
+  return {ErrorCode::kInvalid, "the path needs too many steps on this document"};
+}
+
+Result<Path> Path::parse(std::string_view text, Budget* budget) {
+  Path path;
+  path.legacy_ = text != "$" && !text.starts_with("$.") && !text.starts_with("$[");
+  if (text == "$" || text == ".") return path;
+  if (text.size() > kLengthMax) return Error{ErrorCode::kInvalid, "the path is longer than 65536 bytes"};
+  Budget own;
+  if (budget != nullptr && !budget->spend(50 + 4 * text.size())) return too_many_steps();
+  Result<PathSyntax> syntax =
+      parse_path_syntax(text.substr(path.legacy_ ? 0 : 1), path.legacy_, budget == nullptr ? own : *budget);
+  if (!syntax) return syntax.error();
+  path.syntax_ = std::make_shared<const PathSyntax>(std::move(*syntax));
+  return path;
+}
+
+bool Path::is_static() const {
+  return is_root() || std::ranges::all_of(syntax_->segments, [](const Segment& segment) {
+           const Selector::Type type = segment.selectors.front().type;
+           return !segment.descends && segment.selectors.size() == 1 &&
+                  (type == Selector::Type::kName || type == Selector::Type::kIndex);
+         });
+}
+
+Status Path::select(const Value& root, std::vector<Value>& matches, Budget& budget) const {
+  if (!is_root()) return Evaluator(root, budget).run(syntax_->segments, matches);
+  matches.push_back(root);
+  return Done{};
+}
+
+std::optional<std::string_view> Path::last_name() const {
+  const Selector& last = syntax_->segments.back().selectors.front();
+  return last.type == Selector::Type::kName ? std::optional<std::string_view>(last.name) : std::nullopt;
+}
+
+Status Path::select_parent(const Value& root, std::vector<Value>& matches, Budget& budget) const {
+  return Evaluator(root, budget).run(std::span(syntax_->segments).first(syntax_->segments.size() - 1), matches);
+}
+
+}  // namespace redraft::json
