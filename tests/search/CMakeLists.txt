@@ -1,0 +1,2 @@
+add_subdirectory(aggregate)
+add_subdirectory(vector)

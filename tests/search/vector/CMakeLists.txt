@@ -1,0 +1,1 @@
+redraft_test(search_vector_test kernels_test.cc vector_store_test.cc LINK search_vector)
