@@ -148,7 +148,7 @@ class QueryParser {
     std::vector<Clause> alternatives;
     collect(alternatives, parse_operand(scope));
     while (!find_operand() && text_.peek() == '|') {
-      if (only_words && word_size(trim_spaces(text_.rest().substr(1)).substr(0, 4)) == 0) break;
+      if (only_words && !text_.at_word(text_.after_spaces(1))) break;
       text_.take(1);
       collect(alternatives, parse_operand(scope));
     }
@@ -392,12 +392,9 @@ class QueryParser {
 
   // Reads `=>{`, and leaves a `=>` alone that something else follows.
   bool accept_attributes() {
-    const std::string_view rest = text_.rest();
-    const std::size_t arrow = rest.find_first_not_of(" \t\r\n");
-    if (arrow == std::string_view::npos || !rest.substr(arrow).starts_with("=>")) return false;
-    const std::size_t brace = rest.find_first_not_of(" \t\r\n", arrow + 2);
-    if (brace == std::string_view::npos || rest[brace] != '{') return false;
-    text_.take(brace + 1);
+    text_.skip_spaces();
+    if (!text_.rest().starts_with("=>") || text_.peek(text_.after_spaces(2)) != '{') return false;
+    text_.take(text_.after_spaces(2) + 1);
     return true;
   }
 

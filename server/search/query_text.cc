@@ -17,16 +17,25 @@ constexpr std::size_t kParameterBytesMax = 4 * kQueryBytesMax;
 void QueryText::start(std::string_view text) {
   text_ = text;
   at_ = error_ ? text.size() : 0;
-  word_end_ = 0;
+  word_end_ = spaces_begin_ = spaces_end_ = 0;
 }
 
 bool QueryText::at_word(std::size_t ahead) const {
   return at_ + ahead < text_.size() && word_size(text_.substr(at_ + ahead, 4)) > 0;
 }
 
+std::size_t QueryText::after_spaces(std::size_t ahead) {
+  if (at_ + ahead != spaces_begin_) {
+    spaces_begin_ = at_ + ahead;
+    while (resp::is_space(peek(ahead))) ++ahead;
+    spaces_end_ = at_ + ahead;
+  }
+  return spaces_end_ - at_;
+}
+
 bool QueryText::at_parameter() const {
   if (peek() != '$' || !at_word(1)) return false;
-  const std::string_view after = text_.substr(at_ + 1);
+  const std::string_view after = text_.substr(at_ + 1, 1024);
   return options_.dialect > 1 || options_.parameters.contains(after.substr(0, word_size(after)));
 }
 

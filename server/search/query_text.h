@@ -25,6 +25,8 @@ class QueryText {
     return at_ + ahead < text_.size() ? text_[at_ + ahead] : '\0';
   }
   [[nodiscard]] bool at_word(std::size_t ahead = 0) const;
+  // Returns how far ahead the white space ends that begins `ahead` of the position.
+  [[nodiscard]] std::size_t after_spaces(std::size_t ahead);
   [[nodiscard]] bool follows_word() const { return at_ > 0 && at_ == word_end_; }
   // Returns true at a `$` that begins a parameter. In dialect 1, an unknown name is ordinary text.
   [[nodiscard]] bool at_parameter() const;
@@ -60,6 +62,9 @@ class QueryText {
   std::string_view text_;
   std::size_t at_ = 0;
   std::size_t word_end_ = 0;
+  // The last run that `after_spaces` has measured. Each level of nesting may ask about the same one.
+  std::size_t spaces_begin_ = 0;
+  std::size_t spaces_end_ = 0;
   std::size_t parameter_bytes_ = 0;
   std::optional<Error> error_;
 };
