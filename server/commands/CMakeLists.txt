@@ -30,3 +30,7 @@ add_library(commands
 target_link_libraries(commands PUBLIC store scripting resp PRIVATE ${ISAL_LIBRARY} ${RE2_LIBRARY})
 set_source_files_properties(regex.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)  # the only file with the headers of RE2
 set_target_properties(commands PROPERTIES UNITY_BUILD_BATCH_SIZE 20)  # families have names in common
+
+add_library(json_commands OBJECT json/call.cc json/get.cc json/reads.cc json/set.cc json/writes.cc)
+target_link_libraries(json_commands PRIVATE store resp)
+target_link_libraries(commands PRIVATE json_commands)

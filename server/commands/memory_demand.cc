@@ -15,9 +15,10 @@ enum class Growth : std::uint8_t {
   kByArguments,
   kOverwrites,  // the command stores its arguments, which replace the strings that its keys held
   kOpenEnded,   // the command can add any amount: it is a script, or its handler calls claim_memory
+  kByPath,      // as kOverwrites if its JSON path is the root, and otherwise as kOpenEnded
 };
 
-Growth growth_of(const Command& command) {
+Growth growth_of(const Command& command, std::span<const std::string_view> arguments) {
   static const auto kById = [] {
     std::array<Growth, kCommandIdsEnd> by_id{};
     const auto mark = [&](Growth growth, std::initializer_list<std::string_view> names) {
@@ -34,15 +35,20 @@ Growth growth_of(const Command& command) {
     mark(Growth::kOpenEnded, {"sdiffstore", "sinterstore", "sunionstore"});
     mark(Growth::kOpenEnded, {"zdiffstore", "zinterstore", "zrangestore", "zunionstore"});
     mark(Growth::kOpenEnded, {"georadius", "georadiusbymember", "geosearchstore"});
+    mark(Growth::kOpenEnded, {"json.arrappend", "json.arrinsert", "json.merge", "json.mset", "json.strappend"});
+    mark(Growth::kByPath, {"json.set"});
     return by_id;
   }();
-  return kById[static_cast<std::size_t>(command.id)];
+  const Growth growth = kById[static_cast<std::size_t>(command.id)];
+  if (growth != Growth::kByPath) return growth;
+  return arguments.size() > 2 && (arguments[2] == "$" || arguments[2] == ".") ? Growth::kOverwrites
+                                                                              : Growth::kOpenEnded;
 }
 
 }  // namespace
 
 MemoryDemand memory_demand(const Command& command, std::span<const std::string_view> arguments) {
-  const bool open_ended = growth_of(command) == Growth::kOpenEnded;
+  const bool open_ended = growth_of(command, arguments) == Growth::kOpenEnded;
   if (!open_ended && !command.is(kDenyOom)) return {};
   const std::uint64_t each = (command.categories & kList) != 0 ? kNominalListElementBytes : kNominalElementBytes;
   std::uint64_t bytes = kNominalKeyBytes;
@@ -52,11 +58,12 @@ MemoryDemand memory_demand(const Command& command, std::span<const std::string_v
 
 std::uint64_t overwritten_bytes(store::Store& store, std::uint32_t db, const Command& command,
                                 std::span<const std::string_view> arguments) {
-  if (growth_of(command) != Growth::kOverwrites) return 0;
+  if (growth_of(command, arguments) != Growth::kOverwrites) return 0;
   std::uint64_t bytes = 0;
   for (const std::string_view name : distinct_keys(command, arguments)) {
     const store::Key* const key = peek_key(store, db, name);
     if (key != nullptr && key->is_string()) bytes += key->string_size();
+    if (key != nullptr && key->type() == store::Type::kJson) bytes += key->object()->size();
   }
   return bytes;
 }

@@ -1,0 +1,132 @@
+#include "server/commands/json/call.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/commands/arguments.h"
+#include "server/commands/effects.h"
+#include "server/commands/keyspace.h"
+#include "server/commands/memory_claims.h"
+#include "server/commands/transient_memory.h"
+
+namespace redraft::commands {
+namespace {
+
+template <class Document>
+bool json_document_of(Context& context, const store::Key* key, Document*& document) {
+  document = nullptr;
+  if (key == nullptr) return true;
+  if (key->type() != store::Type::kJson) return context.reply.error(kWrongType), false;
+  document = static_cast<Document*>(key->object());
+  return true;
+}
+
+}  // namespace
+
+std::string JsonPath::missing(std::string_view detail) const {
+  std::string error = "ERR Path '";
+  if (legacy()) error += text.starts_with('.') || text.starts_with('[') ? "$" : "$.";
+  return error.append(text == "." ? "" : text).append("' does not exist").append(detail);
+}
+
+std::string_view json_type_name(const json::Value& value) {
+  if (value.is_number()) return value.token().find_first_of(".e") == std::string_view::npos ? "integer" : "number";
+  if (value.is_container()) return value.is_array() ? "array" : "object";
+  return value.is_string() ? "string" : value.is_null() ? "null" : "boolean";
+}
+
+std::string wrong_json_type(std::string_view expected, const json::Value& found) {
+  std::string error = "WRONGTYPE wrong type of path value - expected ";
+  return error.append(expected).append(" but found ").append(json_type_name(found));
+}
+
+Status check_json_depth(std::size_t containers, std::size_t depth) {
+  if (containers + depth <= json::kDepthMax) return Done{};
+  return Error{ErrorCode::kInvalid, std::string(json::kTooDeep)};
+}
+
+bool JsonCall::check(const Status& status) {
+  if (!status) context.reply.error("ERR " + status.error().message);
+  return status.ok();
+}
+
+bool JsonCall::has_at_most(std::size_t count) {
+  if (context.argument_count() > count) answer_wrong_arity(context);
+  return context.argument_count() <= count;
+}
+
+std::optional<JsonPath> JsonCall::path(std::size_t i) {
+  const std::string_view text = i < context.argument_count() ? context.argument(i) : ".";
+  Result<json::Path> parsed = json::Path::parse(text, &budget);
+  if (!parsed && !check(parsed.error())) return std::nullopt;
+  return JsonPath{std::move(*parsed), text};
+}
+
+std::optional<json::Parsed> JsonCall::value(std::size_t i) {
+  const std::string_view text = context.argument(i);
+  std::string scratch;
+  json::Budget pace(json::Budget::kUnlimited, [this] { budget.yield(); });
+  Result<json::Parsed> parsed = json::parse(text, scratch, &pace);
+  if (!parsed && !check(parsed.error())) return std::nullopt;
+  if (parsed->text.data() != text.data()) parsed->text = texts_.emplace_front(std::move(scratch));
+  budget.spend_on_text(text.size());
+  return *parsed;
+}
+
+bool JsonCall::find(std::string_view key, const store::Json*& document) {
+  return json_document_of(context, context.store.find(context.db, key), document);
+}
+
+bool JsonCall::find_for_change(std::string_view key, store::Json*& document) {
+  return json_document_of(context, context.store.find_for_change(context.db, key), document);
+}
+
+std::size_t JsonCall::reply_max() const {
+  return std::min<std::uint64_t>(transient_max(context), 2 * json::kTextMax);
+}
+
+void JsonCall::refuse_reply() {
+  context.reply.error(reply_max() == transient_max(context) ? kOverTransientMax : "ERR the reply would exceed 1 GiB");
+}
+
+bool JsonCall::commit(std::string_view key, store::Json& document, const JsonPath& path, json::Edits& edits) {
+  if (!check(edits.finish())) return false;
+  if (edits.count() == 0) return true;
+  if (context.command->is(kDenyOom) && !claim_memory(context, edits.added_bytes(), edits.removed_bytes())) return false;
+  apply(key, document, edits);
+  if (!path.is_static()) send_value(key);
+  return true;
+}
+
+void JsonCall::put(std::string_view key, std::unique_ptr<store::Json> replacement) {
+  if (replacement == nullptr) return;
+  const std::uint64_t deadline_ms = peek_key(context.store, context.db, key)->deadline_ms();
+  context.store.put_object(context.db, key, std::move(replacement), deadline_ms);
+}
+
+void JsonCall::assign(std::string_view key, store::Json* document, std::string_view canonical) {
+  if (document == nullptr) {
+    context.store.put_object(context.db, key, store::Json::make(context.store, canonical), 0);
+    context.notify(Event::kNew, "new", key);
+  } else {
+    put(key, document->assign(canonical));
+  }
+  notify_change(key);
+}
+
+void JsonCall::apply(std::string_view key, store::Json& document, const json::Edits& edits) {
+  put(key, document.apply(edits));
+  notify_change(key);
+}
+
+void JsonCall::notify_change(std::string_view key) {
+  changed(context, key);
+  const std::string_view name = context.command->name;
+  context.notify(Event::kModule, name == "json.forget" ? "json.del" : name, key);
+}
+
+void JsonCall::send_value(std::string_view key) {
+  if (Effects* const effects = context.surroundings.effects()) effects->send_value(context.db, key);
+}
+
+}  // namespace redraft::commands
