@@ -19,7 +19,13 @@ constexpr std::uint64_t kNominalGroupBytes = 256;
 constexpr std::uint64_t kNominalConsumerBytes = 128;
 constexpr std::uint64_t kNominalPendingBytes = 64;
 
+// Returns whether the size of such a value counts bytes, and not elements.
+bool is_sized_in_bytes(store::Type type) {
+  return type == store::Type::kString || type == store::Type::kJson || type == store::Type::kBloom;
+}
+
 std::uint64_t nominal_element_bytes(const store::Object& value) {
+  if (is_sized_in_bytes(value.type())) return 1;
   return value.type() == store::Type::kList ? kNominalListElementBytes : kNominalElementBytes;
 }
 
@@ -87,7 +93,7 @@ Outline outline_of(Context& context, const std::vector<std::string_view>& names)
       outline.bytes +=
           static_cast<std::int64_t>(nominal_groups_size(static_cast<const store::Stream&>(*key->object()), breaths));
     }
-    outline.has_collection = outline.has_collection || !key->is_string();
+    outline.has_collection = outline.has_collection || !is_sized_in_bytes(key->type());
   }
   return outline;
 }
@@ -142,8 +148,6 @@ std::uint64_t nominal_size(Context& context, const store::Object& value) {
       break;
     case store::Type::kJson:
     case store::Type::kBloom:
-      bytes += value.size();
-      break;
     case store::Type::kString:
       break;
   }
