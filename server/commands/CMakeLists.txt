@@ -34,3 +34,6 @@ set_target_properties(commands PROPERTIES UNITY_BUILD_BATCH_SIZE 20)  # families
 add_library(json_commands OBJECT json/call.cc json/get.cc json/reads.cc json/set.cc json/writes.cc)
 target_link_libraries(json_commands PRIVATE store resp)
 target_link_libraries(commands PRIVATE json_commands)
+
+add_subdirectory(search)
+target_link_libraries(commands PUBLIC search_commands)

@@ -1,3 +1,4 @@
+#include "server/commands/search/changes.h"
 #include "server/commands/table/generic.h"
 
 #include <limits>
@@ -193,6 +194,7 @@ void dbsize(Context& context) {
 void flushdb(Context& context) {
   if (!flush_arguments_fit(context)) return;
   context.store.flush(context.db);
+  if (context.db == 0) drop_search_indexes(context);
   context.store.touch_database(context.db);
   context.reply.ok();
 }
@@ -200,6 +202,7 @@ void flushdb(Context& context) {
 void flushall(Context& context) {
   if (!flush_arguments_fit(context)) return;
   context.store.flush_all();
+  drop_search_indexes(context);
   for (std::uint32_t db = 0; db < context.store.database_count(); ++db) context.store.touch_database(db);
   context.reply.ok();
 }

@@ -11,6 +11,7 @@
 
 #include "server/commands/docs.h"
 #include "server/commands/letter_case.h"
+#include "server/commands/search/unsupported.h"
 #include "server/commands/table/families.h"
 
 // The command table: the records of all families, sorted by name, as what every request looks up and as documentation.
@@ -166,7 +167,7 @@ static_assert(numbers_differ(), "two commands have the same number");
 
 // Every request looks its command up, so by a hash table that is made at compile time: open addressing, at most a
 // quarter full. FNV-1a over the lower-case name; of a subcommand over "container|sub".
-constexpr std::size_t kSlots = 2048;
+constexpr std::size_t kSlots = 4096;
 constexpr std::uint16_t kEmpty = 0xffff;
 constexpr std::size_t kNameMax = 40;
 constexpr std::uint32_t kHashSeed = 2166136261u;
@@ -299,6 +300,10 @@ void Unknown::append_error(std::span<const std::string_view> arguments, std::str
     error_line.append("ERR unknown subcommand '").append(printable(arguments[1], kShown)).append("'. Try ");
     for (const char c : name) error_line.push_back(to_upper(c));
     error_line.append(" HELP.");
+    return;
+  }
+  if (is_unsupported_search_command(name)) {
+    error_line.append("ERR ").append(name).append(" is not supported");
     return;
   }
   error_line.append("ERR unknown command '").append(printable(name, kShown)).append("', with args beginning with: ");

@@ -23,7 +23,7 @@ add_library(state
   state/split_replies.cc
   state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/fragments.cc state/logged_command.cc
   state/lookahead.cc state/skipped_commands.cc state/once.cc state/own_users.cc state/password_hash.cc state/state_machine.cc state/transactions.cc state/user_changes.cc
-  state/catalog.cc state/move_jobs.cc state/shard_report.cc)
+  state/search_changes.cc state/catalog.cc state/move_jobs.cc state/shard_report.cc)
 target_link_libraries(state PUBLIC settings commands store raft resp basics PRIVATE OpenSSL::Crypto fmt::fmt)
 
 # The data directory.
@@ -49,7 +49,8 @@ add_library(group
   group/distance.cc group/eviction.cc group/reservations.cc
   group/group.cc group/logged_clock.cc group/logical_clock.cc group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc
   group/poison_recovery.cc group/skip_decisions.cc
-  group/read_rounds.cc group/replicated_log.cc group/snapshot_pace.cc group/snapshots.cc group/start_over.cc)
+  group/read_rounds.cc group/replicated_log.cc group/snapshot_pace.cc group/snapshots.cc group/start_over.cc
+  group/index_scan.cc group/search_scans.cc)
 target_link_libraries(group PUBLIC state disk peers metrics version PRIVATE fmt::fmt)
 
 add_subdirectory(shards)

@@ -10,3 +10,7 @@ add_library(search
 target_link_libraries(search
   PUBLIC json search_rows search_vector store
   PRIVATE ${STEMMER_LIBRARY} ${UTF8PROC_LIBRARY})
+
+# The replicated catalog of definitions, and the indexes that a node derives from it.
+add_library(search_indexes catalog.cc indexes.cc)
+target_link_libraries(search_indexes PUBLIC search store)

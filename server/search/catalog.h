@@ -1,6 +1,7 @@
 #pragma once
 
-#include <cstdint>
+#include <cstddef>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -19,10 +20,20 @@ namespace redraft::search {
 
 struct Definition;
 
+inline constexpr std::size_t kIndexesMax = 10'000;
+inline constexpr std::size_t kCatalogBytesMax = std::size_t{4} << 20;
+// Client libraries recognize a missing index by the exact text, which differs between commands.
+inline constexpr std::string_view kUnknownIndexError = "Unknown index name";
+
 // Returns the name of the index that `name_or_alias` stands for, or nothing if there is none.
 [[nodiscard]] std::optional<std::string> resolve_index(const store::Store& store, std::string_view name_or_alias);
 // Returns the names of all indexes, sorted.
 [[nodiscard]] std::vector<std::string> index_names(const store::Store& store);
+// Visits each index with its stored definition, which is equal on all nodes and shards, sorted by name.
+void for_each_index(const store::Store& store,
+                    const std::function<void(std::string_view name, std::string_view stored)>& visit);
+[[nodiscard]] std::optional<std::string_view> stored_definition(const store::Store& store, std::string_view name);
+[[nodiscard]] Result<Definition> decode_definition(std::string_view stored);
 // Parses the stored definition of an index. Fails if there is none.
 [[nodiscard]] Result<Definition> load_definition(const store::Store& store, std::string_view name);
 
@@ -33,7 +44,7 @@ struct Definition;
 // Drops all indexes and aliases, as FLUSHALL does.
 void drop_indexes(store::Store& store);
 
-// Returns the FT.CREATE, FT.ALTER and FT.ALIASADD commands that create the catalog's indexes and aliases again.
+// Returns the FT.CREATE and FT.ALIASADD commands that create the catalog's indexes and aliases again.
 [[nodiscard]] std::vector<std::vector<std::string>> catalog_commands(const store::Store& store);
 
 // The whole catalog as bytes, which are empty for an empty catalog. Equal catalogs have equal bytes.

@@ -55,6 +55,7 @@ void Clients::closed(Session& session) {
   users_.forget(session);
   pause_.forget(session);
   read_waits_.remove(session.id());
+  searches_.forget(session.id());
   redis_replicas_.closed(session);
   if (!session.watched.empty()) watched_keys_.unwatch(session);
   sessions_.close(session);
@@ -80,6 +81,7 @@ void Clients::reach_other_shards(OtherShards& shards) {
 
 void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) {
   events_.attach_store();
+  searches_.indexes().attach(*state_.store());
   config_sync_.start(user_changes, has_cluster);
   // Adopt the cluster's `databases` setting from the unapplied log now, so that SELECT does not accept a database that
   // exists only in this node's configuration.
@@ -91,8 +93,10 @@ void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) 
 }
 
 void Clients::run_reads() {
+  searches_.indexes().catch_up();
   blocked_reads_.wake();
   reads_.serve_passed_rounds();
+  search_dispatch_.release();
 }
 
 void Clients::release_leader_wait() {
@@ -111,6 +115,7 @@ void Clients::end_waits() {
   if (is_sharded && std::exchange(slots_have_left_, false)) blocked_reads_.restart();
   gate_.release([this](Session& session) { reply_order_.drain(session); });
   if (is_sharded) cross_shard_.turn();
+  searches_.turn([this](Session& session) { reply_order_.drain(session); });
   input_.process_resumed();
   // Clients that have waited for a lock go first, before the next lock on their keys is proposed.
   if (is_sharded) commit_protocol_.turn();
@@ -142,7 +147,7 @@ std::uint64_t Clients::next_step_us() const {
 
 void Clients::follow(bool led) {
   if (led) events_.forget_tracked();
-  reads_.cancel();
+  cancel_reads();
   lost_writes_.cancel_fragments();
   if (!led) return;
   pause_.unpause();
@@ -159,7 +164,7 @@ void Clients::follow(bool led) {
 
 void Clients::lead() {
   proxied_.term_began();
-  reads_.cancel();  // cancels the ReadIndex rounds that this node began as a follower
+  cancel_reads();  // cancels the ReadIndex rounds that this node began as a follower
   // Fragments of an earlier term remain if this node lost and regained leadership within one event loop iteration.
   lost_writes_.cancel_fragments();
 }
@@ -177,6 +182,12 @@ void Clients::close_all() {
   closer_.begin_shutdown();
   reads_.cancel();
   closer_.kill_all();
+}
+
+void Clients::cancel_reads() {
+  reads_.cancel();
+  searches_.scans().rounds_cancelled();
+  search_dispatch_.rounds_cancelled();
 }
 
 void Clients::restart_blocked() {
@@ -234,6 +245,7 @@ void Clients::caught_up() {
 
 void Clients::state_replaced() {
   events_.attach_store();
+  searches_.indexes().attach(*state_.store());
   watched_keys_.state_replaced();
   redis_replicas_.state_replaced();
   users_.adopt();

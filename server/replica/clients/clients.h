@@ -42,6 +42,8 @@
 #include "server/replica/clients/reply_order.h"
 #include "server/replica/clients/running_command.h"
 #include "server/replica/clients/scripts.h"
+#include "server/replica/clients/search_dispatch.h"
+#include "server/replica/clients/searches.h"
 #include "server/replica/clients/startup_wait.h"
 #include "server/replica/clients/transactions.h"
 #include "server/replica/clients/users.h"
@@ -107,7 +109,8 @@ class Clients final : public GroupClients {
   // returns true if they need one immediately.
   [[nodiscard]] std::uint64_t next_step_us() const;
   [[nodiscard]] bool work_is_left() const {
-    return !ready_.empty() || events_.work_is_left() || config_sync_.work_is_left() || gate_.work_is_left();
+    return !ready_.empty() || events_.work_is_left() || config_sync_.work_is_left() || gate_.work_is_left() ||
+           searches_.work_is_left();
   }
 
   // ---- Called by node-local commands
@@ -144,6 +147,7 @@ class Clients final : public GroupClients {
   [[nodiscard]] MinReplicas& min_replicas() { return min_replicas_; }
   [[nodiscard]] ReadWaits& read_waits() { return read_waits_; }
   [[nodiscard]] Scripts& scripts() { return scripts_; }
+  [[nodiscard]] Searches& searches() { return searches_; }
 
   // GroupClients
   void batch_begins(const Batch& batch) override { applied_replies_.batch_begins(batch); }
@@ -202,8 +206,11 @@ class Clients final : public GroupClients {
   }
   commands::ScriptHost* script_host() override { return &state_.scripts(); }
   commands::Effects* effects() override { return redis_replicas_.effects(); }
+  // Only the client's own node runs the searches of a logged transaction.
+  search::Indexes* indexes() override { return running_.session != kNoSession ? &searches_.indexes() : nullptr; }
 
  private:
+  void cancel_reads();
   void restart_blocked();
   void end_blocked_in_doubt();
 
@@ -264,9 +271,10 @@ class Clients final : public GroupClients {
 
   // Reads and replies
   ReadWaits read_waits_{state_.breather()};
-  ReadRunner read_runner_{services_,  running_,      users_,       pushes_,     monitors_,
-                          events_,    proxied_,      read_waits_,  migrations_, closer_,
-                          redirects_, watched_keys_, idempotency_, writes_,     gate_};
+  Searches searches_{services_};
+  ReadRunner read_runner_{services_,    running_,    users_,      pushes_,  monitors_,  events_,
+                          proxied_,     read_waits_, migrations_, closer_,  redirects_, watched_keys_,
+                          idempotency_, writes_,     gate_,       searches_};
   ReplyOrder reply_order_{services_, closer_, ready_, backpressure_, read_runner_};
   Reads reads_{services_, read_runner_, reply_order_};
   BlockedReads blocked_reads_{services_, read_waits_, redirects_, reply_order_};
@@ -284,9 +292,12 @@ class Clients final : public GroupClients {
   CrossShardCommands cross_shard_{services_, commit_protocol_, ready_, events_,         watched_keys_, idempotency_,
                                   refusals_, writes_,          reads_, local_commands_, proxied_};
   KeyRouter key_router_{services_, redirects_, watched_keys_, idempotency_, refusals_, gate_, cross_shard_};
-  Dispatcher dispatcher_{services_, users_,     config_sync_,    proxied_,      closer_,   startup_wait_,
-                         pause_,    redirects_, min_replicas_,   idempotency_,  refusals_, memory_,
-                         writes_,   reads_,     local_commands_, transactions_, scripts_,  key_router_};
+  SearchDispatch search_dispatch_{services_,          ready_,  redirects_, refusals_,
+                                  forwarded_changes_, writes_, reads_,     searches_};
+  Dispatcher dispatcher_{services_,     users_,   config_sync_, proxied_,        closer_,
+                         startup_wait_, pause_,   redirects_,   min_replicas_,   idempotency_,
+                         refusals_,     memory_,  writes_,      reads_,          local_commands_,
+                         transactions_, scripts_, key_router_,  search_dispatch_};
   ClientInput input_{services_, closer_, ready_, leader_wait_, backpressure_, memory_, scripts_, dispatcher_};
 
   std::vector<SessionId> waiting_for_snapshot_;

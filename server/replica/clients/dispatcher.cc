@@ -75,7 +75,7 @@ Dispatcher::Dispatcher(const ClientServices& services, Users& users, ConfigSync&
                        Closer& closer, StartupWait& startup_wait, ClientPause& pause, Redirects& redirects,
                        MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory,
                        Writes& writes, Reads& reads, LocalCommands& local_commands, Transactions& transactions,
-                       Scripts& scripts, KeyRouter& key_router)
+                       Scripts& scripts, KeyRouter& key_router, SearchDispatch& search_dispatch)
     : settings_(services.settings),
       host_(services.host),
       group_(services.group),
@@ -98,7 +98,8 @@ Dispatcher::Dispatcher(const ClientServices& services, Users& users, ConfigSync&
       local_commands_(local_commands),
       transactions_(transactions),
       scripts_(scripts),
-      key_router_(key_router) {}
+      key_router_(key_router),
+      search_dispatch_(search_dispatch) {}
 
 bool Dispatcher::dispatch(Session& session, Arguments arguments) {
   session.silent = session.options.reply_mode != ReplyMode::kOn;
@@ -195,10 +196,13 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
     return refusals_.refuse(session, command, "ERR Command not allowed inside a transaction");
   }
   if (session.transaction.open && command->id != CommandId::kReset && command->id != CommandId::kQuit) {
+    if (commands::scans_index(command->id) && search_dispatch_.hold_queued(session, arguments)) return false;
     return transactions_.queue(session, *command, arguments);
   }
   if (command->where != commands::Where::kLeader) return local_commands_.dispatch(session, *command, arguments);
   if (command->id == CommandId::kMigrate) return dispatch_migrate(session, *command, arguments);
+  if ((command->categories & commands::kSearchCategory) != 0)
+    return search_dispatch_.dispatch(session, *command, arguments);
   return dispatch_data(session, *command, arguments);
 }
 

@@ -20,6 +20,7 @@
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/refusals.h"
 #include "server/replica/clients/scripts.h"
+#include "server/replica/clients/search_dispatch.h"
 #include "server/replica/clients/startup_wait.h"
 #include "server/replica/clients/transactions.h"
 #include "server/replica/clients/users.h"
@@ -37,7 +38,7 @@ class Dispatcher {
              Closer& closer, StartupWait& startup_wait, ClientPause& pause, Redirects& redirects,
              MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory,
              Writes& writes, Reads& reads, LocalCommands& local_commands, Transactions& transactions, Scripts& scripts,
-             KeyRouter& key_router);
+             KeyRouter& key_router, SearchDispatch& search_dispatch);
 
   // Returns true if the request is consumed: answered, queued or pending. Returns false if the session is held; the
   // request is then parsed and dispatched again when the hold is released.
@@ -77,6 +78,7 @@ class Dispatcher {
   Transactions& transactions_;
   Scripts& scripts_;
   KeyRouter& key_router_;
+  SearchDispatch& search_dispatch_;
 
   CommandNames command_names_ = CommandNames::of(settings_.values().renamed_commands).value();
   std::uint64_t http_logged_us_ = 0;

@@ -35,17 +35,18 @@ void ForwardedChanges::propose_or_forward(Session& session, const commands::Comm
     return;
   }
   session.hold(Hold::kBlocked);
-  forwarded_.push_back({session.id(), header.number, now_.monotonic_us + Group::kDoubtAfter_us});
+  forwarded_.push_back({session.id(), header.number, now_.monotonic_us + Group::kDoubtAfter_us, session.silent});
 }
 
 void ForwardedChanges::answer(SessionId session_id, std::uint64_t number, std::string_view reply) {
   const auto found = std::ranges::find_if(
       forwarded_, [&](const Forwarded& one) { return one.session == session_id && one.number == number; });
   if (found == forwarded_.end()) return;
+  const bool silent = found->silent;
   forwarded_.erase(found);
   Session* session = sessions_.find(session_id);
   if (session == nullptr) return;
-  session->writer().raw(reply);
+  if (!silent) session->writer().raw(reply);
   output_.report(*session);
   ready_.resume(*session, Hold::kBlocked);
 }

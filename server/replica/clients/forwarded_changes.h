@@ -12,8 +12,8 @@
 
 namespace redraft::replica {
 
-// Proposes cluster-wide changes to settings and users. A follower forwards its client's change to the leader and holds
-// the client (Hold::kBlocked).
+// Proposes cluster-wide changes to settings, users and search indexes. A follower forwards its client's change to the
+// leader and holds the client (Hold::kBlocked).
 class ForwardedChanges {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -33,6 +33,7 @@ class ForwardedChanges {
     SessionId session = 0;
     std::uint64_t number = 0;
     std::uint64_t until_us = 0;
+    bool silent = false;  // CLIENT REPLY suppresses the reply
   };
 
   Group& group_;

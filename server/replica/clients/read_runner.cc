@@ -31,7 +31,7 @@ bool needs_stored_id(const commands::Command& command, const Once& once, std::st
 ReadRunner::ReadRunner(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes,
                        Monitors& monitors, Events& events, ProxiedClients& proxied, ReadWaits& read_waits,
                        Migrations& migrations, Closer& closer, Redirects& redirects, WatchedKeys& watched_keys,
-                       Idempotency& idempotency, Writes& writes, ShardGate& gate)
+                       Idempotency& idempotency, Writes& writes, ShardGate& gate, Searches& searches)
     : settings_(services.settings),
       host_(services.host),
       group_(services.group),
@@ -54,12 +54,14 @@ ReadRunner::ReadRunner(const ClientServices& services, RunningCommand& running, 
       watched_keys_(watched_keys),
       idempotency_(idempotency),
       writes_(writes),
-      gate_(gate) {}
+      gate_(gate),
+      searches_(searches) {}
 
 // A read may find a key that has expired by the leader's clock, but not by the clock of the last applied entry. An
 // expiry must be committed before a client sees it, so such a read waits for an entry that carries the leader's clock.
 bool ReadRunner::run(Session& session) {
   Pending& head = session.pending.front();
+  if (runs_as_search(*head.command)) return run_search(session, head);
   // Skip pure reads for a client that can no longer be written to. WATCH and MIGRATE have side effects, so they still
   // run.
   if (session.write_failed && head.command->is(commands::kReadonly)) return true;
@@ -101,6 +103,36 @@ bool ReadRunner::run(Session& session) {
   --read_depth_;
   if (answered && head.tries) --session.writes.undecided;
   return answered;
+}
+
+// A client cannot follow the redirect of a search, so a search whose barrier was cancelled gets another if it can.
+bool ReadRunner::run_search(Session& session, Pending& head) {
+  const bool may_repeat = !session.proxy.active && !session.closing && searches_.scans().barriers_can_pass();
+  if (head.cancelled ? may_repeat : !searches_.has_begun(session.id()) && !still_leads(head)) {
+    head.cancelled = false;
+    head.batch = 0;
+    head.round = group_.reads().join(session.id());
+    return false;
+  }
+  if (!session.write_failed) {
+    CommandReader reader(std::string_view(session.arena).substr(head.offset, head.size));
+    CommandHeader header;
+    std::vector<std::string_view> arguments;
+    const bool whole = reader.next(header, arguments);
+    ensure(whole, "a session's arena holds whole commands");
+    const Pushes::Running running(pushes_);
+    const ClientOutput::Reply written(output_, session, head.silent);
+    if (head.cancelled) {
+      redirects_.redirect(session, head, arguments, session.writer());
+    } else if (refuse_if_denied(session, head, arguments)) {
+      output_.executed(session, *head.command, arguments, host_.measure_ns(), "-NOPERM ");
+    } else if (!searches_.run(session, head, arguments)) {
+      return false;
+    }
+  }
+  searches_.forget(session.id());
+  --session.writes.undecided;
+  return true;
 }
 
 // Lets the store note the expired keys that the read finds. Group::expire_lazily frees them later in this turn.

@@ -16,6 +16,7 @@
 #include "server/replica/clients/read_waits.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/running_command.h"
+#include "server/replica/clients/searches.h"
 #include "server/replica/clients/shard_gate.h"
 #include "server/replica/clients/users.h"
 #include "server/replica/clients/watched_keys.h"
@@ -33,8 +34,8 @@ class ReadRunner {
 
   ReadRunner(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes, Monitors& monitors,
              Events& events, ProxiedClients& proxied, ReadWaits& read_waits, Migrations& migrations, Closer& closer,
-             Redirects& redirects, WatchedKeys& watched_keys, Idempotency& idempotency, Writes& writes,
-             ShardGate& gate);
+             Redirects& redirects, WatchedKeys& watched_keys, Idempotency& idempotency, Writes& writes, ShardGate& gate,
+             Searches& searches);
 
   // Runs the session's oldest pending request, a read, and writes its reply. Returns false if the request stays
   // pending, because it waits for a stream, for the target of MIGRATE or for another read barrier, or has become a
@@ -44,6 +45,7 @@ class ReadRunner {
   std::size_t prefetch(std::span<const SessionId> sessions);
 
  private:
+  bool run_search(Session& session, Pending& head);
   bool refuse_if_denied(Session& session, const Pending& head, Arguments arguments);
   void begin_lazy_expiry(const commands::Command& command);
   bool execute(Session& session, Pending& head, Arguments arguments, const Once& once);
@@ -73,6 +75,7 @@ class ReadRunner {
   Idempotency& idempotency_;
   Writes& writes_;
   ShardGate& gate_;
+  Searches& searches_;
 
   std::vector<std::string_view> lookahead_arguments_;
   std::deque<std::vector<std::string_view>> read_commands_;  // the decoded arguments at each nesting depth

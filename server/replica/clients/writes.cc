@@ -52,8 +52,8 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
       memory_(memory) {}
 
 bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments, Arguments commit) {
-  // Wait if an earlier script may still turn into a write, or the pending requests are too many or may have large
-  // replies.
+  // Wait if an earlier script may still turn into a write, an earlier search may need several slices, or the pending
+  // requests are too many or may have large replies.
   if (session.writes.undecided != 0 || expects_large_replies(session) || session.pending.size() >= kPendingMax) {
     session.hold(Hold::kOrder);
     return false;

@@ -1,27 +1,98 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
+#include "server/commands/search/prepared_search.h"
+#include "server/replica/group/index_scan.h"
+#include "server/replica/slice.h"
 
 namespace redraft::replica {
 
-// Runs the first phase of searches (search/request.h) on this node, leader or follower, in slices of the event loop.
+// Owns this node's search indexes, and runs their builds, scans and merges (search/request.h) in slices of the event
+// loop, on a leader or a follower. Every search gets one short slice at once. Only a few of those that need more keep
+// their progress, and the others wait without it, which bounds the memory of concurrent searches.
 class SearchScans {
  public:
   using Id = std::uint64_t;
   // Receives the partial result, or an error line. It is called directly after the last slice, so the store and its
   // slot table are still as the result describes them. It may start and cancel scans.
   using Done = std::function<void(Result<std::string>)>;
+  // Receives the finished merge, or an error line, and the time that was spent on the search.
+  using Merged = std::function<void(Result<std::unique_ptr<search::Merge>>, std::uint64_t work_ns)>;
+
+  static constexpr std::size_t kLongSearchesMax = 8;
+
+  // All arguments must outlive this object.
+  SearchScans(const Settings& settings, Host& host, Group& group, const Time& now)
+      : settings_(settings), host_(host), group_(group), now_(now), indexes_(group.state().breather()) {}
+
+  [[nodiscard]] search::Indexes& indexes() { return indexes_; }
 
   // Waits for a read barrier and for the index to be complete, scans, and calls `done` once, never from inside `start`.
   // `command` is a whole FT.SEARCH, FT.AGGREGATE, FT.TAGVALS or FT.INFO. Permissions are not checked.
   Id start(std::vector<std::string> command, Done done);
-  // Ends a scan without calling its `done`. Does nothing if the scan has ended.
+  // Scans and merges a search that has passed its barrier. `merged` may be called from inside this function. It gets
+  // IndexScan::kOutdated if the index is dropped or altered.
+  Id scan_and_merge(const commands::PreparedSearch& search, Merged merged);
+  // Merges the partial results of several shards. `merged` is never called from inside this function.
+  Id merge(const commands::PreparedSearch& search, std::vector<std::string> results, Merged merged);
+  // Ends a search without calling its callback. Does nothing if the search has ended.
   void cancel(Id id);
+
+  // Returns the ReadIndex round after which a read that begins now may run.
+  [[nodiscard]] std::uint64_t begin_barrier();
+  // Returns true if this node can expect a ReadIndex round to pass.
+  [[nodiscard]] bool barriers_can_pass() const;
+  // Called after a change of leadership has cancelled the ReadIndex rounds.
+  void rounds_cancelled();
+
+  // Gives the builds and the searches one slice each. Call it once per event loop iteration.
+  void turn();
+  [[nodiscard]] bool work_is_left() const;
+
+ private:
+  struct Job {
+    std::vector<std::string> command;  // of `start`, which parses it after the barrier
+    std::uint64_t round = 0;
+    bool lost_barrier = false;
+    Done done;
+    Merged merged;
+    std::shared_ptr<const search::Request> request;
+    std::optional<IndexScan> scan;
+    std::unique_ptr<search::Merge> merge;
+    std::uint64_t work_ns = 0;
+    bool is_long = false;   // its first slice was not enough
+    bool admitted = false;  // it counts in `admitted_`
+  };
+  using Jobs = std::map<Id, Job>;
+
+  [[nodiscard]] bool can_advance(const Job& job) const;
+  void advance(Jobs::iterator at);
+  [[nodiscard]] Result<search::Progress> run_slice(Job& job, std::string& result);
+  [[nodiscard]] Status prepare(Job& job);
+  void admit_or_restart(Job& job);
+  [[nodiscard]] Job remove(Jobs::iterator at);
+  void build();
+
+  const Settings& settings_;
+  Host& host_;
+  Group& group_;
+  const Time& now_;
+  search::Indexes indexes_;
+
+  Jobs jobs_;
+  Id last_id_ = 0;
+  Id last_advanced_ = 0;  // the jobs take turns
+  std::size_t admitted_ = 0;
+  std::optional<Slice> first_slices_;  // the time for the searches that begin in this event loop iteration
 };
 
 }  // namespace redraft::replica

@@ -545,6 +545,7 @@ constexpr auto kSections = std::to_array<Section>({
     {"keysizes", false, &Info::keysizes, true},
     {"raft", true, &Info::raft},
     {"nodes", false, &Info::nodes},
+    {"search", false, &Info::search},
     {"shards", false, &Info::shards},
     {"stages", false, &Info::stages},
     {"tls", false, &Info::tls},

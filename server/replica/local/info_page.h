@@ -38,6 +38,7 @@ class Info {
   void hotkeys();
   void raft();
   void nodes();
+  void search();
   void shards();
   void stages();
 

@@ -65,6 +65,14 @@ struct DatabaseView {
   std::uint64_t keys_with_expiring_fields = 0;
 };
 
+struct SearchView {
+  std::uint64_t indexes = 0;
+  std::uint64_t incomplete_indexes = 0;
+  std::uint64_t index_memory = 0;
+  std::uint64_t cursors = 0;
+  std::uint64_t cursor_memory = 0;
+};
+
 // The comparison of all nodes' data.
 struct AuditView {
   bool running = false;
@@ -145,6 +153,7 @@ struct NodeView {
   std::uint64_t script_vm_bytes = 0;  // the Lua states of the compiled scripts
   std::uint64_t library_vm_bytes = 0;
   std::uint64_t pending_free_objects = 0;  // detached values whose memory is being freed in slices
+  SearchView search;
   ClientCounts clients;
   ProcessView process;
 

@@ -227,15 +227,20 @@ void Node::transfer_asked(std::uint64_t to_node) {
   if (group_.raft_leads() && to_node != self().node) group_.feed(raft::TransferLeadership{raft::NodeId{to_node}});
 }
 
-// A follower has forwarded its client's change to settings or users. This node proposes it, and the follower replies.
+// A follower has forwarded its client's change to settings, users or search indexes. This node proposes it, and the
+// follower replies.
 void Node::settings_forwarded(SharedBytes command) {
   if (!group_.leading()) return;
   CommandReader reader(command.view());
   CommandHeader header;
   std::vector<std::string_view> arguments;
   if (!reader.next(header, arguments)) return;
-  if (header.id != commands::CommandId::kSetSetting && header.id != commands::CommandId::kChangeUsers) return;
-  group_.log(header, arguments);
+  const bool changes_indexes =
+      header.id == commands::CommandId::kSearchChange && group_.feature_level() >= commands::kThirdLevel;
+  if (changes_indexes || header.id == commands::CommandId::kSetSetting ||
+      header.id == commands::CommandId::kChangeUsers) {
+    group_.log(header, arguments);
+  }
 }
 
 // ---- Shutdown

@@ -100,6 +100,7 @@ store::Store* Replica::store() {
   return node_->group().state().store();
 }
 std::unique_ptr<store::Store> Replica::take_store() {
+  if (store() != nullptr) store()->observe_keys(nullptr);
   return node_->group().state().take_store();
 }
 Sessions& Replica::sessions() {

@@ -53,6 +53,8 @@ std::string_view logged_name(CommandId id) {
       return "acl";
     case CommandId::kCatalog:
       return "(catalog)";
+    case CommandId::kSearchChange:
+      return "(search index)";
     case CommandId::kMoveJobs:
       return "(slot moves)";
     case CommandId::kDropMigrated:

@@ -14,6 +14,7 @@
 #include "server/commands/populate.h"
 #include "server/commands/replicated.h"
 #include "server/commands/scripts.h"
+#include "server/commands/search/access.h"
 #include "server/commands/waiters.h"
 #include "server/replica/state/catalog.h"
 #include "server/replica/state/logged_command.h"
@@ -21,6 +22,7 @@
 #include "server/replica/state/map_changes.h"
 #include "server/replica/state/move_jobs.h"
 #include "server/replica/state/once.h"
+#include "server/replica/state/search_changes.h"
 #include "server/replica/state/split_replies.h"
 #include "server/replica/state/user_changes.h"
 #include "server/store/part.h"
@@ -195,6 +197,9 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
     case CommandId::kChangeUsers:
       change_users(context);
       break;
+    case CommandId::kSearchChange:
+      apply_search_change(*this, replies_, context, ran);
+      break;
     case CommandId::kShardMap:
       apply_map_change(*store_, applied_.value, context.arguments);
       break;
@@ -274,7 +279,9 @@ std::string StateMachine::refusal(std::uint32_t user, std::uint32_t db, const Co
   const commands::AclVerdict verdict =
       verdict_at_level(commands::check_acl(*known, command, arguments, acl_databases(db), &breather_), applied_level(),
                        command, arguments);
-  return verdict.ok() ? std::string() : "NOPERM " + commands::describe_denial(users_.name_of(user), command, verdict);
+  if (!verdict.ok()) return "NOPERM " + commands::describe_denial(users_.name_of(user), command, verdict);
+  const bool allowed = commands::may_use_index(*known, *store_, command, arguments, acl_databases(db), breather_);
+  return allowed ? std::string() : std::string(commands::kIndexDeniedError);
 }
 
 bool StateMachine::reads_every_key(std::uint32_t user, std::uint32_t db, const Command& command,

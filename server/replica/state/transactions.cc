@@ -4,6 +4,7 @@
 #include "base/planted.h"
 #include "resp/number.h"
 #include "server/commands/replicated.h"
+#include "server/commands/search/access.h"
 #include "server/commands/transient_memory.h"
 #include "server/commands/watch.h"
 #include "server/replica/state/applied_acl.h"
@@ -186,7 +187,10 @@ bool StateMachine::refuse_queued(commands::Context& context, const Command& comm
   const commands::AclVerdict verdict =
       user == nullptr ? commands::AclVerdict{commands::AclDenial::kCommand, 0}
                       : commands::check_acl(*user, command, arguments, acl_databases(context.db), &breather_);
-  if (verdict_at_level(verdict, context.level, command, arguments).ok()) return false;
+  if (verdict_at_level(verdict, context.level, command, arguments).ok()) {
+    if (commands::may_use_index(*user, *store_, command, arguments, acl_databases(context.db), breather_)) return false;
+    return context.reply.error(commands::kIndexDeniedError), true;
+  }
   replies_.denied(context.db, command, arguments, "multi");
   const std::string_view why = verdict.denial == commands::AclDenial::kCommand
                                    ? "no permission to execute the command or subcommand"

@@ -1,0 +1,62 @@
+#include "server/commands/search/prepared_search.h"
+
+#include <optional>
+#include <utility>
+
+#include "server/search/catalog.h"
+#include "server/search/options.h"
+
+namespace redraft::commands {
+namespace {
+
+bool has_search_query(CommandId id) {
+  return id == CommandId::kFtSearch || id == CommandId::kFtAggregate;
+}
+
+Result<std::unique_ptr<search::Request>> parse_scan(CommandId id, const search::Definition& definition,
+                                                    search::Arguments arguments) {
+  if (id == CommandId::kFtSearch) return search::parse_search(definition, arguments);
+  if (id == CommandId::kFtAggregate) return search::parse_aggregate(definition, arguments);
+  if (id == CommandId::kFtTagvals) return search::parse_tag_values(definition, arguments);
+  return search::parse_info(definition, arguments);
+}
+
+}  // namespace
+
+std::vector<std::string_view> resolved_search(const store::Store& store, CommandId id, const std::string& index,
+                                              search::Arguments arguments, std::vector<std::string>& storage) {
+  std::vector<std::string_view> words(arguments.begin(), arguments.end());
+  words[1] = index;
+  if (!has_search_query(id)) return words;
+  storage.clear();
+  const auto add_default = [&](const search::Option& option, std::string_view word) {
+    const std::int64_t value = search::option_value(store, option);
+    if (value != option.initial) storage.insert(storage.end(), {std::string(word), std::to_string(value)});
+  };
+  add_default(search::kDefaultDialect, "DIALECT");
+  add_default(search::kDefaultTimeout, "TIMEOUT");
+  // The defaults come directly after the query, so that the client's own options override them.
+  words.insert(words.begin() + 3, storage.begin(), storage.end());
+  return words;
+}
+
+Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes& indexes, CommandId id,
+                                      search::Arguments arguments) {
+  std::optional<std::string> name = search::resolve_index(store, arguments[1]);
+  if (!name) {
+    constexpr std::size_t kNameShown = 1024;
+    return Error{ErrorCode::kNotFound, has_search_query(id)
+                                           ? std::string(arguments[1].substr(0, kNameShown)) + ": no such index"
+                                           : std::string(search::kUnknownIndexError)};
+  }
+  indexes.catch_up();
+  const Result<search::Indexes::View> view = indexes.find(*name);
+  if (!view) return view.error();
+  std::vector<std::string> storage;
+  Result<std::unique_ptr<search::Request>> request =
+      parse_scan(id, view->index->definition(), resolved_search(store, id, *name, arguments, storage));
+  if (!request) return request.error();
+  return PreparedSearch{*std::move(name), view->definition_id, *std::move(request)};
+}
+
+}  // namespace redraft::commands

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "server/commands/command.h"
+#include "server/search/indexes.h"
+#include "server/search/request.h"
+
+namespace redraft::commands {
+
+inline constexpr std::string_view kSearchDatabaseError = "ERR Search indexes exist only in database 0";
+
+// Returns true for the commands that scan an index.
+[[nodiscard]] constexpr bool scans_index(CommandId id) {
+  return id == CommandId::kFtSearch || id == CommandId::kFtAggregate || id == CommandId::kFtTagvals ||
+         id == CommandId::kFtInfo;
+}
+
+// A command that scans an index, parsed for one definition of that index.
+struct PreparedSearch {
+  std::string index;  // never an alias
+  std::uint64_t definition_id = 0;
+  std::shared_ptr<const search::Request> request;
+};
+
+// Returns the command with its alias replaced by `index`, and with the defaults of FT.CONFIG. The result points into
+// `index`, `arguments` and `storage`.
+[[nodiscard]] std::vector<std::string_view> resolved_search(const store::Store& store, CommandId id,
+                                                            const std::string& index, search::Arguments arguments,
+                                                            std::vector<std::string>& storage);
+
+// Brings `indexes` up to date, finds the command's index and parses the command. The error is kNotFound if there is no
+// such index.
+[[nodiscard]] Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes& indexes, CommandId id,
+                                                    search::Arguments arguments);
+
+}  // namespace redraft::commands

@@ -1,0 +1,98 @@
+// The FT.* commands that read. A client's own search does not come here, because the node runs it in slices
+// (server/replica/clients/searches.h). These handlers serve transactions and scripts.
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/commands/context.h"
+#include "server/commands/glob.h"
+#include "server/commands/search/prepared_search.h"
+#include "server/commands/table/search.h"
+#include "server/commands/transient_memory.h"
+#include "server/search/catalog.h"
+#include "server/search/options.h"
+#include "server/store/store.h"
+
+namespace redraft::commands {
+namespace {
+
+constexpr std::size_t kSearchStepsPerBreath = 20'000;
+
+// Calls `advance` until it is done, or replies with its error and returns false.
+template <class Advance>
+bool run_search_phase(Context& context, Advance advance) {
+  while (true) {
+    const Result<search::Progress> progress = advance();
+    if (!progress) context.reply.error(progress.error().message);
+    if (!progress || *progress == search::Progress::kDone) return progress.ok();
+    context.breather.breathe();
+  }
+}
+
+// Returns the reason why a search cannot run inside this transaction or script, or an empty string.
+std::string_view nested_search_error(Context& context) {
+  if (context.db != 0) return kSearchDatabaseError;
+  if (context.store.shards().several) {
+    return "ERR A search cannot run inside a transaction or a script in a cluster with several shards";
+  }
+  // Results depend on each node's libraries and memory, so they must not decide what a script writes.
+  if (context.from_script && context.applying) {
+    return "ERR A search cannot run in a script that is replicated. Use EVAL_RO or FCALL_RO, outside of a transaction "
+           "that writes";
+  }
+  // Only the client's node runs the search of a logged transaction. A client sees this error if it repeats the
+  // transaction with CLIENT ONCE at another node.
+  if (context.surroundings.indexes() == nullptr) return "ERR The reply of this search is not kept";
+  return {};
+}
+
+}  // namespace
+
+void ft_scan(Context& context) {
+  if (const std::string_view error = nested_search_error(context); !error.empty()) return context.reply.error(error);
+  search::Indexes& indexes = *context.surroundings.indexes();
+  const Result<PreparedSearch> prepared =
+      prepare_search(context.store, indexes, context.command->id, context.arguments);
+  if (!prepared) return context.reply.error(prepared.error().message);
+  if (prepared->request->cursor().rows != 0) {
+    return context.reply.error("ERR WITHCURSOR is not allowed inside a transaction or a script");
+  }
+  indexes.complete(prepared->index);
+  search::Index& index = *indexes.find(prepared->index)->index;
+  const std::unique_ptr<search::Scan> scan = prepared->request->begin_sole_scan();
+  if (!run_search_phase(context, [&] { return scan->advance(index, context.store, kSearchStepsPerBreath); })) return;
+  std::vector<std::string> results;
+  results.push_back(scan->take_result());
+  if (!WorkingMemory(context).add(results.front().size())) return;
+  const std::unique_ptr<search::Merge> merge = prepared->request->begin_merge(std::move(results));
+  if (!run_search_phase(context, [&] { return merge->advance(kSearchStepsPerBreath); })) return;
+  merge->write(context.reply, ~std::size_t{0});
+}
+
+void ft_cursor(Context& context) {
+  context.reply.error("ERR A cursor can be used only by a client, outside of transactions and scripts");
+}
+
+void ft_list(Context& context) {
+  const std::vector<std::string> names =
+      context.db == 0 ? search::index_names(context.store) : std::vector<std::string>();
+  context.reply.set(names.size());
+  for (const std::string& name : names) context.reply.bulk(name);
+}
+
+void ft_config_get(Context& context) {
+  store::Steps steps(context.breather);
+  const resp::Writer::Deferred start = context.reply.defer();
+  std::size_t count = 0;
+  for (const search::Option& option : search::kOptions) {
+    if (!glob_matches(context.argument(2), option.name, steps, true)) continue;
+    if (!context.reply.resp3()) context.reply.array(2);
+    context.reply.bulk(option.name);
+    context.reply.bulk_integer(search::option_value(context.store, option));
+    ++count;
+  }
+  context.reply.resp3() ? context.reply.end_map(start, count) : context.reply.end_array(start, count);
+}
+
+}  // namespace redraft::commands

@@ -1,0 +1,191 @@
+#include "server/replica/group/search_scans.h"
+
+#include <algorithm>
+#include <exception>
+#include <utility>
+
+#include "base/out_of_memory.h"
+#include "server/commands/transient_memory.h"
+
+namespace redraft::replica {
+namespace {
+
+// The clock is read after this many steps, about 0.2 ms. The number of such slices in an event loop iteration is
+// limited too, because the simulator's clock does not advance within one.
+constexpr std::size_t kSearchSliceSteps = 4000;
+constexpr std::size_t kSearchSlicesPerTurn = 32;
+
+}  // namespace
+
+SearchScans::Id SearchScans::start(std::vector<std::string> command, Done done) {
+  Job& job = jobs_[++last_id_];
+  job.command = std::move(command);
+  job.done = std::move(done);
+  job.lost_barrier = !barriers_can_pass();
+  if (!job.lost_barrier) job.round = begin_barrier();
+  return last_id_;
+}
+
+SearchScans::Id SearchScans::scan_and_merge(const commands::PreparedSearch& search, Merged merged) {
+  const Id id = ++last_id_;
+  const auto at = jobs_.try_emplace(id).first;
+  at->second.merged = std::move(merged);
+  at->second.request = search.request;
+  at->second.scan.emplace(group_, indexes_, now_, search, true);
+  if (!first_slices_) first_slices_.emplace(host_);
+  if (!first_slices_->over()) advance(at);
+  return id;
+}
+
+SearchScans::Id SearchScans::merge(const commands::PreparedSearch& search, std::vector<std::string> results,
+                                   Merged merged) {
+  Job& job = jobs_[++last_id_];
+  job.merged = std::move(merged);
+  job.request = search.request;
+  job.merge = search.request->begin_merge(std::move(results));
+  job.admitted = true;  // its memory is in use already
+  ++admitted_;
+  return last_id_;
+}
+
+void SearchScans::cancel(Id id) {
+  if (const auto at = jobs_.find(id); at != jobs_.end()) static_cast<void>(remove(at));
+}
+
+SearchScans::Job SearchScans::remove(Jobs::iterator at) {
+  if (at->second.admitted) --admitted_;
+  return std::move(jobs_.extract(at).mapped());
+}
+
+// ---- Read barriers
+
+std::uint64_t SearchScans::begin_barrier() {
+  const bool is_stale = settings_.values().read_mode == ReadMode::kStale;
+  return is_stale ? group_.reads().passed() : group_.reads().join(kNoSession);
+}
+
+bool SearchScans::barriers_can_pass() const {
+  return (group_.raft_leads() || group_.leader_known()) && !group_.halted() && !group_.removed() && !group_.diverged();
+}
+
+void SearchScans::rounds_cancelled() {
+  for (auto& [id, job] : jobs_) {
+    if (job.lost_barrier || job.round <= group_.reads().passed()) continue;
+    job.lost_barrier = !barriers_can_pass();
+    if (!job.lost_barrier) job.round = begin_barrier();
+  }
+}
+
+// ---- Slices
+
+bool SearchScans::can_advance(const Job& job) const {
+  if (job.lost_barrier) return true;
+  if (job.round > group_.reads().passed()) return false;
+  if (job.is_long && !job.admitted && admitted_ >= kLongSearchesMax) return false;
+  return job.merge != nullptr || !job.scan || job.scan->can_advance();
+}
+
+bool SearchScans::work_is_left() const {
+  return indexes_.work_is_left() ||
+         std::ranges::any_of(jobs_, [this](const auto& job) { return can_advance(job.second); });
+}
+
+void SearchScans::turn() {
+  first_slices_.reset();
+  indexes_.catch_up();
+  if (indexes_.work_is_left()) build();
+  if (jobs_.empty()) return;
+  const Slice slice(host_);
+  for (std::size_t slices = 0, passed_over = 0; passed_over < jobs_.size() && slices < kSearchSlicesPerTurn;) {
+    auto at = jobs_.upper_bound(last_advanced_);
+    if (at == jobs_.end()) at = jobs_.begin();
+    last_advanced_ = at->first;
+    ++passed_over;
+    if (!can_advance(at->second)) continue;
+    advance(at);
+    if (slice.over()) return;
+    ++slices;
+    passed_over = 0;
+  }
+}
+
+void SearchScans::build() {
+  const Slice slice(host_);
+  for (std::size_t slices = 0; slices < kSearchSlicesPerTurn && indexes_.work_is_left(); ++slices) {
+    indexes_.work(kSearchSliceSteps);
+    if (slice.over()) return;
+  }
+}
+
+void SearchScans::advance(Jobs::iterator at) {
+  indexes_.catch_up();
+  const std::uint64_t begin_ns = host_.measure_ns();
+  std::string result;
+  Result<search::Progress> progress = search::Progress::kMore;
+  try {
+    const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);
+    progress = run_slice(at->second, result);
+  } catch (const std::exception& error) {
+    progress = Error{ErrorCode::kInvalid, std::string("ERR ") + error.what()};
+  }
+  at->second.work_ns += host_.measure_ns() - begin_ns;
+  if (progress && *progress == search::Progress::kMore) return admit_or_restart(at->second);
+  Job job = remove(at);
+  if (job.done) return progress ? job.done(std::move(result)) : job.done(progress.error());
+  progress ? job.merged(std::move(job.merge), job.work_ns) : job.merged(progress.error(), job.work_ns);
+}
+
+// A job without a merge leaves its partial result in `result`.
+Result<search::Progress> SearchScans::run_slice(Job& job, std::string& result) {
+  if (job.lost_barrier) return Error{ErrorCode::kIo, "CLUSTERDOWN The node that runs the search has no leader"};
+  if (job.merge != nullptr) return job.merge->advance(kSearchSliceSteps);
+  if (!job.scan) {
+    if (const Status prepared = prepare(job); !prepared) return prepared.error();
+  }
+  const Result<search::Progress> progress = job.scan->advance(kSearchSliceSteps);
+  if (!progress && progress.error().code == IndexScan::kOutdated && job.done) {
+    job.scan.reset();
+    return search::Progress::kMore;
+  }
+  if (!progress || *progress == search::Progress::kMore) return progress;
+  result = job.scan->take_result();
+  const commands::MemoryLimit& limit = group_.memory_limit();
+  if (limit.bytes != 0 && result.size() > limit.transient_max()) {
+    return Error{ErrorCode::kNoSpace, std::string(commands::kOverTransientMax)};
+  }
+  if (job.done) return progress;
+  std::vector<std::string> results;
+  results.push_back(std::move(result));
+  job.merge = job.request->begin_merge(std::move(results));
+  return job.merge->advance(kSearchSliceSteps);
+}
+
+Status SearchScans::prepare(Job& job) {
+  const std::vector<std::string_view> arguments(job.command.begin(), job.command.end());
+  const commands::Command* const command = commands::find_command(arguments);
+  if (command == nullptr || !commands::scans_index(command->id) || !commands::arity_fits(*command, arguments.size())) {
+    return Error{ErrorCode::kInvalid, "ERR The command does not scan an index"};
+  }
+  Result<commands::PreparedSearch> search =
+      commands::prepare_search(*group_.state().store(), indexes_, command->id, arguments);
+  if (!search) return search.error();
+  job.scan.emplace(group_, indexes_, now_, *std::move(search), false);
+  return redraft::Done{};
+}
+
+// Decides about a job that needs another slice.
+void SearchScans::admit_or_restart(Job& job) {
+  if (job.admitted || !job.scan) return;
+  // A search that waits for its index or for an entry does not keep the others from running.
+  const bool waits = job.merge == nullptr && !job.scan->can_advance();
+  job.is_long = job.is_long || !waits;
+  job.admitted = !waits && admitted_ < kLongSearchesMax;
+  if (job.admitted) {
+    ++admitted_;
+  } else {
+    job.merge.reset();
+    job.scan->restart();
+  }
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,14 @@
+#include "server/replica/local/info_page.h"
+
+namespace redraft::replica::local {
+
+void Info::search() {
+  section("Search");
+  number("search_number_of_indexes", view_.search.indexes);
+  number("search_incomplete_indexes", view_.search.incomplete_indexes);
+  number("search_used_memory_indexes", view_.search.index_memory);
+  number("search_cursors", view_.search.cursors);
+  number("search_used_memory_cursors", view_.search.cursor_memory);
+}
+
+}  // namespace redraft::replica::local

@@ -1,0 +1,250 @@
+#include "server/search/catalog.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "resp/number.h"
+#include "server/search/definition.h"
+#include "server/search/options.h"
+#include "server/store/codec.h"
+#include "server/store/store.h"
+
+// docs/internals/search.md describes the records.
+
+namespace redraft::search {
+namespace {
+
+constexpr std::string_view kIndexRecord = "index:";
+constexpr std::string_view kAliasRecord = "alias:";
+
+// The records that a change writes. A record without a value is deleted.
+using CatalogEdits = std::vector<std::pair<std::string, std::optional<std::string>>>;
+
+Error catalog_error(std::string_view message) {
+  return {ErrorCode::kInvalid, std::string(message)};
+}
+
+bool is_catalog_word(std::string_view word, std::string_view capitals) {
+  return std::ranges::equal(word, capitals, [](char a, char b) { return (a >= 'a' && a <= 'z' ? a - 32 : a) == b; });
+}
+
+std::string index_record(std::string_view name) {
+  return std::string(kIndexRecord).append(name);
+}
+
+std::string alias_record(std::string_view name) {
+  return std::string(kAliasRecord).append(name);
+}
+
+std::optional<std::vector<std::string_view>> stored_words(std::string_view stored) {
+  store::Decoder from(stored);
+  std::vector<std::string_view> words;
+  while (from.more()) words.push_back(from.bytes());
+  if (!from.done() || words.size() < 2) return std::nullopt;
+  return words;
+}
+
+Result<CatalogEdits> plan_definition(const Result<Definition>& definition) {
+  if (!definition) return definition.error();
+  store::Encoder to;
+  for (const std::string& word : create_arguments(*definition)) to.bytes(word);
+  return CatalogEdits{{index_record(definition->name), to.take()}};
+}
+
+Result<CatalogEdits> plan_create(const store::Store& store, Arguments command) {
+  if (resolve_index(store, command[1])) return catalog_error("Index already exists");
+  return plan_definition(parse_create(command));
+}
+
+Result<CatalogEdits> plan_alter(const store::Store& store, Arguments command) {
+  const std::optional<std::string> name = resolve_index(store, command[1]);
+  if (!name) return catalog_error(kUnknownIndexError);
+  const Result<Definition> definition = load_definition(store, *name);
+  if (!definition) return definition.error();
+  return plan_definition(apply_alter(*definition, command));
+}
+
+Result<CatalogEdits> plan_drop(const store::Store& store, Arguments command) {
+  const std::optional<std::string> name = resolve_index(store, command[1]);
+  if (!name) return catalog_error("Unknown Index name");
+  if (command.size() > 3 || (command.size() == 3 && !is_catalog_word(command[2], "DD"))) {
+    return catalog_error("ERR syntax error");
+  }
+  CatalogEdits edits{{index_record(*name), std::nullopt}};
+  store.for_each_search_record(kAliasRecord, [&](std::string_view record, std::string_view target) {
+    if (target == *name) edits.emplace_back(record, std::nullopt);
+  });
+  return edits;
+}
+
+Result<CatalogEdits> plan_alias(const store::Store& store, Arguments command, bool replaces) {
+  if (!store.search_record(index_record(command[2]))) {
+    return catalog_error("Unknown index name (or name is an alias itself)");
+  }
+  if (store.search_record(index_record(command[1])))
+    return catalog_error("Alias conflicts with an existing index name");
+  if (!replaces && store.search_record(alias_record(command[1]))) return catalog_error("Alias already exists");
+  return CatalogEdits{{alias_record(command[1]), std::string(command[2])}};
+}
+
+Result<CatalogEdits> plan_alias_deletion(const store::Store& store, std::string_view alias) {
+  if (!store.search_record(alias_record(alias))) return catalog_error("Alias does not exist");
+  return CatalogEdits{{alias_record(alias), std::nullopt}};
+}
+
+Result<CatalogEdits> plan_option(std::string_view name, std::string_view text) {
+  const auto* const option =
+      std::ranges::find_if(kOptions, [name](const Option& one) { return is_catalog_word(name, one.name); });
+  if (option == kOptions.end()) return catalog_error("Invalid option");
+  const std::optional<std::int64_t> value = resp::parse_int64(text);
+  if (!value || *value < option->min || *value > option->max) {
+    return catalog_error("ERR " + std::string(option->name) + " must be an integer from " +
+                         std::to_string(option->min) + " to " + std::to_string(option->max));
+  }
+  if (*value == option->initial) return CatalogEdits{{option_record(*option), std::nullopt}};
+  return CatalogEdits{{option_record(*option), std::to_string(*value)}};
+}
+
+Result<CatalogEdits> plan_unbounded(const store::Store& store, Arguments command) {
+  const auto is = [command](std::string_view name, std::size_t words) {
+    return command.size() >= words && is_catalog_word(command[0], name);
+  };
+  if (is("FT.CREATE", 2)) return plan_create(store, command);
+  if (is("FT.ALTER", 2)) return plan_alter(store, command);
+  if (is("FT.DROPINDEX", 2)) return plan_drop(store, command);
+  if (is("FT.ALIASADD", 3)) return plan_alias(store, command, false);
+  if (is("FT.ALIASUPDATE", 3)) return plan_alias(store, command, true);
+  if (is("FT.ALIASDEL", 2)) return plan_alias_deletion(store, command[1]);
+  if (is("FT.CONFIG", 4) && is_catalog_word(command[1], "SET")) return plan_option(command[2], command[3]);
+  return catalog_error("ERR The command does not change search indexes");
+}
+
+Result<CatalogEdits> plan_change(const store::Store& store, Arguments command) {
+  Result<CatalogEdits> edits = plan_unbounded(store, command);
+  if (!edits || !edits->front().second) return edits;
+  // A change that writes a record writes only that one.
+  const std::string& written = edits->front().first;
+  std::size_t bytes = written.size() + edits->front().second->size();
+  std::size_t indexes = written.starts_with(kIndexRecord) ? 1 : 0;
+  store.for_each_search_record("", [&](std::string_view record, std::string_view value) {
+    if (record == written) return;
+    bytes += record.size() + value.size();
+    if (record.starts_with(kIndexRecord)) ++indexes;
+  });
+  if (indexes > kIndexesMax) return catalog_error("ERR There can be at most 10000 indexes");
+  if (bytes > kCatalogBytesMax) return catalog_error("ERR Index definitions and aliases are limited to 4 MB in all");
+  return edits;
+}
+
+void delete_records(store::Store& store, std::string_view prefix) {
+  std::vector<std::string> records;
+  store.for_each_search_record(prefix,
+                               [&](std::string_view record, std::string_view) { records.emplace_back(record); });
+  for (const std::string& record : records) store.set_search_record(record, std::nullopt);
+}
+
+using CatalogRecords = std::map<std::string_view, std::string_view>;
+
+bool is_valid_record(const CatalogRecords& records, std::string_view record, std::string_view value) {
+  if (record.starts_with(kAliasRecord)) return records.contains(index_record(value));
+  if (record.starts_with(kOptionRecord)) return plan_option(record.substr(kOptionRecord.size()), value).ok();
+  const Result<Definition> definition = decode_definition(value);
+  return definition && index_record(definition->name) == record;
+}
+
+}  // namespace
+
+std::optional<std::string> resolve_index(const store::Store& store, std::string_view name_or_alias) {
+  if (store.search_record(index_record(name_or_alias))) return std::string(name_or_alias);
+  const std::optional<std::string_view> target = store.search_record(alias_record(name_or_alias));
+  if (!target) return std::nullopt;
+  return std::string(*target);
+}
+
+void for_each_index(const store::Store& store, const std::function<void(std::string_view, std::string_view)>& visit) {
+  store.for_each_search_record(kIndexRecord, [&](std::string_view record, std::string_view stored) {
+    visit(record.substr(kIndexRecord.size()), stored);
+  });
+}
+
+std::vector<std::string> index_names(const store::Store& store) {
+  std::vector<std::string> names;
+  for_each_index(store, [&](std::string_view name, std::string_view) { names.emplace_back(name); });
+  return names;
+}
+
+std::optional<std::string_view> stored_definition(const store::Store& store, std::string_view name) {
+  return store.search_record(index_record(name));
+}
+
+Result<Definition> decode_definition(std::string_view stored) {
+  const std::optional<std::vector<std::string_view>> words = stored_words(stored);
+  if (!words) return Error{ErrorCode::kCorrupt, "ERR The stored definition of the index is malformed"};
+  return parse_create(*words);
+}
+
+Result<Definition> load_definition(const store::Store& store, std::string_view name) {
+  const std::optional<std::string_view> stored = stored_definition(store, name);
+  if (!stored) return catalog_error(kUnknownIndexError);
+  return decode_definition(*stored);
+}
+
+Status check_change(const store::Store& store, Arguments command) {
+  const Result<CatalogEdits> edits = plan_change(store, command);
+  if (!edits) return edits.error();
+  return Done{};
+}
+
+Status change_catalog(store::Store& store, Arguments command) {
+  const Result<CatalogEdits> edits = plan_change(store, command);
+  if (!edits) return edits.error();
+  for (const auto& [record, value] : *edits) store.set_search_record(record, value);
+  return Done{};
+}
+
+void drop_indexes(store::Store& store) {
+  delete_records(store, kAliasRecord);
+  delete_records(store, kIndexRecord);
+}
+
+std::vector<std::vector<std::string>> catalog_commands(const store::Store& store) {
+  std::vector<std::vector<std::string>> commands;
+  for_each_index(store, [&](std::string_view, std::string_view stored) {
+    if (const auto words = stored_words(stored)) commands.emplace_back(words->begin(), words->end());
+  });
+  store.for_each_search_record(kAliasRecord, [&](std::string_view record, std::string_view target) {
+    commands.push_back({"FT.ALIASADD", std::string(record.substr(kAliasRecord.size())), std::string(target)});
+  });
+  return commands;
+}
+
+std::string encode_catalog(const store::Store& store) {
+  store::Encoder to;
+  store.for_each_search_record("",
+                               [&](std::string_view record, std::string_view value) { to.bytes(record).bytes(value); });
+  return to.take();
+}
+
+Status replace_catalog(store::Store& store, std::string_view bytes) {
+  store::Decoder from(bytes);
+  CatalogRecords records;
+  while (from.more()) {
+    const std::string_view record = from.bytes();
+    records[record] = from.bytes();
+  }
+  const auto is_valid = [&](const auto& record) { return is_valid_record(records, record.first, record.second); };
+  if (!from.done() || !std::ranges::all_of(records, is_valid)) {
+    return Error{ErrorCode::kCorrupt, "ERR The catalog of search indexes is malformed"};
+  }
+  delete_records(store, "");
+  for (const auto& [record, value] : records) store.set_search_record(record, value);
+  return Done{};
+}
+
+std::int64_t option_value(const store::Store& store, const Option& option) {
+  const std::optional<std::string_view> text = store.search_record(option_record(option));
+  return text ? resp::parse_int64(*text).value_or(option.initial) : option.initial;
+}
+
+}  // namespace redraft::search

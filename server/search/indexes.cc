@@ -1,0 +1,242 @@
+#include "server/search/indexes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/out_of_memory.h"
+#include "server/search/catalog.h"
+#include "server/store/store.h"
+
+namespace redraft::search {
+namespace {
+
+// The nominal cost of indexing a key, in steps: a fixed part, and one step for this many bytes of its value.
+constexpr std::size_t kStepsPerUpdate = 20;
+constexpr std::size_t kBytesPerBuildStep = 32;
+constexpr std::size_t kStepsPerBreath = 20'000;
+// The set of changed names is replaced when it has more buckets than this, because clearing it visits all of them.
+constexpr std::size_t kBucketsKept = 1024;
+
+}  // namespace
+
+std::size_t Indexes::NameHash::operator()(const std::string& name) const {
+  return store::hash_of(seed, name);
+}
+
+void Indexes::attach(store::Store& store) {
+  store_ = &store;
+  adopt_catalog();
+  rebuild_all();
+}
+
+// ---- The catalog
+
+void Indexes::adopt_catalog() {
+  catalog_changes_ = store_->search_record_changes();
+  std::map<std::string, Entry, std::less<>> before = std::exchange(entries_, {});
+  for_each_index(*store_, [&](std::string_view name, std::string_view stored) {
+    if (const auto same = before.find(name); same != before.end() && same->second.stored == stored) {
+      entries_.insert(before.extract(same));
+      return;
+    }
+    Entry& entry = entries_[std::string(name)];
+    entry.stored = stored;
+    entry.definition_id = ++last_id_;
+    if (Result<Definition> definition = decode_definition(stored)) begin_index(entry, *std::move(definition));
+  });
+  for (auto& [name, entry] : before) {
+    if (entry.index != nullptr) garbage_.push_back(std::move(entry.index));
+  }
+  const auto is_in_pass = [](const auto& entry) { return !entry.second.in_pass.empty(); };
+  if (std::ranges::none_of(entries_, is_in_pass)) pass_slots_.clear();
+  if (changed_.empty()) changed_ = Names(0, NameHash{store_->hash_seed()});
+  list_prefixes();
+  store_->observe_keys(by_prefix_.empty() ? nullptr : this);
+}
+
+void Indexes::list_prefixes() {
+  by_prefix_.clear();
+  prefix_sizes_.clear();
+  for (auto& [name, entry] : entries_) {
+    if (entry.index == nullptr) continue;
+    for (const std::string& prefix : entry.index->definition().prefixes) {
+      by_prefix_[prefix].push_back(&entry);
+      prefix_sizes_.push_back(prefix.size());
+    }
+  }
+  std::ranges::sort(prefix_sizes_);
+  prefix_sizes_.erase(std::unique(prefix_sizes_.begin(), prefix_sizes_.end()), prefix_sizes_.end());
+}
+
+// Gives the entry an empty index, which the next pass fills.
+void Indexes::begin_index(Entry& entry, Definition definition) {
+  if (entry.index != nullptr) garbage_.push_back(std::move(entry.index));
+  entry.index = std::make_unique<Index>(std::move(definition), breather_);
+  entry.index_id = ++last_id_;
+  entry.in_pass = entry.wanted = {};
+  if (store_->counts(0).keys == 0) return;
+  entry.wanted.add({0, store::kSlotCount - 1});
+  pass_is_wanted_ = true;
+}
+
+void Indexes::rebuild_all() {
+  all_keys_changed_ = false;
+  changed_.clear();
+  departed_.clear();
+  pass_slots_.clear();
+  for (auto& [name, entry] : entries_) {
+    if (entry.index != nullptr) begin_index(entry, entry.index->definition());
+  }
+}
+
+// ---- Changed keys
+
+template <class Visit>
+void Indexes::for_each_covering(std::string_view name, Visit visit) const {
+  for (const std::size_t size : prefix_sizes_) {
+    if (size > name.size()) return;
+    const auto found = by_prefix_.find(name.substr(0, size));
+    if (found == by_prefix_.end()) continue;
+    for (Entry* const entry : found->second) visit(*entry);
+  }
+}
+
+bool Indexes::is_covered(const store::Key& key) const {
+  if (key.object() == nullptr) return false;
+  const store::Type type = key.type();
+  if (type != store::Type::kHash && type != store::Type::kJson) return false;
+  bool covered = false;
+  for_each_covering(key.name(), [&](Entry& entry) { covered = covered || entry.index->definition().type == type; });
+  return covered;
+}
+
+void Indexes::key_changes(const store::Key& key) {
+  if (is_covered(key)) changed_.emplace(key.name());
+}
+
+// The store still has the keys that leave, and does not have those that arrive yet.
+void Indexes::slots_change(const store::SlotSet& slots) {
+  store::Steps steps(breather_);
+  for (const std::uint32_t slot : slots.slots()) {
+    std::uint64_t cursor = 0;
+    do {
+      store_->peek_slot(0, slot, cursor, [&](const store::Key& key) {
+        steps.step();
+        if (is_covered(key)) departed_.emplace_back(key.name());
+      });
+    } while (cursor != 0);
+  }
+  for (auto& [name, entry] : entries_) {
+    if (entry.index != nullptr) entry.wanted.add(slots);
+  }
+  pass_is_wanted_ = true;
+}
+
+void Indexes::update(std::string_view name) {
+  const store::Key* const key = store_->peek(0, name);
+  for_each_covering(name, [&](Entry& entry) { entry.index->update(*store_, name, key); });
+}
+
+void Indexes::catch_up() {
+  if (store_ == nullptr) return;
+  // A failed allocation would leave an index that silently lacks a key.
+  const OnOutOfMemory no_recovery(OnOutOfMemory::kAbort);
+  if (catalog_changes_ != store_->search_record_changes()) adopt_catalog();
+  if (all_keys_changed_) rebuild_all();
+  if (changed_.empty()) return;
+  store::Steps steps(breather_);
+  for (auto at = changed_.begin(); at != changed_.end(); at = changed_.erase(at)) {
+    steps.step(4096);  // indexing a key takes longer than visiting an element
+    update(*at);
+  }
+  if (changed_.bucket_count() > kBucketsKept) changed_ = Names(0, NameHash{store_->hash_seed()});
+}
+
+// ---- Building and freeing
+
+void Indexes::begin_pass() {
+  store::SlotSet slots;
+  for (auto& [name, entry] : entries_) {
+    entry.in_pass = std::exchange(entry.wanted, {});
+    slots.add(entry.in_pass);
+  }
+  pass_slots_ = slots.slots();
+  pass_at_ = 0;
+  pass_cursor_ = 0;
+  pass_is_wanted_ = false;
+}
+
+// Indexes the keys of one leaf of the keyspace, and returns the steps that this took. A key that the pass misses has
+// changed since the pass began, so `catch_up` indexes it.
+std::size_t Indexes::continue_pass() {
+  const std::uint32_t slot = pass_slots_[pass_at_];
+  std::size_t steps = 1;
+  store_->peek_slot(0, slot, pass_cursor_, [&](const store::Key& key) {
+    ++steps;
+    if (key.object() == nullptr) return;
+    for_each_covering(key.name(), [&](Entry& entry) {
+      if (entry.index->definition().type != key.type() || !entry.in_pass.contains(slot)) return;
+      entry.index->update(*store_, key.name(), &key);
+      steps += kStepsPerUpdate + key.object()->memory() / kBytesPerBuildStep;
+    });
+  });
+  if (pass_cursor_ == 0 && ++pass_at_ == pass_slots_.size()) {
+    for (auto& [name, entry] : entries_) entry.in_pass = {};
+  }
+  return steps;
+}
+
+void Indexes::work(std::size_t steps) {
+  catch_up();
+  const OnOutOfMemory no_recovery(OnOutOfMemory::kAbort);
+  // Freeing gets its own share, so that a rebuild does not need the memory of two indexes for long.
+  if (!garbage_.empty() && garbage_.front()->free_some(steps)) garbage_.pop_front();
+  for (std::size_t done = 0; done < steps && building();) {
+    if (!departed_.empty()) {
+      update(departed_.front());
+      departed_.pop_front();
+      done += kStepsPerUpdate;
+    } else if (pass_at_ < pass_slots_.size()) {
+      done += continue_pass();
+    } else {
+      begin_pass();
+    }
+  }
+}
+
+void Indexes::complete(std::string_view name) {
+  catch_up();
+  const auto found = entries_.find(name);
+  while (found != entries_.end() && !is_complete(found->second)) {
+    work(kStepsPerBreath);
+    breather_.breathe();
+  }
+}
+
+// ---- Views
+
+bool Indexes::is_complete(const Entry& entry) const {
+  return entry.in_pass.empty() && entry.wanted.empty() && departed_.empty();
+}
+
+Result<Indexes::View> Indexes::find(std::string_view name) const {
+  const auto found = entries_.find(name);
+  if (found == entries_.end()) return Error{ErrorCode::kNotFound, std::string(kUnknownIndexError)};
+  const Entry& entry = found->second;
+  if (entry.index == nullptr) return decode_definition(entry.stored).error();
+  return View{entry.index.get(), entry.definition_id, entry.index_id, is_complete(entry)};
+}
+
+std::size_t Indexes::incomplete_count() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(entries_, [this](const auto& entry) { return !is_complete(entry.second); }));
+}
+
+std::size_t Indexes::memory() const {
+  std::size_t bytes = 0;
+  for (const auto& [name, entry] : entries_) bytes += entry.index == nullptr ? 0 : entry.index->memory();
+  for (const std::unique_ptr<Index>& index : garbage_) bytes += index->memory();
+  return bytes;
+}
+
+}  // namespace redraft::search

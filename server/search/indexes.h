@@ -1,0 +1,111 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_set>
+#include <vector>
+
+#include "base/result.h"
+#include "server/search/index.h"
+#include "server/store/breather.h"
+#include "server/store/key_observer.h"
+#include "server/store/slot_set.h"
+
+namespace redraft::search {
+
+// This node's search indexes, one for each definition in the store's catalog. They are derived from the store, and
+// nothing replicated depends on them. The store's hook only notes the names of changed keys, and `catch_up` indexes
+// them. Work that grows with the keyspace, such as building and freeing an index, is left to `work`.
+class Indexes final : private store::KeyObserver {
+ public:
+  // An index as of the last call of `catch_up`. The pointer is valid until the next call of a non-const function.
+  struct View {
+    Index* index = nullptr;
+    std::uint64_t definition_id = 0;  // changes when the index is altered or created again
+    std::uint64_t index_id = 0;       // also changes when the index is rebuilt
+    bool complete = false;            // only a complete index may be scanned
+  };
+
+  // `breather` must outlive this object.
+  explicit Indexes(store::Breather& breather) : breather_(breather) {}
+
+  // Starts to follow `store`, and rebuilds all indexes. The previous store is not touched, and must not change again.
+  // `store` must not change after this object is destroyed.
+  void attach(store::Store& store);
+  // Adopts the changes of the catalog and of single keys. Call it between commands. It yields to the breather.
+  void catch_up();
+
+  [[nodiscard]] bool work_is_left() const { return building() || !garbage_.empty(); }
+  [[nodiscard]] bool building() const { return pass_at_ < pass_slots_.size() || pass_is_wanted_ || !departed_.empty(); }
+  // Builds and frees for about `steps` steps (request.h).
+  void work(std::size_t steps);
+  // Builds until the index is complete, and yields to the breather meanwhile.
+  void complete(std::string_view name);
+
+  // `name` is no alias. Fails if there is no such index, or if this release cannot read its definition.
+  [[nodiscard]] Result<View> find(std::string_view name) const;
+  [[nodiscard]] std::size_t count() const { return entries_.size(); }
+  [[nodiscard]] std::size_t incomplete_count() const;
+  // Returns an estimate in bytes, which includes the indexes that are being freed.
+  [[nodiscard]] std::size_t memory() const;
+
+ private:
+  struct Entry {
+    std::string stored;            // the definition as the catalog has it
+    std::unique_ptr<Index> index;  // null if the definition is unreadable
+    std::uint64_t definition_id = 0;
+    std::uint64_t index_id = 0;
+    store::SlotSet in_pass;  // the slots whose keys the current pass adds to this index
+    store::SlotSet wanted;   // the same for the next pass
+  };
+  // The hash is seeded, so that clients cannot choose names that collide.
+  struct NameHash {
+    std::uint64_t seed;
+    std::size_t operator()(const std::string& name) const;
+  };
+  using Names = std::unordered_set<std::string, NameHash>;
+
+  void key_changes(const store::Key& key) override;
+  void slots_change(const store::SlotSet& slots) override;
+  void database_changes() override { all_keys_changed_ = true; }
+
+  void adopt_catalog();
+  void list_prefixes();
+  void rebuild_all();
+  void begin_index(Entry& entry, Definition definition);
+  [[nodiscard]] bool is_complete(const Entry& entry) const;
+  // Calls `visit` with each entry that has a prefix of `name`, once for each such prefix.
+  template <class Visit>
+  void for_each_covering(std::string_view name, Visit visit) const;
+  [[nodiscard]] bool is_covered(const store::Key& key) const;
+  void update(std::string_view name);
+  void begin_pass();
+  [[nodiscard]] std::size_t continue_pass();
+
+  store::Breather& breather_;
+  store::Store* store_ = nullptr;
+  std::map<std::string, Entry, std::less<>> entries_;
+  std::map<std::string, std::vector<Entry*>, std::less<>> by_prefix_;
+  std::vector<std::size_t> prefix_sizes_;  // sorted, without duplicates
+  std::uint64_t catalog_changes_ = 0;      // the store's count when the catalog was last adopted
+  std::uint64_t last_id_ = 0;
+
+  Names changed_ = Names(0, NameHash{0});
+  bool all_keys_changed_ = false;
+  std::deque<std::string> departed_;  // the indexed keys of slots that were dropped
+
+  // One pass over the keyspace serves all indexes that lacked keys when it began.
+  std::vector<std::uint32_t> pass_slots_;
+  std::size_t pass_at_ = 0;
+  std::uint64_t pass_cursor_ = 0;  // within the slot at `pass_at_`
+  bool pass_is_wanted_ = false;
+
+  std::deque<std::unique_ptr<Index>> garbage_;
+};
+
+}  // namespace redraft::search
