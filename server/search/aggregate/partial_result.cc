@@ -1,13 +1,33 @@
 #include "server/search/aggregate/partial_result.h"
 
+#include <utility>
+
 #include "base/little_endian.h"
 
 namespace redraft::search::aggregate {
 
 void PartialWriter::add(DocumentId id, std::string_view sort_key, std::string_view row) {
-  rows_.count(id);
-  rows_.string(sort_key);
-  rows_.string(row);
+  Encoder entry;
+  entry.count(id);
+  entry.string(sort_key);
+  entry.string(row);
+  const std::size_t size = entry.size();
+  rows_.append(entry.take());
+  grow_gradually(size);
+}
+
+// Copying a hundred megabytes at once would stall the node. The copy therefore begins when the buffer is three quarters
+// full, and proceeds eight times as fast as the rows arrive.
+void PartialWriter::grow_gradually(std::size_t appended) {
+  constexpr std::size_t kCopiedAtOnceMax = std::size_t{256} << 10;
+  if (larger_.empty()) {
+    if (rows_.size() < kCopiedAtOnceMax || rows_.size() < rows_.capacity() / 4 * 3) return;
+    larger_.reserve(2 * rows_.capacity());
+  }
+  larger_.append(rows_, larger_.size(), 8 * appended);
+  if (larger_.size() < rows_.size()) return;
+  rows_.swap(larger_);
+  std::string().swap(larger_);
 }
 
 void PartialWriter::remove(DocumentId id) {
@@ -16,7 +36,7 @@ void PartialWriter::remove(DocumentId id) {
 }
 
 std::string PartialWriter::take(std::uint64_t total) {
-  std::string bytes = rows_.take();
+  std::string bytes = std::move(rows_);
   const std::uint64_t rows_size = bytes.size();
   bytes.append(removals_.take());
   append_little(bytes, rows_size);

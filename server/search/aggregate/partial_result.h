@@ -28,7 +28,10 @@ class PartialWriter {
   [[nodiscard]] std::string take(std::uint64_t total);
 
  private:
-  Encoder rows_;
+  void grow_gradually(std::size_t appended);
+
+  std::string rows_;
+  std::string larger_;  // a prefix of rows_ in the buffer that will replace it
   Encoder removals_;
 };
 

@@ -1,10 +1,13 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <limits>
+#include <map>
 
 #include "base/random.h"
+#include "server/search/aggregate/partial_result.h"
 #include "server/search/aggregate/sort_key.h"
 #include "server/search/aggregate/sorter.h"
 #include "server/search/rows/encoding.h"
@@ -95,6 +98,30 @@ TEST(Encoding, RefusesDeepNestingAndUnknownKinds) {
   }
   Decoder unknown("\x04");
   EXPECT_TRUE(unknown.value().is_null() && !unknown.ok());
+}
+
+TEST(PartialResult, HasTheRowsThatWereNotWithdrawn) {
+  Random random(4);
+  PartialWriter writer;
+  std::map<std::string, std::string> model;
+  for (int round = 0; round < 6000; ++round) {
+    const DocumentId id = random.below(DocumentId{1500});
+    const std::string key = std::to_string(id);
+    if (model.erase(key) > 0) {
+      writer.remove(id);
+    } else {
+      model[key] = std::string(random.below(std::size_t{2000}), static_cast<char>(round));
+      writer.add(id, key, model[key]);
+    }
+  }
+  const std::string bytes = writer.take(7);
+  Budget budget(Limits(), SIZE_MAX);
+  Sorter sorter(budget);
+  PartialReader reader(bytes, budget);
+  while (reader.read_into(sorter)) ASSERT_TRUE(budget.ok());
+  EXPECT_EQ(reader.total(), 7u);
+  ASSERT_EQ(sorter.size(), model.size());
+  for (const auto& [key, row] : model) ASSERT_EQ(sorter.next().value().payload, row) << key;
 }
 
 TEST(Sorter, MergesManyRunsWithLittleWorkInEachCall) {
