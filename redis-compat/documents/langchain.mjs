@@ -6,7 +6,8 @@ import { RedisVectorStore } from '@langchain/redis';
 import { embeddings, withClient } from './common.mjs';
 
 const TEXTS = ['banana and papaya', 'fizzy jazz buzz', 'moon room noon', 'crisp strips', 'bandana cabana'];
-const metadataOf = (rank) => ({ rank, kind: rank % 2 ? 'odd' : 'even' });
+// The store escapes quotes in its metadata text, so only the inner words of a value can be searched for.
+const metadataOf = (rank) => ({ rank, kind: rank % 2 ? 'odd' : 'even', note: rank % 2 ? 'an odd one' : 'none' });
 const documents = TEXTS.map((pageContent, rank) => ({ pageContent, metadata: metadataOf(rank) }));
 const storeOn = (redisClient, indexName) =>
   new RedisVectorStore(embeddings, {
