@@ -1,21 +1,15 @@
 #include "server/search/dictionary.h"
 
-#include <xxhash.h>
-
 #include <algorithm>
 #include <new>
 
 namespace redraft::search {
 namespace {
 
-constexpr std::size_t kTermBytes = sizeof(Term) + 72;  // with its places in the hash table and in the order
+constexpr std::size_t kTermBytes = sizeof(Term) + 64;  // with its places in the hash table and in the order
 constexpr std::size_t kStemBytes = 80;
 
 }  // namespace
-
-std::uint64_t hash_text(std::uint64_t seed, std::string_view text) {
-  return XXH3_64bits_withSeed(text.data(), text.size(), seed);
-}
 
 bool TermOrder::operator()(const Term* left, const Term* right) const {
   return left->text() < right->text();
@@ -32,8 +26,7 @@ Dictionary::~Dictionary() {
 }
 
 const Term* Dictionary::find(std::string_view text) const {
-  const auto place = by_text_.find(hash_text(seed_, text), text);
-  return place ? place.item() : nullptr;
+  return by_text_.find(hash_text(seed_, text), text);
 }
 
 void Dictionary::find_by_stem(std::string_view stem, std::vector<const Term*>& terms) const {
@@ -44,19 +37,20 @@ void Dictionary::find_by_stem(std::string_view stem, std::vector<const Term*>& t
 }
 
 Term& Dictionary::add(std::string_view text, DocumentId id) {
-  const std::uint64_t hash = hash_text(seed_, text);
-  const auto place = by_text_.find(hash, text);
-  Term& term = place ? *place.item() : create(text, hash);
+  const std::uint32_t hash = hash_text(seed_, text);
+  Term* found = by_text_.find(hash, text);
+  Term& term = found != nullptr ? *found : create(text, hash);
   if (term.postings.add(id, memory_)) ++records_;
   return term;
 }
 
-Term& Dictionary::create(std::string_view text, std::uint64_t hash) {
+Term& Dictionary::create(std::string_view text, std::uint32_t hash) {
   auto* block = static_cast<char*>(::operator new(sizeof(Term) + text.size()));
   std::ranges::copy(text, block + sizeof(Term));
   Term* term = new (block) Term;
-  term->size = text.size();
-  by_text_.insert(hash, term, seed_, 0, [](auto& /*leaf*/) {});
+  term->size = static_cast<std::uint32_t>(text.size());
+  term->hash = hash;
+  by_text_.insert(*term);
   term->in_order = sorted_.insert(sorted_.end(), term);  // new tags often ascend
   term->in_stems = by_stem_.end();
   memory_ += kTermBytes + text.size();
@@ -76,8 +70,7 @@ bool Dictionary::remove(Term& term, DocumentId id, const DocumentTable& document
 }
 
 void Dictionary::erase(Term& term) {
-  const std::uint64_t hash = hash_text(seed_, term.text());
-  by_text_.erase(hash, by_text_.find(hash, term.text()).position, 0, [](auto& /*leaf*/) {});
+  by_text_.erase(term);
   sorted_.erase(term.in_order);
   if (term.in_stems != by_stem_.end()) {
     by_stem_.erase(term.in_stems);

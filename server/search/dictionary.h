@@ -11,11 +11,9 @@
 
 #include "server/search/postings.h"
 #include "server/search/text.h"
-#include "server/store/hash_trie.h"
+#include "server/search/text_table.h"
 
 namespace redraft::search {
-
-[[nodiscard]] std::uint64_t hash_text(std::uint64_t seed, std::string_view text);
 
 struct TermOrder {
   using is_transparent = void;
@@ -32,7 +30,9 @@ struct Term {
   DocumentId last_removal = 0;  // tells whether a document's earlier cell had the same term
   SortedTerms::iterator in_order;
   TermsByStem::iterator in_stems;  // the end if the term is its own stem
-  std::size_t size = 0;
+  Term* next_in_table = nullptr;
+  std::uint32_t hash = 0;
+  std::uint32_t size = 0;
 
   [[nodiscard]] std::string_view text() const { return {reinterpret_cast<const char*>(this + 1), size}; }
 };
@@ -65,17 +65,11 @@ class Dictionary {
   [[nodiscard]] bool free_some(std::size_t& steps);
 
  private:
-  struct Traits {
-    using Item = Term*;
-    static std::string_view key(const Term* term) { return term->text(); }
-    static std::uint64_t hash(std::uint64_t seed, const Term* term) { return hash_text(seed, term->text()); }
-  };
-
-  Term& create(std::string_view text, std::uint64_t hash);
+  Term& create(std::string_view text, std::uint32_t hash);
 
   const std::uint64_t& seed_;
   Stemmer* stemmer_;
-  store::HashTrie<Traits> by_text_;
+  TextTable<Term, &Term::text> by_text_;
   SortedTerms sorted_;
   TermsByStem by_stem_;
   std::size_t records_ = 0;

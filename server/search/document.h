@@ -21,7 +21,7 @@ union Cell {
   std::uint32_t slot;
 };
 
-// What an index knows about one version of a key, in one immutable block: this header, the end of each field's cells,
+// What an index knows about one version of a key, in one block: this header, the end of each field's cells,
 // the key's name, and the cells.
 struct Document {
   enum class State : std::uint8_t {
@@ -35,6 +35,8 @@ struct Document {
   // The document describes the key for clocks in [valid_from_ms, valid_until_ms). 0 means no bound.
   std::uint64_t valid_from_ms = 0;
   std::uint64_t valid_until_ms = 0;
+  Document* next_in_table = nullptr;  // see TextTable
+  std::uint32_t hash = 0;
   std::uint32_t name_size = 0;
   std::uint32_t words = 0;  // in all TEXT fields
   std::uint16_t field_count = 0;

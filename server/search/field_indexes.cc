@@ -33,7 +33,8 @@ FieldIndexes::FieldIndexes(const Definition& definition, const std::uint64_t& se
       stop_words_(definition),
       stemmer_(definition.language),
       words_(seed, &stemmer_),
-      fields_(definition.fields.size()) {
+      fields_(definition.fields.size()),
+      hash_values_(definition.fields.size()) {
   for (std::size_t i = 0; i < fields_.size(); ++i) {
     const Field& field = definition.fields[i];
     if (field.kind == FieldKind::kTag) fields_[i].tags = std::make_unique<Dictionary>(seed, nullptr);
@@ -61,10 +62,11 @@ Document* FieldIndexes::add(Document header, const store::Key& key, std::string&
   vector_bytes_ = 0;
   steps_ = store::Steps(breather_);
   const store::Object& value = *key.object();
+  if (!definition_.is_json()) read_hash(static_cast<const store::Hash&>(value));
   for (std::size_t i = 0; i < fields_.size(); ++i) {
     const Field& field = definition_.fields[i];
-    const Outcome outcome = definition_.is_json() ? add_json_field(i, static_cast<const store::Json&>(value).root())
-                                                  : add_hash_field(i, static_cast<const store::Hash&>(value));
+    const Outcome outcome =
+        definition_.is_json() ? add_json_field(i, static_cast<const store::Json&>(value).root()) : add_hash_field(i);
     ends_.push_back(static_cast<std::uint32_t>(cells_.size()) |
                     (outcome == Outcome::kMissing ? 0 : Document::kPresent));
     if (outcome == Outcome::kMissing && field.index_missing) fields_[i].missing.add(header_.id, missing_memory_);
@@ -79,9 +81,32 @@ Document* FieldIndexes::add(Document header, const store::Key& key, std::string&
   return document;
 }
 
-FieldIndexes::Outcome FieldIndexes::add_hash_field(std::size_t field, const store::Hash& hash) {
-  store::NumberText scratch;
-  const std::optional<std::string_view> value = hash.get(definition_.fields[field].identifier, scratch);
+// One pass over a small hash is cheaper than a lookup for each field.
+void FieldIndexes::read_hash(const store::Hash& hash) {
+  if (fields_.size() > 8 || hash.size() > 2 * fields_.size()) {
+    for (std::size_t i = 0; i < fields_.size(); ++i) {
+      hash_values_[i].value = hash.get(definition_.fields[i].identifier, hash_values_[i].number);
+    }
+    return;
+  }
+  for (HashValue& each : hash_values_) each.value.reset();
+  hash.for_each([&](std::string_view name, std::string_view value) {
+    HashValue* own = hash_values_.data();
+    for (const Field& field : definition_.fields) {
+      if (field.identifier == name) {
+        own->value = value;
+        // The text of an integer lies in a buffer that the next field overwrites.
+        if (!value.empty() && value.size() <= resp::kIntegerTextMax && value[0] <= '9') {
+          own->value = {own->number.data(), value.copy(own->number.data(), value.size())};
+        }
+      }
+      ++own;
+    }
+  });
+}
+
+FieldIndexes::Outcome FieldIndexes::add_hash_field(std::size_t field) {
+  const std::optional<std::string_view>& value = hash_values_[field].value;
   if (!value) return Outcome::kMissing;
   const FieldKind kind = definition_.fields[field].kind;
   if (kind == FieldKind::kNumeric) return add_number(field, parse_number(*value));
@@ -209,7 +234,16 @@ void FieldIndexes::remove_field(std::size_t field, const Document& document, con
   if (options.index_missing && !document.has(field)) own.missing.count_removal(documents, missing_memory_);
   if (options.no_index) return;
   const std::span<const Cell> cells = document.cells(field);
-  Dictionary& dictionary = own.tags != nullptr ? *own.tags : words_;
+  if (options.kind == FieldKind::kText || options.kind == FieldKind::kTag) {
+    Dictionary& dictionary = own.tags != nullptr ? *own.tags : words_;
+    for (const Cell& cell : cells) {
+      steps_.step();
+      if (cell.term != nullptr && dictionary.remove(*cell.term, document.id, documents)) {
+        unused_terms_.emplace_back(&dictionary, cell.term);
+      }
+    }
+    return;
+  }
   for (std::size_t i = 0; i < cells.size(); ++i) {
     steps_.step();
     if (options.kind == FieldKind::kNumeric) {
@@ -217,10 +251,8 @@ void FieldIndexes::remove_field(std::size_t field, const Document& document, con
     } else if (options.kind == FieldKind::kGeo) {
       own.numbers.erase({GeoPoint{cells[i].number, cells[i + 1].number}.key(), document.id});
       ++i;
-    } else if (options.kind == FieldKind::kVector) {
+    } else {
       own.vectors->remove(cells[i].slot);
-    } else if (cells[i].term != nullptr && dictionary.remove(*cells[i].term, document.id, documents)) {
-      unused_terms_.emplace_back(&dictionary, cells[i].term);
     }
   }
 }

@@ -16,6 +16,7 @@
 #include "server/search/text.h"
 #include "server/search/vector/vector_store.h"
 #include "server/store/breather.h"
+#include "server/store/packed.h"
 
 namespace redraft::store {
 class Hash;
@@ -58,8 +59,13 @@ class FieldIndexes {
 
  private:
   enum class Outcome : std::uint8_t { kMissing, kAdded, kUnsuitable, kTooMany };
+  struct HashValue {
+    std::optional<std::string_view> value;
+    store::NumberText number;  // holds the value if the hash keeps it as an integer
+  };
 
-  Outcome add_hash_field(std::size_t field, const store::Hash& hash);
+  void read_hash(const store::Hash& hash);
+  Outcome add_hash_field(std::size_t field);
   Outcome add_json_field(std::size_t field, const json::Value& root);
   Outcome add_json_value(std::size_t field, const json::Value& value);
   Outcome add_string(std::size_t field, std::string_view value);
@@ -84,6 +90,7 @@ class FieldIndexes {
   Document header_;
   std::vector<std::uint32_t> ends_;
   std::vector<Cell> cells_;
+  std::vector<HashValue> hash_values_;
   std::size_t vector_bytes_ = 0;
 
   // Buffers that save allocations.

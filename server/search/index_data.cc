@@ -1,7 +1,6 @@
 #include "server/search/index_data.h"
 
 #include <algorithm>
-#include <cstdlib>
 
 #include "server/search/syntax.h"
 #include "server/store/store.h"
@@ -9,7 +8,7 @@
 namespace redraft::search {
 namespace {
 
-constexpr std::size_t kNameEntryBytes = 24;
+constexpr std::size_t kNameEntryBytes = 16;
 constexpr std::size_t kTimeEntryBytes = 64;
 
 // Returns true if the time has passed for every future read too.
@@ -46,8 +45,7 @@ IndexData::~IndexData() {
 }
 
 const Document* IndexData::find(std::string_view name) const {
-  const auto place = by_name_.find(hash_text(seed_, name), name);
-  return place ? place.item() : nullptr;
+  return by_name_.find(hash_text(seed_, name), name);
 }
 
 std::size_t IndexData::document_memory() const {
@@ -59,14 +57,13 @@ void IndexData::update(const store::Store& store, std::string_view name, const s
   // The new document is added before the old one is removed, so that the terms which both have stay allocated.
   Document* added = key != nullptr && key->type() == definition_.type ? describe(store, *key) : nullptr;
   if (added != nullptr) enter(added);
-  const std::uint64_t hash = hash_text(seed_, name);
-  const auto place = by_name_.find(hash, name);
-  if (!place) {
-    if (added != nullptr) by_name_.insert(hash, added, seed_, 0, [](auto& /*leaf*/) {});
+  const std::uint32_t hash = hash_text(seed_, name);
+  if (Document* old = by_name_.find(hash, name)) {
+    added != nullptr ? by_name_.replace(*old, *added) : by_name_.erase(*old);
+    retire(old);
   } else if (added != nullptr) {
-    retire(std::exchange(place.item(), added));
-  } else {
-    retire(by_name_.erase(hash, place.position, 0, [](auto& /*leaf*/) {}));
+    added->hash = hash;
+    by_name_.insert(*added);
   }
 }
 
@@ -165,10 +162,10 @@ bool IndexData::free_some(std::size_t steps) {
   for (ByTime* times : {&by_valid_from_, &by_valid_until_}) {
     for (; steps > 0 && !times->empty(); --steps) times->erase(times->begin());
   }
-  for (; steps > 0 && !by_name_.empty(); --steps) std::free(by_name_.take_leaf());
   for (; steps > 0; --steps) {
     Document* document = documents_.first_from(0);
     if (document == nullptr) return fields_.free_some(steps);
+    by_name_.erase(*document);
     documents_.erase(document->id);
     document_bytes_ -= document->memory() + kNameEntryBytes;
     Document::destroy(document);

@@ -13,7 +13,7 @@
 #include "server/search/definition.h"
 #include "server/search/document.h"
 #include "server/search/field_indexes.h"
-#include "server/store/hash_trie.h"
+#include "server/search/text_table.h"
 
 namespace redraft::store {
 class Store;
@@ -68,11 +68,6 @@ class IndexData {
   [[nodiscard]] std::shared_ptr<ChangeLog> open_log();
 
  private:
-  struct NameTraits {
-    using Item = Document*;
-    static std::string_view key(const Document* document) { return document->name(); }
-    static std::uint64_t hash(std::uint64_t seed, const Document* document) { return hash_text(seed, key(document)); }
-  };
   using ByTime = std::map<std::pair<std::uint64_t, DocumentId>, const Document*>;
 
   [[nodiscard]] Document* describe(const store::Store& store, const store::Key& key);
@@ -84,7 +79,7 @@ class IndexData {
   store::Breather& breather_;
   std::uint64_t seed_ = 0;
   DocumentTable documents_;  // this class owns the documents
-  store::HashTrie<NameTraits> by_name_;
+  TextTable<Document, &Document::name> by_name_;
   FieldIndexes fields_;
   ByTime by_valid_from_;
   ByTime by_valid_until_;

@@ -1,49 +1,21 @@
 #include "server/search/matcher.h"
 
 #include <algorithm>
-#include <bitset>
 #include <cmath>
 #include <limits>
-#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "server/search/best_hits.h"
 #include "server/search/candidates.h"
+#include "server/search/document_id_set.h"
 #include "server/search/evaluator.h"
 #include "server/search/index.h"
 #include "server/search/index_data.h"
 #include "server/search/syntax.h"
 
 namespace redraft::search {
-namespace {
-
-class DocumentIdSet {
- public:
-  [[nodiscard]] bool contains(DocumentId id) const {
-    if (pages_.empty() || id / kPageIds > pages_.rbegin()->first) return false;
-    const auto page = id / kPageIds == pages_.rbegin()->first ? std::prev(pages_.end()) : pages_.find(id / kPageIds);
-    return page != pages_.end() && page->second[id % kPageIds];
-  }
-  void insert(DocumentId id) {
-    const bool is_last = !pages_.empty() && pages_.rbegin()->first == id / kPageIds;
-    (is_last ? std::prev(pages_.end()) : pages_.try_emplace(pages_.end(), id / kPageIds))->second[id % kPageIds] = true;
-  }
-  // Returns false if the set did not have the id.
-  bool erase(DocumentId id) {
-    const auto page = pages_.find(id / kPageIds);
-    if (page == pages_.end() || !page->second[id % kPageIds]) return false;
-    if (page->second.reset(id % kPageIds).none()) pages_.erase(page);
-    return true;
-  }
-
- private:
-  static constexpr std::size_t kPageIds = 512;
-  std::map<DocumentId, std::bitset<kPageIds>> pages_;
-};
-
-}  // namespace
 
 // A pass first tests the candidates among the documents that existed at its start, and then every later document in the
 // order of ids. The index's change log tells which hits have died meanwhile.

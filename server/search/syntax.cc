@@ -32,6 +32,9 @@ std::string_view trim_spaces(std::string_view text) {
 std::optional<double> parse_number(std::string_view text) {
   constexpr std::size_t kNumberBytesMax = 1024;
   if (text.empty() || text.size() > kNumberBytesMax) return std::nullopt;
+  std::int32_t whole = 0;
+  const auto [whole_end, whole_error] = std::from_chars(text.data(), text.data() + text.size(), whole);
+  if (whole_error == std::errc() && whole_end == text.data() + text.size() && whole != 0) return whole;
   // from_chars is several times faster than strtod, but reads neither a plus sign nor hexadecimal digits.
   double number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);

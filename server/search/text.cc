@@ -170,36 +170,36 @@ std::size_t word_size(std::string_view text) {
 std::string_view Tokenizer::next() {
   while (!rest_.empty()) {
     steps_.step();
-    if (class_of(rest_[0]) == ByteClass::kSeparator) {
-      rest_.remove_prefix(1);
-      continue;
-    }
-    const std::size_t run = std::min(rest_.size(), kRunBytesMax);
-    std::size_t size = 0;
-    while (size < run && class_of(rest_[size]) == ByteClass::kPlain) ++size;
-    const std::string_view plain(rest_.data(), size);
-    rest_.remove_prefix(size);
-    if (rest_.empty()) return plain;
-    if (class_of(rest_[0]) == ByteClass::kSeparator) {
-      rest_.remove_prefix(1);
-      return plain;
-    }
-    scratch_.assign(plain);
-    for (std::size_t count = 1; !rest_.empty(); ++count) {
-      if (count % kRunBytesMax == 0) steps_.step();
-      const bool escaped = rest_[0] == '\\';
-      if (escaped) rest_.remove_prefix(1);
-      if (rest_.empty()) break;
-      const Character character = first_character(rest_);
-      if (!escaped && separates_words(character)) {
-        rest_.remove_prefix(character.size);
-        break;
-      }
-      move_folded(character, rest_, scratch_);
-    }
-    if (!scratch_.empty()) return scratch_;
+    const char* const end = rest_.data() + std::min(rest_.size(), kRunBytesMax);
+    const char* begin = rest_.data();
+    while (begin != end && class_of(*begin) == ByteClass::kSeparator) ++begin;
+    const char* at = begin;
+    while (at != end && class_of(*at) == ByteClass::kPlain) ++at;
+    rest_.remove_prefix(static_cast<std::size_t>(at - rest_.data()));
+    if (begin == end) continue;
+    const std::string_view plain(begin, static_cast<std::size_t>(at - begin));
+    if (rest_.empty() || class_of(*at) == ByteClass::kSeparator) return plain;
+    if (const std::string_view word = finish_word(plain); !word.empty()) return word;
   }
   return {};
+}
+
+// Reads the rest of a word that needs more than a view of the text.
+std::string_view Tokenizer::finish_word(std::string_view start) {
+  scratch_.assign(start);
+  for (std::size_t count = 1; !rest_.empty(); ++count) {
+    if (count % kRunBytesMax == 0) steps_.step();
+    const bool escaped = rest_[0] == '\\';
+    if (escaped) rest_.remove_prefix(1);
+    if (rest_.empty()) break;
+    const Character character = first_character(rest_);
+    if (!escaped && separates_words(character)) {
+      rest_.remove_prefix(character.size);
+      break;
+    }
+    move_folded(character, rest_, scratch_);
+  }
+  return scratch_;
 }
 
 StopWords::StopWords(const Definition& definition) {

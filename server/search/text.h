@@ -36,6 +36,8 @@ class Tokenizer {
   [[nodiscard]] std::string_view next();
 
  private:
+  std::string_view finish_word(std::string_view start);
+
   std::string_view rest_;
   std::string& scratch_;
   store::Steps& steps_;

@@ -5,6 +5,7 @@
 
 #include "base/random.h"
 #include "server/search/number_tree.h"
+#include "server/search/text_table.h"
 #include "tests/search/rig.h"
 
 namespace redraft::search::testing {
@@ -119,6 +120,37 @@ TEST(HugeValues, YieldWhileTheyAreIndexed) {
   rig.hset("k", {{"t", text}, {"g", std::string(1'000'000, 'a')}});
   EXPECT_GT(rig.breaths, 100u);
   EXPECT_EQ(rig.keys("\"ab ab ab\" @g:{*aa}"), "k");
+}
+
+TEST(HugeValues, LimitTheWorkOfAQueryOnOneDocument) {
+  Rig rig(kThreeFields);
+  std::string text;
+  for (int i = 0; i < 60'000; ++i) text += "ab ";
+  rig.hset("k", {{"t", text}});
+  EXPECT_EQ(rig.search(text.substr(0, 3000), "LIMIT 0 0"), "[1]");
+  EXPECT_THAT(rig.search(text.substr(0, 12'000), "LIMIT 0 0"), ::testing::HasSubstr("comparisons for one document"));
+}
+
+TEST(TextTable, FindsItemsWhileItGrowsAndShrinks) {
+  struct Item {
+    std::string name;
+    Item* next_in_table = nullptr;
+    std::uint32_t hash = 0;
+    [[nodiscard]] std::string_view text() const { return name; }
+  };
+  std::vector<Item> items(10'000);
+  TextTable<Item, &Item::text> table;
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    items[i].name = std::to_string(i);
+    items[i].hash = hash_text(1, items[i].name);
+    table.insert(items[i]);
+  }
+  for (Item& item : items) {
+    ASSERT_EQ(table.find(item.hash, item.name), &item);
+    table.erase(item);
+    ASSERT_EQ(table.find(item.hash, item.name), nullptr);
+  }
+  EXPECT_TRUE(table.empty());
 }
 
 TEST(NumberTree, AgreesWithASet) {
