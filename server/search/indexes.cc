@@ -15,7 +15,7 @@ constexpr std::size_t kStepsPerUpdate = 20;
 constexpr std::size_t kBytesPerBuildStep = 32;
 constexpr std::size_t kStepsPerBreath = 20'000;
 // The set of changed names is replaced when it has more buckets than this, because clearing it visits all of them.
-constexpr std::size_t kBucketsKept = 1024;
+constexpr std::size_t kBucketsKept = 4096;
 
 }  // namespace
 
@@ -81,7 +81,7 @@ void Indexes::begin_index(Entry& entry, Definition definition) {
 
 void Indexes::rebuild_all() {
   all_keys_changed_ = false;
-  changed_.clear();
+  forget_changes();
   departed_.clear();
   pass_slots_.clear();
   for (auto& [name, entry] : entries_) {
@@ -111,7 +111,18 @@ bool Indexes::is_covered(const store::Key& key) const {
 }
 
 void Indexes::key_changes(const store::Key& key) {
-  if (is_covered(key)) changed_.emplace(key.name());
+  // A command often reports its key several times.
+  if (!is_covered(key) || (!change_order_.empty() && *change_order_.back() == key.name())) return;
+  const auto [name, is_new] = changed_.emplace(key.name());
+  if (is_new) change_order_.push_back(&*name);
+}
+
+void Indexes::forget_changes() {
+  change_order_.clear();
+  changed_.clear();
+  if (changed_.bucket_count() <= kBucketsKept) return;
+  change_order_.shrink_to_fit();
+  changed_ = Names(0, NameHash{store_->hash_seed()});
 }
 
 // The store still has the keys that leave, and does not have those that arrive yet.
@@ -145,11 +156,11 @@ void Indexes::catch_up() {
   if (all_keys_changed_) rebuild_all();
   if (changed_.empty()) return;
   store::Steps steps(breather_);
-  for (auto at = changed_.begin(); at != changed_.end(); at = changed_.erase(at)) {
+  for (const std::string* const name : change_order_) {
     steps.step(4096);  // indexing a key takes longer than visiting an element
-    update(*at);
+    update(*name);
   }
-  if (changed_.bucket_count() > kBucketsKept) changed_ = Names(0, NameHash{store_->hash_seed()});
+  forget_changes();
 }
 
 // ---- Building and freeing

@@ -68,6 +68,7 @@ class Indexes final : private store::KeyObserver {
     std::uint64_t seed;
     std::size_t operator()(const std::string& name) const;
   };
+  // The set is never iterated.
   using Names = std::unordered_set<std::string, NameHash>;
 
   void key_changes(const store::Key& key) override;
@@ -83,6 +84,7 @@ class Indexes final : private store::KeyObserver {
   template <class Visit>
   void for_each_covering(std::string_view name, Visit visit) const;
   [[nodiscard]] bool is_covered(const store::Key& key) const;
+  void forget_changes();
   void update(std::string_view name);
   void begin_pass();
   [[nodiscard]] std::size_t continue_pass();
@@ -96,6 +98,7 @@ class Indexes final : private store::KeyObserver {
   std::uint64_t last_id_ = 0;
 
   Names changed_ = Names(0, NameHash{0});
+  std::vector<const std::string*> change_order_;  // the elements of `changed_`
   bool all_keys_changed_ = false;
   std::deque<std::string> departed_;  // the indexed keys of slots that were dropped
 

@@ -61,7 +61,10 @@ ReadRunner::ReadRunner(const ClientServices& services, RunningCommand& running, 
 // expiry must be committed before a client sees it, so such a read waits for an entry that carries the leader's clock.
 bool ReadRunner::run(Session& session) {
   Pending& head = session.pending.front();
-  if (runs_as_search(*head.command)) return run_search(session, head);
+  if ((head.command->categories & commands::kSearchCategory) != 0 && !head.refused) [[unlikely]] {
+    if (repeat_barrier(session, head)) return false;
+    if (runs_as_search(*head.command)) return run_search(session, head);
+  }
   // Skip pure reads for a client that can no longer be written to. WATCH and MIGRATE have side effects, so they still
   // run.
   if (session.write_failed && head.command->is(commands::kReadonly)) return true;
@@ -105,15 +108,21 @@ bool ReadRunner::run(Session& session) {
   return answered;
 }
 
-// A client cannot follow the redirect of a search, so a search whose barrier was cancelled gets another if it can.
+// Gives an FT.* read another barrier and returns true, if it needs one. A cancelled read is not redirected while this
+// node has a leader, because clients cannot follow a redirect for a command without keys.
+bool ReadRunner::repeat_barrier(Session& session, Pending& head) {
+  if (head.settled) return false;
+  // A cancelled read before a write must be answered now, because that write may be reported as lost.
+  const bool may_repeat =
+      !session.proxy.active && !session.closing && session.writes.pending == 0 && searches_.scans().barriers_can_pass();
+  if (head.cancelled ? !may_repeat : searches_.has_begun(session.id()) || still_leads(head)) return false;
+  head.cancelled = false;
+  head.batch = 0;
+  head.round = group_.reads().join(session.id());
+  return true;
+}
+
 bool ReadRunner::run_search(Session& session, Pending& head) {
-  const bool may_repeat = !session.proxy.active && !session.closing && searches_.scans().barriers_can_pass();
-  if (head.cancelled ? may_repeat : !searches_.has_begun(session.id()) && !still_leads(head)) {
-    head.cancelled = false;
-    head.batch = 0;
-    head.round = group_.reads().join(session.id());
-    return false;
-  }
   if (!session.write_failed) {
     CommandReader reader(std::string_view(session.arena).substr(head.offset, head.size));
     CommandHeader header;

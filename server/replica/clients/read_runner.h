@@ -45,6 +45,7 @@ class ReadRunner {
   std::size_t prefetch(std::span<const SessionId> sessions);
 
  private:
+  bool repeat_barrier(Session& session, Pending& head);
   bool run_search(Session& session, Pending& head);
   bool refuse_if_denied(Session& session, const Pending& head, Arguments arguments);
   void begin_lazy_expiry(const commands::Command& command);

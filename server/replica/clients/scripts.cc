@@ -65,7 +65,8 @@ bool Scripts::dispatch(Session& session, const Command& command, Arguments argum
 // as usual.
 std::string_view Scripts::busy_error(const Session& session, const Command& command) const {
   if (command.is(commands::kAllowBusy) && command.id != CommandId::kWatch) return {};
-  const bool reads = redirects_.reads_here(session) && command.is(commands::kReadonly);
+  const bool reads = (redirects_.reads_here(session) && command.is(commands::kReadonly)) ||
+                     (command.categories & commands::kSearchCategory) != 0;
   if (command.where == commands::Where::kLeader && !group_.leading() && !reads) return {};
   return state_.scripts().running()->busy_error();
 }

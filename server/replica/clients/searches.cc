@@ -62,7 +62,7 @@ bool Searches::answer(Session& session, Pending& head, Arguments arguments, std:
   }
   Running& running = found->second;
   if (!running.outcome) {
-    head.blocked = true;
+    head.blocked = running.waits = true;
     return false;
   }
   if (!*running.outcome) return reply.error(running.outcome->error().message), true;
@@ -102,7 +102,7 @@ SearchScans::Merged Searches::receiver(SessionId session) {
     if (outcome && running.is_sole && gatherer() != nullptr) outcome = Error{IndexScan::kOutdated, {}};
     running.outcome = std::move(outcome);
     running.work_ns += work_ns;
-    ended_.push_back(session);
+    if (std::exchange(running.waits, false)) ended_.push_back(session);
   };
 }
 
@@ -147,9 +147,7 @@ void Searches::turn(const std::function<void(Session&)>& resume) {
   cursors_.expire();
   time_out();
   for (const SessionId id : std::exchange(ended_, {})) {
-    // A search that ended within its first slice is answered already, and the session may have begun another.
-    const auto found = running_.find(id);
-    if (found == running_.end() || !found->second.outcome) continue;
+    if (!running_.contains(id)) continue;  // the client has disconnected
     Session& session = *sessions_.find(id);
     session.pending.front().blocked = false;
     resume(session);

@@ -63,6 +63,7 @@ class Searches {
     SearchScans::Id job = 0;
     bool is_sole = false;  // only this shard is searched
     bool gathering = false;
+    bool waits = false;          // the session's request is marked as blocked
     std::uint64_t until_us = 0;  // 0 if the search has no timeout
     std::uint64_t work_ns = 0;
     std::optional<Result<std::unique_ptr<search::Merge>>> outcome;

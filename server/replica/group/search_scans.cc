@@ -54,6 +54,7 @@ void SearchScans::cancel(Id id) {
 
 SearchScans::Job SearchScans::remove(Jobs::iterator at) {
   if (at->second.admitted) --admitted_;
+  if (&at->second == only_long_job_) only_long_job_ = nullptr;
   return std::move(jobs_.extract(at).mapped());
 }
 
@@ -82,6 +83,7 @@ bool SearchScans::can_advance(const Job& job) const {
   if (job.lost_barrier) return true;
   if (job.round > group_.reads().passed()) return false;
   if (job.is_long && !job.admitted && admitted_ >= kLongSearchesMax) return false;
+  if (only_long_job_ != nullptr && (job.is_long || job.admitted)) return &job == only_long_job_;
   return job.merge != nullptr || !job.scan || job.scan->can_advance();
 }
 
@@ -95,6 +97,7 @@ void SearchScans::turn() {
   indexes_.catch_up();
   if (indexes_.work_is_left()) build();
   if (jobs_.empty()) return;
+  check_memory();
   const Slice slice(host_);
   for (std::size_t slices = 0, passed_over = 0; passed_over < jobs_.size() && slices < kSearchSlicesPerTurn;) {
     auto at = jobs_.upper_bound(last_advanced_);
@@ -107,6 +110,17 @@ void SearchScans::turn() {
     ++slices;
     passed_over = 0;
   }
+}
+
+void SearchScans::check_memory() {
+  const Job* oldest = nullptr;
+  std::size_t bytes = 0;
+  for (const auto& [id, job] : jobs_) {
+    if (job.merge == nullptr) continue;
+    if (oldest == nullptr) oldest = &job;
+    bytes += job.merge->memory();
+  }
+  only_long_job_ = bytes > kMergeBytesMax ? oldest : nullptr;
 }
 
 void SearchScans::build() {

@@ -29,6 +29,8 @@ class SearchScans {
   using Merged = std::function<void(Result<std::unique_ptr<search::Merge>>, std::uint64_t work_ns)>;
 
   static constexpr std::size_t kLongSearchesMax = 8;
+  // While the merges together hold more than this, the oldest merge is the only long search that continues.
+  static constexpr std::size_t kMergeBytesMax = std::size_t{512} << 20;
 
   // All arguments must outlive this object.
   SearchScans(const Settings& settings, Host& host, Group& group, const Time& now)
@@ -80,6 +82,7 @@ class SearchScans {
   [[nodiscard]] Status prepare(Job& job);
   void admit_or_restart(Job& job);
   [[nodiscard]] Job remove(Jobs::iterator at);
+  void check_memory();
   void build();
 
   const Settings& settings_;
@@ -92,7 +95,8 @@ class SearchScans {
   Id last_id_ = 0;
   Id last_advanced_ = 0;  // the jobs take turns
   std::size_t admitted_ = 0;
-  std::optional<Slice> first_slices_;  // the time for the searches that begin in this event loop iteration
+  const Job* only_long_job_ = nullptr;  // set while the merges exceed kMergeBytesMax
+  std::optional<Slice> first_slices_;   // the time for the searches that begin in this event loop iteration
 };
 
 }  // namespace redraft::replica
