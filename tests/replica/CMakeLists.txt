@@ -7,3 +7,4 @@ if(NOT REDRAFT_SANITIZE)  # whose operators are not counted
 endif()
 redraft_test(lone_node_test early_clients_test.cc feature_level_test.cc replicaof_test.cc proposing_test.cc once_test.cc turn_bounds_test.cc LINK replica fault_file_system)
 redraft_test(membership_test map_changes_test.cc membership_test.cc transfer_window_test.cc LINK replica)
+add_subdirectory(search)
