@@ -1,0 +1,144 @@
+#include <gtest/gtest.h>
+
+#include "server/json/edits.h"
+#include "server/json/parse.h"
+#include "server/json/path.h"
+#include "server/json/pattern.h"
+#include "server/store/json.h"
+#include "tests/json/test_node.h"
+
+// The costs of operations in steps and bytes, and what happens at the limits.
+
+namespace redraft::json {
+namespace {
+
+// Returns an object with an array and an object of `count` children each.
+std::string wide_document(std::size_t count) {
+  std::string list;
+  std::string map;
+  for (std::size_t i = 0; i < count; ++i) {
+    const std::string item = std::string(R"({"id":)").append(std::to_string(i)).append(R"(,"tags":["a","b"]})");
+    list.append(i == 0 ? "" : ",").append(item);
+    map.append(i == 0 ? "\"m" : ",\"m").append(std::to_string(i)).append("\":").append(item);
+  }
+  return std::string(R"({"list":[)").append(list).append(R"(],"map":{)").append(map).append(R"(},"last":1})");
+}
+
+TEST(JsonLimits, ASmallChangeTouchesFewPagesOfALargeDocument) {
+  const std::string text = wide_document(40'000);
+  Budget unlimited;
+  const Pages pages(Pages::cut(text, 0, Page::kSizeMax, unlimited));
+  EXPECT_LT(pages.memory(), text.size() * 105 / 100);
+  for (const char* path : {"$.last", "$.list[31234].id", "$.list[-2].id", "$.map.m39000.id"}) {
+    Budget budget;
+    std::vector<Value> matches;
+    ASSERT_TRUE(Path::parse(path)->select(Value(pages), matches, budget).ok());
+    ASSERT_EQ(matches.size(), 1u);
+    Edits edits(Value(pages), budget);
+    edits.replace(matches[0], "123456");
+    ASSERT_TRUE(edits.finish().ok());
+    EXPECT_LE(edits.replacements().at(0).count, 2u);
+    EXPECT_LT(budget.spent(), text.size() / 16 / 20) << path;  // a twentieth of one pass over the text
+  }
+}
+
+TEST(JsonLimits, ALargeDocumentYieldsAndIsFreedInSlices) {
+  TestNode node;
+  ASSERT_EQ(node.run({"JSON.SET", "k", "$", wide_document(10'000)}), "+OK\r\n");
+  EXPECT_GT(std::exchange(node.yields, 0), 1u);
+  EXPECT_EQ(node.run({"JSON.GET", "k", "$..nothing"}), bulk("[]"));
+  EXPECT_GT(node.yields, 1u);
+  node.run({"DEL", "k"});
+  node.store->free_some(10);
+  EXPECT_EQ(node.store->garbage(), 1u);
+}
+
+TEST(JsonLimits, ADocumentTakesLittleMoreThanAString) {
+  for (const std::size_t count : {2u, 16u, 100u, 1000u}) {
+    TestNode strings;
+    TestNode documents;
+    strings.run({"SET", "user:1000", wide_document(count)});
+    documents.run({"JSON.SET", "user:1000", "$", wide_document(count)});
+    EXPECT_LE(documents.store->used_memory(), strings.store->used_memory() * 6 / 5) << count;
+  }
+}
+
+TEST(JsonLimits, APathStopsAtItsBudget) {
+  const std::string text = std::string(100, '[').append(100, ']');
+  Budget budget(100'000);
+  std::vector<Value> matches;
+  EXPECT_EQ(Path::parse("$..*..*..*..*..*..*")->select(Value(text), matches, budget).error().message,
+            too_many_steps().message);
+  EXPECT_LT(budget.spent(), 101'000u);
+  EXPECT_FALSE(Path::parse(std::string("$[?").append(1000, '(')).ok());
+  EXPECT_FALSE(Path::parse(std::string(Path::kLengthMax + 1, 'a')).ok());
+}
+
+TEST(JsonLimits, PatternsDoNotDependOnTheLibrarysVersion) {
+  const auto compiles = [](std::string_view text) {
+    Budget budget;
+    return Pattern::compile(text, budget).ok();
+  };
+  for (const char* text : {"", "(?i)é[а-я]", R"(^\d{3}-[[:alpha:]]+\\p$)", "[^a]{1000}", ".{1000}", "ꭰ"}) {
+    EXPECT_TRUE(compiles(text)) << text;
+  }
+  for (const char* text : {R"(\pL)", "(?i)ꭰ", "(?i)[a-я]", "(?<n>a)", "(abcdefghijkl){1000}", "(", "a\\"}) {
+    EXPECT_FALSE(compiles(text)) << text;
+  }
+}
+
+TEST(JsonLimits, AWriteThatWouldBeTooDeepOrTooLargeChangesNothing) {
+  TestNode node;
+  const std::string deep = std::string(127, '[').append(127, ']');
+  node.run({"JSON.SET", "k", "$", R"({"a":[],"b":{"a":[]}})"});
+  const std::string before = node.run({"JSON.GET", "k"});
+  const std::string too_deep = std::string("-ERR ").append(kTooDeep).append("\r\n");
+  for (const char* command : {"JSON.SET", "JSON.MSET", "JSON.MERGE", "JSON.ARRAPPEND"}) {
+    EXPECT_EQ(node.run({command, "k", "$..a", deep}), too_deep) << command;
+  }
+  EXPECT_EQ(node.run({"JSON.SET", "k", "$.b.c", deep}), too_deep);
+  EXPECT_EQ(node.run({"JSON.GET", "k"}), before);
+  EXPECT_EQ(node.run({"JSON.SET", "k", "$.a", deep}), "+OK\r\n");
+
+  node.run({"JSON.SET", "k", "$", wide_document(1000)});
+  const std::string megabyte = std::string("\"").append(1 << 20, 'x').append("\"");
+  EXPECT_EQ(node.run({"JSON.SET", "k", "$..id", megabyte}), std::string("-ERR ").append(kTooLarge).append("\r\n"));
+  EXPECT_EQ(node.run({"JSON.GET", "k"}), bulk(wide_document(1000)));
+}
+
+TEST(JsonLimits, AWriteToManyMatchesRespectsMaxmemory) {
+  TestNode node;
+  node.run({"JSON.SET", "k", "$", wide_document(100)});
+  node.store->set_setting("maxmemory", "1000000");
+  commands::MemoryBudget budget;
+  budget.read(*node.store);
+  budget.grant(1'000'000, 10'000);
+  node.budget = &budget;
+  const std::string value = std::string("\"").append(100, 'x').append("\"");
+  for (const char* command : {"JSON.SET", "JSON.MSET", "JSON.MERGE", "JSON.ARRAPPEND"}) {
+    EXPECT_TRUE(node.run({command, "k", "$..tags", value}).starts_with("-OOM")) << command;
+  }
+  EXPECT_EQ(node.run({"JSON.GET", "k"}), bulk(wide_document(100)));
+  EXPECT_EQ(node.run({"JSON.SET", "k", "$.last", value}), "+OK\r\n");
+  EXPECT_EQ(budget.charged(), 101);
+}
+
+TEST(JsonLimits, CorruptPagesAreRefused) {
+  const auto restores = [](const std::vector<std::string>& texts, std::size_t count) {
+    store::Shared shared;
+    const std::unique_ptr<store::Json> document = store::Json::restore_in_parts(shared);
+    bool ok = document->restore_header(std::string(1, static_cast<char>(count))).ok();
+    for (std::size_t i = 0; i < texts.size(); ++i)
+      ok = ok && document->restore_part(static_cast<char>(i) + texts[i]).ok();
+    return ok && document->restore_end().ok();
+  };
+  EXPECT_TRUE(restores({"[[1,", "2],", "3]"}, 3));
+  EXPECT_FALSE(restores({"[[1,", "2],"}, 3));
+  EXPECT_FALSE(restores({"[[1,", "2],"}, 2));
+  EXPECT_FALSE(restores({"[1", "2]"}, 2));
+  EXPECT_FALSE(restores({"[\"a,", "b\"]"}, 2));
+  EXPECT_FALSE(restores({"[1,", " 2]"}, 2));
+}
+
+}  // namespace
+}  // namespace redraft::json
