@@ -26,73 +26,30 @@ class Value::Scanner {
 
   // Moves to the comma or the closing bracket that ends the current child.
   void finish_child() {
-    const char* at = place_.at_;
-    std::uint32_t depth = level_;
-    for (;;) {
-      const char c = *at;
-      if (c == '"') {
-        at = skip_string(at, place_.end_);
-        continue;
-      }
-      if (c == '[' || c == '{') {
-        ++depth;
-      } else if (c == ']' || c == '}') {
-        if (depth == level_) break;
-        --depth;
-      } else if (c == ',') {
-        if (depth == level_) break;
-        if (at + 1 == place_.end_) {
-          place_.at_ = at;
-          depth = turn_page([this](const Page& page) { return page.depth_min() > level_; });
-          at = place_.at_;
-          continue;
-        }
-      }
-      ++at;
+    for (std::uint32_t depth = level_; !scan_page(depth);) {
+      depth = turn_page([this](const Page& page) { return page.depth_min() > level_; });
     }
-    place_.at_ = at;
-    ++steps_;
   }
 
   // Moves over up to `count` commas of the container, and returns how many there were.
   std::size_t pass_commas(std::size_t count) {
     std::size_t passed = 0;
-    while (passed < count) {
-      finish_child();
-      if (*place_.at_ != ',') break;
-      ++passed;
-      if (place_.at_ + 1 != place_.end_) {
-        ++place_.at_;
-        continue;
-      }
-      leave_nested(turn_page([&](const Page& page) {
-        if (page.depth_min() > level_) return true;
-        if (page.depth_min() < level_ || page.commas() >= count - passed) return false;
-        passed += page.commas();
-        return true;
-      }));
-    }
+    const auto skips = [&](const Page& page) {
+      if (page.commas() >= count - passed) return false;
+      passed += page.commas();
+      return true;
+    };
+    while (passed < count && advance(passed, skips)) continue;
     return passed;
   }
 
   // Moves from the start of a member to the member with that name.
   bool seek_name(std::string_view name) {
     const std::uint64_t hash = place_.pages_ == nullptr ? 0 : Page::hash_name(name);
-    for (bool at_name = true;;) {
-      if (at_name && is_at_name(name)) return true;
-      finish_child();
-      if (*place_.at_ != ',') return false;
-      at_name = true;
-      if (place_.at_ + 1 != place_.end_) {
-        ++place_.at_;
-        continue;
-      }
-      const std::uint32_t depth = turn_page([&](const Page& page) {
-        return page.depth_min() > level_ || (page.depth_min() == level_ && !page.may_have_name(hash));
-      });
-      at_name = depth == level_;
-      leave_nested(depth);
+    for (std::size_t passed = 0; !is_at_name(name);) {
+      if (!advance(passed, [hash](const Page& page) { return !page.may_have_name(hash); })) return false;
     }
+    return true;
   }
 
   // Returns the child that begins here.
@@ -129,19 +86,47 @@ class Value::Scanner {
     return pages[next].depth_at_begin();
   }
 
-  // Moves from the start of a page at `depth` to where the depth is that of the children. The page has such a place.
-  void leave_nested(std::uint32_t depth) {
+  // Moves from a place at `depth` to the end of the current child. Returns false at the page's last comma if the child
+  // continues after it.
+  bool scan_page(std::uint32_t depth) {
     const char* at = place_.at_;
-    while (depth > level_) {
-      if (*at == '"') {
+    for (;;) {
+      const char c = *at;
+      if (c == '"') {
         at = skip_string(at, place_.end_);
         continue;
       }
-      const char c = *at++;
-      if (c == '[' || c == '{') ++depth;
-      if (c == ']' || c == '}') --depth;
+      if (c == '[' || c == '{') {
+        ++depth;
+      } else if (c == ']' || c == '}') {
+        if (depth == level_) break;
+        --depth;
+      } else if (c == ',' && (depth == level_ || at + 1 == place_.end_)) {
+        break;
+      }
+      ++at;
     }
     place_.at_ = at;
+    ++steps_;
+    return depth == level_;
+  }
+
+  // Moves to the start of a later child, or returns false at the closing bracket. `commas` counts the container's
+  // commas that are read. `skips` decides whether to pass over a page that has children of the container and not its
+  // end.
+  template <class Skips>
+  bool advance(std::size_t& commas, Skips skips) {
+    std::uint32_t depth = level_;
+    do {
+      if (scan_page(depth)) {
+        if (*place_.at_ != ',') return false;
+        ++commas;
+        if (place_.at_ + 1 != place_.end_) return ++place_.at_, true;
+      }
+      depth = turn_page(
+          [&](const Page& page) { return page.depth_min() > level_ || (page.depth_min() == level_ && skips(page)); });
+    } while (depth != level_);
+    return true;
   }
 
   void charge() {

@@ -87,8 +87,8 @@ std::string shown(std::string_view reply, bool sorted) {
   return out;
 }
 
-constexpr std::array<std::string_view, 11> kEventNames{"generic", "string", "list",    "set",     "hash", "zset",
-                                                       "stream",  "array",  "expired", "evicted", "new"};
+constexpr std::array<std::string_view, 12> kEventNames{"generic", "string", "list",    "set",     "hash", "zset",
+                                                       "stream",  "array", "module", "expired", "evicted", "new"};
 
 }  // namespace
 

@@ -111,7 +111,7 @@ TEST(JsonLimits, AWriteToManyMatchesRespectsMaxmemory) {
   node.run({"JSON.SET", "k", "$", wide_document(100)});
   node.store->set_setting("maxmemory", "1000000");
   commands::MemoryBudget budget;
-  budget.read(*node.store);
+  budget.load(*node.store);
   budget.grant(1'000'000, 10'000);
   node.budget = &budget;
   const std::string value = std::string("\"").append(100, 'x').append("\"");

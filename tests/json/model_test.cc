@@ -260,7 +260,7 @@ class Oracle {
 // Includes the ends of the pages, which the audit compares.
 std::string digests(const store::Store& store) {
   store::NoBreather nobody;
-  return store.digest(nobody) + store.digest_of_part(0, "k", 0, ~std::uint64_t{0}, nobody);
+  return store.digest_of(0, "k") + store.digest_of_part(0, "k", 0, ~std::uint64_t{0}, nobody);
 }
 
 void check_against_model(std::uint64_t seed, std::size_t size, int steps) {
