@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <string>
@@ -108,7 +109,9 @@ void clusterscan(Context& context) {
 
   std::vector<std::string_view> keys;
   const std::uint64_t number = scan_keys(context, cursor->number(), options->count, [&](const auto& key) {
-    if (options->type && !equals_ignoring_case(*options->type, store::type_name(key.type()))) return;
+    if (options->type && !std::ranges::equal(*options->type, store::type_name(key.type()), {}, to_lower, to_lower)) {
+      return;
+    }
     if (only && store::slot_of(key.name()) != *only) return;
     if (end_slot < store::kSlotCount && store::slot_of(key.name()) >= end_slot) return;
     if (options->matches(key.name())) keys.push_back(key.name());

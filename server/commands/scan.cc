@@ -1,5 +1,6 @@
 #include "server/commands/table/generic.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -68,7 +69,9 @@ void scan(Context& context) {
     const std::uint32_t end = end_of_scan(context, *cursor);
     const auto visit = [&](const store::Key& key) {
       if (end < store::kSlotCount && store::slot_of(key.name()) >= end) return;
-      if (options->type && !equals_ignoring_case(*options->type, store::type_name(key.type()))) return;
+      if (options->type && !std::ranges::equal(*options->type, store::type_name(key.type()), {}, to_lower, to_lower)) {
+        return;
+      }
       if (matches(key.name())) page.add(key.name());
     };
     next = scan_keys(context, *cursor, options->count, visit, matches);

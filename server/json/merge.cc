@@ -21,7 +21,7 @@ class MemberFinder {
     if (++lookups_ == kLookupsWithoutIndex) size_ = object_.size(&budget_);
     if (index_.empty() && size_ != 0 && size_ <= Path::kMatchesMax &&
         budget_.spent() - spent_before_ > size_ * kStepsPerMember) {
-      for (auto member = object_.first(); member; member = member->next(&budget_)) {
+      for (auto member = object_.first(&budget_); member; member = member->next(&budget_)) {
         budget_.spend(kStepsPerMember);
         index_.emplace(member->escaped_name(), *member);
       }
@@ -58,7 +58,7 @@ void merge_one(const Value& target, const Value& patch, Edits& edits) {
   }
   MemberFinder finder(target, budget);
   std::size_t removed = 0;
-  for (auto member = patch.first(); member && !edits.failed(); member = member->next(&budget)) {
+  for (auto member = patch.first(&budget); member && !edits.failed(); member = member->next(&budget)) {
     budget.spend_on_text(member->escaped_name().size());
     if (const std::optional<Value> found = finder.find(member->escaped_name())) {
       merge_one(*found, *member, edits);
@@ -115,7 +115,7 @@ Status merge(std::vector<Value> targets, const Value& patch, Edits& edits) {
 void append_merged(const Value& patch, std::string& to, Budget& budget) {
   if (!patch.is_object()) return patch.append_text(to, &budget);
   char separator = '{';
-  for (auto member = patch.first(); member && !budget.exhausted(); member = member->next(&budget)) {
+  for (auto member = patch.first(&budget); member && !budget.exhausted(); member = member->next(&budget)) {
     if (member->is_null()) continue;
     to += std::exchange(separator, ',');
     append_member_name(*member, to);

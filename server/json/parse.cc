@@ -1,11 +1,6 @@
 #include "server/json/parse.h"
 
 #include <fast_float/fast_float.h>
-#if defined(__SSE2__)
-#include <emmintrin.h>
-#elif defined(__ARM_NEON)
-#include <arm_neon.h>
-#endif
 
 #include <algorithm>
 #include <array>
@@ -16,53 +11,22 @@
 #include <numeric>
 #include <vector>
 
+#include "server/json/characters.h"
 #include "server/json/print.h"
+#include "server/json/quick_check.h"
 #include "server/json/tokens.h"
 #include "server/json/value.h"
 
 namespace redraft::json {
 namespace {
 
-bool is_digit(char c) {
-  return static_cast<unsigned char>(c - '0') < 10;
-}
-
-// Returns the first quote, backslash, control character or byte outside ASCII, or `end`.
-[[gnu::always_inline]] inline const char* skip_plain(const char* at, const char* end) {
-#if defined(__SSE2__)
+// Returns the first byte that is not plain, or `end`.
+const char* skip_plain(const char* at, const char* end) {
   for (; end - at >= 16; at += 16) {
-    const __m128i bytes = _mm_loadu_si128(reinterpret_cast<const __m128i*>(at));
-    // Flipping bit 1 maps the quote to 0x20 and leaves the control characters below it. Bytes from 0x80 are negative.
-    const __m128i low = _mm_cmpgt_epi8(_mm_set1_epi8(0x21), _mm_xor_si128(bytes, _mm_set1_epi8(2)));
-    const int mask = _mm_movemask_epi8(_mm_or_si128(low, _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\'))));
-    if (mask != 0) return at + std::countr_zero(static_cast<unsigned>(mask));
+    if (const std::uint64_t bits = special_bits(at); bits != 0) return at + std::countr_zero(bits);
   }
-#elif defined(__ARM_NEON)
-  for (; end - at >= 16; at += 16) {
-    const int8x16_t bytes = vld1q_s8(reinterpret_cast<const std::int8_t*>(at));
-    const uint8x16_t low = vcltq_s8(veorq_s8(bytes, vdupq_n_s8(2)), vdupq_n_s8(0x21));
-    const uint8x16_t found = vorrq_u8(low, vceqq_s8(bytes, vdupq_n_s8('\\')));
-    const std::uint64_t mask = vget_lane_u64(vreinterpret_u64_u8(vshrn_n_u16(vreinterpretq_u16_u8(found), 4)), 0);
-    if (mask != 0) return at + std::countr_zero(mask) / 4;
-  }
-#endif
-  while (at != end && static_cast<signed char>(*at) >= 0x20 && *at != '"' && *at != '\\') ++at;
+  while (at != end && is_plain(*at)) ++at;
   return at;
-}
-
-// Returns the length of the UTF-8 sequence that begins with a byte outside ASCII, or 0 if it is malformed.
-std::size_t utf8_length(const char* at, const char* end) {
-  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(at[i]); };
-  const unsigned lead = byte(0);
-  const std::size_t length = lead < 0xc2 || lead > 0xf4 ? 0 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-  if (length == 0 || static_cast<std::size_t>(end - at) < length) return 0;
-  const unsigned low = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
-  const unsigned high = lead == 0xed ? 0x9f : lead == 0xf4 ? 0x8f : 0xbf;
-  if (byte(1) < low || byte(1) > high) return 0;
-  for (std::size_t i = 2; i < length; ++i) {
-    if ((byte(i) & 0xc0) != 0x80) return 0;
-  }
-  return length;
 }
 
 void append_utf8(std::uint32_t code, std::string& to) {
@@ -73,7 +37,7 @@ void append_utf8(std::uint32_t code, std::string& to) {
 }
 
 // Hashes the length and both ends of a quoted name, which has at least two bytes. Only speed depends on the result.
-[[gnu::always_inline]] inline std::uint32_t hash_ends(const char* at, std::size_t size) {
+std::uint32_t hash_ends(const char* at, std::size_t size) {
   const auto ends = [&]<class Word>(Word first) {
     Word last;
     std::memcpy(&first, at, sizeof first);
@@ -166,14 +130,14 @@ class Parser {
     return at;
   }
   // Returns whether `c` is next, after moving `at` over any white space.
-  [[gnu::always_inline]] bool finds(const char*& at, char c) {
+  bool finds(const char*& at, char c) {
     if (is_at(at, c)) [[likely]]
       return true;
     at = space(at);
     return is_at(at, c);
   }
 
-  [[gnu::always_inline]] const char* value(const char* at, std::size_t depth) {
+  const char* value(const char* at, std::size_t depth) {
     if (at != end_) [[likely]] {
       if (*at == '"') return string(at);
       if (is_digit(*at)) return number(at);
@@ -202,11 +166,11 @@ class Parser {
     }
   }
 
-  [[gnu::always_inline]] const char* word(const char* at, std::string_view expected) {
+  const char* word(const char* at, std::string_view expected) {
     return std::string_view(at, end_).starts_with(expected) ? at + expected.size() : fail(at, "expected ident");
   }
 
-  [[gnu::always_inline]] const char* string(const char* at) {
+  const char* string(const char* at) {
     at = skip_plain(at + 1, end_);
     return is_at(at, '"') ? at + 1 : rest_of_string(at);
   }
@@ -233,7 +197,7 @@ class Parser {
   }
   const char* escape_sequence(const char* at) {
     if (at + 1 == end_) return fail(end_, "EOF while parsing a string");
-    if (std::string_view("\"\\bfnrt").find(at[1]) != std::string_view::npos) return at + 2;
+    if (is_canonical_escape(at[1])) return at + 2;
     if (at[1] == '/') return drop(at, at + 1), at + 2;
     std::uint32_t code = 0;
     if (!code_unit(at, code)) return fail(at + 1, "invalid escape");
@@ -257,7 +221,7 @@ class Parser {
     return out_.size() > kTextMax ? fail(from, kTooLarge) : to;
   }
 
-  [[gnu::always_inline]] const char* digits(const char* at) const {
+  const char* digits(const char* at) const {
     while (at != end_ && is_digit(*at)) ++at;
     return at;
   }
@@ -276,9 +240,7 @@ class Parser {
       if (*whole == '0' && whole != start) return convert_double(start, at);
       return at - whole <= 18 || fits_64_bits(start, at) ? at : convert_double(start, at);
     }
-    // A double tells all decimals of up to 15 digits apart, so these digits are its shortest ones.
-    const bool is_short = at - whole <= 16 && (at[-1] != '0' || at == point + 2);
-    return is_short && !std::string_view(whole, at).starts_with("0.00000") ? at : convert_double(start, at);
+    return is_short_decimal(whole, point, at) ? at : convert_double(start, at);
   }
   static bool fits_64_bits(const char* from, const char* to) {
     std::int64_t negative = 0;
@@ -403,10 +365,12 @@ class Parser {
 }  // namespace
 
 Result<Parsed> parse(std::string_view text, std::string& scratch, Budget* budget) {
+  if (const std::optional<std::size_t> depth = quick_check(text)) return Parsed{text, *depth};
   return Parser(text, scratch, budget, true).run();
 }
 
 bool is_intact(std::string_view canonical, Budget* budget) {
+  if (quick_check(canonical)) return true;
   std::string scratch;
   const Result<Parsed> parsed = Parser(canonical, scratch, budget, false).run();
   return parsed && (parsed->text.data() == canonical.data() || parsed->text == canonical);

@@ -60,14 +60,14 @@ class Evaluator {
   void descend(const Segment& segment, const Value& top, std::vector<Value>& to) {
     apply(segment, top, to);
     std::vector<Value> parents;
-    for (std::optional<Value> value = top.first(); (value || !parents.empty()) && !stopped();) {
+    for (std::optional<Value> value = top.first(&budget_); (value || !parents.empty()) && !stopped();) {
       if (!value) {
         value = parents.back().next(&budget_);
         parents.pop_back();
       } else if (value->is_container()) {
         apply(segment, *value, to);
         parents.push_back(*value);
-        value = value->first();
+        value = value->first(&budget_);
       } else {
         value = value->next(&budget_);
       }
@@ -92,7 +92,7 @@ class Evaluator {
           break;
         case Selector::Type::kAll:
         case Selector::Type::kFilter:
-          for (auto child = value.first(); child && !stopped(); child = child->next(&budget_)) {
+          for (auto child = value.first(&budget_); child && !stopped(); child = child->next(&budget_)) {
             if (selector.filter == nullptr || holds(*selector.filter, *child)) add(child, to);
           }
           break;

@@ -53,12 +53,13 @@ class Value::Scanner {
   }
 
   // Returns the child that begins here.
-  [[nodiscard]] Value child(bool is_member) const {
+  [[nodiscard]] Value child(bool is_member) {
     Value value = place_;
     value.name_size_ = 0;
     if (is_member) {
       value.at_ = skip_string(place_.at_, place_.end_) + 1;
       value.name_size_ = static_cast<std::uint32_t>(value.at_ - place_.at_);
+      steps_ += value.name_size_ / 16;
     }
     return value;
   }
@@ -218,18 +219,15 @@ std::optional<Value> Value::find_escaped(std::string_view name, Budget* budget) 
   return scanner.child(true);
 }
 
-std::optional<Value> Value::first() const {
-  if (!is_container() || empty()) return std::nullopt;
-  return Scanner(*this, at_ + 1, depth_ + 1, nullptr).child(is_object());
+std::optional<Value> Value::first(Budget* budget) const {
+  return at(0, budget);
 }
 
 std::optional<Value> Value::next(Budget* budget) const {
   if (depth_ == 0) return std::nullopt;
   Scanner scanner(*this, at_, depth_, budget);
   if (scanner.pass_commas(1) == 0) return std::nullopt;
-  const Value value = scanner.child(name_size_ != 0);
-  if (budget != nullptr) budget->spend(value.name_size_ / 16);
-  return value;
+  return scanner.child(name_size_ != 0);
 }
 
 Position Value::end(Budget* budget) const {
@@ -295,8 +293,9 @@ bool equal(const Value& a, const Value& b, Budget& budget) {
   }
   if (a.is_array() != b.is_array()) return false;
   // The children of `b` are stepped through in any case, to compare the counts.
-  std::optional<Value> other = b.first();
-  for (std::optional<Value> child = a.first(); child; child = child->next(&budget), other = other->next(&budget)) {
+  std::optional<Value> other = b.first(&budget);
+  for (std::optional<Value> child = a.first(&budget); child;
+       child = child->next(&budget), other = other->next(&budget)) {
     if (!other) return false;
     std::optional<Value> partner = other;
     if (a.is_object()) {

@@ -63,7 +63,7 @@ class Value {
   [[nodiscard]] std::optional<Value> find(std::string_view name, Budget* budget = nullptr) const;
   [[nodiscard]] std::optional<Value> find_escaped(std::string_view name, Budget* budget = nullptr) const;
   // Iterate with: for (auto child = value.first(); child; child = child->next()). A scalar has no first child.
-  [[nodiscard]] std::optional<Value> first() const;
+  [[nodiscard]] std::optional<Value> first(Budget* budget = nullptr) const;
   [[nodiscard]] std::optional<Value> next(Budget* budget = nullptr) const;
   // Return the name of a value that is an object's member.
   [[nodiscard]] std::string_view name(std::string& scratch) const;

@@ -24,12 +24,15 @@ inline bool is_canonical(std::string_view text) {
 inline bool fuzz_text(std::string_view input) {
   std::string scratch;
   const Result<Parsed> parsed = parse(input, scratch);
+  std::string again;
+  const Result<Parsed> slowly = parse(std::string(input).append(" "), again);  // the space defeats `quick_check`
+  ensure(parsed.ok() == slowly.ok(), "the quick check accepts only valid text");
   if (!parsed) return false;
+  ensure(parsed->text == slowly->text && parsed->depth == slowly->depth, "the quick check accepts only canonical text");
   ensure(is_canonical(parsed->text), "canonical text parses to itself");
   const Value root(parsed->text);
   std::string pretty;
   ensure(print(root, {.indent = "\t", .newline = "\n", .space = " "}, 0, kTextMax, pretty), "a small text is printed");
-  std::string again;
   ensure(parse(pretty, again)->text == parsed->text, "white space changes nothing");
   Budget budget;
   ensure(equal(root, root, budget), "a value equals itself");

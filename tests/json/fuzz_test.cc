@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "server/json/quick_check.h"
 #include "tests/json/fuzz_bodies.h"
 #include "tests/json/mutate.h"
 
@@ -14,6 +15,21 @@ TEST(JsonFuzz, MutatedTexts) {
   Random random(1);
   int accepted = 0;
   for (int i = 0; i < 20000; ++i) accepted += fuzz_text(mutated(seed, "{}[],:\"\\ 019.e-u", random)) ? 1 : 0;
+  EXPECT_GT(accepted, 1000);
+}
+
+TEST(JsonFuzz, MutatedCanonicalTexts) {
+  const std::string seed =
+      R"({"a":[0,-1,0.00001,12345678901234.5,123456789012345678,true,false,null,[],{}],"a1":{"a":"é\n","aa":{"":1},)"
+      R"("a long name of 1":"\\","a long name of 11":-0.0}})";
+  ASSERT_EQ(quick_check(seed), 3u);
+  Random random(3);
+  int accepted = 0;
+  for (int i = 0; i < 30000; ++i) {
+    const std::string text = mutated(seed, "{}[],:\"\\019.e-a", random);
+    fuzz_text(text);
+    accepted += quick_check(text) ? 1 : 0;
+  }
   EXPECT_GT(accepted, 1000);
 }
 

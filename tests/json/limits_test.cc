@@ -70,6 +70,9 @@ TEST(JsonLimits, APathStopsAtItsBudget) {
   EXPECT_EQ(Path::parse("$..*..*..*..*..*..*")->select(Value(text), matches, budget).error().message,
             too_many_steps().message);
   EXPECT_LT(budget.spent(), 101'000u);
+  const std::string long_name = std::string("{\"").append(1 << 20, 'n').append("\":1}");
+  Budget for_names(100'000);
+  EXPECT_FALSE(Path::parse("$[*,*,*]")->select(Value(long_name), matches, for_names).ok());
   EXPECT_FALSE(Path::parse(std::string("$[?").append(1000, '(')).ok());
   EXPECT_FALSE(Path::parse(std::string(Path::kLengthMax + 1, 'a')).ok());
 }

@@ -6,6 +6,7 @@
 #include "server/commands/json/call.h"
 #include "server/commands/memory_claims.h"
 #include "server/commands/table/json.h"
+#include "server/commands/transient_memory.h"
 #include "server/json/merge.h"
 
 namespace redraft::commands {
@@ -75,6 +76,7 @@ class JsonKeyPlan {
     if (!whole_.empty()) take_result();
     return true;
   }
+  [[nodiscard]] std::size_t copied_bytes() const { return copy_.size(); }
   [[nodiscard]] std::size_t size_before() const { return document_ == nullptr ? 0 : document_->size(); }
   [[nodiscard]] std::size_t size_after() const {
     if (edits_) return size_before() + edits_->added_bytes() - edits_->removed_bytes();
@@ -172,11 +174,12 @@ void json_mset(Context& context) {
     if (plan == nullptr) plan = &plans.emplace_back(call, context.argument(i));
     plan->add({i + 1, *value});
   }
+  WorkingMemory copies(context);
   std::uint64_t before = 0;
   std::uint64_t after = 0;
   for (JsonKeyPlan& plan : plans) {
     call.budget.spend(20);
-    if (!plan.prepare()) return;
+    if (!plan.prepare() || !copies.add(plan.copied_bytes())) return;
     before += plan.size_before();
     after += plan.size_after();
     if (after > before + 4 * json::kTextMax) return context.reply.error("ERR the command would add more than 2 GiB");
