@@ -160,7 +160,8 @@ Result<Key*> Restorer::read_key(std::string_view& body) {
   }
   if (!take_bytes(body, bytes)) return malformed("value");
   const bool is_json = static_cast<Type>(detail) == Type::kJson;
-  std::unique_ptr<Object> object = is_json ? Json::restore(store_->shared_, bytes) : make_object(detail, store_->shared_);
+  std::unique_ptr<Object> object =
+      is_json ? Json::restore(store_->shared_, bytes) : make_object(detail, store_->shared_);
   if (object == nullptr) return malformed("value");
   if (Status decoded = is_json ? Done{} : object->decode(bytes); !decoded) return decoded.error();
   return KeyBlock::make(name, KeyBlock::object_value(object.release()), deadline, access);

@@ -116,8 +116,8 @@ bool same(const Value& value, simdjson::dom::element expected) {
 }
 
 TEST(JsonParse, AgreesWithSimdjsonOnMutatedTexts) {
-  const std::string seed =
-      R"( {"a":[1,-20,2.50,1e3,true,false,null], "b\"":{"a long name with spaces":"\ud83d\ude00\/é€\n\\"},"c":[[],{}]})";
+  const std::string seed = R"( {"a":[1,-20,2.50,1e3,true,false,null], )"
+                           R"("b\"":{"a long name with spaces":"\ud83d\ude00\/é€\n\\"},"c":[[],{}]})";
   simdjson::dom::parser oracle;
   Random random(5);
   int accepted = 0;
