@@ -37,3 +37,9 @@ target_link_libraries(commands PRIVATE json_commands)
 
 add_subdirectory(search)
 target_link_libraries(commands PUBLIC search_commands)
+
+add_library(bloom_commands OBJECT bloom/access.cc bloom/chunks.cc bloom/reads.cc bloom/writes.cc)
+add_library(rdb_modules OBJECT rdb/cbor.cc rdb/module_data.cc rdb/module_values.cc rdb/search_indexes.cc)
+target_link_libraries(bloom_commands PRIVATE store resp)
+target_link_libraries(rdb_modules PRIVATE store resp)
+target_link_libraries(commands PRIVATE bloom_commands rdb_modules)

@@ -11,6 +11,7 @@
 #include "server/commands/docs.h"
 #include "server/commands/glob.h"
 #include "server/commands/letter_case.h"
+#include "server/commands/modules.h"
 #include "server/commands/table.h"
 
 namespace redraft::commands {
@@ -367,11 +368,13 @@ void answer_list(Arguments options, resp::Writer& reply, store::Steps& steps) {
       if (equals_ignoring_case(options[2], name)) category = bit;
     }
   }
+  for (const BuiltInModule& module : kBuiltInModules) {
+    if (by_module && options[2] == module.name) category = module.category;
+  }
   const auto deferred = reply.defer();
   std::size_t found = 0;
   for (const Command& command : all_commands()) {
-    if (by_module) break;  // no command comes from a module
-    if (by_category && (command.categories & category) == 0) continue;
+    if ((by_category || by_module) && (command.categories & category) == 0) continue;
     if (by_pattern && !glob_matches(options[2], command.name, steps, true)) continue;
     reply.bulk(command.name);
     ++found;

@@ -30,7 +30,8 @@ enum class Form : std::uint8_t {
   kTrimmed,
   kRead,
   kClaimed,
-  kFromHandler,  // send the commands that the handler passed to `add_effect`
+  kFromHandler,   // send the commands that the handler passed to `add_effect`
+  kDroppedIndex,  // send FT.DROPINDEX without DD, and then the deletions
 };
 
 struct CommandForm {
@@ -47,6 +48,11 @@ constexpr auto kForms = std::to_array<CommandForm>({
     {"arring", Form::kSame},
     {"arseek", Form::kSame},
     {"arset", Form::kSame},
+    {"bf.add", Form::kSame},
+    {"bf.insert", Form::kSame},
+    {"bf.loadchunk", Form::kSame},
+    {"bf.madd", Form::kSame},
+    {"bf.reserve", Form::kSame},
     {"bitfield", Form::kSame},
     {"blmove", Form::kMoved},
     {"blmpop", Form::kPoppedMany},
@@ -63,6 +69,12 @@ constexpr auto kForms = std::to_array<CommandForm>({
     {"expireat", Form::kExpiry},
     {"flushall", Form::kSame},
     {"flushdb", Form::kSame},
+    {"ft.aliasadd", Form::kAlways},
+    {"ft.aliasdel", Form::kAlways},
+    {"ft.aliasupdate", Form::kAlways},
+    {"ft.alter", Form::kAlways},
+    {"ft.create", Form::kAlways},
+    {"ft.dropindex", Form::kDroppedIndex},
     {"function|delete", Form::kAlways},
     {"function|flush", Form::kAlways},
     {"function|load", Form::kAlways},
@@ -86,6 +98,20 @@ constexpr auto kForms = std::to_array<CommandForm>({
     {"incr", Form::kSame},
     {"incrby", Form::kSame},
     {"increx", Form::kString},
+    {"json.arrappend", Form::kSame},
+    {"json.arrinsert", Form::kSame},
+    {"json.arrpop", Form::kSame},
+    {"json.arrtrim", Form::kSame},
+    {"json.clear", Form::kSame},
+    {"json.del", Form::kSame},
+    {"json.forget", Form::kSame},
+    {"json.merge", Form::kSame},
+    {"json.mset", Form::kSame},
+    {"json.numincrby", Form::kSame},
+    {"json.nummultby", Form::kSame},
+    {"json.set", Form::kSame},
+    {"json.strappend", Form::kSame},
+    {"json.toggle", Form::kSame},
     {"linsert", Form::kSame},
     {"lmove", Form::kSame},
     {"lmpop", Form::kPoppedMany},
@@ -213,7 +239,8 @@ bool Effects::put_command(Context& context, std::string_view reply) {
   }
   // PFDEBUG SIMD changes nothing, and Redis 7 does not know it.
   if (context.command->name == "pfdebug" && option_is(context, 1, "simd")) return true;
-  if (form == Form::kValues) return false;
+  if (form == Form::kDroppedIndex) put_same(context, context.command->name, 2);
+  if (form == Form::kValues || form == Form::kDroppedIndex) return false;
   if (form == Form::kFromHandler || (form == Form::kString && !handler_effects_.empty())) {
     return put_handler_effects(), true;
   }

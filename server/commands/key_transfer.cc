@@ -10,6 +10,8 @@
 #include "server/commands/serialization.h"
 #include "server/commands/value_parts.h"
 #include "server/store/array.h"
+#include "server/store/bloom.h"
+#include "server/store/json.h"
 
 namespace redraft::commands {
 
@@ -83,6 +85,8 @@ std::unique_ptr<store::Object> make_small_object(store::Store& store, store::Typ
       return store.make_object<store::SortedSet>();
     case store::Type::kArray:
       return store.make_object<store::Array>();
+    case store::Type::kBloom:
+      return store.make_object<store::Bloom>();
     default:
       return nullptr;
   }
@@ -92,6 +96,10 @@ std::unique_ptr<store::Object> load_transferred_object(store::Store& store, Tran
                                                        std::uint64_t shift_ms, store::Breather& breather) {
   if (bytes.empty()) return nullptr;
   if (form == TransferForm::kExpiringHash) return load_expiring_hash(store, bytes, shift_ms, breather);
+  if (form == TransferForm::kSmallObject && static_cast<store::Type>(bytes.front()) == store::Type::kJson) {
+    Result<std::unique_ptr<store::Json>> document = store::Json::parse(store, bytes.substr(1));
+    return document ? std::move(*document) : nullptr;
+  }
   if (form == TransferForm::kSmallObject) {
     std::unique_ptr<store::Object> object = make_small_object(store, static_cast<store::Type>(bytes.front()));
     if (object == nullptr || !object->decode(bytes.substr(1))) return nullptr;

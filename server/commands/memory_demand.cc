@@ -30,6 +30,7 @@ Growth growth_of(const Command& command, std::span<const std::string_view> argum
     };
     mark(Growth::kOverwrites, {"getset", "mset", "msetex", "psetex", "set", "setex"});
     mark(Growth::kOpenEnded, {"eval", "evalsha", "fcall"});
+    mark(Growth::kOpenEnded, {"bf.add", "bf.insert", "bf.loadchunk", "bf.madd", "bf.reserve"});
     mark(Growth::kOpenEnded, {"bitfield", "bitop", "pfmerge", "setbit", "setrange"});
     mark(Growth::kOpenEnded, {"copy", "restore", "restore-asking", "sort"});
     mark(Growth::kOpenEnded, {"sdiffstore", "sinterstore", "sunionstore"});

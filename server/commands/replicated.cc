@@ -9,6 +9,7 @@
 #include "server/commands/effects.h"
 #include "server/commands/serialization.h"
 #include "server/commands/table/cluster.h"
+#include "server/search/catalog.h"
 #include "server/store/store.h"
 
 // The replication link (REPLICAOF) sends these in addition to the source's own commands:
@@ -45,6 +46,7 @@ void stage_key(Context& context) {
 
 void end_dump(Context& context) {
   context.store.adopt_staged();
+  search::drop_indexes(context.store);  // the link sends the indexes of the dump next
   if (const std::string count = context.store.setting(kLeftOutOfDump).value_or(""); !count.empty()) {
     set_left_out(context.store, kLeftOutOfData, count);
     set_left_out(context.store, kLeftOutOfDump, {});

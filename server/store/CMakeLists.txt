@@ -1,5 +1,6 @@
 # The replicated keyspace. Sees the basics and, for numbers, resp; docs in README.md.
 add_library(store
+  bloom.cc bloom_layer.cc
   access_clock.cc idempotency_table.cc consumer_group.cc deadlines.cc digest.cc expiring_fields.cc hash.cc key.cc integers.cc list.cc
   list_chunk.cc listpack_size.cc long_string.cc packed.cc part.cc ranking.cc restorer.cc scripts.cc set.cc slot.cc
   sorted_set.cc store.cc store_expiry.cc store_fields.cc store_keys.cc store_sampling.cc store_search.cc store_strings.cc stream.cc

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "server/store/array.h"
+#include "server/store/bloom.h"
 #include "server/store/json.h"
 #include "server/store/store.h"
 #include "server/store/stream.h"
@@ -22,6 +23,8 @@ std::unique_ptr<Object> make_object(std::uint8_t type, Shared& shared) {
       return std::make_unique<Hash>(shared);
     case Type::kSortedSet:
       return std::make_unique<SortedSet>(shared);
+    case Type::kBloom:
+      return std::make_unique<Bloom>(shared);
     case Type::kStream:
       return std::make_unique<Stream>(shared);
     case Type::kArray:

@@ -53,7 +53,7 @@ Status SnapshotKeyReader::survey_leaf(std::string_view body) {
     if (std::string_view header; is_small_object && type == Type::kStream && take_bytes(bytes, header)) {
       needs_redis8_ |= Stream::has_redis8_state(header);
     }
-    has_arrays_ |= kind == Restorer::kObjectKind && type == Type::kArray;
+    if (kind == Restorer::kObjectKind) types_.set(static_cast<std::size_t>(type));
   }
   return Done{};
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <bitset>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -29,8 +30,8 @@ class SnapshotKeyReader {
   [[nodiscard]] bool fields_expire() const { return fields_expire_; }
   // Returns whether any value has state that only the RDB format of Redis 8 keeps. Valid after the survey.
   [[nodiscard]] bool needs_redis8() const { return needs_redis8_; }
-  // Returns whether any value is an array. Valid after the survey.
-  [[nodiscard]] bool has_arrays() const { return has_arrays_; }
+  // Returns whether any value other than a short string has this type. Valid after the survey.
+  [[nodiscard]] bool has(Type type) const { return types_[static_cast<std::size_t>(type)]; }
   // Calls `visit` for each key that `piece` completes. Errors are kCorrupt.
   [[nodiscard]] Status add(std::string_view piece);
   [[nodiscard]] Status finish() const;
@@ -55,7 +56,7 @@ class SnapshotKeyReader {
   RecordSplitter surveyed_;
   bool fields_expire_ = false;
   bool needs_redis8_ = false;
-  bool has_arrays_ = false;
+  std::bitset<256> types_;
   RecordSplitter pieces_;
   std::map<const Object*, std::uint64_t> numbers_;     // the id in the stream of each incomplete large value
   std::map<std::uint64_t, std::uint64_t> parts_left_;  // the number of parts still to come, by id

@@ -7,7 +7,9 @@
 #include "server/commands/rdb/arrays.h"
 #include "server/commands/rdb/compact_hash.h"
 #include "server/commands/rdb/listpack.h"
+#include "server/commands/rdb/module_values.h"
 #include "server/commands/rdb/old_forms.h"
+#include "server/commands/rdb/skip.h"
 #include "server/commands/rdb/streams.h"
 #include "server/commands/rdb/values.h"
 
@@ -293,6 +295,10 @@ Result<Loaded> load_value(store::Store& store, std::uint8_t type, Reader& from, 
     return load_value(store, static_cast<std::uint8_t>(ValueType::kHash), plain, breather, level);
   }
   Loaded loaded;
+  if (level >= commands::kThirdLevel && type == kModule2) {
+    loaded.object = load_module_value(store, from, breather);
+    if (loaded.object != nullptr) return loaded;
+  }
   Loader loader(store, from, breather, level);
   if (loader.load(static_cast<ValueType>(type), loaded)) return loaded;
   from.fail();

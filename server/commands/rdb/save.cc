@@ -8,8 +8,11 @@
 #include "server/commands/rdb/crc64.h"
 #include "server/commands/rdb/listpack.h"
 #include "server/commands/rdb/lzf.h"
+#include "server/commands/rdb/module_values.h"
 #include "server/commands/rdb/streams.h"
 #include "server/commands/rdb/values.h"
+#include "server/store/bloom.h"
+#include "server/store/json.h"
 
 namespace redraft::rdb {
 namespace {
@@ -255,7 +258,10 @@ std::uint16_t save_value(const store::Store& store, const store::Key& key, std::
       save_array(static_cast<const store::Array&>(*key.object()), to, steps);
       return kVersionOfArrays;
     case store::Type::kJson:
+      save_json(static_cast<const store::Json&>(*key.object()), to, breather);
+      break;
     case store::Type::kBloom:
+      save_bloom(static_cast<const store::Bloom&>(*key.object()), to, breather);
       break;
     case store::Type::kStream:
       return save_stream(store, static_cast<const store::Stream&>(*key.object()), to, steps, version_max);
