@@ -111,6 +111,7 @@ Status import_data(const Arguments& arguments, Console& console) {
   Status imported = importer.import();
   const tools::Importer::Counts counts = importer.counts();
   console.print(fmt::format("Imported {} keys and {} function libraries", counts.keys, counts.libraries));
+  if (counts.index_commands != 0) console.print(fmt::format("Imported {} index definitions", counts.index_commands));
   console.json().name("keys").number(counts.keys).name("libraries").number(counts.libraries);
   console.json().name("refused").number(counts.refused).name("skipped").number(counts.skipped);
   if (!imported || counts.refused + counts.skipped == 0) return imported;

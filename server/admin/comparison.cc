@@ -36,6 +36,9 @@ std::vector<Request> reads_of(const std::string& key, std::string_view type, con
   if (type == "zset") add({"ZCARD", key}, {"ZRANGE", key, "0", "31", "WITHSCORES"});
   if (type == "stream") add({"XLEN", key}, {"XREVRANGE", key, "+", "-", "COUNT", "32"});
   if (type == "array") add({"ARCOUNT", key}, {"ARSCAN", key, "0", "18446744073709551614", "LIMIT", "32"});
+  if (type == "MBbloom--") add({"BF.CARD", key}, {"BF.INFO", key, "CAPACITY"});
+  // The text of a document's numbers differs between servers.
+  if (type == "ReJSON-RL") add({"JSON.TYPE", key, "$"}, {"JSON.TYPE", key, "$.*"});
   if (sample.elements.size() != 2) return reads;
   const bool is_hash = type == "hash";
   reads.push_back({is_hash ? "HLEN" : "SCARD", key});

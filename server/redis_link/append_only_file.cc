@@ -16,6 +16,8 @@
 #include "server/commands/letter_case.h"
 #include "server/commands/rdb/values.h"
 #include "server/redis_link/restore_command.h"
+#include "server/redis_link/search_commands.h"
+#include "server/search/catalog.h"
 
 namespace redraft::redis_link {
 namespace {
@@ -134,6 +136,8 @@ void AppendOnlyFile::run_request(std::string_view request) {
 }
 
 void AppendOnlyFile::run(Words words) {
+  const std::optional<std::vector<std::string_view>> renamed = public_search_command(words);
+  if (renamed) words = *renamed;
   const commands::Command* command = commands::find_command(words);
   if (command != nullptr && command->id == commands::CommandId::kSelect && words.size() == 2) {
     const std::uint64_t db = resp::parse_uint64(words[1]).value_or(store_.database_count());
@@ -187,6 +191,13 @@ void AppendOnlyFile::finish_replay() {
     pending.item.kind = RdbItem::Kind::kFunctions;
     rdb::put_string(pending.value, library.code);
     pending_.push_back(std::move(pending));
+  }
+  for (const std::vector<std::string>& command : search::catalog_commands(store_)) {
+    const rdb::IndexRecord record = rdb::read_search_field(rdb::encode_command(command));
+    PendingItem& pending = pending_.emplace_back();
+    pending.item.kind = RdbItem::Kind::kIndex;
+    pending.item.command = rdb::encode_command(record.command);
+    rdb::put_string(pending.key, record.index);
   }
 }
 

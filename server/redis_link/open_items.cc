@@ -42,7 +42,7 @@ class ConcatenatedItems final : public Items {
       if (!item) return item;
       if (item->kind == RdbItem::Kind::kEnd && current_ + 1 < inputs_.size()) {
         inputs_[current_++].reset();
-      } else if (item->kind != RdbItem::Kind::kFunctions || libraries_.insert(RdbItem::text(item->value)).second) {
+      } else if (!is_repeated(*item)) {
         return item;
       }
     }
@@ -59,9 +59,16 @@ class ConcatenatedItems final : public Items {
  private:
   static constexpr std::uint64_t kShare = 1000;
 
+  // Each file of a cluster has all function libraries and indexes.
+  bool is_repeated(const RdbItem& item) {
+    if (item.kind == RdbItem::Kind::kIndex) return !index_commands_.insert(item.command).second;
+    return item.kind == RdbItem::Kind::kFunctions && !libraries_.insert(RdbItem::text(item.value)).second;
+  }
+
   std::vector<std::unique_ptr<Items>> inputs_;
   std::size_t current_ = 0;
   std::set<std::string> libraries_;
+  std::set<std::string> index_commands_;
   std::uint64_t databases_ = 0;
   std::uint64_t bytes_ = 0;
 };

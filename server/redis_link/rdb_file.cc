@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 #include <algorithm>
+#include <iterator>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -9,7 +10,9 @@
 #include "base/little_endian.h"
 #include "resp/number.h"
 #include "server/commands/rdb/crc64.h"
+#include "server/commands/rdb/module_values.h"
 #include "server/commands/rdb/skip.h"
+#include "server/commands/rdb/values.h"
 
 namespace redraft::redis_link {
 namespace {
@@ -46,29 +49,6 @@ std::string_view unpacker(std::string_view bytes) {
   if (bytes.starts_with(std::string_view("\xfd\x37zXZ", 5))) return "xz";
   if (bytes.starts_with("BZh")) return "bzip2";
   return {};
-}
-
-// Decodes a module's name from its id, which holds nine characters of six bits each, followed by ten bits of version.
-std::string module_name(std::uint64_t id) {
-  constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  std::string name;
-  for (int shift = 58; shift > 4; shift -= 6) name += kLetters[id >> shift & 63];
-  return name;
-}
-
-// Search modules save their index definitions in the RDB file. Returns a message about the indexes in `module_data`, or
-// an empty string if there are none.
-std::string describe_search_indexes(rdb::Reader module_data) {
-  const std::string module = module_name(module_data.length());
-  // The module saves data only if it has indexes.
-  if (module == "Vk-Search") return "valkey-search indexes are not supported";
-  if (module != "ft_index0") return {};
-  // RediSearch saves two values, each preceded by its type: the phase of the save, and the number of indexes. Skip to
-  // the number of indexes.
-  for (int skipped = 0; skipped < 3; ++skipped) std::ignore = module_data.length();
-  const std::uint64_t count = module_data.length();
-  if (!module_data.ok() || count == 0) return {};
-  return fmt::format("RediSearch indexes are not supported (the file defines {})", count);
 }
 
 // Converts an expiry time from the file for RdbItem, where 0 means no expiry. In the file, 0 and negative values are
@@ -174,9 +154,7 @@ std::string_view RdbFile::raw_string() {
 bool RdbFile::attribute(std::uint8_t opcode, RdbItem& item) {
   switch (opcode) {
     case kAux:
-      if (RdbItem::text(raw_string()) != "repl-stream-db") return rdb::skip_string(reader_);
-      stream_db_ = resp::parse_uint64(RdbItem::text(raw_string())).value_or(0);
-      if (stream_db_ > kDatabaseNumberMax) reader_.fail();
+      read_aux_field();
       return true;
     case kResizeDb:
       std::ignore = reader_.length();
@@ -186,7 +164,8 @@ bool RdbFile::attribute(std::uint8_t opcode, RdbItem& item) {
       for (int i = 0; i < 3; ++i) std::ignore = reader_.length();
       return true;
     case kModuleAux:
-      return describe_search_indexes(reader_).empty() && rdb::skip_module(reader_);
+      std::ranges::move(rdb::read_module_indexes(reader_), std::back_inserter(index_records_));
+      return true;
     case kHashTemplate:
       if (!valkey_) compact_hashes_.read_template(reader_);
       return !valkey_;
@@ -213,6 +192,28 @@ bool RdbFile::attribute(std::uint8_t opcode, RdbItem& item) {
   }
 }
 
+void RdbFile::read_aux_field() {
+  const std::string name = RdbItem::text(raw_string());
+  const std::string_view value = raw_string();
+  if (name == rdb::kSearchField) index_records_.push_back(rdb::read_search_field(RdbItem::text(value)));
+  if (name != "repl-stream-db") return;
+  stream_db_ = resp::parse_uint64(RdbItem::text(value)).value_or(0);
+  if (stream_db_ > kDatabaseNumberMax) reader_.fail();
+}
+
+RdbItem RdbFile::take_index_record() {
+  const rdb::IndexRecord record = std::move(index_records_.front());
+  index_records_.pop_front();
+  index_name_.clear();
+  rdb::put_string(index_name_, record.index);
+  RdbItem item;
+  item.kind = record.command.empty() ? RdbItem::Kind::kLeftOut : RdbItem::Kind::kIndex;
+  item.key = index_name_;
+  item.reason = record.warning;
+  item.command = rdb::encode_command(record.command);
+  return item;
+}
+
 // Skips a key's module metadata. Each entry has four bytes that identify the module, followed by the module's data.
 bool RdbFile::skip_key_metadata() {
   if (valkey_) {
@@ -231,9 +232,9 @@ bool RdbFile::skip_key_metadata() {
 void RdbFile::take_value(std::uint8_t type, RdbItem& item) {
   item.kind = RdbItem::Kind::kLeftOut;
   if (type == rdb::kModule2) {
-    rdb::Reader id = reader_;
-    item.reason = fmt::format("values of the module {} are not supported", module_name(id.length()));
-    rdb::skip_module(reader_);
+    item.reason = rdb::module_value_error(rdb::ModuleId::decode(rdb::Reader(reader_).length()));
+    cut_value(static_cast<rdb::ValueType>(type), item);
+    if (!item.reason.empty()) item.kind = RdbItem::Kind::kLeftOut;
   } else if (type == rdb::kHashInValkey && valkey_) {
     cut_value(rdb::ValueType::kHashOfValkey, item);
   } else if (rdb::CompactHashes::is_type(type) && !valkey_) {
@@ -273,20 +274,18 @@ Result<RdbItem> RdbFile::next() {
     item.reason = fmt::format("module metadata is not supported (attached to {} keys)", keys);
     return item;
   }
-  std::uint8_t opcode = reader_.byte();
-  while (reader_.ok() && attribute(opcode, item)) opcode = reader_.byte();
+  std::uint8_t opcode = 0;
+  do {
+    if (reader_.ok() && !index_records_.empty()) return take_index_record();
+    opcode = reader_.byte();
+  } while (reader_.ok() && attribute(opcode, item));
   if (newer_) {
     return invalid("Valkey saved this RDB file during a slot migration: wait until the migration ends, and save again");
   }
   if (!reader_.ok()) return broken();
   item.db = db_;
   if (opcode == kEof) return item;
-  if (opcode == kModuleAux) {
-    item.kind = RdbItem::Kind::kLeftOut;
-    item.key = "\x0esearch indexes";  // prefixed with its length, like a string in an RDB file
-    item.reason = describe_search_indexes(reader_);
-    rdb::skip_module(reader_);
-  } else if (opcode == kFunction2) {
+  if (opcode == kFunction2) {
     item.kind = RdbItem::Kind::kFunctions;
     item.value = raw_string();
   } else {

@@ -1,25 +1,28 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <string>
 #include <string_view>
 
 #include "base/result.h"
 #include "server/commands/rdb/compact_hash.h"
 #include "server/commands/rdb/reader.h"
+#include "server/commands/rdb/search_indexes.h"
 
 namespace redraft::redis_link {
 
 // One item of an RDB file, such as a key or a function library (redis/redis:src/rdb.c). The views point into the file,
 // but the value of a key is only valid until the next item is read.
 struct RdbItem {
-  enum class Kind : std::uint8_t { kKey, kFunctions, kLeftOut, kEnd };
+  enum class Kind : std::uint8_t { kKey, kFunctions, kIndex, kLeftOut, kEnd };
   Kind kind = Kind::kEnd;
   std::uint64_t db = 0;
   std::string reason;              // for kLeftOut: why the item cannot be imported
-  std::string_view key;            // for kKey and kLeftOut: the name in RDB encoding, which `text` decodes
+  std::string_view key;            // the name of the key or index in RDB encoding, which `text` decodes
   std::uint8_t type = 0;           // the RDB type of the value
   std::string_view value;          // the value in RDB encoding; for kFunctions, the code, which `text` decodes
+  std::string command;             // for kIndex: the command in RESP that restores an index or an alias
   std::uint64_t deadline_ms = 0;   // the key's expiry time; 0 if it has none
   std::int64_t idle_seconds = -1;  // the key's LRU idle time; -1 if the file does not have it
   std::int64_t frequency = -1;
@@ -49,6 +52,8 @@ class RdbFile {
  private:
   RdbFile(std::string_view bytes, std::size_t header) : bytes_(bytes), reader_(bytes.substr(header)) {}
   [[nodiscard]] bool attribute(std::uint8_t opcode, RdbItem& item);
+  void read_aux_field();
+  [[nodiscard]] RdbItem take_index_record();
   [[nodiscard]] std::string_view raw_string();
   [[nodiscard]] Status survey();
   [[nodiscard]] Status check_end(std::int64_t version);
@@ -61,7 +66,9 @@ class RdbFile {
   std::string_view bytes_;
   rdb::Reader reader_;
   rdb::CompactHashes compact_hashes_;
-  std::string expanded_hash_;  // the value of the last item, if it was a compact hash
+  std::string expanded_hash_;                   // the value of the last item, if it was a compact hash
+  std::deque<rdb::IndexRecord> index_records_;  // read, but not yet returned
+  std::string index_name_;                      // the name in the last item, if it was about an index
   std::uint64_t db_ = 0;
   std::uint64_t databases_ = 0;
   std::uint64_t stream_db_ = 0;

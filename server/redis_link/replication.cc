@@ -15,6 +15,7 @@
 #include "server/net/say.h"
 #include "server/redis_link/info_field.h"
 #include "server/redis_link/restore_command.h"
+#include "server/redis_link/search_commands.h"
 
 namespace redraft::redis_link {
 
@@ -180,13 +181,13 @@ Status Replication::load_items(RdbFile& file) {
   std::uint32_t db = 0;
   batch_.begin(db);
   batch_.add(encode_request({"CLUSTER", "REPLICATED", "BEGIN"}));
-  std::vector<RdbItem> libraries;
+  std::vector<std::string> definitions;  // the commands that restore function libraries and indexes
   for (std::uint64_t number = 1;; ++number) {
     const Result<RdbItem> item = file.next();
     if (!item) return item.error();
-    if (item->kind == RdbItem::Kind::kEnd) return finish_load(libraries);
-    if (item->kind == RdbItem::Kind::kFunctions) {
-      libraries.push_back(*item);
+    if (item->kind == RdbItem::Kind::kEnd) return finish_load(definitions);
+    if (item->kind == RdbItem::Kind::kFunctions || item->kind == RdbItem::Kind::kIndex) {
+      definitions.push_back(restore_command(*item));
       continue;
     }
     const bool left_out = item->kind == RdbItem::Kind::kLeftOut;
@@ -209,11 +210,12 @@ Status Replication::load_items(RdbFile& file) {
   }
 }
 
-// The keys and the functions are replaced in one transaction.
-Status Replication::finish_load(std::span<const RdbItem> libraries) {
+// The keys, the functions and the indexes are replaced in one transaction.
+Status Replication::finish_load(std::span<const std::string> definitions) {
   batch_.add(encode_request({"CLUSTER", "REPLICATED", "END"}));
   batch_.add(encode_request({"FUNCTION", "FLUSH"}));
-  for (const RdbItem& library : libraries) batch_.add(restore_command(library));
+  batch_.add(encode_request({"SELECT", "0"}));  // indexes exist only in database 0
+  for (const std::string& definition : definitions) batch_.add(definition);
   return log_batch(position_->text());
 }
 
@@ -287,7 +289,8 @@ Status Replication::process_command(std::span<const std::string_view> words, std
   } else if (batch_.empty()) {
     batch_.begin(position_->db);
   }
-  batch_.add(std::string(request));
+  const std::optional<std::vector<std::string_view>> renamed = public_search_command(words);
+  batch_.add(renamed ? encode_request(*renamed) : std::string(request));
   return Done{};
 }
 

@@ -50,7 +50,7 @@ class Replication {
   [[nodiscard]] Result<bool> detach_if_idle();
   [[nodiscard]] Status load();
   [[nodiscard]] Status load_items(RdbFile& file);
-  [[nodiscard]] Status finish_load(std::span<const RdbItem> libraries);
+  [[nodiscard]] Status finish_load(std::span<const std::string> definitions);
   [[nodiscard]] Status stream();
   [[nodiscard]] Status process_input();
   [[nodiscard]] Status process_command(std::span<const std::string_view> words, std::string_view request);

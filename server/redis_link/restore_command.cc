@@ -25,6 +25,7 @@ std::string dump_payload(const RdbItem& item) {
 }
 
 std::string restore_command(const RdbItem& item) {
+  if (item.kind == RdbItem::Kind::kIndex) return item.command;
   if (item.kind == RdbItem::Kind::kFunctions) {
     return resp::encode_request({"FUNCTION", "LOAD", "REPLACE", RdbItem::text(item.value)});
   }

@@ -11,6 +11,7 @@
 
 #include "resp/request.h"
 #include "server/replica/cluster_errors.h"
+#include "server/tools/module_notes.h"
 #include "server/tools/output_file.h"
 #include "server/tools/rdb_joiner.h"
 #include "server/tools/shard_snapshots.h"
@@ -50,9 +51,10 @@ RdbPieces verified_pieces(redis_link::BlockingClient& client, const Progress& pr
   };
 }
 
-Status export_node(redis_link::BlockingClient& client, const ExportOptions& options, OutputFile& target) {
+Status export_node(redis_link::BlockingClient& client, const ExportOptions& options, OutputFile& target,
+                   ModuleNotes& notes) {
   if (Status sent = client.send(resp::encode_request({"SYNC"})); !sent) return sent;
-  for (const RdbPieces next = verified_pieces(client, options.progress);;) {
+  for (const RdbPieces next = notes.watch(verified_pieces(client, options.progress));;) {
     const Result<std::string> piece = next();
     if (!piece) return piece.error();
     if (piece->empty()) return Done{};
@@ -60,7 +62,7 @@ Status export_node(redis_link::BlockingClient& client, const ExportOptions& opti
   }
 }
 
-Status export_shards(const ToolOptions& login, const ExportOptions& options, OutputFile& target,
+Status export_shards(const ToolOptions& login, const ExportOptions& options, OutputFile& target, ModuleNotes& notes,
                      std::uint64_t& shards) {
   if (options.allow_stale) return stale_needs_single_shard();
   Result<std::vector<ShardStream>> streams = begin_shard_snapshots(login, options.server, format_options(options));
@@ -74,7 +76,7 @@ Status export_shards(const ToolOptions& login, const ExportOptions& options, Out
       if (!std::exchange(first, false) && whole) whole(done, total);
     };
     files.emplace_back(
-        [shard = stream.shard, next = verified_pieces(stream.client, progress)]() -> Result<std::string> {
+        [shard = stream.shard, next = notes.watch(verified_pieces(stream.client, progress))]() -> Result<std::string> {
           Result<std::string> piece = next();
           return piece ? std::move(piece) : error_of_shard(shard, piece.error());
         });
@@ -85,23 +87,28 @@ Status export_shards(const ToolOptions& login, const ExportOptions& options, Out
 }  // namespace
 
 std::string ExportSummary::text() const {
-  if (shards == 1) return fmt::format("Export complete: {} bytes, checksum verified", bytes);
-  return fmt::format("Export complete: {} shards, {} bytes, checksums verified", shards, bytes);
+  std::string lines = shards == 1
+                          ? fmt::format("Export complete: {} bytes, checksum verified", bytes)
+                          : fmt::format("Export complete: {} shards, {} bytes, checksums verified", shards, bytes);
+  for (const std::string& note : notes) lines.append("\n").append(note);
+  return lines;
 }
 
 Result<ExportSummary> export_rdb(const ToolOptions& login, const ExportOptions& options) {
   redis_link::BlockingClient client(login.tls.get());
   OutputFile target(options.path);
+  ModuleNotes notes;
   std::uint64_t shards = 1;
   Status done = login.log_in(client, options.server);
   if (done) done = target.open();
   const Result<bool> alone = done ? configure_export(client, options) : done.error();
   if (!alone) done = alone.error();
-  if (done && *alone) done = export_node(client, options, target);
-  if (done ? !*alone : needs_all_shards(done.error())) done = export_shards(login, options, target, shards);
+  if (done && *alone) done = export_node(client, options, target, notes);
+  if (done ? !*alone : needs_all_shards(done.error())) done = export_shards(login, options, target, notes, shards);
   if (done) done = target.finish();
-  if (!done) return Error{done.error().code, "Export failed: " + done.error().message};
-  return ExportSummary{target.size(), shards};
+  const Result<std::vector<std::string>> sentences = done ? notes.finish(options.path) : done.error();
+  if (!sentences) return Error{sentences.error().code, "Export failed: " + sentences.error().message};
+  return ExportSummary{target.size(), shards, *sentences};
 }
 
 std::optional<int> run_export_tool(std::span<const std::string> arguments) {

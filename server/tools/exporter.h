@@ -3,6 +3,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "server/tools/progress.h"
 #include "server/tools/tool_options.h"
@@ -20,7 +21,8 @@ struct ExportOptions {
 
 struct ExportSummary {
   std::uint64_t bytes = 0;
-  std::uint64_t shards = 1;  // whose keys the file has
+  std::uint64_t shards = 1;             // whose keys the file has
+  std::vector<std::string> notes = {};  // about modules and search indexes
   [[nodiscard]] std::string text() const;
 };
 

@@ -59,6 +59,12 @@ std::vector<ServerAddress> main_ports_in(std::string_view info) {
   return addresses;
 }
 
+// Returns true for the reply to an FT.CREATE or FT.ALTER that has run before, such as one that was resent.
+bool is_already_defined(const resp::Reply& reply) {
+  return reply.text.find("Index already exists") != std::string::npos ||
+         reply.text.find("Duplicate field") != std::string::npos;
+}
+
 }  // namespace
 
 Status Importer::import() {
@@ -93,7 +99,7 @@ Status Importer::load(Items& items) {
   }
   if (Status settled = settle(0); !settled) return settled;
   ensure(bytes_ == 0 && sent_ == 0, "no request is in flight at the end");
-  ensure(keys_ + libraries_ + failed_ == added_, "every request was answered exactly once");
+  ensure(keys_ + libraries_ + index_commands_ + failed_ == added_, "every request was answered exactly once");
   return Done{};
 }
 
@@ -214,6 +220,7 @@ void Importer::add(const RdbItem& item) {
   Request request;
   request.db = item.db;
   request.is_library = item.kind == RdbItem::Kind::kFunctions;
+  request.is_index = item.kind == RdbItem::Kind::kIndex;
   request.name = request.is_library ? "(function library)" : RdbItem::text(item.key);
   request.bytes = redis_link::restore_command(item);
   if (request.bytes.size() > request_max_) {
@@ -311,12 +318,16 @@ void Importer::take_reply(const resp::Reply& reply) {
 }
 
 void Importer::count_reply(const Request& request, const resp::Reply& reply) {
-  if (reply.type == resp::Reply::Type::kError) {
+  if (request.is_index && is_already_defined(reply)) {
+    std::fprintf(stderr, "Kept the server's definition of the index '%s': %s\n", request.name.c_str(),
+                 reply.text.c_str());
+    ++index_commands_;
+  } else if (reply.type == resp::Reply::Type::kError) {
     if (++failed_ <= kErrorsShown) {
       std::fprintf(stderr, "The server refused '%s': %s\n", request.name.c_str(), reply.text.c_str());
     }
   } else {
-    ++(request.is_library ? libraries_ : keys_);
+    ++(request.is_library ? libraries_ : request.is_index ? index_commands_ : keys_);
   }
   bytes_ -= request.bytes.size();
   sent_bytes_ += request.bytes.size();
@@ -346,6 +357,7 @@ void Importer::show_progress(std::uint64_t done, std::uint64_t size, bool last) 
   const std::uint64_t percent = size == 0 ? 100 : done * 100 / size;
   std::printf("%llu%%: imported %llu keys, %llu function libraries", static_cast<unsigned long long>(percent),
               static_cast<unsigned long long>(keys_), static_cast<unsigned long long>(libraries_));
+  if (index_commands_ != 0) std::printf(", %llu index definitions", static_cast<unsigned long long>(index_commands_));
   if (failed_ != 0) std::printf(", %llu refused", static_cast<unsigned long long>(failed_));
   if (left_out_ != 0) std::printf(", %llu skipped", static_cast<unsigned long long>(left_out_));
   if (!last && seconds > 0) std::printf(", %.1f MB/s", static_cast<double>(moved) / 1e6 / seconds);

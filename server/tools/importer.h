@@ -36,13 +36,14 @@ class Importer {
     std::uint64_t libraries = 0;
     std::uint64_t refused = 0;
     std::uint64_t skipped = 0;
+    std::uint64_t index_commands = 0;
   };
   explicit Importer(Options options)
       : options_(std::move(options)), address_(options_.server), client_(options_.login.tls.get()) {}
 
   // Runs the import. The whole file was imported if there is no error, and nothing was refused or skipped.
   [[nodiscard]] Status import();
-  [[nodiscard]] Counts counts() const { return {keys_, libraries_, failed_, left_out_}; }
+  [[nodiscard]] Counts counts() const { return {keys_, libraries_, failed_, left_out_, index_commands_}; }
   // Runs the import, prints any error, and returns the exit status, which is 0 if the whole file was imported.
   [[nodiscard]] int run();
 
@@ -93,6 +94,7 @@ class Importer {
   std::uint64_t added_ = 0;                      // the total number of requests that were queued
   std::uint64_t keys_ = 0;
   std::uint64_t libraries_ = 0;
+  std::uint64_t index_commands_ = 0;
   std::uint64_t failed_ = 0;
   std::uint64_t left_out_ = 0;
 };

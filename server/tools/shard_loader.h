@@ -19,8 +19,9 @@ namespace redraft::tools {
 struct ImportRequest {
   std::uint64_t db = 0;
   std::string bytes;
-  std::string name;  // the key's name
+  std::string name;  // of the key or the index
   bool is_library = false;
+  bool is_index = false;
 };
 
 // Returns true for an error after which the command did not run, or has an unknown outcome. An import resends such

@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include <vector>
 
+#include "server/commands/rdb/search_indexes.h"
 #include "server/replica/disk/snapshot_files.h"
 #include "server/replica/version.h"
+#include "server/search/catalog.h"
 #include "snapshot/snapshot_directory.h"
 
 namespace redraft::replica {
@@ -41,6 +44,13 @@ void SnapshotDump::begin() {
   file_.aux_field("redis-ver", kRedisVersion);
   file_.aux_field("redis-bits", "64");
   file_.aux_field("ctime", std::to_string(store.to_wall_ms(store.clock_ms()) / 1000));
+  if (form_ != Form::kFunctions) {
+    if (keys_.has(store::Type::kJson)) file_.aux_field(rdb::kModuleField, "ReJSON");
+    if (keys_.has(store::Type::kBloom)) file_.aux_field(rdb::kModuleField, "bf");
+    for (const std::vector<std::string>& command : search::catalog_commands(store)) {
+      file_.aux_field(rdb::kSearchField, rdb::encode_command(command));
+    }
+  }
   for (const auto& [name, library] : store.scripts().libraries()) file_.library(library.code);
 }
 
@@ -73,7 +83,10 @@ Status SnapshotDump::survey(const snapshot::Chunk* chunk) {
   const bool keeps_field_ttls = form_ == Form::kRdbAlone || form_ == Form::kValkey;
   if (keeps_field_ttls && keys_.fields_expire()) file_.keep_field_ttls(form_ == Form::kValkey);
   if (form_ == Form::kRdbAlone && keys_.needs_redis8()) file_.use_redis8_format();
-  if (!keys_.has_arrays() || form_ == Form::kFunctions) return Done{};
+  if (form_ == Form::kValkey && keys_.has(store::Type::kBloom)) {
+    return Error{ErrorCode::kUnsupported, "the data contains Bloom filters, which Valkey cannot load"};
+  }
+  if (!keys_.has(store::Type::kArray) || form_ == Form::kFunctions) return Done{};
   if (form_ == Form::kValkey || form_ == Form::kRedis70) {
     return Error{ErrorCode::kUnsupported, "the data contains arrays, which only Redis 8.8 and later can load"};
   }

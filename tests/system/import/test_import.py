@@ -102,18 +102,18 @@ class Import(unittest.TestCase):
         self.assertEqual(self.node.ask("GET", "k"), b"v")
 
     def test_module_values_are_reported_and_the_rest_is_imported(self):
-        module = MODULE + text(b"doc") + bytes.fromhex("8145e25238df912c0305") + text(b"{}") + b"\x00"
+        module = MODULE + text(b"doc") + b"\x81" + module_id("TSDB-TYPE") + b"\x05" + text(b"{}") + b"\x00"
         status, error = self.load(dump(string(b"a", b"1"), module, string(b"b", b"2"), version=12))
         self.assertEqual(status, 1)
-        self.assertIn("Skipped 'doc': values of the module ReJSON-RL", error)
+        self.assertIn("Skipped 'doc': values of the module TSDB-TYPE", error)
         self.assertEqual(self.node.ask("MGET", "a", "b"), [b"1", b"2"])
 
-    def test_search_indexes_are_reported_as_skipped(self):
+    def test_unreadable_search_indexes_are_reported_as_skipped(self):
         header = b"\xf7\x81" + module_id("ft_index0") + b"\x02\x01"
         self.assertEqual(self.load(dump(header + b"\x02\x00\x00", string(b"a", b"1"))), (0, ""))
         status, error = self.load(dump(header + b"\x02\x01\x05" + text(b"idx") + b"\x00", string(b"b", b"2")))
         self.assertEqual(status, 1)
-        self.assertEqual(error, "Skipped 'search indexes': RediSearch indexes are not supported (the file defines 1)\n")
+        self.assertIn("Skipped 'search indexes': cannot read the RediSearch definitions of version 0", error)
         self.assertEqual(self.node.ask("MGET", "a", "b"), [b"1", b"2"])
 
     def test_an_append_only_file_with_lf_line_ends_is_refused(self):
@@ -212,9 +212,9 @@ class Import(unittest.TestCase):
             self.node.ask("SELECT", "0")
 
     def test_module_commands_in_an_append_only_file_are_reported(self):
-        status, error = self.load(command("SET", "a", "1") + command("JSON.SET", "doc", "$", "{}"))
+        status, error = self.load(command("SET", "a", "1") + command("TS.ADD", "doc", "1", "2"))
         self.assertEqual(status, 1)
-        self.assertIn("Skipped 'doc': redraft does not support the command JSON.SET", error)
+        self.assertIn("Skipped 'doc': redraft does not support the command TS.ADD", error)
         self.assertEqual(self.node.ask("GET", "a"), b"1")
 
     def test_the_append_only_directory_of_a_redis(self):

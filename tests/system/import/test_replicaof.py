@@ -300,7 +300,7 @@ class OneNode(unittest.TestCase):
                 yield link, said
 
     def test_a_dump_is_acknowledged_only_when_it_is_committed(self):
-        module_value = b"\x07\x03doc" + bytes.fromhex("8145e25238df912c0305") + b"\x02{}\x00"
+        module_value = b"\x07\x03doc" + bytes.fromhex("81000000000000000005") + b"\x02{}\x00"  # of an unknown module
         dump = b"REDIS0009\x00\x01k\x01v" + module_value + b"\xff" + bytes(8)
         with self.fake_source() as (link, _):
             self.node.ask("CLIENT", "PAUSE", 600000, "WRITE")
