@@ -77,6 +77,7 @@ CheckedNode::CheckedNode(std::unique_ptr<store::Store> store, std::uint64_t appl
   store->observe_changes(this);
   state_.start(std::move(store), {}, raft::LogIndex{applied}, raft::Term{1}, raft::LogIndex{log_end});
   state_.scripts().set_watcher(this);
+  indexes_.attach(*state_.store());
 }
 
 void CheckedNode::replicate(commands::Effects::Send send) {
@@ -135,6 +136,11 @@ void CheckedNode::expire_noted() {
   store().expire_noted();
   if (effects_ != nullptr) effects_->flush();
   command_ran(nullptr, {});
+}
+
+void CheckedNode::work_on_indexes(std::size_t steps) {
+  indexes_.catch_up();
+  if (indexes_.work_is_left()) indexes_.work(steps);
 }
 
 void CheckedNode::check_all() {

@@ -14,6 +14,7 @@
 #include "server/commands/effects.h"
 #include "server/commands/migrate.h"
 #include "server/replica/state/state_machine.h"
+#include "server/search/indexes.h"
 #include "tests/generator/generator.h"
 #include "tests/generator/invariants.h"
 
@@ -47,6 +48,8 @@ class CheckedNode final : replica::Replies, commands::ScriptHost::Watcher, store
   void expire(std::size_t count);
   // Frees the expired keys that reads have found since Store::note_expired.
   void expire_noted();
+  // Updates and builds the search indexes for a few steps.
+  void work_on_indexes(std::size_t steps);
   // Checks every value, whether it has changed or not.
   void check_all();
   // Sends the replication stream for Redis replicas to `send` from now on.
@@ -85,6 +88,7 @@ class CheckedNode final : replica::Replies, commands::ScriptHost::Watcher, store
   void notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db) override;
   commands::ScriptHost* script_host() override { return &state_.scripts(); }
   commands::Effects* effects() override { return effects_.get(); }
+  search::Indexes* indexes() override { return &indexes_; }
 
   // commands::ScriptHost::Watcher
   void script_runs(commands::ScriptHost::Running&) override {}
@@ -104,6 +108,7 @@ class CheckedNode final : replica::Replies, commands::ScriptHost::Watcher, store
   Checks checks_;
   store::NoBreather breather_;
   std::unique_ptr<commands::Effects> effects_;
+  search::Indexes indexes_{breather_};  // before the store, which must not outlive its observer
   replica::StateMachine state_{*this, breather_};
   InvariantChecker checker_;
   std::function<void(const commands::Command&, std::string_view)> on_reply_;

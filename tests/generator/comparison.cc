@@ -30,7 +30,11 @@ constexpr auto kComparedSettings = std::to_array<std::string_view>(
 class Comparison {
  public:
   Comparison(Choices& choices, ReferenceServer& server, const ComparisonOptions& options)
-      : choices_(choices), server_(server), options_(options), values_(choices, false), generator_(choices, values_) {
+      : choices_(choices),
+        server_(server),
+        options_(options),
+        values_(choices, false),
+        generator_(choices, values_, Family::kJson) {
     values_.set_clock(clock_ms_);
   }
 

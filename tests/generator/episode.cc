@@ -32,6 +32,11 @@ bool goes_through_log(const commands::Command& command) {
          (commands::is_script_call(command) && !command.is(commands::kReadonly));
 }
 
+Family families_end(const EpisodeOptions& options) {
+  if (options.redis != nullptr) return options.redis->has_arrays() ? Family::kJson : Family::kArray;
+  return options.with_modules ? Family::kAny : Family::kJson;
+}
+
 class Episode {
  public:
   Episode(Choices& choices, const EpisodeOptions& options, EpisodeResult& result)
@@ -39,7 +44,7 @@ class Episode {
         options_(options),
         result_(result),
         values_(choices, options.redis == nullptr),
-        generator_(choices, values_, options.redis == nullptr || options.redis->has_arrays()),
+        generator_(choices, values_, families_end(options)),
         workload_(choices, values_, generator_, options.listener),
         expiry_rarity_(choices.pick(std::array<std::uint64_t, 3>{1, 4, 64})) {
     idle_->on_reply([this](const commands::Command& command, std::string_view reply) {
@@ -141,6 +146,7 @@ class Episode {
       check_nodes(false);
     }
     if (choices_.one_in(4)) busy_->store().free_some(choices_.one_in(2) ? 1000 : 10);
+    if (choices_.one_in(4)) busy_->work_on_indexes(choices_.one_in(2) ? 1000 : 10);
     if (restorer_) {
       if (choices_.one_in(4)) continue_snapshot(choices_.pick(std::array<std::size_t, 4>{1, 1, 0, 20000}));
     } else if (choices_.one_in(200)) {

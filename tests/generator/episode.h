@@ -16,6 +16,7 @@ struct EpisodeOptions {
   std::uint64_t commands = 4000;
   // Called with every command before it runs. If `trace` is set, it also gets the replies and the background work.
   Workload::Listener listener = {};
+  bool with_modules = true;  // generate the JSON, BF and FT commands, unless `redis` is set
   bool trace = false;
   // Called with the reply to every command, including commands inside transactions and scripts.
   std::function<void(const commands::Command&, std::string_view)> on_reply = {};

@@ -6,6 +6,8 @@
 #include <string_view>
 #include <utility>
 
+#include "tests/generator/documents.h"
+
 namespace redraft::generator {
 namespace {
 
@@ -18,35 +20,15 @@ constexpr std::size_t kWriteWeight = 40;
 // Commands that build values or move them between keys are frequent. Commands that visit every hash slot or compile a
 // script are slow, and therefore rare.
 constexpr auto kWeights = std::to_array<Weight>({
-    {"clusterscan", 2},
-    {"copy", 100},
-    {"dbsize", 4},
-    {"dump", 50},
-    {"eval", 70},
-    {"flushall", 1},
-    {"flushdb", 1},
-    {"function|delete", 2},
-    {"function|flush", 1},
-    {"function|load", 6},
-    {"function|restore", 2},
-    {"geoadd", 160},
-    {"hset", 160},
-    {"keys", 2},
-    {"pfadd", 120},
-    {"randomkey", 2},
-    {"restore", 60},
-    {"rpush", 160},
-    {"sadd", 200},
-    {"scan", 2},
-    {"script|flush", 1},
-    {"script|load", 2},
-    {"set", 120},
-    {"xadd", 480},
-    {"xdel", 100},
-    {"xsetid", 100},
-    {"xgroup|create", 120},
-    {"xreadgroup", 240},
-    {"zadd", 320},
+    {"bf.madd", 120},       {"clusterscan", 2},    {"copy", 100},        {"dbsize", 4},
+    {"dump", 50},           {"eval", 70},          {"flushall", 1},      {"flushdb", 1},
+    {"ft.aggregate", 100},  {"ft.create", 80},     {"ft.dropindex", 12}, {"ft.search", 200},
+    {"function|delete", 2}, {"function|flush", 1}, {"function|load", 6}, {"function|restore", 2},
+    {"geoadd", 160},        {"hset", 160},         {"json.set", 320},    {"keys", 2},
+    {"pfadd", 120},         {"randomkey", 2},      {"restore", 60},      {"rpush", 160},
+    {"sadd", 200},          {"scan", 2},           {"script|flush", 1},  {"script|load", 2},
+    {"set", 120},           {"xadd", 480},         {"xdel", 100},        {"xsetid", 100},
+    {"xgroup|create", 120}, {"xreadgroup", 240},   {"zadd", 320},
 });
 
 std::size_t weight_of(const CommandGrammar& syntax) {
@@ -63,9 +45,8 @@ void collect_tokens(const Rule& rule, std::vector<std::string_view>& tokens) {
 
 }  // namespace
 
-Generator::Generator(Choices& choices, Values& values, bool with_arrays) : choices_(choices), values_(values) {
-  static_assert(static_cast<std::size_t>(Family::kArray) == kTypedFamilies - 1);
-  const std::size_t family_count = with_arrays ? kTypedFamilies : kTypedFamilies - 1;
+Generator::Generator(Choices& choices, Values& values, Family families_end) : choices_(choices), values_(values) {
+  const auto family_count = static_cast<std::size_t>(families_end);
   if (choices_.one_in(8)) {
     for (std::size_t family = 0; family < family_count; ++family) families_.push_back(static_cast<Family>(family));
   } else {
@@ -73,6 +54,8 @@ Generator::Generator(Choices& choices, Values& values, bool with_arrays) : choic
       families_.push_back(static_cast<Family>(choices_.below(family_count)));
     } while (families_.size() < 3 && choices_.one_in(2));
   }
+  if (std::ranges::count(families_, Family::kSearch) > 0)
+    families_.insert(families_.end(), {Family::kHash, Family::kJson});
   bulk_rarity_ = choices_.pick(std::array<std::uint64_t, 4>{0, 0, 200, 30});
 
   // A single choice seeds the selection of the commands to leave out, so that it uses only two bytes of a fuzzer's
@@ -101,6 +84,7 @@ const CommandGrammar& Generator::pick_command(bool in_script) {
 Request Generator::generate(bool in_script) {
   const CommandGrammar& syntax = pick_command(in_script);
   Draft draft;
+  draft.command = syntax.command->name;
   draft.words.reserve(8);
   draft.words.assign(syntax.name.begin(), syntax.name.end());
   draft.family = syntax.family == Family::kAny ? choices_.pick(families_) : syntax.family;
@@ -158,6 +142,8 @@ void Generator::add_value(ValueKind kind, Draft& draft) {
   } else if (kind == ValueKind::kListLength) {
     draft.length_at = draft.words.size();
     draft.words.emplace_back();
+  } else if (kind == ValueKind::kSearchArguments) {
+    std::ranges::move(search_arguments(draft.command, choices_), std::back_inserter(draft.words));
   } else if (kind != ValueKind::kScriptCall) {
     draft.words.push_back(values_.make(kind));
   } else if (draft.in_script) {

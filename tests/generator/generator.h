@@ -25,8 +25,8 @@ struct Request {
 // entirely (swarm testing, Groce et al., ISSTA 2012), which reaches states that a uniform mix destroys too early.
 class Generator {
  public:
-  // `choices` and `values` must outlive the generator. A Redis before 8.8 needs `with_arrays` to be false.
-  Generator(Choices& choices, Values& values, bool with_arrays = true);
+  // `choices` and `values` must outlive the generator. Only the families before `families_end` are generated.
+  Generator(Choices& choices, Values& values, Family families_end = Family::kAny);
 
   // Commands of a higher feature level are not generated.
   void set_level(std::uint8_t level) { level_ = level; }
@@ -38,6 +38,7 @@ class Generator {
  private:
   // The command that is being generated.
   struct Draft {
+    std::string_view command;
     Words words;
     Family family = Family::kAny;
     std::optional<std::size_t> length_at;  // the position of the word that gives the length of the next list

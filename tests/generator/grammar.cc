@@ -28,11 +28,22 @@ constexpr auto kBindings = std::to_array<Binding>({
     {"ar", "index start end", kArrayIndex},
     {"ar", "size", kCount},
     {"ar", "string value", kArrayElement},
+    {"bf.", "capacity", kCapacity},
+    {"bf.", "data", kBloomChunk},
+    {"bf.", "error-rate", kErrorRate},
+    {"bf.", "expansion", kCount},
+    {"bf.", "item", kMember},
+    {"bf.", "iterator", kBloomIterator},
     {"bitfield", "offset", kBitfieldOffset},
     {"bitfield", "value", kInteger},
     {"function|restore", "serialized-value", kFunctionPayload},
     {"getbit", "offset", kBitOffset},
     {"hrandfield", "count", kIndex},
+    {"json.num", "value", kJsonNumber},
+    {"json.strappend", "value", kJsonString},
+    {"json.", "indent newline space", kJsonSpacing},
+    {"json.", "path", kJsonPath},
+    {"json.", "value", kJson},
     {"lrem", "count", kIndex},
     {"migrate", "timeout", kCount},
     {"setbit", "offset", kBitOffset},
@@ -94,8 +105,8 @@ constexpr auto kBindings = std::to_array<Binding>({
 });
 
 // PFSELFTEST has no arguments, ignores the store and runs for a long time. Only the link to a source Redis may send
-// CLUSTER REPLICATED; workload.cc imitates that link.
-constexpr std::string_view kNotGenerated = "pfselftest cluster|replicated";
+// CLUSTER REPLICATED; workload.cc imitates that link. Search cursors exist outside the state machine.
+constexpr std::string_view kNotGenerated = "pfselftest cluster|replicated ft.cursor|del ft.cursor|read";
 
 bool has_word(std::string_view words, std::string_view word) {
   while (!words.empty()) {
@@ -117,7 +128,8 @@ std::optional<ValueKind> kind_of(std::string_view command, const commands::Argum
 
 Family family_of(const commands::Command& command) {
   constexpr std::array<std::string_view, kTypedFamilies> kGroups{
-      "string", "bitmap", "hyperloglog", "list", "set", "hash", "sorted-set", "geo", "stream", "array"};
+      "string", "bitmap", "hyperloglog", "list", "set", "hash",  "sorted-set",
+      "geo",    "stream", "array",       "json", "bf",  "search"};
   return static_cast<Family>(std::ranges::find(kGroups, commands::docs_of(command).group) - kGroups.begin());
 }
 
@@ -176,6 +188,11 @@ void add_grammar(const commands::Command& command, std::string_view notation, Gr
   if (bar != std::string_view::npos) made.name.emplace_back(command.name.substr(bar + 1));
 
   const std::size_t known = to.missing.size();
+  if (made.family == Family::kSearch) {
+    made.arguments.type = Rule::Type::kValue;
+    made.arguments.value = kSearchArguments;
+    return to.commands.push_back(std::move(made));
+  }
   made.arguments.children = read_rules(command.name, notation, to.missing);
   if (command.name.starts_with("geosearch")) move_centre_into_shapes(made.arguments.children);
   if (made.name.size() + required_words(made.arguments) < static_cast<std::size_t>(std::abs(command.arity))) {
@@ -197,9 +214,9 @@ const Grammar& grammar() {
 }
 
 bool has_node_local_reply(const commands::Command& command) {
-  constexpr std::array<std::string_view, 10> kNames{"clusterscan",   "dbsize",          "keys",      "memory|usage",
-                                                    "object|freq",   "object|idletime", "randomkey", "scan",
-                                                    "script|exists", "script|show"};
+  constexpr std::array<std::string_view, 12> kNames{"clusterscan", "dbsize",       "ft.info",       "json.debug|memory",
+                                                    "keys",        "memory|usage", "object|freq",   "object|idletime",
+                                                    "randomkey",   "scan",         "script|exists", "script|show"};
   return std::ranges::find(kNames, command.name) != kNames.end();
 }
 

@@ -18,7 +18,10 @@ enum class ValueKind : std::uint8_t {
   kBitOffset,
   kBitfieldOffset,
   kBitfieldType,
+  kBloomChunk,
+  kBloomIterator,
   kByteOffset,
+  kCapacity,
   kConsumer,
   kCount,
   kCursor,
@@ -26,6 +29,7 @@ enum class ValueKind : std::uint8_t {
   kDigest,
   kDistance,
   kEmpty,
+  kErrorRate,
   kFloat,
   kFunction,
   kFunctionPayload,
@@ -34,6 +38,11 @@ enum class ValueKind : std::uint8_t {
   kHost,
   kIndex,
   kInteger,
+  kJson,
+  kJsonNumber,
+  kJsonPath,
+  kJsonSpacing,
+  kJsonString,
   kKey,
   kLatitude,
   kLexBound,
@@ -52,7 +61,8 @@ enum class ValueKind : std::uint8_t {
   kRestoreTtl,
   kScoreBound,
   kScript,
-  kScriptCall,  // a whole command, for the generator's scripts to call
+  kScriptCall,       // a whole command, for the generator's scripts to call
+  kSearchArguments,  // all arguments of an FT command
   kSeconds,
   kSha,
   kSortPattern,
@@ -66,6 +76,7 @@ enum class ValueKind : std::uint8_t {
 };
 
 // The data type that a command works on. Each family has its own keys, so that most commands find the right type.
+// The families that some real servers lack come last.
 enum class Family : std::uint8_t {
   kString,
   kBitmap,
@@ -77,6 +88,9 @@ enum class Family : std::uint8_t {
   kGeo,
   kStream,
   kArray,
+  kJson,
+  kBloom,
+  kSearch,
   kAny
 };
 inline constexpr std::size_t kTypedFamilies = static_cast<std::size_t>(Family::kAny);

@@ -7,7 +7,10 @@
 #include <optional>
 #include <utility>
 
+#include "server/json/parse.h"
 #include "server/store/array.h"
+#include "server/store/bloom.h"
+#include "server/store/json.h"
 #include "server/store/listpack_size.h"
 #include "server/store/stream.h"
 
@@ -291,6 +294,32 @@ void check_array(const Array& array) {
   require(size == array.size() && std::cmp_equal(memory, array.bytes_), "an array knows its size and its memory");
 }
 
+void check_json(const Json& document) {
+  std::string pages;
+  const std::string_view text = document.text(pages);
+  std::string scratch;
+  const Result<json::Parsed> parsed = json::parse(text, scratch);
+  require(parsed.ok() && parsed->text == text, "a JSON document is canonical text within the limits");
+  require(text.size() == document.size(), "a JSON document knows its size");
+  require(document.root().text() == text, "the root of a JSON document spans its text");
+}
+
+void check_bloom(const Bloom& filter) {
+  const BloomShape& shape = filter.shape();
+  require(shape.is_valid() && shape.total(&BloomLayer::bytes) == filter.size(), "a Bloom filter has a valid shape");
+  require(filter.first_pages_.size() == shape.layers.size(), "each layer of a Bloom filter has a first page");
+  std::size_t page = 0;
+  for (std::size_t i = 0; i < shape.layers.size(); ++i) {
+    require(filter.first_pages_[i] == page, "the layers of a Bloom filter lie back to back");
+    for (std::uint64_t left = shape.layers[i].bytes; left > 0; left -= filter.pages_[page++].size) {
+      require(page < filter.pages_.size() && filter.pages_[page].epoch != 0 &&
+                  filter.pages_[page].size == std::min<std::uint64_t>(left, Bloom::kPageBytes),
+              "the pages of a Bloom filter cover its layers");
+    }
+  }
+  require(page == filter.pages_.size(), "a Bloom filter has no other pages");
+}
+
 void check_value(const Object& object) {
   switch (object.type()) {
     case Type::kString:
@@ -308,9 +337,9 @@ void check_value(const Object& object) {
     case Type::kArray:
       return check_array(static_cast<const Array&>(object));
     case Type::kJson:
-      return;
+      return check_json(static_cast<const Json&>(object));
     case Type::kBloom:
-      return;
+      return check_bloom(static_cast<const Bloom&>(object));
   }
 }
 

@@ -23,6 +23,7 @@ namespace {
 
 constexpr std::string_view kUsage =
     "usage: redraft-generate [--first SEED] [--seeds N | --commands N] [--redis PROGRAM] [--trace | --resp]\n"
+    "                        [--no-modules]\n"
     "       redraft-generate [--first SEED] [--seeds N | --commands N] --compare PROGRAM [--only GLOB]\n"
     "                        [--record FILE] [--trace]\n"
     "  --first SEED     the first seed (1)\n"
@@ -31,6 +32,7 @@ constexpr std::string_view kUsage =
     "  --redis PROGRAM  start this redis-server, send it the replication stream and compare the data\n"
     "  --trace          print every command, reply and piece of background work\n"
     "  --resp           print the commands in RESP, for a test server: they include FLUSHALL and CONFIG SET\n"
+    "  --no-modules     leave out the JSON, BF and FT commands, as --redis and --compare do\n"
     "  --compare PROGRAM  start this Redis 8.8 or Valkey 9.1, and compare replies, events and data\n"
     "  --only GLOB      compare only the commands whose name matches\n"
     "  --record FILE    write the commands and the real server's answers to this file\n";
@@ -45,14 +47,15 @@ struct ProgramOptions {
   std::string record;
   bool trace = false;
   bool resp = false;
+  bool no_modules = false;
 };
 
 std::optional<ProgramOptions> parse_options(const std::vector<std::string_view>& words) {
   ProgramOptions options;
   for (std::size_t i = 0; i < words.size(); ++i) {
     const std::string_view name = words[i];
-    if (name == "--trace" || name == "--resp") {
-      (name == "--trace" ? options.trace : options.resp) = true;
+    if (name == "--trace" || name == "--resp" || name == "--no-modules") {
+      (name == "--trace" ? options.trace : name == "--resp" ? options.resp : options.no_modules) = true;
       continue;
     }
     if (++i == words.size()) return std::nullopt;
@@ -167,6 +170,7 @@ int run(const ProgramOptions& options) {
   if (!options.compare.empty()) return compare(options);
   EpisodeOptions episode;
   episode.trace = options.trace;
+  episode.with_modules = !options.no_modules;
   if (options.trace) episode.listener = print_trace;
   if (options.resp) episode.listener = RespPrinter();
   std::unique_ptr<RedisMirror> redis;
@@ -184,7 +188,8 @@ int run(const ProgramOptions& options) {
   for (; seeds < options.seeds && total.commands < options.commands; ++seeds) {
     const std::uint64_t seed = options.first + seeds;
     repeat_line = "repeat: redraft-generate --first " + std::to_string(seed) + " --seeds 1 --trace" +
-                  (redis == nullptr ? "" : " --redis " + options.redis) + "\n";
+                  (options.no_modules ? " --no-modules" : "") + (redis == nullptr ? "" : " --redis " + options.redis) +
+                  "\n";
     Choices choices(seed);
     const EpisodeResult result = run_episode(choices, episode);
     total.commands += result.commands;

@@ -7,6 +7,7 @@
 #include "resp/reply_reader.h"
 #include "server/commands/rdb/values.h"
 #include "server/scripting/sha1.h"
+#include "tests/generator/documents.h"
 
 namespace redraft::generator {
 namespace {
@@ -56,6 +57,11 @@ void Values::learn(const commands::Command& command, std::string_view reply) {
   if (command.name.ends_with("scan") && reply.starts_with("*2")) {
     return cursors_.add(resp::read_reply(reply).reply.elements.front().text);
   }
+  if (command.name == "bf.scandump" && reply.starts_with("*2") && reply.size() <= kLearnedMax) {
+    const resp::Reply chunk = resp::read_reply(reply).reply;
+    const std::int64_t iterator = chunk.elements.front().integer;
+    bloom_chunks_[iterator == 1 ? 0 : 1] = {std::to_string(iterator), chunk.elements.back().text};
+  }
   Recent* const pool = command.name == "dump"            ? &payloads_
                        : command.name == "function|dump" ? &function_payloads_
                        : command.name == "xadd"          ? &stream_ids_
@@ -69,7 +75,7 @@ void Values::learn(const commands::Command& command, std::string_view reply) {
 // Picks one of the family's three keys. The third has the hash tag {t}, so it is in the same hash slot as the third key
 // of every other family and the keys of DEBUG POPULATE.
 std::string Values::key(Family family) {
-  constexpr std::string_view kLetters = "sbplehzgxa";
+  constexpr std::string_view kLetters = "sbplehzgxajfj";
   static_assert(kLetters.size() == kTypedFamilies);
   const char letter = kLetters[static_cast<std::size_t>(family)];
   const std::uint64_t which = choices_.below(8);
@@ -156,6 +162,17 @@ std::string Values::new_stream_id() {
   return time + choices_.pick({"-*", "-*", "", "-1", "-9", "-18446744073709551615"});
 }
 
+// Also chooses the data for a BF.LOADCHUNK, which sometimes has a changed byte.
+std::string Values::bloom_iterator() {
+  const auto& [iterator, data] = choices_.pick(bloom_chunks_);
+  bloom_chunk_ = data;
+  if (!data.empty() && choices_.one_in(3)) {
+    char& byte = bloom_chunk_[choices_.below(data.size())];
+    byte = static_cast<char>(choices_.below(256));
+  }
+  return choices_.one_in(3) ? number(0, 1) : iterator;
+}
+
 // A corrupt payload gets a valid checksum, so that it reaches the decoder.
 std::string Values::payload(const Recent& payloads) {
   std::string bytes = payloads.pick(choices_, "");
@@ -188,6 +205,12 @@ std::string Values::make(ValueKind kind) {
       return choices_.one_in(3) ? "#" + number(0, 8) : make(ValueKind::kBitOffset);
     case ValueKind::kBitfieldType:
       return choices_.pick({"u1", "i1", "u4", "i5", "u8", "i8", "i16", "u31", "i32", "u63", "i63", "i64", "u64"});
+    case ValueKind::kBloomChunk:
+      return bloom_chunk_;
+    case ValueKind::kBloomIterator:
+      return bloom_iterator();
+    case ValueKind::kCapacity:
+      return number(1, choices_.one_in(4) ? 9000 : 6);
     case ValueKind::kByteOffset:
       return number(0, choices_.one_in(8) ? 9000 : 50);
     case ValueKind::kConsumer:
@@ -204,6 +227,8 @@ std::string Values::make(ValueKind kind) {
       return number(0, choices_.one_in(2) ? 30000 : 300);
     case ValueKind::kEmpty:
       return {};
+    case ValueKind::kErrorRate:
+      return choices_.one_in(16) ? extreme() : choices_.pick({"0.01", "0.001", "0.5", "1e-9", "2e-323"});
     case ValueKind::kFloat:
       return score();
     case ValueKind::kFunction:
@@ -220,6 +245,16 @@ std::string Values::make(ValueKind kind) {
       return choices_.one_in(6) ? number(-300, 300) : number(-4, 4);
     case ValueKind::kInteger:
       return choices_.one_in(6) ? extreme() : number(-300, 300);
+    case ValueKind::kJson:
+      return json_document(choices_);
+    case ValueKind::kJsonNumber:
+      return score();
+    case ValueKind::kJsonPath:
+      return json_path(choices_);
+    case ValueKind::kJsonSpacing:
+      return choices_.pick({"", " ", "\t", "\r\n"});
+    case ValueKind::kJsonString:
+      return member().insert(0, 1, '"') + '"';
     case ValueKind::kLatitude:
       return choices_.one_in(4) ? choices_.pick({"85.05112878", "-85.05112878", "0", "84.9"}) : number(37, 39);
     case ValueKind::kLexBound:
@@ -273,7 +308,8 @@ std::string Values::make(ValueKind kind) {
     case ValueKind::kTrimThreshold:
       return choices_.one_in(3) ? stream_id() : number(0, choices_.one_in(2) ? 300 : 10);
     case ValueKind::kTypeName:
-      return choices_.pick({"string", "list", "set", "hash", "zset", "stream", "array", "none"});
+      return choices_.pick(
+          {"string", "list", "set", "hash", "zset", "stream", "array", "ReJSON-RL", "MBbloom--", "none"});
     case ValueKind::kUnixMilliseconds:
       return number(clock_ms_ - 5, clock_ms_ + (choices_.one_in(3) ? 3000 : 30));
     case ValueKind::kUnixSeconds:
@@ -283,9 +319,10 @@ std::string Values::make(ValueKind kind) {
     case ValueKind::kKey:
     case ValueKind::kListLength:
     case ValueKind::kScriptCall:
+    case ValueKind::kSearchArguments:
       break;
   }
-  fail("the generator makes keys, list lengths and script calls itself");
+  fail("the generator makes keys, list lengths, script calls and search arguments itself");
 }
 
 }  // namespace redraft::generator

@@ -1,9 +1,11 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/commands/command.h"
@@ -23,8 +25,8 @@ class Values {
   void set_clock(std::uint64_t clock_ms) { clock_ms_ = static_cast<std::int64_t>(clock_ms); }
   void learn(const commands::Command& command, std::string_view reply);
 
-  // Returns a value of the given kind. `kind` must not be kKey, kListLength or kScriptCall, whose values depend on the
-  // rest of the command.
+  // Returns a value of the given kind. `kind` must not be kKey, kListLength, kScriptCall or kSearchArguments, whose
+  // values depend on the rest of the command.
   [[nodiscard]] std::string make(ValueKind kind);
   [[nodiscard]] std::string key(Family family);
   // A number at the limit of some integer or floating-point type, or text that only resembles a number.
@@ -56,6 +58,7 @@ class Values {
   [[nodiscard]] std::string lex_bound();
   [[nodiscard]] std::string stream_id();
   [[nodiscard]] std::string new_stream_id();
+  [[nodiscard]] std::string bloom_iterator();
   [[nodiscard]] std::string payload(const Recent& payloads);
 
   Choices& choices_;
@@ -71,6 +74,9 @@ class Values {
   Recent stream_ids_;
   Recent digests_;
   Recent cursors_;
+  std::array<std::pair<std::string, std::string>, 2> bloom_chunks_{
+      {{"0", ""}, {"1", ""}}};  // iterator and data: a header, and some bits
+  std::string bloom_chunk_;     // the data that belongs to the last generated iterator
 };
 
 }  // namespace redraft::generator

@@ -43,7 +43,8 @@ end
 
 
 def generated_commands(seed):
-    printed = io.BytesIO(subprocess.run([BUILD / "redraft-generate", "--first", str(seed), "--seeds", "1", "--resp"],
+    printed = io.BytesIO(subprocess.run([BUILD / "redraft-generate", "--first", str(seed), "--seeds", "1", "--resp",
+                                         "--no-modules"],
                                         check=True, capture_output=True).stdout)
     while header := printed.readline():
         yield [printed.read(int(printed.readline()[1:]) + 2)[:-2] for _ in range(int(header[1:]))]

@@ -84,6 +84,7 @@ class Adapter:
         if name in SCRIPT_CALLS:
             return [adapted for call in calls_of_script(words) for adapted in self.adapt(call)] if words[2:] else []
         if (name in LEFT_OUT | FOR_ALL_KEYS
+                or name.startswith(b"ft.")  # they have no keys
                 # Patterns must be in the key's slot, and BY leaves the order of a set open.
                 or (name.startswith(b"sort") and (b"by" in options or any(b"*" in word for word in options)))
                 # A stream that moves is repacked, so approximate trimming may stop at another entry.

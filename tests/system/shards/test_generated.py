@@ -40,7 +40,8 @@ LIBRARY = f"#!lua name=calls\nredis.register_function('calls', function(KEYS, AR
 READS = {b"string": [(b"get", None)], b"list": [(b"lrange", None, 0, -1)], b"set": [(b"smembers", None)],
          b"zset": [(b"zrange", None, 0, -1, b"withscores")], b"hash": [(b"hgetall", None)],
          b"stream": [(b"xinfo", b"stream", None, b"full", b"count", 0)],
-         b"array": [(b"arscan", None, 0, 2**64 - 2), (b"arnext", None)]}
+         b"array": [(b"arscan", None, 0, 2**64 - 2), (b"arnext", None)],
+         b"ReJSON-RL": [(b"json.get", None)], b"MBbloom--": [(b"bf.scandump", None, 0), (b"bf.scandump", None, 1)]}
 
 
 class Mover(threading.Thread):
