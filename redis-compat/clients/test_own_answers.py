@@ -80,7 +80,13 @@ class OwnAnswers(unittest.TestCase):
         self.call("CONFIG", "SET", "commandlog-request-larger-than", "1mb", "slowlog-log-slower-than", "10000")
 
     def test_modules(self):
-        self.assertEqual(self.call("MODULE", "LIST").raw, b"*0\r\n")
+        modules = self.call("MODULE", "LIST").plain()
+        self.assertEqual([module[:4] for module in modules], [[b"name", b"bf", b"ver", 20800],
+                                                              [b"name", b"ReJSON", b"ver", 20800],
+                                                              [b"name", b"search", b"ver", 21000]])
+        self.assertEqual(self.call("HELLO").plain()[-2:], [b"modules", modules])
+        self.assertIn(b"module:name=search,ver=21000,", self.call("INFO", "modules").plain())
+        self.assertEqual(len(self.call("COMMAND", "LIST", "FILTERBY", "MODULE", "bf").plain()), 10)
         self.refused("MODULE", "LOAD", "/nonexistent.so")
         self.refused("MODULE", "LOADEX", "/nonexistent.so", "CONFIG", "a", "b", "ARGS", "c")
         self.refused("MODULE", "UNLOAD", "x")

@@ -87,7 +87,7 @@ def scan(reply):
 
 
 def hello(reply):
-    """HELLO: version, id and mode belong to the server."""
+    """HELLO: version, id, mode and modules belong to the server."""
     own = {b"version", b"id", b"mode"}
     if not isinstance(reply.value, list):
         return reply
@@ -95,6 +95,8 @@ def hello(reply):
     for i in range(0, len(items), 2):
         if items[i].value in own:
             items[i + 1] = make(items[i + 1].kind, b"0")
+        if items[i].value == b"modules":
+            items[i + 1] = make(items[i + 1].kind, [])
     return make(reply.kind, items)
 
 

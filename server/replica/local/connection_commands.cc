@@ -3,6 +3,7 @@
 #include "server/commands/table/connection.h"
 #include "server/replica/local/acl_log.h"
 #include "server/replica/local/handlers.h"
+#include "server/replica/local/modules.h"
 #include "server/replica/state/password_hash.h"
 
 namespace redraft::replica::local {
@@ -123,7 +124,7 @@ void hello(LocalContext& context) {
   context.reply.bulk("role");
   context.reply.bulk(view.role == NodeRole::kLeader ? "master" : "replica");
   context.reply.bulk("modules");
-  context.reply.array(0);
+  answer_modules(view, context.reply);
   if (zone.empty()) return;
   context.reply.bulk("availability_zone");
   context.reply.bulk(zone);

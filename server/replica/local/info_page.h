@@ -27,7 +27,7 @@ class Info {
   void stats();
   void replication();
   void cpu();
-  void modules() { section("Modules"); }
+  void modules();
   void tls();
   void commandstats();
   void errorstats();

@@ -8,6 +8,7 @@
 #include "server/commands/table/monitoring.h"
 #include "server/commands/table/server.h"
 #include "server/replica/local/handlers.h"
+#include "server/replica/local/modules.h"
 #include "server/replica/local/node_names.h"
 #include "server/replica/version.h"
 
@@ -246,7 +247,7 @@ void psync(LocalContext& context) {
 }
 
 void module_list(LocalContext& context) {
-  context.reply.array(0);
+  answer_modules(context.actions.view(), context.reply);
 }
 
 void module_refuse(LocalContext& context) {
