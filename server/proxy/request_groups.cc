@@ -89,6 +89,12 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   if (command.id == CommandId::kClientOnce) group.has_client_id = true;
   if (command.id == CommandId::kMulti) in_transaction_ = true;
   group.has_transaction = group.has_transaction || in_transaction_;
+  if (!in_transaction_ && (command.id == CommandId::kFtCursorRead || command.id == CommandId::kFtCursorDel)) {
+    group.target = Target::kCursor;
+    group.slot = static_cast<std::uint32_t>(resp::parse_uint64(arguments[3]).value_or(0) % ShardRoutes::kCursorShards);
+    group.exclusive = true;
+    return true;
+  }
   // An EXEC with arguments is refused, but also ends the transaction.
   if (command.id == CommandId::kDiscard || (found != nullptr && found->id == CommandId::kExec)) {
     if (!valid && !in_transaction_) group.target = Target::kWatches;  // it unwatches the keys even without MULTI

@@ -26,6 +26,7 @@ struct RequestGroup {
     kLastWrite,  // the shard that ran the client's last write
     kWatches,    // the shard that has the client's watched keys
     kEveryShard,
+    kCursor,  // the shard that has a cursor of FT.AGGREGATE; `slot` holds the low bits of its number
   };
   enum class Progress : std::uint8_t { kWaiting, kSent, kAnswered };
 

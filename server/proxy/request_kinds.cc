@@ -16,6 +16,7 @@ bool asks_for_stream(const commands::Command& command) {
 }
 
 bool is_repeatable(const commands::Command& command) {
+  if (command.id == CommandId::kFtCursorRead) return false;  // a second run would skip the page whose reply was lost
   if (command.is(commands::kReadonly) || command.id == CommandId::kClientOnce) return true;
   if (command.where != commands::Where::kLocal || command.is(commands::kWrite)) return command.id == CommandId::kWatch;
   if (!command.is(commands::kAdmin) || (command.categories & commands::kConnection) != 0) return true;

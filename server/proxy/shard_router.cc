@@ -240,6 +240,8 @@ ShardId ShardRouter::shard_for(const RequestGroup& group) const {
       return routes_.owner_of(group.slot);
     case Target::kChannels:
       return connections_.shard_of_channels();
+    case Target::kCursor:
+      return routes_.owner_of_cursor(group.slot);
     case Target::kLastWrite:
       return routes_.others().contains(last_write_shard_) ? last_write_shard_ : kOwnShard;
     case Target::kAnyShard:

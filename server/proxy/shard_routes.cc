@@ -34,6 +34,13 @@ void ShardRoutes::update(std::string_view text) {
   if (owners_ != previous) ++version_;
 }
 
+ShardId ShardRoutes::owner_of_cursor(std::uint32_t remainder) const {
+  for (const auto& [shard, leader] : others_) {
+    if (shard % kCursorShards == remainder) return shard;
+  }
+  return kOwnShard;
+}
+
 ShardId ShardRoutes::learn(std::uint32_t slot, ShardId owner) {
   if (slot < owners_.size()) owners_[slot] = renumbered(owner);
   ++version_;

@@ -19,6 +19,9 @@ inline constexpr ShardId kOwnShard = 0;
 // only hints: a leader refuses a request that belongs to another shard.
 class ShardRoutes {
  public:
+  // The id of a cursor of FT.AGGREGATE equals the number of its shard modulo this.
+  static constexpr std::uint32_t kCursorShards = 65536;
+
   struct Leader {
     std::uint64_t term = 0;
     std::string address;  // host:port
@@ -31,6 +34,8 @@ class ShardRoutes {
 
   [[nodiscard]] bool sharded() const { return !owners_.empty(); }
   [[nodiscard]] ShardId owner_of(std::uint32_t slot) const { return sharded() ? owners_[slot] : kOwnShard; }
+  // Returns the shard whose number equals `remainder` modulo kCursorShards, and kOwnShard if no other shard does.
+  [[nodiscard]] ShardId owner_of_cursor(std::uint32_t remainder) const;
   // Returns a number that changes whenever the owner of any slot may have changed.
   [[nodiscard]] std::uint64_t version() const { return version_; }
   [[nodiscard]] ShardId home() const { return home_; }
