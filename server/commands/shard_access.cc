@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "server/commands/scripts.h"
+#include "server/commands/search/changes.h"
 
 namespace redraft::commands {
 
@@ -31,6 +32,9 @@ std::string_view shard_error_in_script(const store::ShardState& shards, const Co
   constexpr std::string_view kForeign =
       "Script attempted to access a non local key in a cluster node: the key is on another shard and was not declared. "
       "Pass it in KEYS, or give it the hash tag of the script's first key";
+  if (changes_indexes(command) && (shards.several || shards.phase == store::ShardState::Phase::kJoining)) {
+    return kNestedIndexChangeError.substr(kNestedIndexChangeError.find(' ') + 1);
+  }
   if (uses_all_keys(command)) {
     if (!shards.borrowed_keys.empty()) return "A script with keys on several shards cannot use the whole keyspace";
     return command.is(kWrite) && shards.locks.blocks_any() ? kLocked : std::string_view();

@@ -18,6 +18,10 @@ namespace redraft::commands {
          command.find_keys == nullptr && command.name != "object|help";
 }
 
+// With several shards, FT.CREATE and the other changes of search indexes run on all of them and on their own.
+inline constexpr std::string_view kNestedIndexChangeError =
+    "ERR Search indexes cannot be changed inside a transaction or a script in a cluster with several shards";
+
 // Returns true for a command that may use keys that it does not name: a script, or SORT with patterns.
 [[nodiscard]] bool uses_whole_slots(const Command& command, std::span<const std::string_view> arguments);
 

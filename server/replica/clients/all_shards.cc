@@ -45,6 +45,12 @@ Reach reach_of_queued(std::string_view queued) {
   return reach;
 }
 
+bool drops_indexes(const commands::Command& command, std::span<const std::string_view> arguments, std::uint32_t db) {
+  if (command.name != "flushall" && (command.name != "flushdb" || db != 0)) return false;
+  return arguments.size() == 1 || (arguments.size() == 2 && (commands::equals_ignoring_case(arguments[1], "sync") ||
+                                                             commands::equals_ignoring_case(arguments[1], "async")));
+}
+
 bool is_general_info(const commands::Command& command, std::span<const std::string_view> arguments) {
   return command.name == "info" &&
          (arguments.size() == 1 || info_names_section(arguments, "default") || info_names_section(arguments, "all") ||

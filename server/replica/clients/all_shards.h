@@ -23,6 +23,9 @@ enum class Reach : std::uint8_t {
 [[nodiscard]] Reach reach_of(const commands::Command& command, std::span<const std::string_view> arguments);
 // Returns the widest reach of a transaction's queued commands. SCAN counts here, although alone it asks one shard.
 [[nodiscard]] Reach reach_of_queued(std::string_view queued);
+// Returns true for a well-formed FLUSHALL, or FLUSHDB of database 0, which also drops all search indexes.
+[[nodiscard]] bool drops_indexes(const commands::Command& command, std::span<const std::string_view> arguments,
+                                 std::uint32_t db);
 // Returns true for INFO with the keyspace section among others. It must be answered even while a shard is down.
 [[nodiscard]] bool is_general_info(const commands::Command& command, std::span<const std::string_view> arguments);
 

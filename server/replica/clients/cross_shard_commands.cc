@@ -8,11 +8,13 @@
 #include "base/planted.h"
 #include "resp/reply_reader.h"
 #include "server/commands/scripts.h"
+#include "server/commands/shard_access.h"
 #include "server/replica/clients/request_encoding.h"
 #include "server/replica/clients/shard_gate.h"
 #include "server/replica/shards/fetched_values.h"
 #include "server/replica/shards/whole_shards.h"
 #include "server/replica/state/borrowed_keys.h"
+#include "server/search/catalog.h"
 
 namespace redraft::replica {
 
@@ -77,8 +79,10 @@ CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitPro
       waits_(services, protocol, ready, refusals, proxied) {}
 
 bool CrossShardCommands::means_all_shards(const Session& session, const Command& command, Arguments arguments) const {
-  return session.proxy.active && state_.store()->shards().several && group_.leading() &&
-         reach_of_request(session, command, arguments) != Reach::kOneShard;
+  if (!state_.store()->shards().several || !group_.leading()) return false;
+  if (session.proxy.active) return reach_of_request(session, command, arguments) != Reach::kOneShard;
+  return commands::uses_all_keys(command) && drops_indexes(command, arguments, session.db) &&
+         !search::index_names(*state_.store()).empty();
 }
 
 bool CrossShardCommands::in_progress(const Session& session) const {
@@ -255,7 +259,8 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
                           : request.plan.split ? CommitPlan::Form::kSplit
                                                : CommitPlan::Form::kGather,
                   .command = is_transaction ? CommandId::kTransaction : command.id,
-                  .resp3 = session.writer().resp3()};
+                  .resp3 = session.writer().resp3(),
+                  .drops_indexes = request.plan.split && request.plan.split->flushes_indexes()};
   if (plan.form == CommitPlan::Form::kSplit && !session.idempotency_key.empty()) {
     plan.reply_layout = request.plan.split->replies().encode();
   }

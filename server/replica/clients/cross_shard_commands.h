@@ -37,6 +37,7 @@ class CrossShardCommands {
                      Reads& reads, LocalCommands& local_commands, ProxiedClients& proxied);
 
   // Returns true if this node leads, and the request of a proxied client has to run on all shards, as DBSIZE does.
+  // At the main port, only a flush that drops search indexes does.
   [[nodiscard]] bool means_all_shards(const Session& session, const commands::Command& command,
                                       Arguments arguments) const;
   // Returns true if the request that is being dispatched has an attempt in progress, or is blocked.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/commands/scripts.h"
+#include "server/commands/shard_access.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
@@ -39,7 +40,9 @@ std::optional<SplitPlan> split_of(const Session& session, const Command& command
                                   const store::Store& store, const std::vector<ShardId>& all) {
   if (!all.empty() && !session.idempotency_key.empty()) return std::nullopt;
   const auto owner_of = [&](std::string_view key) { return owner_of_slot(store.shards(), store::slot_of(key)); };
-  const SplitPlan::Layout layout{owner_of, store.shards().self, all};
+  // A flush at the main port deletes only this shard's keys. The other shards take part to drop the search indexes.
+  const ShardId self = store.shards().self;
+  const SplitPlan::Layout layout{owner_of, self, all.empty() || session.proxy.active ? all : std::vector{self}};
   if (command.id != CommandId::kExec) return SplitPlan::of_command(command, arguments, session.db, layout);
   if (session.transaction.local) return std::nullopt;
   return SplitPlan::of_transaction(session.transaction.commands, session.db, store.database_count(), layout);
@@ -67,7 +70,8 @@ std::uint64_t cross_shard_max_bytes(const store::Store& store) {
 }
 
 std::string_view CrossShardPlan::restriction(const Session& session, const Command& command, const RequestKeys& keys) {
-  if (keys.uses_all_keys() && !session.proxy.active) {
+  if (keys.changes_indexes()) return commands::kNestedIndexChangeError;
+  if (keys.uses_all_keys() && !session.proxy.active && command.id == CommandId::kExec) {
     return "CROSSSLOT A transaction with keys on several shards cannot also have a command for all keys";
   }
   const bool migrates = command.id == CommandId::kMigrate ||

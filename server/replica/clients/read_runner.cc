@@ -123,6 +123,8 @@ bool ReadRunner::repeat_barrier(Session& session, Pending& head) {
 }
 
 bool ReadRunner::run_search(Session& session, Pending& head) {
+  const bool may_wait = !head.cancelled && !head.settled && !searches_.has_begun(session.id());
+  if (may_wait && gate_.holds_search(session, head)) return false;
   if (!session.write_failed) {
     CommandReader reader(std::string_view(session.arena).substr(head.offset, head.size));
     CommandHeader header;

@@ -61,6 +61,9 @@ bool SearchDispatch::dispatch_change(Session& session, const commands::Command& 
     return true;
   }
   if (SearchGatherer* const shards = searches_.gatherer()) {
+    if (!session.idempotency_key.empty()) {
+      return refusals_.refuse(session, &command, "ERR CLIENT ONCE cannot cover a change of indexes on several shards");
+    }
     output_.count(session, command);
     session.blocking.for_replicas = false;
     shards->change(session, arguments);

@@ -103,6 +103,19 @@ ShardGate::Passage ShardGate::admit_sharded_read(Session& session, const Pending
   return passage;
 }
 
+bool ShardGate::holds_search(Session& session, const Pending& search) {
+  const store::LockTable& locks = state_.store()->shards().locks;
+  if (locks.empty()) return false;
+  ShardWait::Start& wait = session.shard_wait.read;
+  if (wait.request != search.number) wait = {search.number, now_.monotonic_us, state_.applied().value};
+  const bool is_locked = std::ranges::any_of(locks.all(), [&wait](const auto& held) {
+    return held.second.index <= wait.index && std::ranges::count(held.second.keys, kWiderScopeKey) != 0;
+  });
+  if (!is_locked || now_.monotonic_us >= wait.time_us + kWaitMax_us) return false;
+  readers_.push_back(session.id());
+  return true;
+}
+
 void ShardGate::release(const std::function<void(Session&)>& run_reads) {
   const bool due = work_is_left() || (any_waiting() && now_.monotonic_us >= released_us_ + kGateRetry_us);
   lock_changes_ = protocol_.lock_changes();

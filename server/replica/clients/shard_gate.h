@@ -44,6 +44,10 @@ class ShardGate {
     return is_sharded ? admit_sharded_read(session, read, arguments) : Passage::kPass;
   }
 
+  // Returns true if the session's oldest pending request, a search, has to wait for a lock on the whole shard. The lock
+  // may belong to a change of the index that clients of another shard have already seen.
+  [[nodiscard]] bool holds_search(Session& session, const Pending& search);
+
   // Lets the waiting requests try again if a lock has ended. `run_reads` continues a session's pending reads.
   void release(const std::function<void(Session&)>& run_reads);
   [[nodiscard]] bool work_is_left() const { return any_waiting() && lock_changes_ != protocol_.lock_changes(); }

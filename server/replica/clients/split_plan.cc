@@ -48,6 +48,7 @@ bool SplitPlan::add(const commands::Command& command, Arguments arguments, const
   replies_.sources.push_back({&command});
   if (!layout.all.empty() && reach_of(command, arguments) != Reach::kOneShard) {
     for (const store::ShardId shard : layout.all) append(shard, command.id, arguments);
+    flushes_indexes_ = flushes_indexes_ || drops_indexes(command, arguments, db_);
     return true;
   }
   std::vector<std::uint32_t> positions;

@@ -45,6 +45,8 @@ class SplitPlan {
   // Returns a shard's commands, encoded as the queued commands of a logged EXEC.
   [[nodiscard]] std::string_view commands_of(store::ShardId shard) const;
   [[nodiscard]] const ReplyLayout& replies() const { return replies_; }
+  // Returns true if a flush of all shards is among the commands, which drops the search indexes.
+  [[nodiscard]] bool flushes_indexes() const { return flushes_indexes_; }
 
  private:
   struct Share {
@@ -61,6 +63,7 @@ class SplitPlan {
   std::uint32_t db_;
   std::map<store::ShardId, Share> shares_;
   ReplyLayout replies_;
+  bool flushes_indexes_ = false;
 };
 
 }  // namespace redraft::replica

@@ -66,6 +66,7 @@ class Node final : public Peers::Listener {
   [[nodiscard]] Group& group() { return group_; }
   [[nodiscard]] ControlPlane& control_plane() { return control_plane_; }
   [[nodiscard]] ShardNetwork& shard_network() { return control_plane_.network(); }
+  [[nodiscard]] CommitProtocol& commit_protocol() { return commit_protocol_; }
   [[nodiscard]] Clients& clients() { return clients_; }
   [[nodiscard]] ShardServices& shard_services() { return shard_services_; }
   [[nodiscard]] SkipRequests& skip_requests() { return skip_requests_; }

@@ -37,6 +37,7 @@ bool ShardServices::several() const {
 void ShardServices::turn() {
   requests_.turn();
   catalog_.turn();
+  searches_.turn();
   const raft::Raft* const raft = node_.group().raft();
   if (several() && !std::exchange(settings_checked_, true)) check_settings();
   starting_ = starting_ && node_.group().state().applied() < node_.group().state().log_end();

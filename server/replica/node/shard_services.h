@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <span>
@@ -10,6 +11,7 @@
 #include "server/replica/clients/relay.h"
 #include "server/replica/node/job_commands.h"
 #include "server/replica/node/leader_spread.h"
+#include "server/replica/node/shard_searches.h"
 #include "server/replica/shards/catalog_service.h"
 #include "server/replica/shards/job_service.h"
 #include "server/replica/shards/shard_publisher.h"
@@ -19,7 +21,7 @@ namespace redraft::replica {
 class Node;
 
 // Owns the services that span all shards but involve no keys: the commands that move slots, the catalog of users and
-// settings, PUBLISH, and the placement of leaders. It connects them to this node's clients and peers.
+// settings, PUBLISH, searches, and the placement of leaders. It connects them to this node's clients and peers.
 class ShardServices final : public OtherShards, private ShardPublisher::Owner {
  public:
   explicit ShardServices(Node& node);
@@ -29,7 +31,8 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   // Call it once a second while Raft runs.
   void tick();
   [[nodiscard]] std::uint64_t next_step_us() const {
-    return publisher_.work_is_left() ? requests_.now_us() : requests_.next_step_us();
+    return publisher_.work_is_left() ? requests_.now_us()
+                                     : std::min(requests_.next_step_us(), searches_.next_step_us());
   }
 
   // Returns nullptr unless this group is a member of a sharded cluster.
@@ -63,6 +66,7 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   JobService job_service_{requests_};
   JobCommands job_commands_;
   CatalogService catalog_;
+  ShardSearches searches_{node_, requests_};
   LeaderSpread spread_{node_};
   ShardPublisher publisher_{*this};
   Relay relay_;           // splits the publisher's batches into frames for the members of this shard

@@ -16,3 +16,7 @@ add_library(shard_services
   admin_requests.cc catalog_service.cc job_messages.cc job_service.cc rebalance_plan.cc rebalancer.cc
   shard_publisher.cc)
 target_link_libraries(shard_services PUBLIC group PRIVATE fmt::fmt)
+
+# Searches, and changes of their indexes, that span all shards.
+add_library(shard_search index_changes.cc remote_scans.cc scan_messages.cc shard_scans.cc)
+target_link_libraries(shard_search PUBLIC commit_protocol shard_services)

@@ -31,6 +31,8 @@ class CommitProtocol final : private ShardStepListener {
   [[nodiscard]] bool serving() const { return term_ != 0 && term_ == channel_.serving_term(); }
   // Returns a number that changes whenever a lock may have ended.
   [[nodiscard]] std::uint64_t lock_changes() const { return lock_changes_; }
+  // While moves are paused, this shard locks no further slots for them.
+  void pause_moves(bool paused) { mover_.set_paused(paused); }
   [[nodiscard]] Participant& participant() { return participant_; }
   [[nodiscard]] const RemoteReads& remote_reads() const { return remote_reads_; }
   [[nodiscard]] Attempts& attempts() { return attempts_; }

@@ -19,9 +19,11 @@ enum class ShardChannel : std::uint8_t {
   kMembership = 2,  // shards and nodes that join or leave, and the assignment of slots
   kCatalog = 3,     // cluster-wide users and settings
   kPublish = 4,
-  kCommit = 5,  // two-phase commit and cross-shard reads
-  kJobs = 6,    // the commands that start, list and cancel slot moves
-  kImport = 7,  // the keys of moving slots
+  kCommit = 5,   // two-phase commit and cross-shard reads
+  kJobs = 6,     // the commands that start, list and cancel slot moves
+  kImport = 7,   // the keys of moving slots
+  kSearch = 8,   // the scans of search indexes
+  kIndexes = 9,  // changes of the definitions of search indexes
 };
 
 // How a node reaches the leaders of the cluster's shards, including its own. Messages of any size are accepted. They

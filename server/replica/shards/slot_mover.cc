@@ -163,7 +163,7 @@ std::uint64_t SlotMover::next_piece_us() const {
 // far, so that clients do not wait for a target that is slow or down.
 void SlotMover::copy() {
   if (!has_piece()) {
-    if (!move_->in_flight.empty()) return;
+    if (!move_->in_flight.empty() || paused_) return;
     if (move_->rounds == kCatchUpRounds ||
         (move_->copy.changed_count() < kChangedAtLock && !move_->copy.lacks_large_value(channel_.store()))) {
       move_->phase = Phase::kLocking;

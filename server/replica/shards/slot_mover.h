@@ -24,6 +24,8 @@ class SlotMover {
   [[nodiscard]] bool owns(const AttemptId& id) const { return move_ != nullptr && move_->id == id; }
   void granted(ShardId from, const ShardStep& grant);
   void handed_over(const AttemptId& id, bool committed);
+  // A paused mover continues to copy, but locks no slots. It completes a move whose lock it has already requested.
+  void set_paused(bool paused) { paused_ = paused; }
   void turn();
   void reset();
   // Returns the time at which `turn` has work, or UINT64_MAX.
@@ -71,6 +73,7 @@ class SlotMover {
   std::uint64_t last_job_ = 0;     // jobs take turns, so that an unreachable target holds up no other
   std::uint64_t begin_at_us_ = 0;  // the pause after a failed attempt
   std::uint32_t timeouts_ = 0;     // of consecutive attempts
+  bool paused_ = false;
   std::uint64_t last_piece_us_ = 0;
   std::uint64_t last_piece_bytes_ = 0;
   // The CLIENT ONCE ids that each target is known to have.

@@ -18,6 +18,10 @@ bool covers_all_slots(const Attempts::Attempt& attempt, const store::SlotTable& 
     if (!part.answer || covered.intersects(part.answer->slots)) return false;
     covered.add(part.answer->slots);
   }
+  return includes_assigned_slots(covered, table);
+}
+
+bool includes_assigned_slots(const store::SlotSet& covered, const store::SlotTable& table) {
   store::SlotSet missing;
   missing.add({0, store::kSlotCount - 1});
   missing.remove(covered);

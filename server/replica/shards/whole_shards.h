@@ -15,5 +15,7 @@ namespace redraft::replica {
 // Returns whether the answers of an attempt name each slot that `table` knows as assigned, and no slot twice. If not,
 // slots were on their way between two shards or the coordinator's map is stale, and the attempt has to be repeated.
 [[nodiscard]] bool covers_all_slots(const Attempts::Attempt& attempt, const store::SlotTable& table);
+// Returns whether `covered` has each slot that `table` knows as assigned.
+[[nodiscard]] bool includes_assigned_slots(const store::SlotSet& covered, const store::SlotTable& table);
 
 }  // namespace redraft::replica

@@ -9,6 +9,7 @@
 #include "server/replica/state/map_records.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/replies.h"
+#include "server/search/catalog.h"
 
 namespace redraft::replica {
 namespace {
@@ -91,7 +92,9 @@ Catalog Catalog::of(const store::Store& store, CatalogVersion version, bool with
     catalog.settings.emplace_back(directive.name, store.setting(directive.name).value_or(std::string(directive.text)));
   }
   for (const auto& [name, user] : store.users()) catalog.users.push_back({name, user.id, user.rules});
-  if (with_scripts) store.scripts().encode(catalog.scripts);
+  if (!with_scripts) return catalog;
+  store.scripts().encode(catalog.scripts);
+  catalog.indexes = search::encode_catalog(store);
   return catalog;
 }
 
@@ -102,7 +105,9 @@ std::string Catalog::encode() const {
   for (const auto& [name, value] : settings) to.bytes(name).bytes(value);
   to.number(users.size());
   for (const User& user : users) to.bytes(user.name).number(user.home_id).bytes(user.rules);
-  return to.bytes(scripts).take();
+  to.bytes(scripts);
+  if (!indexes.empty()) to.bytes(indexes);
+  return to.take();
 }
 
 std::optional<Catalog> Catalog::decode(std::string_view bytes) {
@@ -116,6 +121,7 @@ std::optional<Catalog> Catalog::decode(std::string_view bytes) {
     catalog.users.push_back({std::string(from.bytes()), from.number32(), std::string(from.bytes())});
   }
   catalog.scripts = from.bytes();
+  if (from.more()) catalog.indexes = from.bytes();
   if (!from.done() || catalog.version.home.empty()) return std::nullopt;
   return catalog;
 }
@@ -181,7 +187,11 @@ void adopt_catalog(commands::Context& context, commands::AclUsers& users, Replie
   if (!catalog || !store.shards().active()) return;
   replies.change_applied(context, "+OK\r\n");
   if (store.shards().phase == store::ShardState::Phase::kJoining) {
-    if (auto scripts = decode_catalog_scripts(catalog->scripts)) store.scripts() = *std::move(scripts);
+    if (auto scripts = decode_catalog_scripts(catalog->scripts)) {
+      store.scripts() = *std::move(scripts);
+      // If this release cannot read the definitions, searches report that the shards disagree once it has slots.
+      static_cast<void>(search::replace_catalog(store, catalog->indexes));
+    }
   } else if (home_shard(store.shards()) == store.shards().self) {
     return;  // a late copy from the previous home
   }

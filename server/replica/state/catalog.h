@@ -47,6 +47,7 @@ struct Catalog {
   std::vector<std::pair<std::string, std::string>> settings = {};
   std::vector<User> users = {};
   std::string scripts = {};  // encoded store::Scripts; only a shard that joins adopts them
+  std::string indexes = {};  // the definitions of search indexes (search/catalog.h), which go with `scripts`
 
   [[nodiscard]] static Catalog of(const store::Store& store, CatalogVersion version, bool with_scripts = false);
   [[nodiscard]] std::string encode() const;

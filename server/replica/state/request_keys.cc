@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "server/commands/search/changes.h"
 #include "server/commands/shard_access.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/queued_changes.h"
@@ -10,10 +11,11 @@ namespace redraft::replica {
 
 void RequestKeys::clear() {
   keys_.clear();
-  reads_all_ = writes_all_ = false;
+  reads_all_ = writes_all_ = changes_indexes_ = false;
 }
 
 void RequestKeys::add_command(const commands::Command& command, Arguments arguments) {
+  changes_indexes_ = changes_indexes_ || commands::changes_indexes(command);
   if (commands::uses_all_keys(command)) {
     (command.is(commands::kWrite) ? writes_all_ : reads_all_) = true;
     return;

@@ -43,6 +43,7 @@ class RequestKeys {
   [[nodiscard]] const Key* first() const;
   [[nodiscard]] bool uses_all_keys() const { return reads_all_ || writes_all_; }
   [[nodiscard]] bool writes_all_keys() const { return writes_all_; }
+  [[nodiscard]] bool changes_indexes() const { return changes_indexes_; }
 
   [[nodiscard]] bool any_foreign(const store::SlotTable& slots) const;
   // A read of the whole keyspace waits only for the locks taken up to `arrival_index`. It would starve otherwise.
@@ -53,6 +54,7 @@ class RequestKeys {
   std::vector<Key> keys_;
   bool reads_all_ = false;
   bool writes_all_ = false;
+  bool changes_indexes_ = false;
   std::vector<std::uint32_t> positions_;
   std::vector<std::string_view> words_;
 };

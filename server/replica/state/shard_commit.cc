@@ -6,10 +6,12 @@
 
 #include "base/check.h"
 #include "base/planted.h"
+#include "server/commands/search/changes.h"
 #include "server/replica/state/borrowed_keys.h"
 #include "server/replica/state/shard_entries.h"
 #include "server/replica/state/split_replies.h"
 #include "server/replica/state/state_machine.h"
+#include "server/search/catalog.h"
 
 namespace redraft::replica {
 
@@ -66,7 +68,11 @@ void ShardEntries::apply_commit(commands::Context& context, Ran& ran) {
 }
 
 bool ShardEntries::commit_split(commands::Context& context, const CommitPlan& plan, Ran& ran, std::string& replies) {
+  // A change of search indexes is logged without its user, whose permissions the client's node has checked.
+  const commands::Command* const command = commands::find_command(plan.command);
+  const bool has_user = command == nullptr || !commands::changes_indexes(*command);
   for (const auto& [shard, part] : plan.parts) {
+    if (!has_user) break;
     if (const std::string why = first_refusal(state_, context, part.data); !why.empty()) {
       context.reply.error(why);
       return false;
@@ -74,7 +80,8 @@ bool ShardEntries::commit_split(commands::Context& context, const CommitPlan& pl
   }
   store::Decision decision;
   for (const auto& [shard, part] : plan.parts) {
-    const PartWork work{.resp3 = plan.resp3, .db = context.db, .commands = part.data};
+    const PartWork work{
+        .resp3 = plan.resp3, .db = context.db, .commands = part.data, .drops_indexes = plan.drops_indexes};
     if (shard == plan.id.shard) {
       replies = run_commands(context, work, ran);
     } else {
@@ -111,6 +118,7 @@ std::string ShardEntries::run_commands(const commands::Context& outer, const Par
   context.arguments = transaction;
   context.budget = nullptr;
   state_.run_permitted_commands(context, work.db);
+  if (work.drops_indexes) search::drop_indexes(context.store);
   ran.selected = context.db;
   return replies;
 }

@@ -8,7 +8,9 @@
 #include "base/planted.h"
 #include "server/commands/effects.h"
 #include "server/commands/key_transfer.h"
+#include "server/commands/shard_access.h"
 #include "server/replica/state/state_machine.h"
+#include "server/search/catalog.h"
 
 namespace redraft::replica {
 
@@ -37,6 +39,11 @@ bool ShardEntries::admit(commands::Context& context, commands::CommandId id) {
     keys_.add_queued(context.arguments[2]);
   } else if (const commands::Command* const command = commands::find_command(id)) {
     keys_.add_command(*command, context.arguments);
+  }
+  if (keys_.changes_indexes() && (shards().several || shards().phase == store::ShardState::Phase::kJoining)) {
+    context.reply.error(id == commands::CommandId::kTransaction ? commands::kNestedIndexChangeError
+                                                                : "TRYAGAIN This shard has just joined other shards");
+    return false;
   }
   const RequestKeys::Verdict verdict = keys_.check(shards(), context.index);
   if (verdict == RequestKeys::Verdict::kLocked) context.reply.error(kLockedError);
@@ -211,6 +218,11 @@ Status ShardEntries::adopt_slots(const PartWork& work, const store::Lock& lock) 
   if (!lock.is_import() || work.epochs.size() != slots.size()) {
     return Error{ErrorCode::kCorrupt, "its slots differ from the imported ones"};
   }
+  // A shard without slots may have missed a change of the definitions while it joined. If it holds a lock, a change may
+  // be on its way to it that the source has already made. Unreadable definitions make searches fail, but lose no slots.
+  if (shards().slots.served().empty() && !shards().locks.blocks_any()) {
+    static_cast<void>(search::replace_catalog(*state_.store(), work.values));
+  }
   state_.store()->adopt_staged_slots(lock.slots);
   for (std::size_t i = 0; i < slots.size(); ++i) shards().slots.serve(slots[i], work.epochs[i], state_.applied().value);
   end_replication_stream(replies_);
@@ -230,7 +242,7 @@ StepOutcome ShardEntries::hand_over(commands::Context& context, const ShardStep&
   job->updated_ms = applied_wall_ms(*state_.store());
   if (job->remaining.empty()) job->state = store::MoveJob::State::kSuccess;
 
-  PartWork work{.kind = PartWork::Kind::kSlots};
+  PartWork work{.kind = PartWork::Kind::kSlots, .values = search::encode_catalog(*state_.store())};
   for (const std::uint32_t slot : slots.slots()) work.epochs.push_back(shards().slots.at(slot).epoch);
   record_decision(step.id, {.parts = {{job->target, {step.index, work.encode()}}}});
 

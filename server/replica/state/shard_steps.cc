@@ -40,11 +40,10 @@ bool is_list_of_known_commands(std::string_view queued) {
 
 }  // namespace
 
-// The wider scopes also lock one reserved key name, so that they exclude each other even on a shard without slots.
 store::Lock ShardStep::lock() const {
   store::Lock wanted{
       .kind = slots.empty() ? store::Lock::Kind::kKeys : store::Lock::Kind::kExport, .keys = keys, .slots = slots};
-  if (scope != LockScope::kKeys) wanted.keys.emplace_back("\xff(scripts and functions)");
+  if (scope != LockScope::kKeys) wanted.keys.emplace_back(kWiderScopeKey);
   return wanted;
 }
 
@@ -108,6 +107,7 @@ std::string PartWork::encode() const {
   }
   to.number(epochs.size());
   for (const std::uint32_t epoch : epochs) to.number(epoch);
+  if (drops_indexes) to.flag(true);
   return to.take();
 }
 
@@ -127,6 +127,7 @@ std::optional<PartWork> PartWork::decode(std::string_view bytes) {
                            std::string(from.bytes())});
   }
   for (std::size_t left = from.count(); left > 0; --left) work.epochs.push_back(from.number32());
+  work.drops_indexes = from.more() && from.flag();
   if (!from.done() || !is_list_of_known_commands(work.commands)) return std::nullopt;
   return work;
 }
@@ -141,7 +142,9 @@ std::string CommitPlan::encode() const {
     encode_names(part.keys, to);
     to.bytes(part.data);
   }
-  return to.bytes(reply_layout).take();
+  to.bytes(reply_layout);
+  if (drops_indexes) to.flag(true);
+  return to.take();
 }
 
 std::optional<CommitPlan> CommitPlan::decode(std::string_view bytes) {
@@ -155,6 +158,7 @@ std::optional<CommitPlan> CommitPlan::decode(std::string_view bytes) {
     plan.parts[shard] = {from.number(), from.number(), from.number(), decode_names(from), std::string(from.bytes())};
   }
   plan.reply_layout = from.bytes();
+  plan.drops_indexes = from.more() && from.flag();
   if (!from.done()) return std::nullopt;
   return plan;
 }

@@ -41,6 +41,9 @@ enum class LockScope : std::uint8_t {
   kWholeShard,  // all slots that the shard serves, and its scripts and functions
 };
 
+// The wider scopes also lock this reserved key name, so that they exclude each other even on a shard without slots.
+inline constexpr std::string_view kWiderScopeKey = "\xff(scripts and functions)";
+
 // One message between the leaders of two shards. A leader logs the requests that change its shard's state, and the log
 // entry has the same form. Each type uses only the fields that its comment names, besides `id`.
 struct ShardStep {
@@ -103,7 +106,7 @@ struct PartWork {
   enum class Kind : std::uint8_t {
     kCommands,  // runs `commands`
     kValues,    // stores `values`, and raises `events`
-    kSlots,     // starts serving the imported slots, with `epochs`
+    kSlots,     // starts serving the imported slots, with `epochs`; `values` has the source's search definitions
   };
   struct Event {
     commands::Event event = commands::Event::kGeneric;
@@ -120,6 +123,7 @@ struct PartWork {
   std::vector<std::pair<std::uint32_t, std::string>> touched = {};  // the keys that count as changed for WATCH
   std::vector<Event> events = {};
   std::vector<std::uint32_t> epochs = {};  // one for each slot, in ascending order of the slots
+  bool drops_indexes = false;              // as in CommitPlan
 
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static std::optional<PartWork> decode(std::string_view bytes);
@@ -146,6 +150,7 @@ struct CommitPlan {
   bool resp3 = false;
   std::map<ShardId, Part> parts = {};  // including the coordinator's
   std::string reply_layout = {};       // in the split form with CLIENT ONCE: an encoded ReplyLayout
+  bool drops_indexes = false;          // in the split form: each shard also drops all search indexes
 
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static std::optional<CommitPlan> decode(std::string_view bytes);

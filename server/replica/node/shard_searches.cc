@@ -1,0 +1,70 @@
+#include "server/replica/node/shard_searches.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "server/replica/node/node.h"
+
+namespace redraft::replica {
+
+ShardSearches::ShardSearches(Node& node, AdminRequests& requests)
+    : node_(node),
+      remote_scans_(requests, node.clients().searches().scans()),
+      changes_(requests, node.commit_protocol()) {
+  node.clients().searches().use_gatherer(*this);
+}
+
+void ShardSearches::gather(SessionId session, std::span<const std::string_view> command) {
+  const store::Store& store = *node_.group().state().store();
+  store::Encoder id;
+  id.number(store.shards().self).number(node_.self().node).number(node_.self().boot).number(++last_search_);
+  const std::uint64_t definition = definition_digest(store, command[1]);
+  searches_[session] = {
+      std::string(command[1]), definition,
+      std::make_unique<ShardScans>(node_.shard_network(), node_.now(), id.take(), command, definition)};
+}
+
+void ShardSearches::change(Session& session, std::span<const std::string_view> command) {
+  session.hold(Hold::kBlocked);
+  session.awaits_catalog = true;
+  changes_.change(command, [this, client = session.id(), silent = session.silent](std::string_view reply) {
+    node_.clients().answer_later(client,
+                                 [&](resp::Writer& writer) { writer.raw(silent ? std::string_view() : reply); });
+  });
+}
+
+void ShardSearches::turn() {
+  remote_scans_.turn();
+  node_.commit_protocol().pause_moves(remote_scans_.pauses_moves());
+  changes_.turn();
+  // The clients' side may begin and abandon searches while it is told of one.
+  for (auto next = searches_.begin(); next != searches_.end();) {
+    const SessionId session = next->first;
+    advance(session);
+    next = searches_.upper_bound(session);
+  }
+}
+
+void ShardSearches::advance(SessionId session) {
+  Search& running = searches_.at(session);
+  const store::Store& store = *node_.group().state().store();
+  if (definition_digest(store, running.index) != running.definition) {
+    searches_.erase(session);
+    return node_.clients().searches().restart(session);
+  }
+  const Result<search::Progress> progress = running.scans->advance(store.shards().slots);
+  if (progress && *progress == search::Progress::kMore) return;
+  using Results = Result<std::vector<std::string>>;
+  Results results = progress ? Results(running.scans->take_results()) : Results(progress.error());
+  searches_.erase(session);
+  node_.clients().searches().gathered(session, std::move(results));
+}
+
+std::uint64_t ShardSearches::next_step_us() const {
+  std::uint64_t at_us = ~std::uint64_t{0};
+  for (const auto& [session, running] : searches_) at_us = std::min(at_us, running.scans->next_step_us());
+  return std::max(at_us, node_.now().monotonic_us);
+}
+
+}  // namespace redraft::replica

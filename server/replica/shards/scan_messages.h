@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/store/slot_set.h"
+
+namespace redraft::replica {
+
+// The calls on ShardChannel::kSearch (docs/internals/shards.md, "Searches"). The enumerators' numbers are part of the
+// peer protocol.
+
+struct ScanRequest {
+  enum class Kind : std::uint8_t {
+    kFetch,  // starts the scan unless it is running, and asks for its result from `offset` on
+    kRenew,  // only extends the pause of slot moves
+    kEnd,    // drops the scan and ends the pause
+  };
+
+  Kind kind = Kind::kFetch;
+  std::string search = {};    // identifies the search in the whole cluster
+  std::uint64_t scan = 0;     // counts the scans of one search; a later scan replaces an earlier one
+  bool pauses_moves = false;  // the shard hands over no slots until the search ends
+  // If `offset` is not 0, `term` and `serial` repeat those of the earlier responses, and the other fields are empty.
+  std::uint64_t offset = 0;
+  std::uint64_t term = 0;
+  std::uint64_t serial = 0;
+  std::uint64_t definition = 0;  // the digest of the definition with which the coordinator has parsed the command
+  std::vector<std::string> arguments = {};
+
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<ScanRequest> decode(std::string_view bytes);
+};
+
+struct ScanResponse {
+  enum class Kind : std::uint8_t {
+    kRunning,          // ask again
+    kLost,             // this node does not have the scan and cannot start it
+    kPiece,            // `data` is the next part of the result
+    kNoSlots,          // the shard serves no slots and lacks the definition, so it has no result
+    kOtherDefinition,  // the shard lacks the definition
+    kFailed,           // `data` is the error for the client
+  };
+
+  Kind kind = Kind::kRunning;
+  // The next four fields belong to kPiece. The leader's term and the serial number identify one result.
+  std::uint64_t term = 0;
+  std::uint64_t serial = 0;
+  std::uint64_t size = 0;     // of the whole result
+  store::SlotSet slots = {};  // that the shard served during the last slice of the scan
+  std::string_view data = {};
+
+  [[nodiscard]] std::string encode() const;
+  // The `data` of the result refers into `bytes`.
+  [[nodiscard]] static std::optional<ScanResponse> decode(std::string_view bytes);
+};
+
+}  // namespace redraft::replica
