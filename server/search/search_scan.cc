@@ -1,7 +1,6 @@
 #include <cmath>
 #include <utility>
 
-#include "base/check.h"
 #include "server/search/index.h"
 #include "server/search/index_data.h"
 #include "server/search/matcher.h"

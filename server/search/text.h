@@ -46,6 +46,9 @@ class Tokenizer {
 class StopWords {
  public:
   explicit StopWords(const Definition& definition);
+  StopWords(const StopWords&) = delete;
+  StopWords& operator=(const StopWords&) = delete;
+
   // Requires a word that is not empty.
   [[nodiscard]] bool contains(std::string_view word) const;
 
