@@ -126,6 +126,28 @@ TEST(JsonLimits, AWriteToManyMatchesRespectsMaxmemory) {
   EXPECT_EQ(budget.charged(), 101);
 }
 
+TEST(JsonKeys, CommandsWithSeveralKeysNameThemAll) {
+  const auto keys = [](const std::vector<std::string_view>& words) {
+    std::vector<std::uint32_t> positions;
+    commands::find_key_positions(*commands::find_command(words), words, positions);
+    return positions;
+  };
+  EXPECT_EQ(keys({"JSON.MGET", "a", "b", "$"}), (std::vector<std::uint32_t>{1, 2}));
+  EXPECT_EQ(keys({"JSON.MSET", "a", "$", "1", "b", "$", "2"}), (std::vector<std::uint32_t>{1, 4}));
+  EXPECT_EQ(keys({"JSON.DEBUG", "MEMORY", "a"}), (std::vector<std::uint32_t>{2}));
+}
+
+TEST(JsonKeys, OnlyAChangeFailsAWatch) {
+  TestNode node;
+  node.run({"JSON.SET", "k", "$", R"({"a":1})"});
+  const std::uint64_t watched_at = node.store->index();
+  node.run({"JSON.SET", "k", "$.a", "2", "NX"});
+  node.run({"JSON.DEL", "k", "$.b"});
+  EXPECT_FALSE(node.store->changed_since(0, "k", watched_at));
+  node.run({"JSON.NUMINCRBY", "k", "$.a", "1"});
+  EXPECT_TRUE(node.store->changed_since(0, "k", watched_at));
+}
+
 TEST(JsonLimits, CorruptPagesAreRefused) {
   const auto restores = [](const std::vector<std::string>& texts, std::size_t count) {
     store::Shared shared;

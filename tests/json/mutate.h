@@ -11,12 +11,13 @@ namespace redraft::json {
 inline std::string mutated(std::string text, std::string_view alphabet, Random& random) {
   for (std::size_t changes = 1 + random.below(3u); changes > 0 && !text.empty(); --changes) {
     const std::size_t at = random.below(text.size());
+    const std::size_t other = random.below(text.size());
     switch (random.below(6u)) {
       case 0:
         text.erase(at, 1 + random.below(4u));
         break;
       case 1:
-        text.insert(at, text.substr(random.below(text.size()), random.below(12u)));
+        text.insert(at, text.substr(other, random.below(12u)));
         break;
       case 2:
         text[at] = static_cast<char>(random.below(256u));
