@@ -50,7 +50,8 @@ TEST(SearchIndexes, BecomeCommands) {
 }
 
 TEST(SearchIndexes, OlderVersionsLackSomePieces) {
-  EXPECT_THAT(index_lines("ft_index0", 17, "1 1 ~i 339 1 ~t 8 0 -1 0 '; ~HASH 1 ~p 0 0 1 ~s 0 0.5 0 1 ~a 1 ~0 -1 0"),
+  EXPECT_THAT(index_lines("ft_index0", 17,
+                          "1 1 ~i 339 1 ~t 8 0 -1 0 '; ~HASH 1 ~p 0 1 ~__language 1 ~s 0 0.5 0 1 ~a 1 ~0 -1 0"),
               ElementsAre(HasSubstr("synonyms"),
                           "FT.CREATE i ON HASH PREFIX 1 p SCORE_FIELD s SCORE 0.5 SCHEMA t TAG SEPARATOR ;"));
   EXPECT_THAT(

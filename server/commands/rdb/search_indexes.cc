@@ -127,7 +127,10 @@ class IndexReader {
   void read_rule(const std::string& name, IndexWords& create) {
     read_list("PREFIX", create);
     for (const std::string_view token : {"FILTER", "LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD"}) {
-      if (from_.integer() != 0) append_words(create, {token, read_text()});
+      if (from_.integer() == 0) continue;
+      // Early versions save these default names although the user gave none.
+      const std::string text = read_text();
+      if (text != "__language" && text != "__score" && text != "__payload") append_words(create, {token, text});
     }
     if (const double score = from_.number(); score != 1) append_words(create, {"SCORE", shortest_text(score)});
     const std::uint64_t language = from_.integer();
