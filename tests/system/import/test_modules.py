@@ -151,4 +151,7 @@ class Modules(unittest.TestCase):
         wait_for(lambda: replica.ask("BF.CARD", "seen") == 2, "the last write")
         self.assert_has_stack_data(replica)
         self.assertEqual(replica.ask("FT.SEARCH", "numbers", "@n:[3 3]", "NOCONTENT"), [1, b"doc:2"])
+        self.node.ask("FT.DROPINDEX", "numbers", "DD")
+        wait_for(lambda: replica.ask("KEYS", "*") == [b"seen"], "the deletion of the documents")
+        self.assertEqual(replica.ask("FT._LIST"), [b"shop"])
         self.assertEqual(replica.info("replication")["master_left_out"], "0")
