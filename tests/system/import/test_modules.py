@@ -10,6 +10,7 @@ from pathlib import Path
 
 from cluster import SERVER, Cluster, wait_for
 from resp import command
+from shards.routing import Movable, RoutingClient
 
 LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
@@ -116,6 +117,24 @@ class Modules(unittest.TestCase):
         self.assertEqual(set(replies.split()), {b"OK"})
         self.assert_has_stack_data(other)
         self.assertIn(b'$["a b"]', repr(other.ask("FT.INFO", "shop")).encode())
+
+    def test_several_shards_import_move_and_export_everything(self):
+        shards = self.enterContext(Movable(2))
+        client = self.enterContext(RoutingClient(shards))
+        single, self.address = self.address, f"127.0.0.1:{shards.nodes[1].port}"
+        self.assertEqual(self.load(STACK_DUMP), (0, ""))
+        document = b'["%b",1]' % (b"x" * 200000)
+        client.ask("JSON.SET", "{seen}long", "$", document)
+        client.ask("BF.INSERT", "{seen}large", "CAPACITY", 200000, "ITEMS", "a")
+        shards.move(b"seen", 1 - shards.position_of(b"seen"))
+        status, said = self.tool("--export", self.address, self.directory / "all.rdb")
+        self.assertEqual(status, 0)
+        self.assertIn("modules: ReJSON, bf", said)
+        self.assertEqual((self.directory / "all.rdb.indexes").read_text().count("FT.CREATE shop"), 1)
+        self.assertEqual(self.tool("--import", self.directory / "all.rdb", single), (0, ""))
+        self.assert_has_stack_data(self.node)
+        self.assertEqual(self.node.ask("JSON.GET", "{seen}long"), document)
+        self.assertEqual(self.node.ask("BF.MEXISTS", "{seen}large", "a", "b"), [1, 0])
 
     def test_replication_from_a_redis_stack(self):
         self.node.ask("FT.CREATE", "stale", "SCHEMA", "a", "TAG")
