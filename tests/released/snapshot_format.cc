@@ -28,6 +28,11 @@ XDEL stream 1-2
 XGROUP CREATE stream group 0
 XREADGROUP GROUP group consumer COUNT 1 STREAMS stream >
 PFADD visitors ann bob
+JSON.SET document $ '{"a":[1,2.5,null],"b":"text"}'
+EVAL "return redis.call('JSON.SET', KEYS[1], '$', cjson.encode({string.rep('x', 5000), 7}))" 1 pages
+BF.INSERT filter CAPACITY 2 ITEMS ann bob cy
+FT.CREATE index ON JSON PREFIX 1 doc SCHEMA $.b AS b TEXT
+FT.ALIASADD alias index
 SCRIPT LOAD "return redis.call('GET', KEYS[1])"
 FUNCTION LOAD "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
 SELECT 3
@@ -54,6 +59,17 @@ SELECT 3
 GET text
 LPUSH queue element
 EXISTS queue
+)questions";
+
+// The samples of earlier levels do not have these keys.
+constexpr std::string_view kThirdLevelQuestions = R"questions(SELECT 0
+JSON.GET document
+JSON.STRLEN pages $[0]
+JSON.GET pages $[1]
+BF.MEXISTS filter ann cy dee
+BF.INFO filter
+FT._LIST
+FT.ALIASDEL alias
 )questions";
 
 raft::SnapshotMetadata metadata() {
@@ -130,6 +146,7 @@ std::string read_snapshot(const std::string& bytes) {
   commands::ScriptRunner runner(before);
   for (int entry = 0; entry < 100; ++entry) std::ignore = runner.run("SET k v\n");
   runner.use(store);
+  if (store.exists(0, "document")) text += runner.run(kThirdLevelQuestions);
   // The descriptions of released samples are frozen, and XINFO has more fields from level 3 on.
   std::ignore = runner.run("@level 2\n");
   return text + runner.run(kQuestions);
