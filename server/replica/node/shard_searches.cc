@@ -25,6 +25,10 @@ void ShardSearches::gather(SessionId session, std::span<const std::string_view> 
       std::make_unique<ShardScans>(node_.shard_network(), node_.now(), id.take(), command, definition)};
 }
 
+void ShardSearches::abandon(SessionId session) {
+  if (const auto ended = searches_.extract(session)) ended.mapped().scans->end();
+}
+
 void ShardSearches::change(Session& session, std::span<const std::string_view> command) {
   session.hold(Hold::kBlocked);
   session.awaits_catalog = true;
@@ -50,14 +54,14 @@ void ShardSearches::advance(SessionId session) {
   Search& running = searches_.at(session);
   const store::Store& store = *node_.group().state().store();
   if (definition_digest(store, running.index) != running.definition) {
-    searches_.erase(session);
+    abandon(session);
     return node_.clients().searches().restart(session);
   }
   const Result<search::Progress> progress = running.scans->advance(store.shards().slots);
   if (progress && *progress == search::Progress::kMore) return;
   using Results = Result<std::vector<std::string>>;
   Results results = progress ? Results(running.scans->take_results()) : Results(progress.error());
-  searches_.erase(session);
+  abandon(session);
   node_.clients().searches().gathered(session, std::move(results));
 }
 

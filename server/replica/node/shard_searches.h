@@ -30,7 +30,7 @@ class ShardSearches final : public SearchGatherer {
 
   // SearchGatherer
   void gather(SessionId session, std::span<const std::string_view> command) override;
-  void abandon(SessionId session) override { searches_.erase(session); }
+  void abandon(SessionId session) override;
   void change(Session& session, std::span<const std::string_view> command) override;
 
  private:

@@ -37,7 +37,7 @@ ShardScans::ShardScans(ShardNetwork& network, const Time& now, std::string id,
   begin_attempt(0);
 }
 
-ShardScans::~ShardScans() {
+void ShardScans::end() {
   for (const auto& [shard, part] : parts_) {
     if (request_.pauses_moves || !part.ended()) notify(shard, ScanRequest::Kind::kEnd);
   }

@@ -19,7 +19,7 @@ namespace redraft::replica {
 
 // The first phase of one search in a cluster with several shards, on the node of the client, which need not be a leader
 // (docs/internals/shards.md, "Searches"). It has the leaders scan their indexes and fetches their partial results. It
-// starts again until those cover each slot exactly once. Destroying it cancels the scans.
+// starts again until those cover each slot exactly once.
 class ShardScans {
  public:
   static constexpr std::uint64_t kResultBytesMax = std::uint64_t{1} << 30;  // of all shards together
@@ -30,7 +30,6 @@ class ShardScans {
              std::uint64_t definition);
   ShardScans(const ShardScans&) = delete;
   ShardScans& operator=(const ShardScans&) = delete;
-  ~ShardScans();
 
   // Handles the responses that have arrived, and sends the requests that are due. `table` is this node's slot table.
   // The message of an error is a complete error line for the client.
@@ -39,6 +38,8 @@ class ShardScans {
   [[nodiscard]] std::uint64_t next_step_us() const;
   // Returns the partial results in the order of the shards. Requires that `advance` has returned kDone.
   [[nodiscard]] std::vector<std::string> take_results();
+  // Tells the leaders to drop their scans and to resume slot moves. Call it last, however the search has ended.
+  void end();
 
  private:
   // What one shard has contributed to the current attempt.
