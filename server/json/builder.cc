@@ -10,6 +10,8 @@ namespace redraft::json {
 
 bool Builder::begin_value() {
   if (text_.size() > kTextMax) error_ = kTooLarge;
+  if (claim_ && !claim_(text_.size() - claimed_)) error_ = "the document does not fit in memory";
+  claimed_ = text_.size();
   if (failed()) return false;
   if (std::exchange(needs_comma_, true)) text_ += ',';
   return true;

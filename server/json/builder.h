@@ -2,8 +2,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/result.h"
 #include "server/json/budget.h"
@@ -14,6 +16,10 @@ namespace redraft::json {
 // `finish` fails if they do not form one valid document. A caller that recurses must stop when `failed` is true.
 class Builder {
  public:
+  Builder() = default;
+  // `claim` is called with the number of bytes by which the text has grown. The builder fails if it returns false.
+  explicit Builder(std::function<bool(std::size_t)> claim) : claim_(std::move(claim)) {}
+
   void null();
   void boolean(bool value);
   void integer(std::int64_t value);
@@ -36,6 +42,8 @@ class Builder {
   void open(char bracket);
   void close(char bracket);
 
+  std::function<bool(std::size_t)> claim_;
+  std::size_t claimed_ = 0;
   std::string text_;
   std::string_view error_;
   std::size_t depth_ = 0;

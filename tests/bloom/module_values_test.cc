@@ -89,6 +89,16 @@ TEST_F(ModuleValues, JsonIsReadFromTextAndTreesAndWrittenAsText) {
 }
 
 // The items without tags are mostly from appendix A of RFC 8949.
+TEST_F(ModuleValues, ReadingJsonStopsWhenItsTextExceedsMaxmemory) {
+  node_.store->set_setting("maxmemory", "100000");
+  node_.budget.load(*node_.store);
+  node_.budget.grant(100'000, 100'000);
+  // Each of these 40,000 half-precision numbers takes 2 bytes as CBOR and 21 as text.
+  EXPECT_TRUE(json_of(cbor_value(repeated("0100", 40'000).insert(0, "d8545a00013880"))).starts_with("-OOM"));
+  EXPECT_LT(node_.breaths, 10'000u / 256);
+  EXPECT_EQ(json_of(cbor_value("d85442003e")), "[1.5]");
+}
+
 TEST_F(ModuleValues, JsonIsReadFromCbor) {
   const std::vector<std::pair<std::string_view, std::string_view>> cases{
       {"1b000000e8d4a51000", "1000000000000"},

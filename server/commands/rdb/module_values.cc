@@ -95,7 +95,8 @@ std::unique_ptr<store::Object> load_json(store::Store& store, std::uint64_t enco
     Result<std::unique_ptr<store::Json>> document = store::Json::parse(store, text);
     return document ? std::move(*document) : nullptr;
   }
-  json::Builder builder;
+  // The text can be ten times as long as these encodings.
+  json::Builder builder([&bytes](std::size_t grown) { return bytes.spend(grown); });
   store::Steps steps(breather);
   if (encoding == kJsonTree) {
     read_json_tree(from, builder, steps);
