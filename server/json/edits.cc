@@ -19,6 +19,7 @@ void Edits::add(const Edit& edit) {
   constexpr std::uint64_t kStepsPerEdit = 24;  // includes the sorting, and bounds the memory of the edits
   budget_->spend(kStepsPerEdit);
   edits_.push_back(edit);
+  ++collected_;
 }
 
 void Edits::replace(const Value& value, std::string_view text) {
@@ -72,6 +73,7 @@ void Edits::take_commas() {
 
 Status Edits::finish() {
   if (budget_->exhausted()) return too_many_steps();
+  if (memory() > memory_max_) return too_much_memory();
   if (failed()) return Error{ErrorCode::kInvalid, std::string(kTooLarge)};
   // The number of comparisons depends on the library, so they must not count towards the budget.
   Budget pace(Budget::kUnlimited, [this] { budget_->yield(); });
@@ -91,15 +93,20 @@ Status Edits::finish() {
   }
   const bool is_whole = root_.depth() == 0 && root_.pages() != nullptr;
   const std::size_t size = is_whole ? root_.pages()->text_size() : root_.text_size(budget_);
-  if (size + added_bytes_ - removed_bytes_ > kTextMax) return Error{ErrorCode::kInvalid, std::string(kTooLarge)};
+  result_size_ = size + added_bytes_ - removed_bytes_;
+  if (result_size_ > kTextMax) return Error{ErrorCode::kInvalid, std::string(kTooLarge)};
   return Done{};
+}
+
+Status Edits::check_result_fits() const {
+  return result_size_ <= memory_left() ? Status(Done{}) : too_much_memory();
 }
 
 std::string Edits::result() const {
   const Position end = root_.end(budget_);
   Position from = root_.begin();
   std::string text;
-  text.reserve(distance(root_.pages(), from, end) + added_bytes_ - removed_bytes_);
+  text.reserve(result_size_);
   for (const Edit& edit : edits_) {
     append_between(root_.pages(), from, edit.begin, text, budget_);
     text += edit.text;

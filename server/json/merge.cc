@@ -13,13 +13,17 @@ namespace {
 // Looks up many members of one object. It scans for each name until that has cost as much as an index of all names.
 class MemberFinder {
  public:
-  MemberFinder(const Value& object, Budget& budget) : object_(object), budget_(budget), spent_before_(budget.spent()) {}
+  MemberFinder(const Value& object, Budget& budget, std::uint64_t memory_max)
+      : object_(object),
+        budget_(budget),
+        spent_before_(budget.spent()),
+        index_size_max_(std::min<std::uint64_t>(Path::kMatchesMax, memory_max / kNominalIndexEntryBytes)) {}
 
   std::optional<Value> find(std::string_view name) {
     constexpr std::size_t kLookupsWithoutIndex = 64;
     constexpr std::uint64_t kStepsPerMember = 32;
     if (++lookups_ == kLookupsWithoutIndex) size_ = object_.size(&budget_);
-    if (index_.empty() && size_ != 0 && size_ <= Path::kMatchesMax &&
+    if (index_.empty() && size_ != 0 && size_ <= index_size_max_ &&
         budget_.spent() - spent_before_ > size_ * kStepsPerMember) {
       for (auto member = object_.first(&budget_); member; member = member->next(&budget_)) {
         budget_.spend(kStepsPerMember);
@@ -33,9 +37,12 @@ class MemberFinder {
   }
 
  private:
+  static constexpr std::uint64_t kNominalIndexEntryBytes = 96;
+
   Value object_;
   Budget& budget_;
   std::uint64_t spent_before_;
+  std::uint64_t index_size_max_;
   std::size_t lookups_ = 0;
   std::size_t size_ = 0;
   std::map<std::string_view, Value> index_;
@@ -56,7 +63,7 @@ void merge_one(const Value& target, const Value& patch, Edits& edits) {
     append_merged(patch, added, budget);
     return edits.replace(target, edits.keep(std::move(added)));
   }
-  MemberFinder finder(target, budget);
+  MemberFinder finder(target, budget, edits.memory_left());
   std::size_t removed = 0;
   for (auto member = patch.first(&budget); member && !edits.failed(); member = member->next(&budget)) {
     budget.spend_on_text(member->escaped_name().size());
@@ -88,13 +95,15 @@ Status merge_all(std::span<const Value> targets, const Value& patch, Edits& edit
       merge_one(outer, patch, edits);
     } else {
       // The edits of nested targets could contradict each other, so the outer one is patched in a copy.
-      Edits inner(outer, budget);
+      Edits inner(outer, budget, edits.memory_left());
       if (Status merged = merge_all(targets.subspan(1, count - 1), patch, inner); !merged) return merged;
       if (Status finished = inner.finish(); !finished) return finished;
+      if (Status fits = inner.check_result_fits(); !fits) return fits;
       const std::string text = inner.result();
-      Edits own(Value(text), budget);
+      Edits own(Value(text), budget, inner.memory_left());
       merge_one(Value(text), patch, own);
       if (Status finished = own.finish(); !finished) return finished;
+      if (Status fits = own.check_result_fits(); !fits) return fits;
       edits.replace(outer, edits.keep(own.result()));
     }
     targets = targets.subspan(count);

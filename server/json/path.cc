@@ -12,10 +12,12 @@ namespace {
 // Applies segments to values. Its recursion is bounded by the nesting of the path's filters.
 class Evaluator {
  public:
-  Evaluator(const Value& root, Budget& budget) : root_(root), budget_(budget) {}
+  Evaluator(const Value& root, Budget& budget, std::uint64_t memory_max = kNoMemoryMax)
+      : root_(root), budget_(budget), held_max_(std::min(kHeldMax, memory_max / kNominalValueBytes)) {}
 
   Status run(std::span<const Segment> segments, std::vector<Value>& matches) {
     std::vector<Value> found = select(segments, root_);
+    if (too_many_ && held_max_ < kHeldMax) return too_much_memory();
     if (too_many_ || found.size() > Path::kMatchesMax) {
       return Error{ErrorCode::kInvalid, "the path matches more than 4000000 values"};
     }
@@ -29,12 +31,15 @@ class Evaluator {
   }
 
  private:
+  static constexpr std::uint64_t kHeldMax = 2 * Path::kMatchesMax;
+  static constexpr std::uint64_t kNominalValueBytes = 64;
+
   [[nodiscard]] bool stopped() const { return too_many_ || budget_.exhausted(); }
 
   void add(const std::optional<Value>& value, std::vector<Value>& to) {
     if (!value) return;
     budget_.spend(2);
-    too_many_ = too_many_ || ++held_ > 2 * Path::kMatchesMax;
+    too_many_ = too_many_ || ++held_ > held_max_;
     to.push_back(*value);
   }
 
@@ -194,6 +199,7 @@ class Evaluator {
 
   Value root_;
   Budget& budget_;
+  std::uint64_t held_max_;
   std::size_t held_ = 0;  // the values in all lists under construction, including those of enclosing filters
   bool too_many_ = false;
   std::optional<std::string> last_source_;
@@ -204,6 +210,10 @@ class Evaluator {
 
 Error too_many_steps() {
   return {ErrorCode::kInvalid, "the path needs too many steps on this document"};
+}
+
+Error too_much_memory() {
+  return {ErrorCode::kNoSpace, "the command needs too much working memory"};
 }
 
 Result<Path> Path::parse(std::string_view text, Budget* budget) {
@@ -228,8 +238,8 @@ bool Path::is_static() const {
          });
 }
 
-Status Path::select(const Value& root, std::vector<Value>& matches, Budget& budget) const {
-  if (!is_root()) return Evaluator(root, budget).run(syntax_->segments, matches);
+Status Path::select(const Value& root, std::vector<Value>& matches, Budget& budget, std::uint64_t memory_max) const {
+  if (!is_root()) return Evaluator(root, budget, memory_max).run(syntax_->segments, matches);
   matches.push_back(root);
   return Done{};
 }

@@ -16,6 +16,9 @@ namespace redraft::json {
 
 struct PathSyntax;
 
+// Limits on working memory count nominal bytes, which are the same on every node.
+inline constexpr std::uint64_t kNoMemoryMax = ~std::uint64_t{0};
+
 // A parsed path in either language: JSONPath, which begins with `$`, or the legacy form such as `.a.b[0]`. It is
 // immutable and cheap to copy. Error messages have no error code.
 class Path {
@@ -32,8 +35,10 @@ class Path {
   // Returns true if the path has only single names and indexes, so that it matches at most one value.
   [[nodiscard]] bool is_static() const;
 
-  // Appends the matches. Fails if the budget is exhausted or there are more than kMatchesMax.
-  [[nodiscard]] Status select(const Value& root, std::vector<Value>& matches, Budget& budget) const;
+  // Appends the matches. Fails if the budget is exhausted, there are more than kMatchesMax, or the lists of values need
+  // more than `memory_max` bytes.
+  [[nodiscard]] Status select(const Value& root, std::vector<Value>& matches, Budget& budget,
+                              std::uint64_t memory_max = kNoMemoryMax) const;
 
   // These two functions require a static path other than the root. The first returns the last step's name as canonical
   // text without quotes, or nothing if that step is an index. The second selects with all steps before the last.
@@ -46,5 +51,7 @@ class Path {
 };
 
 [[nodiscard]] Error too_many_steps();
+// This is the only error of this module with the code kNoSpace.
+[[nodiscard]] Error too_much_memory();
 
 }  // namespace redraft::json

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "server/commands/transient_memory.h"
 #include "server/json/edits.h"
 #include "server/json/parse.h"
 #include "server/json/path.h"
@@ -124,6 +125,55 @@ TEST(JsonLimits, AWriteToManyMatchesRespectsMaxmemory) {
   EXPECT_EQ(node.run({"JSON.GET", "k"}), bulk(wide_document(100)));
   EXPECT_EQ(node.run({"JSON.SET", "k", "$.last", value}), "+OK\r\n");
   EXPECT_EQ(budget.charged(), 101);
+}
+
+// A node with maxmemory, whose commands may use 64 MiB of working memory.
+class JsonWorkingMemory : public testing::Test {
+ protected:
+  JsonWorkingMemory() {
+    node_.store->set_setting("maxmemory", "1000000");
+    budget_.load(*node_.store);
+    budget_.grant(1'000'000, 1'000'000);
+    node_.budget = &budget_;
+  }
+
+  // Returns an array or a union with `count` copies of `item`.
+  static std::string list_of(std::size_t count, std::string_view item) {
+    std::string text;
+    for (std::size_t i = 0; i < count; ++i) text.append(i == 0 ? "[" : ",").append(item);
+    return text.append("]");
+  }
+  void expect_refusal(const std::string& document, const std::vector<std::string>& command) {
+    ASSERT_EQ(node_.run({"JSON.SET", "k", "$", document}), "+OK\r\n");
+    EXPECT_EQ(node_.run(command).substr(0, 200), std::string("-").append(commands::kOverTransientMax).append("\r\n"))
+        << command[0];
+    EXPECT_TRUE(node_.run({"JSON.GET", "k"}) == bulk(document)) << command[0];
+  }
+
+  const std::string megabyte_ = std::string("\"").append(1 << 20, 'x').append("\"");
+  commands::MemoryBudget budget_;
+  TestNode node_;
+};
+
+TEST_F(JsonWorkingMemory, BoundsMatchesAndEdits) {
+  const auto path = [](std::size_t count) { return std::string("$").append(list_of(count, "0") + list_of(1000, "0")); };
+  expect_refusal("[[1]]", {"JSON.GET", "k", path(1100)});
+  expect_refusal("[[1]]", {"JSON.DEL", "k", path(550)});
+  EXPECT_EQ(node_.run({"JSON.DEL", "k", path(10)}), integer(1));
+}
+
+TEST_F(JsonWorkingMemory, BoundsCopiesOfValues) {
+  const std::string patch = std::string("{\"a\":").append(megabyte_).append("}");
+  expect_refusal(list_of(100, "0"), {"JSON.MERGE", "k", "$[*]", patch});
+  expect_refusal(list_of(1, list_of(1, megabyte_)), {"JSON.ARRPOP", "k", std::string("$").append(list_of(100, "0"))});
+}
+
+TEST_F(JsonWorkingMemory, BoundsIntermediateDocumentsBeforeTheyAreBuilt) {
+  const std::string patch = std::string("{\"a\":").append(megabyte_).append("}");
+  const std::string document = list_of(1, list_of(400, R"({"a":0})"));
+  expect_refusal(document, {"JSON.MSET", "k", "$..a", megabyte_, "k", "$[0]", "1"});
+  EXPECT_LT(node_.yields, 50u);  // building a document yields once for each megabyte
+  expect_refusal(document, {"JSON.MERGE", "k", "$..[0:]", patch});
 }
 
 TEST(JsonKeys, CommandsWithSeveralKeysNameThemAll) {

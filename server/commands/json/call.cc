@@ -46,8 +46,9 @@ Status check_json_depth(std::size_t containers, std::size_t depth) {
 }
 
 bool JsonCall::check(const Status& status) {
-  if (!status) context.reply.error("ERR " + status.error().message);
-  return status.ok();
+  if (status) return true;
+  if (status.error().code == ErrorCode::kNoSpace) return context.reply.error(kOverTransientMax), false;
+  return context.reply.error("ERR " + status.error().message), false;
 }
 
 bool JsonCall::has_at_most(std::size_t count) {
@@ -79,6 +80,14 @@ bool JsonCall::find(std::string_view key, const store::Json*& document) {
 
 bool JsonCall::find_for_change(std::string_view key, store::Json*& document) {
   return json_document_of(context, context.store.find_for_change(context.db, key), document);
+}
+
+std::uint64_t JsonCall::memory_max() const {
+  return transient_max(context);
+}
+
+bool JsonCall::select(const JsonPath& path, const store::Json& document, std::vector<json::Value>& matches) {
+  return check(path.select(document.root(), matches, budget, memory_max()));
 }
 
 std::size_t JsonCall::reply_max() const {

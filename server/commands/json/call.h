@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <forward_list>
 #include <optional>
 #include <string>
@@ -47,6 +48,10 @@ class JsonCall {
   // These functions set `document` to null if the key does not exist.
   [[nodiscard]] bool find(std::string_view key, const store::Json*& document);
   [[nodiscard]] bool find_for_change(std::string_view key, store::Json*& document);
+
+  // Returns the limit of the command's working memory.
+  [[nodiscard]] std::uint64_t memory_max() const;
+  [[nodiscard]] bool select(const JsonPath& path, const store::Json& document, std::vector<json::Value>& matches);
 
   // Returns the largest text that a reply may have.
   [[nodiscard]] std::size_t reply_max() const;

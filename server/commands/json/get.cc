@@ -109,7 +109,7 @@ void json_get(Context& context) {
   JsonText text(call, format);
   for (const JsonPath& path : paths) {
     std::vector<json::Value> matches;
-    if (!call.check(path.select(document->root(), matches, call.budget))) return;
+    if (!call.select(path, *document, matches)) return;
     if (legacy && matches.empty()) return context.reply.error(path.missing());
     if (level == 1 && !text.add_name(path.text)) return;
     if (!(legacy ? text.add_value(matches.front(), level) : text.add_array(matches, level))) return;
@@ -129,7 +129,7 @@ void json_mget(Context& context) {
     const store::Key* const key = context.store.find(context.db, name);
     if (key == nullptr || key->type() != store::Type::kJson) continue;
     std::vector<json::Value> matches;
-    if (!call.check(path->select(static_cast<const store::Json*>(key->object())->root(), matches, call.budget))) return;
+    if (!call.select(*path, static_cast<const store::Json&>(*key->object()), matches)) return;
     if (path->legacy() && matches.empty()) continue;
     JsonText text(call, {}, bytes);
     if (!(path->legacy() ? text.add_value(matches.front(), 0) : text.add_array(matches, 0))) return;

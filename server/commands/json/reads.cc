@@ -21,7 +21,7 @@ class JsonRead {
     if (!parsed || !call.find(call.context.argument(i), document)) return false;
     path = std::move(*parsed);
     size_max_ = call.reply_max();
-    return document == nullptr || call.check(path.select(document->root(), matches, call.budget));
+    return document == nullptr || call.select(path, *document, matches);
   }
 
   [[nodiscard]] bool within_limits() const { return !call.budget.exhausted() && !too_large(); }

@@ -35,7 +35,9 @@ enum class JsonCondition : std::uint8_t { kAlways, kIfAbsent, kIfPresent };
 Result<bool> plan_json_set(const json::Value& root, const JsonPath& path, const json::Parsed& value,
                            JsonCondition condition, json::Edits& edits) {
   std::vector<json::Value> matches;
-  if (Status selected = path.select(root, matches, edits.budget()); !selected) return selected.error();
+  if (Status selected = path.select(root, matches, edits.budget(), edits.memory_left()); !selected) {
+    return selected.error();
+  }
   if (condition == (matches.empty() ? JsonCondition::kIfPresent : JsonCondition::kIfAbsent)) return false;
   if (matches.empty()) return add_json_member(root, path, value, edits);
   for (auto match = matches.begin(); match != matches.end() && !edits.failed(); ++match) {
@@ -73,10 +75,9 @@ class JsonKeyPlan {
       const std::optional<JsonPath> path = call_.path(assignment.path_argument);
       if (!path || !prepare_next(*path, assignment.value)) return false;
     }
-    if (!whole_.empty()) take_result();
-    return true;
+    return whole_.empty() || take_result();
   }
-  [[nodiscard]] std::size_t copied_bytes() const { return copy_.size(); }
+  [[nodiscard]] std::uint64_t working_memory() const { return copy_.size() + (edits_ ? edits_->memory() : 0); }
   [[nodiscard]] std::size_t size_before() const { return document_ == nullptr ? 0 : document_->size(); }
   [[nodiscard]] std::size_t size_after() const {
     if (edits_) return size_before() + edits_->added_bytes() - edits_->removed_bytes();
@@ -90,7 +91,7 @@ class JsonKeyPlan {
  private:
   // Tries the common case of paths that name separate existing values, which needs no copy of the document.
   [[nodiscard]] bool prepare_independent() {
-    edits_.emplace(document_->root(), call_.budget);
+    edits_.emplace(document_->root(), call_.budget, call_.memory_max());
     for (const auto& [argument, value] : assignments_) {
       const Result<json::Path> path = json::Path::parse(call_.context.argument(argument), &call_.budget);
       std::vector<json::Value> matches;
@@ -107,21 +108,23 @@ class JsonKeyPlan {
   [[nodiscard]] bool prepare_next(const JsonPath& path, const json::Parsed& value) {
     if (path.is_root()) return edits_.reset(), whole_ = value.text, true;
     if (document_ == nullptr && whole_.empty()) return call_.context.reply.error(kOnlyAtRoot), false;
-    take_result();
+    if (!take_result()) return false;
     depends_on_order_ = depends_on_order_ || !whole_.empty() || !path.is_static();
     const json::Value root = whole_.empty() ? document_->root() : json::Value(whole_);
-    edits_.emplace(root, call_.budget);
+    edits_.emplace(root, call_.budget, call_.memory_max());
     const Result<bool> planned = plan_json_set(root, path, value, JsonCondition::kAlways, *edits_);
     if (!planned) return call_.check(planned.error());
     if (!*planned) return call_.context.reply.error(path.missing()), false;
     return call_.check(edits_->finish());
   }
 
-  void take_result() {
-    if (!edits_) return;
+  [[nodiscard]] bool take_result() {
+    if (!edits_) return true;
+    if (!call_.check(edits_->check_result_fits())) return false;
     copy_ = edits_->result();
     whole_ = copy_;
     edits_.reset();
+    return true;
   }
 
   JsonCall& call_;
@@ -158,7 +161,7 @@ void json_set(Context& context) {
     return context.reply.ok();
   }
   if (document == nullptr) return context.reply.error(kOnlyAtRoot);
-  json::Edits edits(document->root(), call.budget);
+  json::Edits edits(document->root(), call.budget, call.memory_max());
   finish_json_set(call, *document, *path, plan_json_set(document->root(), *path, *value, condition, edits), edits);
 }
 
@@ -179,7 +182,7 @@ void json_mset(Context& context) {
   std::uint64_t after = 0;
   for (JsonKeyPlan& plan : plans) {
     call.budget.spend(20);
-    if (!plan.prepare() || !copies.add(plan.copied_bytes())) return;
+    if (!plan.prepare() || !copies.add(plan.working_memory())) return;
     before += plan.size_before();
     after += plan.size_after();
     if (after > before + 4 * json::kTextMax) return context.reply.error("ERR the command would add more than 2 GiB");
@@ -204,12 +207,12 @@ void json_merge(Context& context) {
   if (document == nullptr && !path->is_root()) return context.reply.error(kOnlyAtRoot);
   const json::Value patch(value->text);
   std::vector<json::Value> matches;
-  if (document != nullptr && !call.check(path->select(document->root(), matches, call.budget))) return;
+  if (document != nullptr && !call.select(*path, *document, matches)) return;
   if (!matches.empty()) {
     for (const json::Value& match : matches) {
       if (!call.check(check_json_depth(match.depth(), value->depth))) return;
     }
-    json::Edits edits(document->root(), call.budget);
+    json::Edits edits(document->root(), call.budget, call.memory_max());
     if (!call.check(json::merge(std::move(matches), patch, edits))) return;
     return finish_json_set(call, *document, *path, true, edits);
   }
@@ -222,7 +225,7 @@ void json_merge(Context& context) {
     call.assign(key, nullptr, created);
     context.reply.ok();
   } else {
-    json::Edits edits(document->root(), call.budget);
+    json::Edits edits(document->root(), call.budget, call.memory_max());
     finish_json_set(call, *document, *path, add_json_member(document->root(), *path, {created, value->depth}, edits),
                     edits);
   }

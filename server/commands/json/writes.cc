@@ -32,8 +32,8 @@ class JsonWrite {
       return needs_key ? call.context.reply.error(kNoSuchDocument) : call.context.reply.integer(0), false;
     }
     path = std::move(*parsed);
-    edits.emplace(document_->root(), call.budget);
-    return call.check(path.select(document_->root(), matches, call.budget));
+    edits.emplace(document_->root(), call.budget, call.memory_max());
+    return call.select(path, *document_, matches);
   }
   [[nodiscard]] bool commit() { return call.commit(call.context.argument(1), *document_, path, *edits); }
 
