@@ -17,7 +17,9 @@ bool ends_with_wildcard(std::string_view pattern) {
   if (!pattern.ends_with('*') || pattern.ends_with("\\*")) return false;
   const std::size_t open = pattern.rfind('[');
   if (open == std::string_view::npos) return true;
-  return pattern.find('\\') == std::string_view::npos && pattern.find(']', open + 3) != std::string_view::npos;
+  // A bracket that is escaped, or that ends a range, does not close the class.
+  if (pattern.find('\\') != std::string_view::npos || pattern.find("-]") != std::string_view::npos) return false;
+  return pattern.find(']', open + 3) != std::string_view::npos;
 }
 
 // A pattern that matches the prefix and ends with a wildcard matches every key with that prefix.

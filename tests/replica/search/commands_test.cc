@@ -226,17 +226,9 @@ TEST_F(SearchCommands, ARetriedCreationGetsItsStoredReply) {
 TEST_F(SearchCommands, AUserMustBeAllowedToReadAllPrefixes) {
   begin_with_index(3, 1);
   const std::vector<std::pair<std::string, bool>> cases = {
-      {"~*", true},
-      {"~d:*", true},
-      {"%R~d*", true},
-      {"~[cd]:*", true},
-      {"~d:", false},
-      {"~d:1*", false},
-      {"%W~d:*", false},
-      {"~*:", false},
-      {"~d[:*", false},
-      {"~x (~d:* +get)", false},
-      {"~x (~d:* +ft.search)", true},
+      {"~*", true},     {"~d:*", true},     {"%R~d*", true},           {"~[cd]:*", true},
+      {"~d:", false},   {"~d:1*", false},   {"%W~d:*", false},         {"~*:", false},
+      {"~d[:*", false}, {"~d[:-]*", false}, {"~x (~d:* +get)", false}, {"~x (~d:* +ft.search)", true},
   };
   Talker user(*world_, follower());
   for (const auto& [rules, allowed] : cases) {
