@@ -2,9 +2,10 @@
 
 #include <array>
 #include <cmath>
+#include <map>
 #include <set>
 
-#include "server/json/path.h"
+#include "server/search/field_path.h"
 #include "server/search/syntax.h"
 #include "server/search/vector/vector.h"
 
@@ -102,13 +103,20 @@ class DefinitionParser {
   Status parse_fields() {
     if (at_end()) return invalid_input("Fields arguments are missing");
     std::set<std::string> names;
-    for (const Field& field : definition_.fields) names.insert(field.name);
+    std::map<std::string, std::size_t> uses;
+    for (const Field& field : definition_.fields) {
+      names.insert(field.name);
+      ++uses[field.identifier];
+    }
     while (!at_end()) {
       if (definition_.fields.size() == kFieldsMax) return over_limit("the schema", kFieldsMax, "fields");
       Field field;
       if (Status status = parse_field(field); !status) return status;
       if (!names.insert(field.name).second) {
         return invalid_input("Duplicate field in schema - " + field.name.substr(0, 128));
+      }
+      if (++uses[field.identifier] > kUsesOfValueMax) {
+        return over_limit(quoted_excerpt(field.identifier), kUsesOfValueMax, "uses in one schema");
       }
       definition_.fields.push_back(std::move(field));
     }
@@ -125,7 +133,7 @@ class DefinitionParser {
     if (kind == kKindNames.end()) return invalid_input("Invalid field type for field " + quoted_excerpt(field.name));
     field.kind = static_cast<FieldKind>(kind - kKindNames.begin());
     if (definition_.is_json()) {
-      if (const Result<json::Path> path = json::Path::parse(field.identifier); !path) {
+      if (const Result<json::Path> path = parse_field_path(field.identifier); !path) {
         return invalid_input("Invalid JSONPath " + quoted_excerpt(field.identifier) + ": " + path.error().message);
       }
     } else if (field.kind == FieldKind::kTag) {

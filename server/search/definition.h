@@ -15,6 +15,8 @@
 namespace redraft::search {
 
 inline constexpr std::size_t kFieldsMax = 1024;
+// How often an index may hold the same value of a key. This keeps a document's memory proportional to its key's.
+inline constexpr std::size_t kUsesOfValueMax = 8;
 inline constexpr std::size_t kDefinitionBytesMax = std::size_t{1} << 20;
 
 enum class FieldKind : std::uint8_t { kText, kTag, kNumeric, kGeo, kVector };

@@ -1,6 +1,9 @@
 #include "server/search/field_indexes.h"
 
+#include <algorithm>
+
 #include "base/check.h"
+#include "server/search/field_path.h"
 #include "server/search/geo.h"
 #include "server/search/syntax.h"
 #include "server/store/hash.h"
@@ -41,7 +44,7 @@ FieldIndexes::FieldIndexes(const Definition& definition, const std::uint64_t& se
     if (field.kind == FieldKind::kVector) fields_[i].vectors = std::make_unique<VectorStore>(space_of(field));
     if (!definition.is_json()) continue;
     // A path that this release cannot parse makes every document an indexing failure.
-    if (Result<json::Path> path = json::Path::parse(field.identifier)) fields_[i].path = *std::move(path);
+    if (Result<json::Path> path = parse_field_path(field.identifier)) fields_[i].path = *std::move(path);
   }
 }
 
@@ -62,7 +65,7 @@ Document* FieldIndexes::add(Document header, const store::Key& key, std::string&
   vector_bytes_ = 0;
   steps_ = store::Steps(breather_);
   const store::Object& value = *key.object();
-  if (!definition_.is_json()) read_hash(static_cast<const store::Hash&>(value));
+  definition_.is_json() ? limit_json_work(value.size()) : read_hash(static_cast<const store::Hash&>(value));
   for (std::size_t i = 0; i < fields_.size(); ++i) {
     const Field& field = definition_.fields[i];
     const Outcome outcome =
@@ -105,6 +108,19 @@ void FieldIndexes::read_hash(const store::Hash& hash) {
   });
 }
 
+// Paths can select one value millions of times, so a small key could otherwise take minutes and gigabytes. The limits
+// depend only on the text and the definition, so a key fails on all nodes or on none.
+void FieldIndexes::limit_json_work(std::size_t text_size) {
+  json_steps_left_ = 10'000 + (text_size + 16) * (256 + 8 * fields_.size());
+  json_bytes_left_ = 1024 + text_size * kUsesOfValueMax;
+}
+
+bool FieldIndexes::take_json_bytes(std::size_t bytes) {
+  if (bytes > json_bytes_left_) return false;
+  json_bytes_left_ -= bytes;
+  return true;
+}
+
 FieldIndexes::Outcome FieldIndexes::add_hash_field(std::size_t field) {
   const std::optional<std::string_view>& value = hash_values_[field].value;
   if (!value) return Outcome::kMissing;
@@ -116,7 +132,7 @@ FieldIndexes::Outcome FieldIndexes::add_hash_field(std::size_t field) {
 
 FieldIndexes::Outcome FieldIndexes::add_json_field(std::size_t field, const json::Value& root) {
   if (!fields_[field].path) return Outcome::kUnsuitable;
-  json::Budget budget(json::Path::kStepsMax, [this] { breather_.breathe(); });
+  json::Budget budget(std::min(json_steps_left_, json::Path::kStepsMax), [this] { breather_.breathe(); });
   matches_.clear();
   if (!fields_[field].path->select(root, matches_, budget)) return Outcome::kTooMany;
   const bool is_vector = definition_.fields[field].kind == FieldKind::kVector;
@@ -134,21 +150,28 @@ FieldIndexes::Outcome FieldIndexes::add_json_field(std::size_t field, const json
     }
     if (outcome != Outcome::kAdded) break;
   }
+  json_steps_left_ -= std::min(json_steps_left_, budget.spent());
+  steps_.step(budget.spent() * 16);  // many short paths must yield too
   return outcome;
 }
 
 FieldIndexes::Outcome FieldIndexes::add_json_value(std::size_t field, const json::Value& value) {
   steps_.step();
   const FieldKind kind = definition_.fields[field].kind;
+  // A value counts with the size of its shortest text and a comma.
+  if (!take_json_bytes(2)) return Outcome::kTooMany;
   if (kind == FieldKind::kNumeric) return value.is_number() ? add_number(field, value.number()) : Outcome::kUnsuitable;
   if (kind == FieldKind::kVector) {
     const VectorSpace& space = fields_[field].vectors->space();
     elements_.clear();
     if (!value.read_numbers(elements_, space.dimension)) return Outcome::kUnsuitable;
+    if (!take_json_bytes(2 * elements_.size())) return Outcome::kTooMany;
     return add_vector(field, Vector::from_numbers(space, elements_));
   }
   if (kind == FieldKind::kTag && value.is_boolean()) return add_string(field, value.token());
-  return value.is_string() ? add_string(field, value.string(unescaped_)) : Outcome::kUnsuitable;
+  if (!value.is_string()) return Outcome::kUnsuitable;
+  const std::string_view text = value.string(unescaped_);
+  return take_json_bytes(text.size()) ? add_string(field, text) : Outcome::kTooMany;
 }
 
 FieldIndexes::Outcome FieldIndexes::add_string(std::size_t field, std::string_view value) {

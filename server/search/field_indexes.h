@@ -65,8 +65,10 @@ class FieldIndexes {
   };
 
   void read_hash(const store::Hash& hash);
+  void limit_json_work(std::size_t text_size);
   Outcome add_hash_field(std::size_t field);
   Outcome add_json_field(std::size_t field, const json::Value& root);
+  [[nodiscard]] bool take_json_bytes(std::size_t bytes);
   Outcome add_json_value(std::size_t field, const json::Value& value);
   Outcome add_string(std::size_t field, std::string_view value);
   Outcome add_words(std::size_t field, std::string_view text);
@@ -92,6 +94,8 @@ class FieldIndexes {
   std::vector<Cell> cells_;
   std::vector<HashValue> hash_values_;
   std::size_t vector_bytes_ = 0;
+  std::uint64_t json_steps_left_ = 0;  // for the paths of all fields
+  std::size_t json_bytes_left_ = 0;    // of the values that they select
 
   // Buffers that save allocations.
   std::string unescaped_;

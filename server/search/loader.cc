@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "server/json/path.h"
+#include "server/search/field_path.h"
 #include "server/search/syntax.h"
 #include "server/store/hash.h"
 #include "server/store/json.h"
@@ -92,7 +92,7 @@ Result<Loader> Loader::make(const Definition& definition, std::string_view name,
   loader.identifier_ = loader.field_ ? definition.fields[*loader.field_].identifier : name;
   loader.all_matches_ = dialect >= 3;
   if (definition.is_json() && (loader.field_ || name.starts_with('$'))) {
-    Result<json::Path> path = json::Path::parse(loader.identifier_);
+    Result<json::Path> path = parse_field_path(loader.identifier_);
     if (!path) return invalid_input("Invalid JSONPath " + quoted_excerpt(name) + ": " + path.error().message);
     loader.path_ = std::make_shared<const json::Path>(*std::move(path));
   }

@@ -12,6 +12,9 @@
 namespace redraft::search {
 namespace {
 
+// A row is loaded within one slice, so its columns together get about a second.
+constexpr std::size_t kRowStepsMax = std::size_t{1} << 24;
+
 // Counts the hits, keeps the best of them, and loads those that the reply can need. A loaded row stays correct until
 // the matcher withdraws its hit.
 class SearchScan final : public Scan, private HitSink {
@@ -135,6 +138,7 @@ class SearchScan final : public Scan, private HitSink {
       row.string(value);
     };
     for (const SearchCommand::Column& column : command_.columns) {
+      if (work_.steps > kRowStepsMax) work_.error = invalid_input("ERR RETURN needs too many steps for a single row");
       if (work_.error) break;
       if (column.loader) {
         if (const std::optional<std::string> value = column.loader->load(*key, &work_)) append(column.name, *value);

@@ -131,6 +131,56 @@ TEST(HugeValues, LimitTheWorkOfAQueryOnOneDocument) {
   EXPECT_THAT(rig.search(text.substr(0, 12'000), "LIMIT 0 0"), ::testing::HasSubstr("comparisons for one document"));
 }
 
+TEST(Amplification, ASchemaCannotRepeatAValueWithoutLimit) {
+  Words command = split("FT.CREATE i SCHEMA");
+  for (std::size_t i = 0; i < kUsesOfValueMax; ++i) command = joined(command, {"t", "AS", numbered("f", i), "TAG"});
+  const Result<Definition> full = parse_create(views_of(command));
+  ASSERT_TRUE(full.ok());
+  EXPECT_FALSE(parse_create(views_of(joined(command, {"t", "TAG"}))).ok());
+  EXPECT_FALSE(apply_alter(*full, views_of(split("FT.ALTER i SCHEMA ADD t TAG"))).ok());
+}
+
+TEST(Amplification, PathsThatRepeatTheValuesOfAKeyFailToIndexIt) {
+  const auto documents = [](std::size_t levels, const std::string& field, const std::string& value) {
+    std::string schema = "ON JSON SCHEMA $";
+    for (std::size_t i = 0; i < levels; ++i) schema += "[0,0]";
+    Rig rig(schema.append(" AS f ").append(field));
+    rig.set_json("k", std::string(levels, '[').append(value).append(levels, ']'));
+    return rig.index().document_count();
+  };
+  const std::string text = std::string("\"").append(10'000, 'a').append("\"");
+  std::string numbers = "[0";
+  for (int i = 1; i < 1000; ++i) numbers += ",0";
+  numbers += "]";
+  const Fields cases = {{"TAG", text},
+                        {"TEXT", text},
+                        {"NUMERIC", numbers},
+                        {"VECTOR FLAT 6 TYPE FLOAT32 DIM 1000 DISTANCE_METRIC L2", numbers}};
+  for (const auto& [field, value] : cases) {
+    EXPECT_EQ(documents(3, field, value), 1u) << field;
+    EXPECT_EQ(documents(4, field, value), 0u) << field;
+  }
+  // These matches add nothing to the index, but take time.
+  EXPECT_EQ(documents(3, "TAG", "null"), 1u);
+  EXPECT_EQ(documents(16, "TAG", "null"), 0u);
+}
+
+TEST(Amplification, PathsCannotHaveLargeRegularExpressions) {
+  const std::string large = "$[?(@=~'a{999}')]";
+  EXPECT_TRUE(parse_create(views_of(split("FT.CREATE i ON JSON SCHEMA $[?(@=~'^[a-z]{1,20}$')] AS f TAG"))).ok());
+  EXPECT_FALSE(parse_create(views_of(joined(split("FT.CREATE i ON JSON SCHEMA"), {large, "TAG"}))).ok());
+  EXPECT_THAT(Rig("ON JSON SCHEMA $.a TAG").search("*", "RETURN 1", {large}), ::testing::HasSubstr("too large"));
+}
+
+TEST(Amplification, TheColumnsOfARowShareOneLimitForWork) {
+  Rig rig("ON JSON SCHEMA $.a TAG");
+  rig.set_json("k", std::string("[\"").append(500'000, 'b').append("\"]"));
+  Words columns;
+  for (std::size_t i = 0; i < 6; ++i) columns = joined(columns, {"$[?(@=~'a{180}')]", "AS", numbered("c", i)});
+  EXPECT_EQ(rig.search("*", "RETURN 3", {columns[0], columns[1], columns[2]}), "[1 k []]");
+  EXPECT_THAT(rig.search("*", "RETURN 18", columns), ::testing::HasSubstr("too many steps for a single row"));
+}
+
 TEST(TextTable, FindsItemsWhileItGrowsAndShrinks) {
   struct Item {
     std::string name;
