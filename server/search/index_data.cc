@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/out_of_memory.h"
 #include "server/search/syntax.h"
 #include "server/store/store.h"
 
@@ -53,6 +54,8 @@ std::size_t IndexData::document_memory() const {
 }
 
 void IndexData::update(const store::Store& store, std::string_view name, const store::Key* key) {
+  // A scan may call this, and may otherwise recover from a failed allocation. Half an update would corrupt the index.
+  const OnOutOfMemory no_recovery(OnOutOfMemory::kAbort);
   if (by_name_.empty()) seed_ = store.hash_seed();
   // The new document is added before the old one is removed, so that the terms which both have stay allocated.
   Document* added = key != nullptr && key->type() == definition_.type ? describe(store, *key) : nullptr;

@@ -1,6 +1,8 @@
 #include "server/search/indexes.h"
 
 #include <algorithm>
+#include <limits>
+#include <optional>
 #include <utility>
 
 #include "base/out_of_memory.h"
@@ -16,6 +18,7 @@ constexpr std::size_t kBytesPerBuildStep = 32;
 constexpr std::size_t kStepsPerBreath = 20'000;
 // The set of changed names is replaced when it has more buckets than this, because clearing it visits all of them.
 constexpr std::size_t kBucketsKept = 4096;
+constexpr std::uint64_t kBytesBetweenChecks = std::uint64_t{16} << 20;
 
 }  // namespace
 
@@ -59,8 +62,14 @@ void Indexes::list_prefixes() {
   prefix_sizes_.clear();
   for (auto& [name, entry] : entries_) {
     if (entry.index == nullptr) continue;
-    for (const std::string& prefix : entry.index->definition().prefixes) {
-      by_prefix_[prefix].push_back(&entry);
+    const std::vector<std::string>& given = entry.index->definition().prefixes;
+    std::vector<std::string_view> prefixes(given.begin(), given.end());
+    std::ranges::sort(prefixes);
+    std::optional<std::string_view> listed;
+    for (const std::string_view prefix : prefixes) {
+      if (listed && prefix.starts_with(*listed)) continue;  // its keys would be indexed twice
+      listed = prefix;
+      by_prefix_[std::string(prefix)].push_back(&entry);
       prefix_sizes_.push_back(prefix.size());
     }
   }
@@ -73,7 +82,9 @@ void Indexes::begin_index(Entry& entry, Definition definition) {
   if (entry.index != nullptr) garbage_.push_back(std::move(entry.index));
   entry.index = std::make_unique<Index>(std::move(definition), breather_);
   entry.index_id = ++last_id_;
+  entry.abandoned = false;
   entry.in_pass = entry.wanted = {};
+  counted_bytes_ += entry.index->memory();
   if (store_->counts(0).keys == 0) return;
   entry.wanted.add({0, store::kSlotCount - 1});
   pass_is_wanted_ = true;
@@ -97,7 +108,9 @@ void Indexes::for_each_covering(std::string_view name, Visit visit) const {
     if (size > name.size()) return;
     const auto found = by_prefix_.find(name.substr(0, size));
     if (found == by_prefix_.end()) continue;
-    for (Entry* const entry : found->second) visit(*entry);
+    for (Entry* const entry : found->second) {
+      if (!entry->abandoned) visit(*entry);
+    }
   }
 }
 
@@ -145,7 +158,48 @@ void Indexes::slots_change(const store::SlotSet& slots) {
 
 void Indexes::update(std::string_view name) {
   const store::Key* const key = store_->peek(0, name);
-  for_each_covering(name, [&](Entry& entry) { entry.index->update(*store_, name, key); });
+  for_each_covering(name, [&](Entry& entry) { update_entry(entry, name, key); });
+}
+
+void Indexes::update_entry(Entry& entry, std::string_view name, const store::Key* key) {
+  // Indexing a key takes longer than visiting an element, and thousands of indexes may cover it.
+  update_steps_.step(4096);
+  counted_bytes_ -= entry.index->memory();
+  entry.index->update(*store_, name, key);
+  counted_bytes_ += entry.index->memory();
+  if (counted_bytes_ > check_at_bytes_) enforce_memory_max();
+}
+
+// ---- The limit for memory
+
+std::uint64_t Indexes::memory_max() const {
+  const std::uint64_t machine = machine_memory_ ? machine_memory_() : 0;
+  if (machine == 0) return std::numeric_limits<std::uint64_t>::max();
+  return std::max(machine - std::min(machine, store_->used_memory()), machine / 8) / 4 * 3;
+}
+
+// A node that ran out of memory here would do so again after each restart, before anybody could drop the index. It
+// therefore frees the indexes that are no longer used, and then abandons the largest ones.
+void Indexes::enforce_memory_max() {
+  const std::uint64_t bytes_max = memory_max();
+  for (counted_bytes_ = memory(); counted_bytes_ > bytes_max; counted_bytes_ = memory()) {
+    if (garbage_.empty()) {
+      const auto bytes_of = [](const auto& named) {
+        return named.second.index == nullptr || named.second.abandoned ? 0 : named.second.index->memory();
+      };
+      const auto largest = std::ranges::max_element(entries_, {}, bytes_of);
+      if (bytes_of(*largest) == 0) break;
+      Entry& entry = largest->second;
+      begin_index(entry, entry.index->definition());
+      entry.abandoned = true;
+      entry.wanted = {};
+    }
+    for (; !garbage_.empty(); garbage_.pop_front()) {
+      while (!garbage_.front()->free_some(kStepsPerBreath)) breather_.breathe();
+      breather_.breathe();
+    }
+  }
+  check_at_bytes_ = std::min(bytes_max, counted_bytes_ + kBytesBetweenChecks);
 }
 
 void Indexes::catch_up() {
@@ -155,11 +209,7 @@ void Indexes::catch_up() {
   if (catalog_changes_ != store_->search_record_changes()) adopt_catalog();
   if (all_keys_changed_) rebuild_all();
   if (changed_.empty()) return;
-  store::Steps steps(breather_);
-  for (const std::string* const name : change_order_) {
-    steps.step(4096);  // indexing a key takes longer than visiting an element
-    update(*name);
-  }
+  for (const std::string* const name : change_order_) update(*name);
   forget_changes();
 }
 
@@ -187,7 +237,7 @@ std::size_t Indexes::continue_pass() {
     if (key.object() == nullptr) return;
     for_each_covering(key.name(), [&](Entry& entry) {
       if (entry.index->definition().type != key.type() || !entry.in_pass.contains(slot)) return;
-      entry.index->update(*store_, key.name(), &key);
+      update_entry(entry, key.name(), &key);
       steps += kStepsPerUpdate + key.object()->memory() / kBytesPerBuildStep;
     });
   });
@@ -235,12 +285,16 @@ Result<Indexes::View> Indexes::find(std::string_view name) const {
   if (found == entries_.end()) return Error{ErrorCode::kNotFound, std::string(kUnknownIndexError)};
   const Entry& entry = found->second;
   if (entry.index == nullptr) return decode_definition(entry.stored).error();
+  if (entry.abandoned) {
+    return Error{ErrorCode::kNoSpace,
+                 "OOM The index does not fit into this node's memory. Drop it, or make it smaller"};
+  }
   return View{entry.index.get(), entry.definition_id, entry.index_id, is_complete(entry)};
 }
 
 std::size_t Indexes::incomplete_count() const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(entries_, [this](const auto& entry) { return !is_complete(entry.second); }));
+  return static_cast<std::size_t>(std::ranges::count_if(
+      entries_, [this](const auto& entry) { return entry.second.abandoned || !is_complete(entry.second); }));
 }
 
 std::size_t Indexes::memory() const {

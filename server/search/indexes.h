@@ -3,11 +3,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "base/result.h"
@@ -31,8 +33,12 @@ class Indexes final : private store::KeyObserver {
     bool complete = false;            // only a complete index may be scanned
   };
 
+  // Returns the size of the machine's memory in bytes, or 0 if it is not known.
+  using MachineMemory = std::function<std::uint64_t()>;
+
   // `breather` must outlive this object.
-  explicit Indexes(store::Breather& breather) : breather_(breather) {}
+  explicit Indexes(store::Breather& breather, MachineMemory machine_memory = nullptr)
+      : breather_(breather), machine_memory_(std::move(machine_memory)) {}
 
   // Starts to follow `store`, and rebuilds all indexes. The previous store is not touched, and must not change again.
   // `store` must not change after this object is destroyed.
@@ -47,7 +53,8 @@ class Indexes final : private store::KeyObserver {
   // Builds until the index is complete, and yields to the breather meanwhile.
   void complete(std::string_view name);
 
-  // `name` is no alias. Fails if there is no such index, or if this release cannot read its definition.
+  // `name` is no alias. Fails if there is no such index, if this release cannot read its definition, or if the index
+  // did not fit into this node's memory.
   [[nodiscard]] Result<View> find(std::string_view name) const;
   [[nodiscard]] std::size_t count() const { return entries_.size(); }
   [[nodiscard]] std::size_t incomplete_count() const;
@@ -60,6 +67,7 @@ class Indexes final : private store::KeyObserver {
     std::unique_ptr<Index> index;  // null if the definition is unreadable
     std::uint64_t definition_id = 0;
     std::uint64_t index_id = 0;
+    bool abandoned = false;  // it did not fit, and stays empty until it is rebuilt
     store::SlotSet in_pass;  // the slots whose keys the current pass adds to this index
     store::SlotSet wanted;   // the same for the next pass
   };
@@ -80,16 +88,21 @@ class Indexes final : private store::KeyObserver {
   void rebuild_all();
   void begin_index(Entry& entry, Definition definition);
   [[nodiscard]] bool is_complete(const Entry& entry) const;
-  // Calls `visit` with each entry that has a prefix of `name`, once for each such prefix.
+  // Calls `visit` with each entry that has a prefix of `name` and is not abandoned.
   template <class Visit>
   void for_each_covering(std::string_view name, Visit visit) const;
   [[nodiscard]] bool is_covered(const store::Key& key) const;
   void forget_changes();
   void update(std::string_view name);
+  void update_entry(Entry& entry, std::string_view name, const store::Key* key);
+  [[nodiscard]] std::uint64_t memory_max() const;
+  void enforce_memory_max();
   void begin_pass();
   [[nodiscard]] std::size_t continue_pass();
 
   store::Breather& breather_;
+  store::Steps update_steps_{breather_};
+  MachineMemory machine_memory_;
   store::Store* store_ = nullptr;
   std::map<std::string, Entry, std::less<>> entries_;
   std::map<std::string, std::vector<Entry*>, std::less<>> by_prefix_;
@@ -109,6 +122,8 @@ class Indexes final : private store::KeyObserver {
   bool pass_is_wanted_ = false;
 
   std::deque<std::unique_ptr<Index>> garbage_;
+  std::uint64_t counted_bytes_ = 0;   // `memory` as of the last check, plus the changes of updates since then
+  std::uint64_t check_at_bytes_ = 0;  // the count at which the limit is checked next
 };
 
 }  // namespace redraft::search

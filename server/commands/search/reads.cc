@@ -59,7 +59,9 @@ void ft_scan(Context& context) {
     return context.reply.error("ERR WITHCURSOR is not allowed inside a transaction or a script");
   }
   indexes.complete(prepared->index);
-  search::Index& index = *indexes.find(prepared->index)->index;
+  const Result<search::Indexes::View> view = indexes.find(prepared->index);
+  if (!view) return context.reply.error(view.error().message);
+  search::Index& index = *view->index;
   const std::unique_ptr<search::Scan> scan = prepared->request->begin_sole_scan();
   if (!run_search_phase(context, [&] { return scan->advance(index, context.store, kSearchStepsPerBreath); })) return;
   std::vector<std::string> results;

@@ -4,6 +4,7 @@
 
 #include "base/random.h"
 #include "server/search/catalog.h"
+#include "server/search/index_data.h"
 #include "server/store/store.h"
 #include "tests/replica/search/replies.h"
 
@@ -28,7 +29,8 @@ class DerivedIndexes : public ::testing::Test {
   }
 
   store::NoBreather nobody_;
-  Indexes indexes_{nobody_};
+  std::uint64_t machine_bytes_ = 0;
+  Indexes indexes_{nobody_, [this] { return machine_bytes_; }};
   store::Store store_{{.databases = 2, .hash_seed = 1}};
 };
 
@@ -101,6 +103,55 @@ TEST_F(DerivedIndexes, ACatalogIsCopiedAsBytesOrAsCommands) {
   EXPECT_EQ(encode_catalog(store_), bytes);
   EXPECT_TRUE(replace_catalog(store_, bytes).ok());
   EXPECT_EQ(settled().index_id, index_id);
+}
+
+TEST_F(DerivedIndexes, OverlappingPrefixesIndexAKeyOnce) {
+  add(0, "d:old");
+  indexes_.catch_up();
+  ASSERT_TRUE(change(store_, "FT.CREATE j PREFIX 5 d:o d: e d: d:n SCHEMA t TAG").ok());
+  indexes_.complete("j");
+  add(0, "d:new");
+  add(0, "e");
+  indexes_.catch_up();
+  EXPECT_EQ(indexes_.find("j")->index->document_count(), 3U);
+  EXPECT_EQ(indexes_.find("j")->index->data().next_id(), 4U);
+}
+
+TEST_F(DerivedIndexes, AnIndexThatDoesNotFitIsAbandonedUntilItIsRebuilt) {
+  machine_bytes_ = 4 << 20;
+  std::string wide = "FT.CREATE wide SCHEMA";
+  for (int i = 0; i < 1024; ++i) wide.append(" f").append(std::to_string(i)).append(" TAG");
+  ASSERT_TRUE(change(store_, wide).ok());
+  for (int i = 0; i < 1000; ++i) {
+    indexes_.catch_up();
+    add(0, "d:" + std::to_string(i));
+  }
+  for (const bool restarts : {false, true}) {
+    if (restarts) indexes_.attach(store_);
+    indexes_.complete("wide");
+    ASSERT_FALSE(indexes_.find("wide").ok());
+    EXPECT_TRUE(indexes_.find("wide").error().message.starts_with("OOM "));
+    EXPECT_EQ(settled().index->document_count(), 1000U);
+    EXPECT_EQ(indexes_.incomplete_count(), 1U);
+    EXPECT_LT(indexes_.memory(), machine_bytes_ / 4);
+  }
+  for (int i = 100; i < 1000; ++i) store_.remove(0, "d:" + std::to_string(i));
+  indexes_.attach(store_);
+  indexes_.complete("wide");
+  EXPECT_EQ(indexes_.find("wide")->index->document_count(), 100U);
+}
+
+TEST_F(DerivedIndexes, AKeyInManyIndexesYields) {
+  struct Counter final : store::Breather {
+    void breathe() override { ++breaths; }
+    int breaths = 0;
+  } counter;
+  for (int i = 0; i < 200; ++i) ASSERT_TRUE(change(store_, "FT.CREATE i" + std::to_string(i) + " SCHEMA t TAG").ok());
+  Indexes many(counter);
+  many.attach(store_);
+  add(0, "key");
+  many.catch_up();
+  EXPECT_GT(counter.breaths, 0);
 }
 
 TEST_F(DerivedIndexes, TheCatalogIsLimited) {
