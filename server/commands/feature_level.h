@@ -34,6 +34,7 @@ enum FeatureLevel : std::uint8_t {
   // RESTORE accepts payloads of any version, payloads without a checksum, and compact hashes.
   // Scripts, and the libraries that are loaded from now on, get the globals of Redis 8 (scripting::Environment).
   // ACL rules can name databases. The LRM eviction policies and import-mode can be set.
+  // JSON documents, Bloom filters and search indexes are new.
   // Groups can be shards of one cluster (docs/internals/shards.md).
   kThirdLevel = 3,
 };
