@@ -79,16 +79,19 @@ class BestHits {
   [[nodiscard]] std::size_t text_bytes() const { return text_bytes_; }
   void set_row(Entry& entry, std::string row);
 
-  // Calls visit(entry, is_on_page) for all entries in order, and frees them. Only the destructor may follow.
+  // Calls visit(entry, is_on_page) for the entries in order and frees them, until `visit` returns false. Returns true
+  // if it has visited all of them. Only this function and the destructor may follow.
   template <class Visit>
-  void drain(Visit visit) {
+  bool drain(Visit visit) {
     for (std::size_t tier = 0; tier < tiers_.size(); ++tier) {
       while (!tiers_[tier].empty()) {
         const Entry* entry = tiers_[tier].extract(tiers_[tier].begin()).value();
-        visit(*entry, tier == kPage);
+        const bool continues = visit(*entry, tier == kPage);
         entries_.erase(DocumentId{entry->id});
+        if (!continues) return entries_.empty();
       }
     }
+    return true;
   }
 
  private:

@@ -33,7 +33,9 @@ class Scan {
   // Requires the same complete index in each call, updated for all changes of `store`, and a read in progress
   // (Store::begin_read). Keys and hash fields that have expired by the read's clock do not match.
   [[nodiscard]] virtual Result<Progress> advance(Index& index, const store::Store& store, std::size_t steps) = 0;
-  // Returns the encoded partial result. Requires that `advance` has returned kDone.
+  // Encodes a part of the result, and needs neither the index nor the store. `take_result` encodes whatever is left.
+  // Both functions require that `advance` has returned kDone.
+  [[nodiscard]] virtual Progress encode(std::size_t /*steps*/) { return Progress::kDone; }
   [[nodiscard]] virtual std::string take_result() = 0;
 };
 

@@ -14,6 +14,7 @@ namespace {
 
 // A row is loaded within one slice, so its columns together get about a second.
 constexpr std::size_t kRowStepsMax = std::size_t{1} << 24;
+constexpr std::size_t kEncodeStepsPerBreath = 4000;
 
 // Counts the hits, keeps the best of them, and loads those that the reply can need. A loaded row stays correct until
 // the matcher withdraws its hit.
@@ -42,16 +43,30 @@ class SearchScan final : public Scan, private HitSink {
     if (*progress == Progress::kMore) return Progress::kMore;
     if (best_->has_run_short()) {
       spare_ *= 8;
-      drain([](const BestHits::Entry& /*entry*/) {});
+      discard_hits();
       restart();
       return Progress::kMore;
     }
     if (!best_->is_prepared()) return Progress::kMore;
-    encode_result();
+    matcher_.reset();
+    result_.count(total_);
+    result_.count(best_->skipped_count());
     return Progress::kDone;
   }
 
-  std::string take_result() override { return result_.take(); }
+  Progress encode(std::size_t steps) override {
+    const bool is_done = best_->drain([&](const BestHits::Entry& entry, bool is_on_page) {
+      if (is_on_page) encode_row(entry);
+      charge_steps(steps, 10 + entry.row.size() / 256);
+      return steps > 0;
+    });
+    return is_done ? Progress::kDone : Progress::kMore;
+  }
+
+  std::string take_result() override {
+    while (encode(kEncodeStepsPerBreath) == Progress::kMore) work_.breather->breathe();
+    return result_.take();
+  }
 
  private:
   void restart() {
@@ -150,28 +165,22 @@ class SearchScan final : public Scan, private HitSink {
     return row.take();
   }
 
-  template <class Visit>
-  void drain(Visit visit_page) {
+  void discard_hits() {
     store::Steps steps(work_.breather);
-    best_->drain([&](const BestHits::Entry& entry, bool is_on_page) {
+    best_->drain([&](const BestHits::Entry& entry, bool /*is_on_page*/) {
       steps.step(entry.row.size());
-      if (is_on_page) visit_page(entry);
+      return true;
     });
   }
 
-  void encode_result() {
-    result_.count(total_);
-    result_.count(best_->skipped_count());
-    drain([&](const BestHits::Entry& entry) {
-      result_.string(entry.rank.key);
-      result_.count(entry.rank.is_missing ? 1 : 0);
-      result_.number(entry.rank.number);
-      result_.string(entry.rank.text);
-      result_.number(entry.score);
-      result_.number(command_.query.nearest ? entry.distances[0] : 0);
-      result_.string(entry.row);
-    });
-    matcher_.reset();
+  void encode_row(const BestHits::Entry& entry) {
+    result_.string(entry.rank.key);
+    result_.count(entry.rank.is_missing ? 1 : 0);
+    result_.number(entry.rank.number);
+    result_.string(entry.rank.text);
+    result_.number(entry.score);
+    result_.number(command_.query.nearest ? entry.distances[0] : 0);
+    result_.string(entry.row);
   }
 
   const SearchCommand& command_;

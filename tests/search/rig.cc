@@ -124,6 +124,9 @@ Result<std::string> Rig::scan(const Request& request, std::size_t shard) {
     if (between_slices) between_slices();
   }
   if (after_scan) after_scan(shard);
+  while (running->encode(steps) == Progress::kMore) {
+    if (while_encoding) while_encoding();
+  }
   return running->take_result();
 }
 

@@ -58,6 +58,7 @@ class Rig final : private store::Breather {
   std::uint64_t read_ms = 0;    // the clock of reads, if it is later than the applied one
   std::function<void()> between_slices;
   std::function<void(std::size_t shard)> after_scan;
+  std::function<void()> while_encoding;
 
   // About the last `run`.
   std::size_t slices = 0;

@@ -77,6 +77,17 @@ TEST(Slices, ScanAgainWhenTheBestHitsAreDeleted) {
   }
 }
 
+TEST(Slices, EncodeALargePageWhileItsKeysAreDeleted) {
+  Rig rig(kThreeFields);
+  for (std::size_t i = 0; i < 1000; ++i) rig.hset(numbered("k", i), {{"n", std::to_string(i)}});
+  const std::string whole = rig.search("*", "SORTBY n DESC LIMIT 5 990");
+  std::size_t deleted = 0;
+  rig.steps = 100;
+  rig.while_encoding = [&] { rig.remove(numbered("k", deleted++)); };
+  EXPECT_EQ(rig.search("*", "SORTBY n DESC LIMIT 5 990"), whole);
+  EXPECT_GT(deleted, 50u);
+}
+
 TEST(Slices, DependOnTheHitsAndNotOnTheIndex) {
   const auto slices_for = [](std::size_t documents) {
     Rig rig(kThreeFields);

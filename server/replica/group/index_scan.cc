@@ -36,12 +36,19 @@ void IndexScan::await_clock() {
   if (group_.leading()) awaited_batch_ = group_.want_entry(kNoSession);
 }
 
+void IndexScan::restart() {
+  scan_.reset();
+  is_encoding_ = false;
+}
+
 bool IndexScan::can_advance() const {
+  if (is_encoding_) return true;
   const Result<search::Indexes::View> view = indexes_.find(search_.index);
   return !view || view->definition_id != search_.definition_id || (view->complete && !awaits_clock());
 }
 
 Result<search::Progress> IndexScan::advance(std::size_t steps) {
+  if (is_encoding_) return scan_->encode(steps);
   const Result<search::Indexes::View> view = indexes_.find(search_.index);
   if (!view || view->definition_id != search_.definition_id) {
     return Error{kOutdated, "TRYAGAIN The index was changed during the search"};
@@ -61,13 +68,19 @@ Result<search::Progress> IndexScan::advance(std::size_t steps) {
     throw;
   }
   // An expiry must be committed before a client sees it (architecture, "The life of a GET").
-  if (!store.end_read()) return progress;
-  restart();
-  await_clock();
-  return search::Progress::kMore;
+  if (store.end_read()) {
+    restart();
+    await_clock();
+    return search::Progress::kMore;
+  }
+  if (!progress || *progress == search::Progress::kMore) return progress;
+  is_encoding_ = true;
+  if (!sole_) served_slots_ = store.shards().slots.served();
+  return scan_->encode(steps);
 }
 
 std::string IndexScan::take_result() {
+  is_encoding_ = false;
   return std::exchange(scan_, nullptr)->take_result();
 }
 

@@ -26,8 +26,10 @@ class IndexScan {
   [[nodiscard]] Result<search::Progress> advance(std::size_t steps);
   // Requires that `advance` has returned kDone.
   [[nodiscard]] std::string take_result();
+  // Returns the slots that this shard served at the instant which the result describes. Requires `!sole`.
+  [[nodiscard]] const store::SlotSet& served_slots() const { return served_slots_; }
   // Discards the progress, and its memory.
-  void restart() { scan_.reset(); }
+  void restart();
 
  private:
   [[nodiscard]] bool awaits_clock() const;
@@ -40,6 +42,8 @@ class IndexScan {
   bool sole_;
   std::unique_ptr<search::Scan> scan_;
   std::uint64_t index_id_ = 0;
+  bool is_encoding_ = false;  // the hits are final, so later changes do not matter
+  store::SlotSet served_slots_;
 
   // Keys that have expired by this time do not match. The time is fixed, so that one entry is enough to commit it.
   std::uint64_t clock_ms_;

@@ -145,7 +145,8 @@ void SearchScans::advance(Jobs::iterator at) {
   at->second.work_ns += host_.measure_ns() - begin_ns;
   if (progress && *progress == search::Progress::kMore) return admit_or_restart(at->second);
   Job job = remove(at);
-  if (job.done) return progress ? job.done(std::move(result)) : job.done(progress.error());
+  if (job.done && !progress) return job.done(progress.error(), {});
+  if (job.done) return job.done(std::move(result), job.scan->served_slots());
   progress ? job.merged(std::move(job.merge), job.work_ns) : job.merged(progress.error(), job.work_ns);
 }
 

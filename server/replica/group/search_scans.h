@@ -22,9 +22,8 @@ namespace redraft::replica {
 class SearchScans {
  public:
   using Id = std::uint64_t;
-  // Receives the partial result, or an error line. It is called directly after the last slice, so the store and its
-  // slot table are still as the result describes them. It may start and cancel scans.
-  using Done = std::function<void(Result<std::string>)>;
+  // Receives the partial result and the slots that it covers, or an error line. It may start and cancel scans.
+  using Done = std::function<void(Result<std::string>, const store::SlotSet& slots)>;
   // Receives the finished merge, or an error line, and the time that was spent on the search.
   using Merged = std::function<void(Result<std::unique_ptr<search::Merge>>, std::uint64_t work_ns)>;
 

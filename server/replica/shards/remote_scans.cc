@@ -87,7 +87,9 @@ void RemoteScans::start_if_unlocked(const std::string& search, Scan& scan) {
     scan.result = kLockedError;
   } else if (check_definition(scan)) {
     scan.running = local_.start(std::vector(scan.command),
-                                [this, search](Result<std::string> result) { scanned(search, std::move(result)); });
+                                [this, search](Result<std::string> result, const store::SlotSet& slots) {
+                                  scanned(search, std::move(result), slots);
+                                });
   }
 }
 
@@ -99,7 +101,7 @@ bool RemoteScans::check_definition(Scan& scan) const {
   return false;
 }
 
-void RemoteScans::scanned(const std::string& search, Result<std::string> result) {
+void RemoteScans::scanned(const std::string& search, Result<std::string> result, const store::SlotSet& slots) {
   const auto found = scans_.find(search);
   Scan& scan = found->second;
   scan.running.reset();
@@ -111,7 +113,7 @@ void RemoteScans::scanned(const std::string& search, Result<std::string> result)
     scan.outcome = {.kind = result ? ScanResponse::Kind::kPiece : ScanResponse::Kind::kFailed,
                     .term = term_,
                     .serial = ++last_serial_,
-                    .slots = requests_.shard().slots.served()};
+                    .slots = slots};
     scan.result = result ? *std::move(result) : std::string(result.error().message);
   }
   if (scan.respond && send_piece(scan, 0)) drop(found);

@@ -47,7 +47,7 @@ class RemoteScans {
   void serve(std::string_view bytes, ShardNetwork::Respond respond);
   void fetch(ScanRequest request, ShardNetwork::Respond respond);
   void start_if_unlocked(const std::string& search, Scan& scan);
-  void scanned(const std::string& search, Result<std::string> result);
+  void scanned(const std::string& search, Result<std::string> result, const store::SlotSet& slots);
   [[nodiscard]] bool check_definition(Scan& scan) const;
   // Returns true if the response was the last one.
   [[nodiscard]] static bool send_piece(Scan& scan, std::uint64_t offset);
