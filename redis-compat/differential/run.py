@@ -256,6 +256,8 @@ def compare(case, protocol, expected, actual, exceptions, everywhere, used):
 # Commands that a second server cannot answer alike, or that end a connection or a server: clients/test_own_answers.py.
 ELSEWHERE = {"bgrewriteaof", "bgsave", "client|lastindex", "client|once", "client|proxied", "cluster", "debug",
              "module", "psync", "replconf", "save", "sentinel", "shutdown", "sync"}
+# The groups of commands that redis-server has only with its modules. They have tests of their own.
+MODULE_GROUPS = {"bf", "json", "search"}
 
 
 def option_tokens(connect):
@@ -285,7 +287,7 @@ def option_tokens(connect):
         docs = as_text(connection.ask("COMMAND", "DOCS"))
     for name, doc in docs.items():
         for command, one in {name: doc, **(doc.get("subcommands") or {})}.items():
-            if is_known(one["since"]):
+            if is_known(one["since"]) and one["group"] not in MODULE_GROUPS:
                 collect(one.get("arguments"), found.setdefault(command, set()))
     return found
 

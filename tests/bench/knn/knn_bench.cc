@@ -7,6 +7,7 @@
 #include <cmath>
 #include <cstdio>
 #include <ctime>
+#include <exception>
 #include <string>
 #include <vector>
 
@@ -111,7 +112,7 @@ void compare(const char* metric, std::size_t vectors, std::size_t dimension) {
 }  // namespace
 }  // namespace redraft::search
 
-int main(int argc, char** argv) {
+int main(int argc, char** argv) try {
   using namespace redraft;
   const std::uint64_t vectors = argc > 1 ? resp::parse_uint64(argv[1]).value_or(0) : 100'000;
   const std::uint64_t dimension = argc > 2 ? resp::parse_uint64(argv[2]).value_or(0) : 768;
@@ -122,4 +123,7 @@ int main(int argc, char** argv) {
   std::printf("%zu vectors of %zu FLOAT32, %s kernels, median CPU time of %zu queries\n", vectors, dimension,
               std::string(search::best_kernels().name).c_str(), search::kQueries);
   for (const char* metric : {"L2", "COSINE"}) search::compare(metric, vectors, dimension);
+} catch (const std::exception& error) {
+  std::fprintf(stderr, "knn_bench: %s\n", error.what());
+  return 1;
 }

@@ -22,6 +22,7 @@ std::string ask(Talker& client, const std::string& line) {
 
 std::vector<resp::Reply> ask_all(Talker& client, const std::vector<std::string>& lines) {
   std::vector<Command> commands;
+  commands.reserve(lines.size());
   for (const std::string& line : lines) commands.push_back(words_of(line));
   client.say(commands);
   return replies_in(client.hear(lines.size()));

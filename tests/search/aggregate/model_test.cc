@@ -141,6 +141,7 @@ class PipelineModel {
     std::map<std::vector<std::pair<bool, Cell>>, std::vector<ModelRow>> groups;
     for (const ModelRow& row : rows_) {
       std::vector<std::pair<bool, Cell>> key;
+      key.reserve(by.size());
       for (const std::string& name : by) key.emplace_back(!cell(row, name), cell(row, name));
       groups[key].push_back(row);
     }

@@ -54,7 +54,10 @@ NOT_RUN = {
                                    "needs an engine; packages/test_kubernetes.py runs what the files describe"),
     "locks.md": {"UPDATE printer": "SQL for the application's own database"},
     "metrics.md": {"promtool check metrics": "http/test_http.py runs it"},
-    "migrate.md": {"redis-cli --cluster backup": "needs a Redis Cluster"},
+    "migrate.md": {
+        "redis-cli --cluster backup": "needs a Redis Cluster",
+        "dump.rdb.indexes": "import/test_modules.py runs it",
+    },
     "performance.md": {"redis-cli --pipe": "names a client", "bench/compare": "the stage bench of runtests runs it"},
     "poison-commands.md": {"redis-cli --pipe": "names a client"},
     "retries.md": {"func once(": "a Go function without a program around it"},
@@ -98,6 +101,23 @@ class Coverage(unittest.TestCase):
     def test_all_kinds_of_recipes_are_found(self):
         page = "Run `redis-cli\nPING`, not `bind`.\n\n    a\n      b\n\n1. Then\n\n       c\n\n```sh\nd\n\n    e\n```\n"
         self.assertCountEqual(pages.recipes_in(page), ["redis-cli PING", "a\n  b", "c", "d\n\n    e"])
+
+
+class DocumentRecipes(unittest.TestCase):
+    """These have a node of their own, because the other recipes export their data to a Redis without modules."""
+
+    @runs("bloom.md", "BF.RESERVE seen")
+    @runs("json.md", "JSON.SET order:1")
+    @runs("search.md", "FT.CREATE items")
+    def test_examples(self, bloom, json, search):
+        with Cluster(1) as cluster, cluster.wait_leader().connect() as node:
+            def replies(lines):
+                return [node.ask(*shlex.split(line, comments=True)) for line in lines]
+            self.assertEqual(replies(bloom.splitlines()), [b"OK", 1, [1, 0]])
+            session = json.replace("> ", "").splitlines()
+            self.assertEqual(replies(session[::2]), [line.strip('"').encode() for line in session[1::2]])
+            _, _, found, groups = replies(search.splitlines())
+            self.assertEqual((found[:2], groups), ([1, b"item:1"], [1, [b"color", b"red", b"mean", b"12"]]))
 
 
 class Recipes(unittest.TestCase):

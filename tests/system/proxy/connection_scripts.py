@@ -93,12 +93,19 @@ class Tokens:
                 return None
             line, rest = b"$" + rest[:size], rest[size + 2:]
         self.buffer = rest
+        if line == b"$modules":
+            self.skip_value()  # HELLO lists the built-in modules, which the oracle does not have
         return line
 
     def read(self):
         while (token := self.take()) is None:
             self.receive()
         return token
+
+    def skip_value(self):
+        token = self.read()
+        for _ in range({b"*": 1, b"%": 2}[token[:1]] * int(token[1:]) if token[:1] in b"*%" else 0):
+            self.skip_value()
 
     def receive_all(self):
         """Receives what has arrived. Returns False if the connection is closed."""
