@@ -31,6 +31,10 @@ bool starts_without_slots(const store::Store* store, const Settings& settings) {
   return store != nullptr && store->users().empty() && *settings.find("initial-slots") == "none";
 }
 
+bool is_above_level(const Command& command, const Group& group) {
+  return command.level > commands::kFirstLevel && command.level > group.feature_level();
+}
+
 bool names_any_key(const Command& command, std::span<const std::string_view> arguments) {
   std::vector<std::uint32_t> positions;
   commands::find_key_positions(command, arguments, positions);
@@ -150,6 +154,7 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
     return why == kLoadingError ? dispatch_while_loading(session, *command, arguments)
                                 : refusals_.refuse(session, command, why);
   }
+  if (is_above_level(*command, group_)) return redirects_.redirect_or_hold(session, *command, arguments);
   if (config_sync_.has_changes() && !by_own_name && startup_wait_.hold(session)) return false;
   if (config_sync_.withholds_data() && command->where == commands::Where::kLeader && !by_own_name) {
     return redirects_.redirect_or_hold(session, *command, arguments);
@@ -201,16 +206,20 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
   }
   if (command->where != commands::Where::kLeader) return local_commands_.dispatch(session, *command, arguments);
   if (command->id == CommandId::kMigrate) return dispatch_migrate(session, *command, arguments);
-  if ((command->categories & commands::kSearchCategory) != 0)
+  if ((command->categories & commands::kSearchCategory) != 0) {
     return search_dispatch_.dispatch(session, *command, arguments);
+  }
   return dispatch_data(session, *command, arguments);
 }
 
 // Returns the error if this command may not run at all, inside or outside a transaction, and otherwise an empty string.
 std::string Dispatcher::check(Session& session, const Command* command, Arguments arguments) {
   if (command == nullptr || command->is_container) return command_names_.unknown(arguments);
-  if (command->level > commands::kFirstLevel && command->level > group_.feature_level()) {
-    return command_names_.unknown(arguments);
+  if (is_above_level(*command, group_)) {
+    // A node that has just started may learn a higher level from its log. Until then the leader decides.
+    const bool may_rise = command->where == commands::Where::kLeader && state_.replaying();
+    if (!may_rise) return command_names_.unknown(arguments);
+    if (group_.leading()) return std::string(kLoadingError);
   }
   if (!commands::arity_fits(*command, arguments.size())) {
     return "ERR wrong number of arguments for '" + std::string(command->name) + "' command";

@@ -6,7 +6,7 @@ import random
 from cluster import Cluster, wait_for
 from documents.indexed import CREATE, LONG, QUICK_ELECTIONS, SEED, IndexedTest, Model
 from shards.routing import Movable, RoutingClient, slot_of
-from shards.sharded import ask
+from shards.sharded import ask, call
 from shards.test_backup import WithTools, address
 
 LARGE_ROWS = 60_000 if LONG else 12_000  # about 200 bytes each
@@ -65,6 +65,18 @@ class Values:
 
 
 class OneGroup(IndexedTest):
+    def test_a_node_knows_the_commands_before_it_has_replayed_its_log(self):
+        cluster = self.enterContext(Cluster(options=(*QUICK_ELECTIONS, "--leaderless-wait", 100)))
+        ask(cluster.wait_leader(), "JSON.SET", "document", "$", "1")
+        cluster.wait_equal()
+        for node in cluster.nodes:
+            node.kill()
+        alone = cluster.nodes[0]
+        alone.start()
+        wait_for(lambda: not alone.loads(), "loaded node")
+        for words in (("JSON.GET", "document"), ("BF.ADD", "filter", 1), ("FT._LIST",), ("DELIFEQ", "key", 1)):
+            self.assertRegex(call(alone, *words), "^-(CLUSTERDOWN|LOADING)")
+
     def test_crashes_snapshots_and_a_snapshot_transfer(self):
         cluster = self.enterContext(Cluster(options=(*QUICK_ELECTIONS, "--snapshot-tail-entries", 0)))
         client, self.model = self.enterContext(RoutingClient(cluster)), Model()
