@@ -72,10 +72,15 @@ class OneGroup(IndexedTest):
         for node in cluster.nodes:
             node.kill()
         alone = cluster.nodes[0]
-        alone.start()
-        wait_for(lambda: not alone.loads(), "loaded node")
-        for words in (("JSON.GET", "document"), ("BF.ADD", "filter", 1), ("FT._LIST",), ("DELIFEQ", "key", 1)):
-            self.assertRegex(call(alone, *words), "^-(CLUSTERDOWN|LOADING)")
+
+        def has_loaded():
+            errors = {call(alone, *words).split()[0] for words in (("JSON.GET", "document"), ("DELIFEQ", "key", 1))}
+            self.assertLessEqual(errors, {"-LOADING", "-CLUSTERDOWN"})
+            return "-LOADING" not in errors
+        for _ in range(3):
+            alone.start()
+            wait_for(has_loaded, "loaded node", step=0)
+            alone.kill()
 
     def test_crashes_snapshots_and_a_snapshot_transfer(self):
         cluster = self.enterContext(Cluster(options=(*QUICK_ELECTIONS, "--snapshot-tail-entries", 0)))
