@@ -5,11 +5,13 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <string>
 
 #include "server/net/allocator.h"
+#include "server/net/cgroup.h"
 
 namespace redraft::net {
 namespace {
@@ -55,6 +57,8 @@ replica::local::ProcessView read_process_view() {
   view.allocator_allocated_bytes = allocated_bytes();
   struct sysinfo system {};
   if (sysinfo(&system) == 0) view.system_memory_bytes = std::uint64_t{system.totalram} * system.mem_unit;
+  view.usable_memory_bytes =
+      std::min(view.system_memory_bytes, read_cgroup_memory_limit().value_or(view.system_memory_bytes));
   rusage usage{};
   if (getrusage(RUSAGE_SELF, &usage) == 0) {
     view.user_cpu_us = microseconds(usage.ru_utime);

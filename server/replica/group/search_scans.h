@@ -34,7 +34,7 @@ class SearchScans {
   // All arguments must outlive this object.
   SearchScans(const Settings& settings, Host& host, Group& group, const Time& now)
       : settings_(settings), host_(host), group_(group), now_(now), indexes_(group.state().breather(), [&host] {
-          return host.process().system_memory_bytes;
+          return host.process().usable_memory_bytes;
         }) {}
 
   [[nodiscard]] search::Indexes& indexes() { return indexes_; }
