@@ -79,6 +79,7 @@ void write_report(std::string_view signal_name) {
   } else {
     write_line(fd, {"No command from the Raft log was being applied"});
   }
+  if (reported_record->record().indexing().running()) write_line(fd, {"Updating a search index"});
   write_line(fd, {"Stack trace:"});
   std::array<void*, 64> frames{};
   backtrace_symbols_fd(frames.data(), backtrace(frames.data(), static_cast<int>(frames.size())), fd);

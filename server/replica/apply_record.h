@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "server/commands/command_id.h"
+#include "server/search/indexing_record.h"
 
 namespace redraft::replica {
 
@@ -38,7 +39,9 @@ class ApplyRecord {
     if (version_ != kVersion || incarnation_ != incarnation || boot_ + 1 != boot) *this = ApplyRecord();
     const std::uint64_t step = step_;
     furthest_step_ = std::max(furthest_step_, step);
-    if (is_running(step)) {
+    // A search in a transaction indexes the keys that it finds changed. A crash there is not the transaction's fault.
+    const bool was_indexing = indexing_.begin_process(stopped_cleanly_ != 0);
+    if (is_running(step) && !was_indexing) {
       crashes_ = step == crash_step_ ? crashes_ + 1 : 1;
       crash_step_ = step;
       crash_command_ = command_;
@@ -99,6 +102,14 @@ class ApplyRecord {
     return untracked || std::max(furthest_step_, step) > (place.index << kStepBits | (2 * place.position + 1));
   }
 
+  // ---- Search indexes
+
+  [[nodiscard]] search::IndexingRecord& indexing() { return indexing_; }
+  // Notes that the indexes include everything that is applied.
+  void note_indexes_complete() {
+    if (step_ >= furthest_step_) indexing_.forget_single_crashes();
+  }
+
   // ---- Replication. A set of nodes is a bit mask. Node ids may share a bit, which can only overstate the recipients.
 
   [[nodiscard]] static std::uint64_t bit_of(std::uint64_t node) { return std::uint64_t{1} << (node % kNodeSlots); }
@@ -114,7 +125,7 @@ class ApplyRecord {
   }
 
  private:
-  static constexpr std::uint64_t kVersion = 1;
+  static constexpr std::uint64_t kVersion = 2;
   static constexpr std::uint64_t kUnknown = ~std::uint64_t{0};
   static constexpr std::uint64_t kNodeSlots = 64;
   // A step is a position in applying the log, packed into one word so that a kill cannot tear it. The high bits hold
@@ -149,6 +160,7 @@ class ApplyRecord {
   std::uint64_t untracked_term_ = kUnknown;
   std::uint64_t untracked_index_ = kUnknown;
   std::array<std::uint64_t, kNodeSlots> sent_index_{};
+  search::IndexingRecord indexing_;
 };
 
 }  // namespace redraft::replica

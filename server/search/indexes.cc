@@ -7,6 +7,7 @@
 
 #include "base/out_of_memory.h"
 #include "server/search/catalog.h"
+#include "server/search/syntax.h"
 #include "server/store/store.h"
 
 namespace redraft::search {
@@ -19,6 +20,11 @@ constexpr std::size_t kStepsPerBreath = 20'000;
 // The set of changed names is replaced when it has more buckets than this, because clearing it visits all of them.
 constexpr std::size_t kBucketsKept = 4096;
 constexpr std::uint64_t kBytesBetweenChecks = std::uint64_t{16} << 20;
+
+// The size stands in for the value, whose hash would cost as much as indexing it.
+IndexingRecord::Fingerprint fingerprint_of(std::string_view name, const store::Key* key) {
+  return store::hash_of(key == nullptr || key->object() == nullptr ? 0 : key->object()->memory(), name) | 1;
+}
 
 }  // namespace
 
@@ -83,6 +89,7 @@ void Indexes::begin_index(Entry& entry, Definition definition) {
   entry.index = std::make_unique<Index>(std::move(definition), breather_);
   entry.index_id = ++last_id_;
   entry.abandoned = false;
+  entry.poison_key.reset();
   entry.in_pass = entry.wanted = {};
   counted_bytes_ += entry.index->memory();
   if (store_->counts(0).keys == 0) return;
@@ -97,6 +104,26 @@ void Indexes::rebuild_all() {
   pass_slots_.clear();
   for (auto& [name, entry] : entries_) {
     if (entry.index != nullptr) begin_index(entry, entry.index->definition());
+  }
+}
+
+void Indexes::abandon(Entry& entry) {
+  begin_index(entry, entry.index->definition());
+  entry.abandoned = true;
+  entry.wanted = {};
+}
+
+// Rebuilds the indexes whose poison value has been deleted or replaced.
+void Indexes::resume_suspended() {
+  has_suspended_ = false;
+  for (auto& [name, entry] : entries_) {
+    if (!entry.poison_key) continue;
+    const store::Key* const key = store_->peek(0, *entry.poison_key);
+    if (key != nullptr && record_->is_poison(fingerprint_of(*entry.poison_key, key))) {
+      has_suspended_ = true;
+    } else {
+      begin_index(entry, entry.index->definition());
+    }
   }
 }
 
@@ -164,8 +191,18 @@ void Indexes::update(std::string_view name) {
 void Indexes::update_entry(Entry& entry, std::string_view name, const store::Key* key) {
   // Indexing a key takes longer than visiting an element, and thousands of indexes may cover it.
   update_steps_.step(4096);
+  const IndexingRecord::Fingerprint fingerprint = fingerprint_of(name, key);
+  if (record_->is_poison(fingerprint)) {
+    // An index that only left the key out would give wrong answers without an error.
+    abandon(entry);
+    entry.poison_key = name;
+    has_suspended_ = true;
+    return;
+  }
   counted_bytes_ -= entry.index->memory();
+  record_->begin_value(fingerprint);
   entry.index->update(*store_, name, key);
+  record_->end_value();
   counted_bytes_ += entry.index->memory();
   if (counted_bytes_ > check_at_bytes_) enforce_memory_max();
 }
@@ -189,10 +226,7 @@ void Indexes::enforce_memory_max() {
       };
       const auto largest = std::ranges::max_element(entries_, {}, bytes_of);
       if (bytes_of(*largest) == 0) break;
-      Entry& entry = largest->second;
-      begin_index(entry, entry.index->definition());
-      entry.abandoned = true;
-      entry.wanted = {};
+      abandon(largest->second);
     }
     for (; !garbage_.empty(); garbage_.pop_front()) {
       while (!garbage_.front()->free_some(kStepsPerBreath)) breather_.breathe();
@@ -208,9 +242,11 @@ void Indexes::catch_up() {
   const OnOutOfMemory no_recovery(OnOutOfMemory::kAbort);
   if (catalog_changes_ != store_->search_record_changes()) adopt_catalog();
   if (all_keys_changed_) rebuild_all();
-  if (changed_.empty()) return;
-  for (const std::string* const name : change_order_) update(*name);
-  forget_changes();
+  if (!changed_.empty()) {
+    for (const std::string* const name : change_order_) update(*name);
+    forget_changes();
+  }
+  if (has_suspended_) resume_suspended();
 }
 
 // ---- Building and freeing
@@ -285,6 +321,11 @@ Result<Indexes::View> Indexes::find(std::string_view name) const {
   if (found == entries_.end()) return Error{ErrorCode::kNotFound, std::string(kUnknownIndexError)};
   const Entry& entry = found->second;
   if (entry.index == nullptr) return decode_definition(entry.stored).error();
+  if (entry.poison_key) {
+    return Error{ErrorCode::kInvalid, "POISON The index is suspended, because indexing the key " +
+                                          quoted_excerpt(*entry.poison_key) +
+                                          " crashes this node. Delete or change that key"};
+  }
   if (entry.abandoned) {
     return Error{ErrorCode::kNoSpace,
                  "OOM The index does not fit into this node's memory. Drop it, or make it smaller"};

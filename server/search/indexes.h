@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_set>
@@ -14,6 +15,7 @@
 
 #include "base/result.h"
 #include "server/search/index.h"
+#include "server/search/indexing_record.h"
 #include "server/store/breather.h"
 #include "server/store/key_observer.h"
 #include "server/store/slot_set.h"
@@ -33,12 +35,15 @@ class Indexes final : private store::KeyObserver {
     bool complete = false;            // only a complete index may be scanned
   };
 
-  // Returns the size of the machine's memory in bytes, or 0 if it is not known.
+  // Returns the bytes of memory that the process can use, or 0 if it is not known.
   using MachineMemory = std::function<std::uint64_t()>;
 
   // `breather` must outlive this object.
   explicit Indexes(store::Breather& breather, MachineMemory machine_memory = nullptr)
       : breather_(breather), machine_memory_(std::move(machine_memory)) {}
+
+  // `record` must outlive this object.
+  void use_record(IndexingRecord& record) { record_ = &record; }
 
   // Starts to follow `store`, and rebuilds all indexes. The previous store is not touched, and must not change again.
   // `store` must not change after this object is destroyed.
@@ -53,8 +58,8 @@ class Indexes final : private store::KeyObserver {
   // Builds until the index is complete, and yields to the breather meanwhile.
   void complete(std::string_view name);
 
-  // `name` is no alias. Fails if there is no such index, if this release cannot read its definition, or if the index
-  // did not fit into this node's memory.
+  // `name` is no alias. Fails if there is no such index, if this release cannot read its definition, if the index did
+  // not fit into this node's memory, or if it covers a poison value.
   [[nodiscard]] Result<View> find(std::string_view name) const;
   [[nodiscard]] std::size_t count() const { return entries_.size(); }
   [[nodiscard]] std::size_t incomplete_count() const;
@@ -67,7 +72,8 @@ class Indexes final : private store::KeyObserver {
     std::unique_ptr<Index> index;  // null if the definition is unreadable
     std::uint64_t definition_id = 0;
     std::uint64_t index_id = 0;
-    bool abandoned = false;  // it did not fit, and stays empty until it is rebuilt
+    bool abandoned = false;  // it did not fit or covers a poison value, and stays empty until it is rebuilt
+    std::optional<std::string> poison_key;
     store::SlotSet in_pass;  // the slots whose keys the current pass adds to this index
     store::SlotSet wanted;   // the same for the next pass
   };
@@ -86,6 +92,8 @@ class Indexes final : private store::KeyObserver {
   void adopt_catalog();
   void list_prefixes();
   void rebuild_all();
+  void abandon(Entry& entry);
+  void resume_suspended();
   void begin_index(Entry& entry, Definition definition);
   [[nodiscard]] bool is_complete(const Entry& entry) const;
   // Calls `visit` with each entry that has a prefix of `name` and is not abandoned.
@@ -103,6 +111,9 @@ class Indexes final : private store::KeyObserver {
   store::Breather& breather_;
   store::Steps update_steps_{breather_};
   MachineMemory machine_memory_;
+  IndexingRecord unshared_record_;  // used until `use_record` is called
+  IndexingRecord* record_ = &unshared_record_;
+  bool has_suspended_ = false;  // an entry may have a poison key
   store::Store* store_ = nullptr;
   std::map<std::string, Entry, std::less<>> entries_;
   std::map<std::string, std::vector<Entry*>, std::less<>> by_prefix_;

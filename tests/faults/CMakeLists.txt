@@ -12,3 +12,6 @@ redraft_fuzzer(config_fuzzer ${PROJECT_SOURCE_DIR}/tests/fuzz/config_fuzzer.cc L
 add_library(failing_calls SHARED failing_calls.c)
 target_link_libraries(failing_calls PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(failing_calls PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+add_library(crashing_stemmer SHARED crashing_stemmer.c)
+target_link_libraries(crashing_stemmer PRIVATE ${CMAKE_DL_LIBS})
+set_target_properties(crashing_stemmer PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

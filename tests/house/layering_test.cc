@@ -29,7 +29,7 @@ const std::map<std::string, std::set<std::string>> kArrows = {
     {"server/search", {"base", "resp", "server/json", "server/store"}},
     {"server/scripting", {"base", "resp"}},
     {"server/commands", {"base", "resp", "server/json", "server/store", "server/search", "server/scripting"}},
-    {"server/replica", {"base", "resp", "server/store", "server/commands"}},
+    {"server/replica", {"base", "resp", "server/store", "server/search", "server/commands"}},
     {"server/replica/metrics", {"base", "server/commands", "server/replica", "server/store"}},
     {"server/replica/state",
      {"base", "resp", "raft", "server/store", "server/search", "server/commands", "server/replica"}},

@@ -89,6 +89,10 @@ class FakeNode final : public Actions {
     const auto found = replicated.find(name);
     return found == replicated.end() ? std::nullopt : std::optional(found->second);
   }
+  bool may_use_index(const commands::AclUser&, const commands::Command&, std::span<const std::string_view>,
+                     commands::AclDatabases) override {
+    return true;
+  }
   store::Breather& breather() override { return no_breather; }
   void each_session(const std::function<void(Session&)>& visit) override {
     for (const auto& session : sessions) visit(*session);

@@ -84,4 +84,10 @@ bool may_use_index(const AclUser& user, const store::Store& store, const Command
   });
 }
 
+AclVerdict index_denial(const Command& command) {
+  const bool index_is_second = command.id == CommandId::kFtAliasadd || command.id == CommandId::kFtAliasupdate ||
+                               command.id == CommandId::kFtCursorDel || command.id == CommandId::kFtCursorRead;
+  return {AclDenial::kKey, index_is_second ? 2U : 1U};
+}
+
 }  // namespace redraft::commands

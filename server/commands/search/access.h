@@ -17,4 +17,7 @@ inline constexpr std::string_view kIndexDeniedError =
                                  std::span<const std::string_view> arguments, AclDatabases databases,
                                  store::Breather& breather);
 
+// Describes a refusal by `may_use_index` for ACL LOG, as a denial of the argument that names the index.
+[[nodiscard]] AclVerdict index_denial(const Command& command);
+
 }  // namespace redraft::commands

@@ -81,6 +81,7 @@ void Clients::reach_other_shards(OtherShards& shards) {
 
 void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) {
   events_.attach_store();
+  searches_.indexes().use_record(state_.record().indexing());
   searches_.indexes().attach(*state_.store());
   config_sync_.start(user_changes, has_cluster);
   // Adopt the cluster's `databases` setting from the unapplied log now, so that SELECT does not accept a database that
@@ -270,7 +271,8 @@ void Clients::dumped(const BulkDone& done) {
 }
 
 void Clients::denied(std::uint32_t db, const commands::Command& command, Arguments arguments, std::string_view where) {
-  users_.note_denial(sessions_.find(running_.session), command, arguments, state_.acl_databases(db), where, now_);
+  users_.note_denial(sessions_.find(running_.session), command, arguments, state_.acl_databases(db), state_.store(),
+                     where, now_);
 }
 
 void Clients::users_replaced(const std::set<std::string>& names) {

@@ -292,8 +292,8 @@ class Clients final : public GroupClients {
   CrossShardCommands cross_shard_{services_, commit_protocol_, ready_, events_,         watched_keys_, idempotency_,
                                   refusals_, writes_,          reads_, local_commands_, proxied_};
   KeyRouter key_router_{services_, redirects_, watched_keys_, idempotency_, refusals_, gate_, cross_shard_};
-  SearchDispatch search_dispatch_{services_,          ready_,  redirects_, refusals_,
-                                  forwarded_changes_, writes_, reads_,     searches_};
+  SearchDispatch search_dispatch_{services_, ready_, redirects_, refusals_, forwarded_changes_,
+                                  writes_,   reads_, searches_,  users_};
   Dispatcher dispatcher_{services_,     users_,   config_sync_, proxied_,        closer_,
                          startup_wait_, pause_,   redirects_,   min_replicas_,   idempotency_,
                          refusals_,     memory_,  writes_,      reads_,          local_commands_,

@@ -159,7 +159,8 @@ bool ReadRunner::refuse_if_denied(Session& session, const Pending& head, Argumen
   if (!session.login.restricted) return false;
   const std::string why = state_.refusal(session.login.user_id, head.db, *head.command, arguments);
   if (why.empty()) return false;
-  users_.note_denial(&session, *head.command, arguments, state_.acl_databases(head.db), "toplevel", now_);
+  users_.note_denial(&session, *head.command, arguments, state_.acl_databases(head.db), state_.store(), "toplevel",
+                     now_);
   session.writer().error(why);
   return true;
 }

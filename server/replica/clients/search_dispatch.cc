@@ -12,11 +12,12 @@ namespace redraft::replica {
 
 SearchDispatch::SearchDispatch(const ClientServices& services, ReadyQueue& ready, Redirects& redirects,
                                Refusals& refusals, ForwardedChanges& forwarded, Writes& writes, Reads& reads,
-                               Searches& searches)
+                               Searches& searches, Users& users)
     : host_(services.host),
       group_(services.group),
       state_(services.state),
       self_(services.self),
+      now_(services.now),
       sessions_(services.sessions),
       output_(services.output),
       ready_(ready),
@@ -25,7 +26,8 @@ SearchDispatch::SearchDispatch(const ClientServices& services, ReadyQueue& ready
       forwarded_(forwarded),
       writes_(writes),
       reads_(reads),
-      searches_(searches) {}
+      searches_(searches),
+      users_(users) {}
 
 bool SearchDispatch::dispatch(Session& session, const commands::Command& command, Arguments arguments) {
   const bool changes = commands::changes_indexes(command);
@@ -54,6 +56,10 @@ bool SearchDispatch::dispatch_change(Session& session, const commands::Command& 
   }
   if (!error.empty()) {
     if (!has_passed_barrier(session)) return false;
+    if (session.login.restricted) {
+      users_.note_denial(&session, command, arguments, state_.acl_databases(session.db), state_.store(), "toplevel",
+                         now_);
+    }
     session.consume_caching();
     output_.count(session, command);
     output_.executed(session, command, arguments, host_.measure_ns(), '-' + error);

@@ -14,6 +14,7 @@
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/refusals.h"
 #include "server/replica/clients/searches.h"
+#include "server/replica/clients/users.h"
 #include "server/replica/clients/writes.h"
 
 namespace redraft::replica {
@@ -25,7 +26,7 @@ class SearchDispatch {
   using Arguments = std::span<const std::string_view>;
 
   SearchDispatch(const ClientServices& services, ReadyQueue& ready, Redirects& redirects, Refusals& refusals,
-                 ForwardedChanges& forwarded, Writes& writes, Reads& reads, Searches& searches);
+                 ForwardedChanges& forwarded, Writes& writes, Reads& reads, Searches& searches, Users& users);
 
   // Accepts the command and returns true, or holds the session and returns false.
   bool dispatch(Session& session, const commands::Command& command, Arguments arguments);
@@ -56,6 +57,7 @@ class SearchDispatch {
   Group& group_;
   StateMachine& state_;
   const Self& self_;
+  const Time& now_;
   Sessions& sessions_;
   ClientOutput& output_;
   ReadyQueue& ready_;
@@ -65,6 +67,7 @@ class SearchDispatch {
   Writes& writes_;
   Reads& reads_;
   Searches& searches_;
+  Users& users_;
 
   std::map<SessionId, Held> held_;
 };

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "server/commands/search/access.h"
 #include "server/commands/table.h"
 #include "server/replica/local/handlers.h"
 #include "server/replica/state/own_users.h"
@@ -65,7 +66,8 @@ std::string Users::check(const Session& session, const Command& command, Argumen
   if (session.login.restricted && !command.is(commands::kNoAuth)) {
     const AclVerdict verdict = verdict_of(present(), session.login.user_id, command, arguments, databases, breather_);
     if (!verdict.ok()) {
-      note_denial(&session, command, arguments, databases, session.transaction.open ? "multi" : "toplevel", now);
+      const std::string_view context = session.transaction.open ? "multi" : "toplevel";
+      note_denial(&session, command, arguments, databases, nullptr, context, now);
       return "NOPERM " + commands::describe_denial(session.user, command, verdict);
     }
   }
@@ -79,9 +81,15 @@ std::string Users::check(const Session& session, const Command& command, Argumen
 }
 
 void Users::note_denial(const Session* session, const Command& command, Arguments arguments,
-                        commands::AclDatabases databases, std::string_view context, Time now) {
+                        commands::AclDatabases databases, const store::Store* store, std::string_view context,
+                        Time now) {
   if (session == nullptr) return;
-  const AclVerdict verdict = verdict_of(present(), session->login.user_id, command, arguments, databases, breather_);
+  const std::uint32_t user = session->login.user_id;
+  AclVerdict verdict = verdict_of(present(), user, command, arguments, databases, breather_);
+  if (verdict.ok() && store != nullptr &&
+      !commands::may_use_index(*present().find(user), *store, command, arguments, databases, breather_)) {
+    verdict = commands::index_denial(command);
+  }
   if (verdict.ok()) return;
   local::AclLog::Entry entry;
   entry.reason = reason_of(verdict.denial);

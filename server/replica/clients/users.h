@@ -57,9 +57,9 @@ class Users {
   [[nodiscard]] std::string check(const Session& session, const commands::Command& command, Arguments arguments,
                                   commands::AclDatabases databases, Time now);
   // Adds an entry to ACL LOG if the session's user may not run the command. Only the client's own node does that, so
-  // `session` is null on other nodes and during log replay.
+  // `session` is null on other nodes and during log replay. With a `store`, the prefixes of indexes are checked too.
   void note_denial(const Session* session, const commands::Command& command, Arguments arguments,
-                   commands::AclDatabases databases, std::string_view context, Time now);
+                   commands::AclDatabases databases, const store::Store* store, std::string_view context, Time now);
 
   // Called when an applied entry has created, modified or deleted this user.
   void changed(std::string_view name);

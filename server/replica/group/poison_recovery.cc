@@ -32,6 +32,11 @@ void PoisonRecovery::start(const raft::Restored& restored) {
   const raft::Term last_term = restored.entries.empty() ? restored.snapshot.term : restored.entries.back().term;
   record().note_term_at_start(std::max(restored.hard_state.term, last_term).value);
   for (const raft::Entry& entry : restored.entries) decisions_.entry_seen(entry);
+  if (record().indexing().previous_crashed()) {
+    host_.log(LogLevel::kWarning,
+              "This node crashed while updating a search index. After two crashes in the same value, the indexes that "
+              "cover it are suspended, and their searches name the key");
+  }
   const auto [place, id] = record().crash();
   if (place.index <= state_.applied().value) record().forget_crashes();
   if (record().crashes() == 0) return;

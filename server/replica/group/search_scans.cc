@@ -96,6 +96,7 @@ void SearchScans::turn() {
   first_slices_.reset();
   indexes_.catch_up();
   if (indexes_.work_is_left()) build();
+  if (!indexes_.building()) group_.state().record().note_indexes_complete();
   if (jobs_.empty()) return;
   check_memory();
   const Slice slice(host_);

@@ -6,6 +6,7 @@
 #include "base/hex.h"
 #include "resp/number.h"
 #include "server/commands/command_command.h"
+#include "server/commands/search/access.h"
 #include "server/commands/table.h"
 #include "server/commands/table/acl.h"
 #include "server/replica/local/acl_log.h"
@@ -202,7 +203,10 @@ void acl_dryrun(LocalContext& context) {
   const commands::AclDatabases databases{
       context.session.db, static_cast<std::size_t>(resp::parse_int64(setting_text(context, "databases")).value_or(16))};
   const AclVerdict verdict = commands::check_acl(*user, *command, request, databases, &context.actions.breather());
-  if (verdict.ok()) return context.reply.ok();
+  if (verdict.ok()) {
+    if (context.actions.may_use_index(*user, *command, request, databases)) return context.reply.ok();
+    return context.reply.bulk(commands::kIndexDeniedError.substr(std::string_view("NOPERM ").size()));
+  }
   const std::string_view object =
       verdict.denial == commands::AclDenial::kCommand ? std::string_view() : request[verdict.position];
   context.reply.bulk(commands::describe_denial(context.arguments[2], *command, verdict, object));

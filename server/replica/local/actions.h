@@ -91,6 +91,11 @@ class Actions {
   // Returns nullptr unless this group is a member of a sharded cluster.
   [[nodiscard]] virtual ShardCommands* shard_commands() { return nullptr; }
 
+  // Returns false if the user may not read all keys of the search index that the command uses.
+  [[nodiscard]] virtual bool may_use_index(const commands::AclUser& user, const commands::Command& command,
+                                           std::span<const std::string_view> arguments,
+                                           commands::AclDatabases databases) = 0;
+
   // For loops that a client can make long.
   [[nodiscard]] virtual store::Breather& breather() = 0;
 

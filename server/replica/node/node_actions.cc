@@ -4,6 +4,7 @@
 #include <array>
 
 #include "server/commands/populate.h"
+#include "server/commands/search/access.h"
 #include "server/replica/node/node.h"
 #include "server/replica/peer_port.h"
 
@@ -73,6 +74,12 @@ void NodeActions::unpause() {
 
 void NodeActions::forget_connection_state(Session& session) {
   node_.clients().reset(session);
+}
+
+bool NodeActions::may_use_index(const commands::AclUser& user, const commands::Command& command,
+                                std::span<const std::string_view> arguments, commands::AclDatabases databases) {
+  const store::Store* const store = node_.group().state().store();  // null while the node loads
+  return store == nullptr || commands::may_use_index(user, *store, command, arguments, databases, breather());
 }
 
 store::Breather& NodeActions::breather() {

@@ -38,6 +38,9 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] local::HotKeys& hot_keys() override;
   [[nodiscard]] std::optional<std::string> cluster_setting(std::string_view name) const override;
   [[nodiscard]] local::ShardCommands* shard_commands() override;
+  [[nodiscard]] bool may_use_index(const commands::AclUser& user, const commands::Command& command,
+                                   std::span<const std::string_view> arguments,
+                                   commands::AclDatabases databases) override;
   [[nodiscard]] store::Breather& breather() override;
   void each_session(const std::function<void(Session&)>& visit) override;
   [[nodiscard]] Session* find_session(std::uint64_t id) override;

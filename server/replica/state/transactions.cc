@@ -189,6 +189,7 @@ bool StateMachine::refuse_queued(commands::Context& context, const Command& comm
                       : commands::check_acl(*user, command, arguments, acl_databases(context.db), &breather_);
   if (verdict_at_level(verdict, context.level, command, arguments).ok()) {
     if (commands::may_use_index(*user, *store_, command, arguments, acl_databases(context.db), breather_)) return false;
+    replies_.denied(context.db, command, arguments, "multi");
     return context.reply.error(commands::kIndexDeniedError), true;
   }
   replies_.denied(context.db, command, arguments, "multi");

@@ -253,6 +253,30 @@ TEST_F(SearchCommands, AUserMustBeAllowedToReadAllPrefixes) {
   EXPECT_EQ(sim::ask(user, "FT.DROPINDEX i"), kOk);
 }
 
+TEST_F(SearchCommands, ADenialForAPrefixShowsInAclLogAndDryrun) {
+  begin_with_index(1, 1);
+  ASSERT_EQ(ask("ACL SETUSER u on nopass +@all ~other:*"), kOk);
+  EXPECT_EQ(ask("ACL DRYRUN default " + kAll), kOk);
+  EXPECT_NE(ask("ACL DRYRUN u " + kAll).find("permissions to query the index"), std::string::npos);
+  Talker user(*world_, leader().id());
+  ASSERT_EQ(sim::ask(user, "AUTH u x"), kOk);
+  const std::vector<std::pair<std::string, std::vector<std::string>>> cases = {
+      {"toplevel", {kAll}},
+      {"toplevel", {"FT.ALIASADD a i"}},
+      {"multi", {"MULTI", kAll, "EXEC"}},
+      {"multi", {"MULTI", "SET other:1 1", kAll, "EXEC"}},
+      {"lua", {"EVAL redis.call('FT.TAGVALS','i','t') 0"}},
+  };
+  for (const auto& [context, lines] : cases) {
+    ASSERT_EQ(ask("ACL LOG RESET"), kOk);
+    ask_all(user, lines);
+    const std::vector<resp::Reply> log = ask_all(*client_, {"ACL LOG"}).front().elements;
+    ASSERT_EQ(log.size(), 1U) << lines.back();
+    const std::vector<resp::Reply>& entry = log.front().elements;
+    EXPECT_EQ(entry.at(3).text + " " + entry.at(5).text + " " + entry.at(7).text, "key " + context + " i");
+  }
+}
+
 TEST_F(SearchCommands, ACursorBelongsToItsNodeAndUser) {
   begin_with_index(3, 5);
   const std::string id = open_cursor("");

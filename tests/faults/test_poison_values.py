@@ -1,0 +1,82 @@
+"""Values that crash the nodes which index them (docs/operate/poison-commands.md). crashing_stemmer.c plants the bug."""
+
+import signal
+import unittest
+
+from cluster import BUILD, Cluster, wait_for
+from damage import said
+from test_poison import RECOVERY_BOUND, Supervisor, raft_info, send_poison
+
+BUGGY = {"LD_PRELOAD": str(BUILD / "libcrashing_stemmer.so")}
+CREATE = ("FT.CREATE", "words", "SCHEMA", "body", "TEXT")
+SEARCH = ("FT.SEARCH", "words", "*", "NOCONTENT")
+
+
+def search(node, index="words"):
+    with node.connect(timeout=2) as connection:
+        return connection.call("FT.SEARCH", index, *SEARCH[2:])
+
+
+def is_suspended(node):
+    reply = search(node)
+    return reply.is_error and reply.value.startswith(b"POISON ")
+
+
+class PoisonValues(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(3, environments=[dict(BUGGY) for _ in range(3)], short_timeout=True))
+        with self.cluster.connect() as connection:
+            connection.ask("FT.CREATE", "tags", "PREFIX", 1, "good", "SCHEMA", "body", "TAG")
+            connection.ask("HSET", "good", "body", "water")
+
+    def ask(self, *words):
+        with self.cluster.connect() as connection:
+            return connection.ask(*words)
+
+    def wait_suspended(self):
+        wait_for(lambda: all(is_suspended(node) for node in self.cluster.nodes), "suspended index", RECOVERY_BOUND)
+
+    def wait_found(self, keys, index="words"):
+        for node in self.cluster.nodes:
+            wait_for(lambda node=node: search(node, index).plain() == [len(keys), *keys], f"{keys} in {index}")
+
+    def test_a_write_suspends_only_its_index_until_the_key_changes(self):
+        self.ask(*CREATE)
+        with Supervisor(self.cluster.nodes) as supervisor:
+            send_poison(self.cluster, ("HSET", "bad\r\nkey", "body", "poisonous"))
+            self.wait_suspended()
+        self.assertEqual(supervisor.statuses, {-signal.SIGABRT: 6})
+        for node in self.cluster.nodes:
+            self.assertRegex(search(node).value, b"`bad  key`")
+            self.assertTrue(said(node, "Updating a search index"))
+            self.assertEqual(raft_info(node)["raft_skipped_commands"], "0")
+        self.assertEqual(self.ask("HGET", "bad\r\nkey", "body"), b"poisonous")
+        self.wait_found([b"good"], "tags")
+
+        self.ask("HSET", "later", "body", "milk")
+        self.ask("DEL", "bad\r\nkey")
+        self.wait_found([b"good", b"later"])
+        for node in self.cluster.nodes:
+            node.kill()
+        self.cluster.start()
+        self.wait_found([b"good", b"later"])
+
+    def test_a_build_over_many_poison_values_is_tried_again_after_a_clean_stop(self):
+        keys = [f"bad{number}".encode() for number in range(5)]
+        for key in keys:
+            self.ask("HSET", key, "body", b"poison" + key + b"s")
+        with Supervisor(self.cluster.nodes):
+            send_poison(self.cluster, CREATE)
+            self.wait_suspended()
+        for node in self.cluster.nodes:
+            node.stop()
+            node.environment = {}
+        self.cluster.start()
+        self.wait_found([*keys, b"good"])
+
+    def test_a_transaction_that_searches_is_not_skipped(self):
+        self.ask(*CREATE)
+        with Supervisor(self.cluster.nodes):
+            send_poison(self.cluster, ("MULTI",), ("HSET", "bad", "body", "poisonous"), SEARCH, ("EXEC",))
+            self.wait_suspended()
+        self.assertEqual(self.ask("HGET", "bad", "body"), b"poisonous")
