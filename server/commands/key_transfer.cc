@@ -32,31 +32,27 @@ constexpr std::size_t kEmbeddedStringMax = 44;
 constexpr std::uint64_t kFieldExpiryMax_ms = (std::uint64_t{1} << 48) - 1;
 constexpr std::uint64_t kKeyExpiryMax_ms = std::numeric_limits<std::int64_t>::max();
 
-std::uint64_t expiry_to_wall(const store::Store& store, std::uint64_t deadline_ms) {
-  if (deadline_ms == 0) return 0;
-  const std::int64_t offset_ms = store.wall_offset_ms();
-  if (offset_ms >= 0) return std::min(deadline_ms + static_cast<std::uint64_t>(offset_ms), kKeyExpiryMax_ms);
-  return static_cast<std::uint64_t>(std::max<std::int64_t>(store.to_wall_ms(deadline_ms), 1));
+// Returns the expiry time by this shard's clock. 0 stands for none, so it is never the result of a shift.
+std::uint64_t shifted_expiry(const store::Store& store, std::uint64_t sent_ms, std::int64_t shift_ms,
+                             std::uint64_t wall_max_ms) {
+  if (sent_ms == 0) return 0;
+  const std::int64_t max_ms = store.from_wall_ms(static_cast<std::int64_t>(wall_max_ms));
+  std::int64_t own_ms = 0;
+  if (__builtin_add_overflow(static_cast<std::int64_t>(sent_ms), shift_ms, &own_ms)) own_ms = max_ms;
+  return static_cast<std::uint64_t>(std::clamp<std::int64_t>(own_ms, 1, max_ms));
 }
 
-std::uint64_t expiry_from_wall(const store::Store& store, std::uint64_t wall_ms, std::uint64_t shift_ms,
-                               std::uint64_t max_ms) {
-  if (wall_ms == 0) return 0;
-  const std::uint64_t shifted_ms = std::min(wall_ms + std::min(shift_ms, max_ms), max_ms);
-  return static_cast<std::uint64_t>(store.from_wall_ms(static_cast<std::int64_t>(shifted_ms)));
-}
-
-std::string encode_expiring_hash(const store::Store& store, const store::Hash& hash, store::Breather& breather) {
+std::string encode_expiring_hash(const store::Hash& hash, store::Breather& breather) {
   store::Encoder to;
   store::Steps steps(breather);
   hash.for_each_with_deadline([&](std::string_view field, std::string_view value, std::uint64_t deadline_ms) {
     steps.step(value.size());
-    to.bytes(field).bytes(value).number(expiry_to_wall(store, deadline_ms));
+    to.bytes(field).bytes(value).number(deadline_ms);
   });
   return to.take();
 }
 
-std::unique_ptr<store::Object> load_expiring_hash(store::Store& store, std::string_view bytes, std::uint64_t shift_ms,
+std::unique_ptr<store::Object> load_expiring_hash(store::Store& store, std::string_view bytes, std::int64_t shift_ms,
                                                   store::Breather& breather) {
   auto hash = store.make_object<store::Hash>();
   store::Decoder from(bytes);
@@ -65,7 +61,7 @@ std::unique_ptr<store::Object> load_expiring_hash(store::Store& store, std::stri
     const std::string_view field = from.bytes();
     const std::string_view value = from.bytes();
     const std::uint64_t deadline_ms =
-        expiry_from_wall(store, from.number(kKeyExpiryMax_ms), shift_ms, kFieldExpiryMax_ms);
+        shifted_expiry(store, from.number(kKeyExpiryMax_ms), shift_ms, kFieldExpiryMax_ms);
     deadline_ms == 0 ? hash->set(field, value) : hash->set_until(field, value, deadline_ms);
     steps.step(value.size());
   }
@@ -93,7 +89,7 @@ std::unique_ptr<store::Object> make_small_object(store::Store& store, store::Typ
 }
 
 std::unique_ptr<store::Object> load_transferred_object(store::Store& store, TransferForm form, std::string_view bytes,
-                                                       std::uint64_t shift_ms, store::Breather& breather) {
+                                                       std::int64_t shift_ms, store::Breather& breather) {
   if (bytes.empty()) return nullptr;
   if (form == TransferForm::kExpiringHash) return load_expiring_hash(store, bytes, shift_ms, breather);
   if (form == TransferForm::kSmallObject && static_cast<store::Type>(bytes.front()) == store::Type::kJson) {
@@ -118,7 +114,7 @@ void encode_key(const store::Store& store, std::uint32_t db, std::string_view na
                 store::Encoder& to, store::Breather& breather) {
   const auto put = [&](TransferForm form, std::string_view bytes) {
     to.number(db).bytes(name).number(static_cast<std::uint64_t>(form));
-    to.number(key == nullptr ? 0 : expiry_to_wall(store, key->deadline_ms())).bytes(bytes);
+    to.number(key == nullptr ? 0 : key->deadline_ms()).bytes(bytes);
   };
   if (key == nullptr) return put(TransferForm::kDeleted, {});
   std::string bytes;
@@ -129,8 +125,7 @@ void encode_key(const store::Store& store, std::uint32_t db, std::string_view na
   }
   const store::Object& object = *key->object();
   if (object.expires()) {
-    return put(TransferForm::kExpiringHash,
-               encode_expiring_hash(store, static_cast<const store::Hash&>(object), breather));
+    return put(TransferForm::kExpiringHash, encode_expiring_hash(static_cast<const store::Hash&>(object), breather));
   }
   if (object.small() && object.type() != store::Type::kStream) {
     bytes.push_back(static_cast<char>(object.type()));
@@ -141,10 +136,10 @@ void encode_key(const store::Store& store, std::uint32_t db, std::string_view na
   put(TransferForm::kRdb, bytes);
 }
 
-void encode_edits(const store::Store& store, std::uint32_t db, std::string_view name, std::string_view edits,
-                  std::uint64_t deadline_ms, store::Encoder& to) {
+void encode_edits(std::uint32_t db, std::string_view name, std::string_view edits, std::uint64_t deadline_ms,
+                  store::Encoder& to) {
   to.number(db).bytes(name).number(static_cast<std::uint64_t>(TransferForm::kEdits));
-  to.number(expiry_to_wall(store, deadline_ms)).bytes(edits);
+  to.number(deadline_ms).bytes(edits);
 }
 
 Status load_keys(store::Store& store, std::string_view bytes, const KeyLoading& loading, store::Breather& breather) {
@@ -155,7 +150,7 @@ Status load_keys(store::Store& store, std::string_view bytes, const KeyLoading& 
     const std::string_view name = from.bytes();
     const TransferForm form = from.enumerator(loading.staged ? TransferForm::kEdits : TransferForm::kRdb);
     const std::uint64_t deadline_ms =
-        expiry_from_wall(store, from.number(kKeyExpiryMax_ms), loading.shift_ms, kKeyExpiryMax_ms);
+        shifted_expiry(store, from.number(kKeyExpiryMax_ms), loading.shift_ms, kKeyExpiryMax_ms);
     const std::string_view value = from.bytes();
     if (!from.ok() || !loading.accept(db, name)) return Error{ErrorCode::kCorrupt, "a key is malformed or unexpected"};
     steps.step(value.size());

@@ -11,19 +11,19 @@
 namespace redraft::commands {
 
 // The form in which keys travel between shards (docs/internals/shards.md, "Keys in transit"). It does not depend on the
-// sender's hash seed, and expiry times are wall-clock times.
+// sender's hash seed, and expiry times are those of the sender's logical clock.
 
 // Appends a key with its value, or its deletion if `key` is null.
 void encode_key(const store::Store& store, std::uint32_t db, std::string_view name, const store::Key* key,
                 store::Encoder& to, store::Breather& breather);
 
 // Appends edits to a key that moves in parts (value_parts.h), and its expiry time unless that is 0.
-void encode_edits(const store::Store& store, std::uint32_t db, std::string_view name, std::string_view edits,
-                  std::uint64_t deadline_ms, store::Encoder& to);
+void encode_edits(std::uint32_t db, std::string_view name, std::string_view edits, std::uint64_t deadline_ms,
+                  store::Encoder& to);
 
 struct KeyLoading {
-  std::uint64_t shift_ms = 0;  // added to every expiry time, because this shard's clock may be ahead of the sender's
-  bool staged = false;         // the keys go into the staged databases
+  std::int64_t shift_ms = 0;  // added to every expiry time, to convert it to this shard's clock
+  bool staged = false;        // the keys go into the staged databases
   // Called before each key is stored or deleted. Loading fails if it returns false.
   std::function<bool(std::uint32_t db, std::string_view name)> accept;
 };

@@ -17,6 +17,8 @@ class Encoder {
     put_number(out_, value);
     return *this;
   }
+  // A negative number takes ten bytes.
+  Encoder& signed_number(std::int64_t value) { return number(static_cast<std::uint64_t>(value)); }
   Encoder& flag(bool value) { return number(value ? 1 : 0); }
   Encoder& bytes(std::string_view value) {
     put_bytes(out_, value);
@@ -42,6 +44,7 @@ class Decoder {
     ok_ = ok_ && take_number(rest_, value) && value <= max;
     return ok_ ? value : 0;
   }
+  std::int64_t signed_number() { return static_cast<std::int64_t>(number()); }
   std::uint32_t number32(std::uint32_t max = ~std::uint32_t{0}) { return static_cast<std::uint32_t>(number(max)); }
   bool flag() { return number(1) != 0; }
   // Reads an enumerator that is not greater than `last`.

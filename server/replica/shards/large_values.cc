@@ -45,7 +45,7 @@ bool LargeValues::encode(store::Store& store, const Name& name, bool locked, sto
   if (is_final) copy.finish(store, edits, breather);
   budget_ = is_current ? 0 : budget_ - std::min<std::uint64_t>(budget_, edits.size());
   // The expiry time comes last, so that the target never drops a value that is still being edited.
-  commands::encode_edits(store, name.first, name.second, edits.take(), is_final ? key->deadline_ms() : 0, piece);
+  commands::encode_edits(name.first, name.second, edits.take(), is_final ? key->deadline_ms() : 0, piece);
   return is_current || (budget_ == 0 && !locked);
 }
 

@@ -9,6 +9,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kOffsetWindow_us = 500'000;
+constexpr std::int64_t kClockMax_ms = std::numeric_limits<std::int64_t>::max() / 2;
 
 }  // namespace
 
@@ -21,7 +22,7 @@ std::uint64_t StepChannel::serving_term() const {
 void StepChannel::send(ShardId to, const ShardStep& step) {
   if (!group_.leading()) return;
   store::Encoder message;
-  message.number(group_.raft()->term().value).number(static_cast<std::uint64_t>(std::max<std::int64_t>(wall_ms(), 0)));
+  message.number(group_.raft()->term().value).number(group_.clock_ms()).signed_number(store().wall_offset_ms());
   // The rest of an entry that is being applied may still set an earlier expiry time, so that entry does not count.
   message.number(group_.state().applied().value - (group_.applying() ? 1 : 0)).number(store().next_deadline());
   const ShardChannel channel = step.type == ShardStep::Type::kImport ? ShardChannel::kImport : ShardChannel::kCommit;
@@ -31,12 +32,15 @@ void StepChannel::send(ShardId to, const ShardStep& step) {
 std::optional<ShardStep> StepChannel::open(ShardId from, std::string_view message) {
   store::Decoder fields(message);
   const std::uint64_t term = fields.number();
-  const auto sent_ms = static_cast<std::int64_t>(fields.number(std::numeric_limits<std::int64_t>::max() / 2));
+  const auto sent_ms = static_cast<std::int64_t>(fields.number(kClockMax_ms));
+  const std::int64_t wall_offset_ms = std::clamp(fields.signed_number(), -kClockMax_ms, kClockMax_ms);
   const Progress progress{fields.number(), fields.number()};
   std::optional<ShardStep> step = ShardStep::decode(fields.bytes());
   if (!step || !fields.done()) return std::nullopt;
   progress_[from] = progress;
-  step->shift_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(note_offset(from, term, wall_ms() - sent_ms), 0));
+  // The first shift keeps the remaining TTL, and the second keeps the expiry time as a wall-clock time.
+  step->shift_ms = std::max(note_offset(from, term, static_cast<std::int64_t>(group_.clock_ms()) - sent_ms),
+                            wall_offset_ms - store().wall_offset_ms());
   return step;
 }
 

@@ -12,8 +12,8 @@
 namespace redraft::replica {
 
 // Carries the steps of the commit protocol to the leaders of other shards and into this shard's log. Each message also
-// has the sender's clock, from which the receiver learns by how much its own clock may be ahead, and the sender's
-// Progress.
+// has the sender's logical clock and its offset from wall time, with which the receiver converts expiry times, and the
+// sender's Progress.
 class StepChannel {
  public:
   // A state that a shard has reached before its message arrived.
@@ -44,7 +44,8 @@ class StepChannel {
 
  private:
   // The smallest recent difference between this shard's clock at a message's arrival and the clock in the message. Each
-  // difference is an upper bound of the true offset. Two windows are kept, because the clocks drift.
+  // difference is an upper bound of the true offset. Two windows are kept, because the clocks drift. These are logical
+  // clocks, which never jump within a term, as wall clocks do.
   struct Offset {
     std::uint64_t term = 0;  // the sender's
     std::uint64_t window_us = 0;
@@ -52,7 +53,6 @@ class StepChannel {
     std::int64_t previous_ms = 0;
   };
 
-  [[nodiscard]] std::int64_t wall_ms() const { return store().to_wall_ms(group_.clock_ms()); }
   [[nodiscard]] std::int64_t note_offset(ShardId from, std::uint64_t term, std::int64_t offset_ms);
 
   Group& group_;

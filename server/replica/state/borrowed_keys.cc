@@ -19,7 +19,7 @@ BorrowedKeys::~BorrowedKeys() {
   store_.shards().borrowed_keys.clear();
 }
 
-Status BorrowedKeys::borrow(std::span<const std::string> keys, std::string_view values, std::uint64_t shift_ms) {
+Status BorrowedKeys::borrow(std::span<const std::string> keys, std::string_view values, std::int64_t shift_ms) {
   store::ShardState& shards = store_.shards();
   for (const std::string& key : keys) {
     if (shards.slots.serves(store::slot_of(key))) return Error{ErrorCode::kInvalid, "a slot has moved to this shard"};

@@ -29,7 +29,7 @@ class BorrowedKeys final : public commands::Surroundings, private store::Mutatio
   BorrowedKeys& operator=(const BorrowedKeys&) = delete;
 
   // Borrows `keys` from one shard. `values` has those that exist. Fails if this shard serves one of the keys.
-  [[nodiscard]] Status borrow(std::span<const std::string> keys, std::string_view values, std::uint64_t shift_ms);
+  [[nodiscard]] Status borrow(std::span<const std::string> keys, std::string_view values, std::int64_t shift_ms);
   // Returns what the owner of `keys` has to do, after the command has run.
   [[nodiscard]] PartWork changes_to(std::span<const std::string> keys);
 

@@ -162,7 +162,7 @@ StepOutcome ShardEntries::unlock(commands::Context& context, const ShardStep& st
   return StepOutcome::kUnacceptable;
 }
 
-Status ShardEntries::store_values(const PartWork& work, const store::Lock& lock, std::uint64_t shift_ms) {
+Status ShardEntries::store_values(const PartWork& work, const store::Lock& lock, std::int64_t shift_ms) {
   store::Store& store = *state_.store();
   const std::set<std::string_view> locked(lock.keys.begin(), lock.keys.end());
   const auto accept = [&](std::uint32_t db, std::string_view name) {

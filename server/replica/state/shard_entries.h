@@ -44,7 +44,7 @@ class ShardEntries {
   store::Lock release(const AttemptId& id);
   void raise_token_above(std::uint64_t token);
   void redirect_blocked_clients(commands::Context& context, const store::SlotSet& slots);
-  [[nodiscard]] Status store_values(const PartWork& work, const store::Lock& lock, std::uint64_t shift_ms);
+  [[nodiscard]] Status store_values(const PartWork& work, const store::Lock& lock, std::int64_t shift_ms);
   [[nodiscard]] Status adopt_slots(const PartWork& work, const store::Lock& lock);
 
   // shard_commit.cc

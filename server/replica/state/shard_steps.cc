@@ -60,7 +60,7 @@ std::string ShardStep::encode() const {
   id.encode(to);
   to.number(static_cast<std::uint64_t>(outcome)).number(static_cast<std::uint64_t>(scope));
   to.flag(wait).flag(fetch).flag(needs_memory).flag(last).number(db);
-  to.number(index).number(token).number(piece).number(job).number(max_bytes).number(shift_ms);
+  to.number(index).number(token).number(piece).number(job).number(max_bytes).signed_number(shift_ms);
   encode_names(keys, to);
   slots.encode(to);
   return to.bytes(watched).bytes(data).bytes(once_ids).bytes(probes).bytes(readiness).take();
@@ -82,7 +82,7 @@ std::optional<ShardStep> ShardStep::decode(std::string_view bytes) {
                  .piece = from.number(),
                  .job = from.number(),
                  .max_bytes = from.number(),
-                 .shift_ms = from.number(),
+                 .shift_ms = from.signed_number(),
                  .keys = decode_names(from),
                  .slots = store::SlotSet::decode(from),
                  .watched = std::string(from.bytes()),
@@ -138,7 +138,7 @@ std::string CommitPlan::encode() const {
   to.number(static_cast<std::uint64_t>(form)).number(static_cast<std::uint64_t>(command)).flag(resp3);
   to.number(parts.size());
   for (const auto& [shard, part] : parts) {
-    to.number(shard).number(part.lock_index).number(part.token).number(part.shift_ms);
+    to.number(shard).number(part.lock_index).number(part.token).signed_number(part.shift_ms);
     encode_names(part.keys, to);
     to.bytes(part.data);
   }
@@ -155,7 +155,8 @@ std::optional<CommitPlan> CommitPlan::decode(std::string_view bytes) {
                   .resp3 = from.flag()};
   for (std::size_t left = from.count(); left > 0; --left) {
     const ShardId shard = from.number32();
-    plan.parts[shard] = {from.number(), from.number(), from.number(), decode_names(from), std::string(from.bytes())};
+    plan.parts[shard] = {from.number(), from.number(), from.signed_number(), decode_names(from),
+                         std::string(from.bytes())};
   }
   plan.reply_layout = from.bytes();
   plan.drops_indexes = from.more() && from.flag();

@@ -84,7 +84,7 @@ struct ShardStep {
   std::uint64_t piece = 0;
   std::uint64_t job = 0;
   std::uint64_t max_bytes = 0;
-  std::uint64_t shift_ms = 0;  // set by the receiver: by how much its clock may be ahead of the sender's
+  std::int64_t shift_ms = 0;  // set by the receiver: converts the sender's expiry times to its own clock
   std::vector<std::string> keys = {};
   store::SlotSet slots = {};
   std::string watched = {};  // encoded as in a logged EXEC
@@ -139,7 +139,7 @@ struct CommitPlan {
   struct Part {
     std::uint64_t lock_index = 0;
     std::uint64_t token = 0;
-    std::uint64_t shift_ms = 0;
+    std::int64_t shift_ms = 0;
     std::vector<std::string> keys = {};  // in the gather form
     std::string data = {};               // the values of these keys, or the part's commands
   };
