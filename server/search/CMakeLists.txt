@@ -3,13 +3,19 @@ add_subdirectory(rows)
 add_subdirectory(vector)
 add_subdirectory(aggregate)
 
+# The expression language, which FT.AGGREGATE and the FILTER of FT.CREATE share.
+add_library(search_expressions
+  syntax.cc aggregate/calendar.cc aggregate/expression.cc aggregate/functions.cc aggregate/string_functions.cc
+  aggregate/time_functions.cc)
+target_link_libraries(search_expressions PUBLIC search_rows)
+
 add_library(search
-  best_hits.cc candidates.cc definition.cc dictionary.cc document.cc evaluator.cc field_indexes.cc geo.cc index.cc
-  index_data.cc info.cc loader.cc matcher.cc number_tree.cc plan.cc postings.cc query_options.cc query_parser.cc
-  query_text.cc search_merge.cc search_request.cc search_scan.cc syntax.cc tag_values.cc text.cc text_table.cc
+  best_hits.cc candidates.cc definition.cc dictionary.cc document.cc evaluator.cc explain.cc field_indexes.cc geo.cc
+  index.cc index_data.cc info.cc key_rules.cc loader.cc matcher.cc number_tree.cc plan.cc postings.cc query_options.cc
+  query_parser.cc query_text.cc search_merge.cc search_request.cc search_scan.cc tag_values.cc text.cc text_table.cc
   value_clauses.cc)
 target_link_libraries(search
-  PUBLIC json search_rows search_vector store
+  PUBLIC json search_expressions search_rows search_vector store
   PRIVATE ${STEMMER_LIBRARY} ${UTF8PROC_LIBRARY})
 
 # The replicated catalog of definitions, and the indexes that a node derives from it.

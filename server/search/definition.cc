@@ -6,6 +6,7 @@
 #include <set>
 
 #include "server/search/field_path.h"
+#include "server/search/key_rules.h"
 #include "server/search/syntax.h"
 #include "server/search/vector/vector.h"
 
@@ -17,10 +18,15 @@ constexpr auto kKindNames = std::to_array<std::string_view>({"TEXT", "TAG", "NUM
 constexpr auto kKeptOptions =
     std::to_array<std::string_view>({"MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS"});
 constexpr auto kRefusedCreateOptions =
-    std::to_array<std::string_view>({"FILTER", "LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD", "TEMPORARY"});
+    std::to_array<std::string_view>({"LANGUAGE_FIELD", "PAYLOAD_FIELD", "TEMPORARY"});
 constexpr auto kFlatTuning = std::to_array<std::string_view>({"INITIAL_CAP", "BLOCK_SIZE"});
 constexpr auto kHnswTuning =
     std::to_array<std::string_view>({"INITIAL_CAP", "BLOCK_SIZE", "M", "EF_CONSTRUCTION", "EF_RUNTIME", "EPSILON"});
+constexpr auto kVamanaTuning =
+    std::to_array<std::string_view>({"COMPRESSION", "CONSTRUCTION_WINDOW_SIZE", "EPSILON", "GRAPH_MAX_DEGREE", "REDUCE",
+                                     "SEARCH_WINDOW_SIZE", "TRAINING_THRESHOLD"});
+constexpr auto kCompressions =
+    std::to_array<std::string_view>({"LVQ4", "LVQ8", "LVQ4x4", "LVQ4x8", "LeanVec4x8", "LeanVec8x8"});
 
 template <class Words>
 Status check_definition_size(const Words& words, std::size_t bytes_max) {
@@ -78,6 +84,10 @@ class DefinitionParser {
       const Result<Arguments> words = take_counted(arguments_, at_, "STOPWORDS", kListItemsMax);
       if (!words) return words.error();
       definition_.stop_words.emplace(words->begin(), words->end());
+    } else if (is_word(word, "FILTER")) {
+      definition_.filter = take();
+    } else if (is_word(word, "SCORE_FIELD")) {
+      definition_.score_field = take();
     } else if (is_word(word, "LANGUAGE")) {
       Result<std::string> language = parse_language(take());
       if (!language) return language.error();
@@ -194,9 +204,9 @@ class DefinitionParser {
   }
 
   Status parse_vector(VectorOptions& vector) {
-    if (is_word(peek(), "SVS-VAMANA")) return unsupported_feature("SVS-VAMANA");
-    vector.algorithm = find_word(take(), std::to_array<std::string_view>({"FLAT", "HNSW"}));
-    if (vector.algorithm.empty()) return bad_arguments_for("vector similarity algorithm", "expected FLAT or HNSW");
+    vector.algorithm = find_word(take(), std::to_array<std::string_view>({"FLAT", "HNSW", "SVS-VAMANA"}));
+    if (vector.algorithm.empty())
+      return bad_arguments_for("vector similarity algorithm", "expected FLAT, HNSW or SVS-VAMANA");
     const Result<Arguments> words = take_counted(arguments_, at_, "VECTOR", 64);
     if (!words) return words.error();
     if (words->size() % 2 != 0) return bad_arguments_for("VECTOR", "expected pairs of a name and a value");
@@ -223,14 +233,24 @@ class DefinitionParser {
       if (vector.dimensions == 0) return bad_arguments_for("vector similarity DIM", "expected a positive integer");
       if (vector.dimensions > kVectorDimensionMax) return over_limit("DIM", kVectorDimensionMax, "dimensions");
     } else {
-      const std::string_view known =
-          vector.algorithm == "HNSW" ? find_word(name, kHnswTuning) : find_word(name, kFlatTuning);
-      if (known.empty()) return bad_arguments_for("algorithm " + vector.algorithm, quoted_excerpt(name));
-      const bool valid = known == "EPSILON" ? parse_number(value).value_or(-1) >= 0 : parse_count(value).has_value();
-      if (!valid) return bad_arguments_for(known, "expected a number that is not negative");
-      std::erase_if(vector.tuning, [&](const auto& earlier) { return earlier.first == known; });
-      vector.tuning.emplace_back(known, value);
+      return set_vector_tuning(vector, name, value);
     }
+    return Done{};
+  }
+
+  static Status set_vector_tuning(VectorOptions& vector, std::string_view name, std::string_view value) {
+    const std::string_view known = vector.algorithm == "FLAT"   ? find_word(name, kFlatTuning)
+                                   : vector.algorithm == "HNSW" ? find_word(name, kHnswTuning)
+                                                                : find_word(name, kVamanaTuning);
+    if (known.empty()) return bad_arguments_for("algorithm " + vector.algorithm, quoted_excerpt(name));
+    if (known == "COMPRESSION") {
+      value = find_word(value, kCompressions);
+      if (value.empty()) return bad_arguments_for(known, "expected an LVQ or LeanVec type");
+    } else if (known == "EPSILON" ? parse_number(value).value_or(-1) < 0 : !parse_count(value)) {
+      return bad_arguments_for(known, "expected a number that is not negative");
+    }
+    std::erase_if(vector.tuning, [&](const auto& earlier) { return earlier.first == known; });
+    vector.tuning.emplace_back(known, value);
     return Done{};
   }
 
@@ -266,9 +286,10 @@ void append_field(std::vector<std::string>& words, const Field& field) {
   if (field.no_index) words.emplace_back("NOINDEX");
 }
 
-// Refuses a definition that could not be read back from its stored form. That happens if a field is named like an
-// option of the field before it.
+// Refuses a definition whose FILTER or SCORE_FIELD is invalid, or that could not be read back from its stored form.
+// That happens if a field is named like an option of the field before it.
 Result<Definition> check_storable(Definition definition) {
+  if (const Result<KeyRules> rules = KeyRules::make(definition); !rules) return rules.error();
   const std::vector<std::string> words = create_arguments(definition);
   if (Status status = check_definition_size(words, kDefinitionBytesMax); !status) return status.error();
   const std::vector<std::string_view> views(words.begin(), words.end());
@@ -312,8 +333,10 @@ Result<Definition> apply_alter(const Definition& definition, Arguments arguments
 std::vector<std::string> create_arguments(const Definition& definition) {
   std::vector<std::string> words = {"FT.CREATE", definition.name, "ON", definition.is_json() ? "JSON" : "HASH"};
   append_counted(words, "PREFIX", definition.prefixes);
+  if (definition.filter) words.insert(words.end(), {"FILTER", *definition.filter});
   if (definition.language != "english") words.insert(words.end(), {"LANGUAGE", definition.language});
   if (definition.score != 1) words.insert(words.end(), {"SCORE", number_text(definition.score)});
+  if (definition.score_field) words.insert(words.end(), {"SCORE_FIELD", *definition.score_field});
   words.insert(words.end(), definition.options.begin(), definition.options.end());
   if (definition.stop_words) append_counted(words, "STOPWORDS", *definition.stop_words);
   if (definition.skip_initial_scan) words.emplace_back("SKIPINITIALSCAN");

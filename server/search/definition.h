@@ -55,8 +55,10 @@ struct Definition {
   std::string name;
   store::Type type = store::Type::kHash;  // or kJson
   std::vector<std::string> prefixes;      // never empty; "" matches every key
+  std::optional<std::string> filter;      // see key_rules.h, also for `score_field`
   std::string language = "english";
   double score = 1;
+  std::optional<std::string> score_field;
   std::optional<std::vector<std::string>> stop_words;  // without a value, the default list applies
   std::vector<std::string> options;                    // such as NOOFFSETS; kept for FT.INFO
   bool skip_initial_scan = false;

@@ -22,12 +22,13 @@ union Cell {
 };
 
 // What an index knows about one version of a key, in one block: this header, the end of each field's cells,
-// the key's name, and the cells.
+// the key's name, and the cells. With a SCORE_FIELD, one more field follows those of the schema and holds the score.
 struct Document {
   enum class State : std::uint8_t {
     kIndexed,
-    kFailed,   // a value does not suit its field
-    kExpired,  // by the clock of a read, so a read with an earlier clock may need the key again
+    kFailed,    // a value does not suit its field
+    kFiltered,  // the key fails the index's FILTER, and may pass it when one of its fields expires
+    kExpired,   // by the clock of a read, so a read with an earlier clock may need the key again
   };
   static constexpr std::uint32_t kPresent = 1u << 31;  // in a field's end: the key has the field
 

@@ -71,15 +71,17 @@ std::size_t Evaluator::take_steps() {
 
 std::optional<double> Evaluator::match(const Document& document) {
   document_ = &document;
+  field_starts_.clear();
   const std::optional<double> sum = evaluate(*query_.root, nullptr);
   if (!sum) return std::nullopt;
   if (!with_scores_) return 0;
-  const double prior = index_.definition().score;
+  const Definition& definition = index_.definition();
+  const double prior = definition.score_field ? document.cells(definition.fields.size())[0].number : definition.score;
   if (!scores_words_) return prior;
   if (*sum == 0 || query_.scorer == Scorer::kDisMax) return sum;
   if (query_.scorer == Scorer::kTfIdf) return prior * *sum / std::max(highest_frequency(), 1.0);
   if (query_.scorer == Scorer::kTfIdfByLength) return prior * *sum / std::max<double>(document.words, 1);
-  return prior * *sum;
+  return query_.scorer == Scorer::kBm25Tanh ? std::tanh(prior * *sum / query_.tanh_factor) : prior * *sum;
 }
 
 std::optional<double> Evaluator::evaluate(const Clause& clause, Positions* positions) {
@@ -150,7 +152,7 @@ std::optional<double> Evaluator::evaluate_text(const Clause& clause, Positions* 
     const std::span<const Cell> cells = document_->cells(field);
     const bool uses_forms = !options.no_stem && (word.forms.size() > 1 || word.exact == nullptr);
     if (!spend(1 + cells.size() * (uses_forms ? 1 + word.forms.size() / 2 : 1))) return std::nullopt;
-    std::uint64_t position = std::uint64_t{field} << 32;
+    std::uint64_t position = positions == nullptr ? 0 : position_before(field);
     for (const Cell& cell : cells) {
       position += cell.term == nullptr ? kGapBetweenValues : 1;
       if (cell.term == nullptr) continue;
@@ -171,6 +173,31 @@ std::optional<double> Evaluator::evaluate_text(const Clause& clause, Positions* 
   }
   if (!found) return std::nullopt;
   return scores_words_ ? word_score(frequency, documents) : 0;
+}
+
+// Positions run through all TEXT fields, so SLOP can span them. One position lies between two fields, so a phrase
+// cannot.
+std::uint64_t Evaluator::position_before(std::size_t field) {
+  if (!field_starts_.empty()) return field_starts_[field];
+  const std::vector<Field>& fields = index_.definition().fields;
+  field_starts_.resize(fields.size());
+  spend(fields.size());
+  std::uint64_t position = 0;
+  std::size_t previous = fields.size();
+  for (std::size_t i = 0; i < fields.size(); ++i) {
+    if (fields[i].kind != FieldKind::kText || document_->cells(i).empty()) continue;
+    if (previous < i) {
+      const std::span<const Cell> cells = document_->cells(previous);
+      position += cells.size() + 1;
+      if (index_.definition().is_json() && spend(cells.size() / 4)) {
+        const auto gaps = std::ranges::count_if(cells, [](const Cell& cell) { return cell.term == nullptr; });
+        position += static_cast<std::uint64_t>(gaps) * (kGapBetweenValues - 1);
+      }
+    }
+    field_starts_[i] = position;
+    previous = i;
+  }
+  return field_starts_[field];
 }
 
 bool Evaluator::matches(const Pattern& pattern, const Term& term) {
@@ -244,7 +271,9 @@ bool Evaluator::are_close_in_order(const std::vector<Positions>& lists, std::siz
 double Evaluator::word_score(double frequency, std::size_t documents) const {
   if (query_.scorer == Scorer::kDisMax) return frequency;
   const double having = std::clamp(static_cast<double>(documents), 1.0, document_count_);
-  if (query_.scorer != Scorer::kBm25) return frequency * std::log2(1 + document_count_ / having);
+  if (query_.scorer == Scorer::kTfIdf || query_.scorer == Scorer::kTfIdfByLength) {
+    return frequency * std::log2(1 + document_count_ / having);
+  }
   constexpr double kSaturation = 1.2;    // k1
   constexpr double kLengthShare = 0.75;  // b
   const double rarity = std::log(1 + (document_count_ - having + 0.5) / (having + 0.5));

@@ -53,6 +53,7 @@ class Evaluator {
   std::optional<double> evaluate_and(const Clause& clause, Positions* positions);
   std::optional<double> evaluate_or(const Clause& clause, Positions* positions);
   std::optional<double> evaluate_text(const Clause& clause, Positions* positions);
+  std::uint64_t position_before(std::size_t field);
   bool has_value(const Clause& clause);
   bool has_tag(const Clause& clause);
   bool matches(const Pattern& pattern, const Term& term);
@@ -70,7 +71,8 @@ class Evaluator {
   std::vector<Word> words_;  // by Clause::word_number
   std::vector<const Clause*> yielding_;
   const Document* document_ = nullptr;
-  std::size_t work_ = 0;  // since `take_steps`
+  Positions field_starts_;  // for `document_`, by field; empty until a clause needs positions
+  std::size_t work_ = 0;    // since `take_steps`
   std::size_t next_yield_ = 0;
   bool exhausted_ = false;
 };

@@ -58,7 +58,7 @@ std::size_t FieldIndexes::memory() const {
   return bytes;
 }
 
-Document* FieldIndexes::add(Document header, const store::Key& key, std::string& failure) {
+Document* FieldIndexes::add(Document header, const store::Key& key, std::optional<double> score, std::string& failure) {
   header_ = header;
   ends_.clear();
   cells_.clear();
@@ -78,6 +78,10 @@ Document* FieldIndexes::add(Document header, const store::Key& key, std::string&
       failure.append(kind_name(field.kind)).append(" field ").append(quoted_excerpt(field.name));
       break;
     }
+  }
+  if (score && failure.empty()) {
+    cells_.push_back({.number = *score});
+    ends_.push_back(static_cast<std::uint32_t>(cells_.size()));
   }
   Document* document = Document::make(header_, key.name(), ends_, cells_);
   shrink_buffers();
@@ -241,7 +245,8 @@ FieldIndexes::Outcome FieldIndexes::add_vector(std::size_t field, const std::opt
 
 void FieldIndexes::remove(const Document& document, const DocumentTable& documents) {
   steps_ = store::Steps(breather_);
-  for (std::size_t i = 0; i < document.field_count; ++i) remove_field(i, document, documents);
+  const std::size_t count = std::min<std::size_t>(document.field_count, fields_.size());
+  for (std::size_t i = 0; i < count; ++i) remove_field(i, document, documents);
   if (unused_terms_.empty()) return;
   for (const auto& [dictionary, term] : unused_terms_) {
     steps_.step(term->size);

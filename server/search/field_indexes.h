@@ -50,7 +50,8 @@ class FieldIndexes {
 
   // Indexes the values of a key of the definition's type under the id in `header`, and returns the new document. If a
   // value does not suit its field, the function sets `failure`, and the caller must remove the document again.
-  [[nodiscard]] Document* add(Document header, const store::Key& key, std::string& failure);
+  [[nodiscard]] Document* add(Document header, const store::Key& key, std::optional<double> score,
+                              std::string& failure);
   // Removes the values of a document that is not in `documents`.
   void remove(const Document& document, const DocumentTable& documents);
 

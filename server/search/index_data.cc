@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/check.h"
 #include "base/out_of_memory.h"
 #include "server/search/syntax.h"
 #include "server/store/store.h"
@@ -35,10 +36,19 @@ void set_validity(Document& header, const store::Store& store, const store::Key&
   if (has_passed_for_good(store, header.valid_from_ms)) header.valid_from_ms = 0;
 }
 
+KeyRules rules_of(const Definition& definition) {
+  Result<KeyRules> rules = KeyRules::make(definition);
+  ensure(rules.ok(), "the FILTER and the SCORE_FIELD of an index were checked by parse_create");
+  return *std::move(rules);
+}
+
 }  // namespace
 
 IndexData::IndexData(Definition definition, store::Breather& breather)
-    : definition_(std::move(definition)), breather_(breather), fields_(definition_, seed_, breather) {}
+    : definition_(std::move(definition)),
+      breather_(breather),
+      fields_(definition_, seed_, breather),
+      rules_(rules_of(definition_)) {}
 
 IndexData::~IndexData() {
   while (!free_some(~std::size_t{0})) {
@@ -70,15 +80,25 @@ void IndexData::update(const store::Store& store, std::string_view name, const s
   }
 }
 
-// Returns null for a key that has expired for good.
+// Returns null for a key that has expired for good, or that fails the FILTER until it is written again.
 Document* IndexData::describe(const store::Store& store, const store::Key& key) {
   Document header;
   if (key.has_deadline() || key.fields_expire()) set_validity(header, store, key, breather_);
   if (header.state == Document::State::kExpired && header.valid_from_ms == 0) return nullptr;
+  if (header.state == Document::State::kIndexed) {
+    const KeyRules::Verdict verdict = rules_.test(key, breather_);
+    if (verdict == KeyRules::Verdict::kFails) {
+      if (!key.fields_expire()) return nullptr;
+      header.state = Document::State::kFiltered;
+    } else if (verdict == KeyRules::Verdict::kTooCostly) {
+      last_failure_ = {std::string(key.name().substr(0, 1024)), "Too much work for the FILTER"};
+      header.state = Document::State::kFailed;
+    }
+  }
   header.id = next_id_++;
   if (header.state == Document::State::kIndexed) {
     std::string failure;
-    Document* document = fields_.add(header, key, failure);
+    Document* document = fields_.add(header, key, rules_.score(key, breather_), failure);
     if (failure.empty()) return document;
     fields_.remove(*document, documents_);
     Document::destroy(document);

@@ -13,6 +13,7 @@
 #include "server/search/definition.h"
 #include "server/search/document.h"
 #include "server/search/field_indexes.h"
+#include "server/search/key_rules.h"
 #include "server/search/text_table.h"
 
 namespace redraft::store {
@@ -81,6 +82,7 @@ class IndexData {
   DocumentTable documents_;  // this class owns the documents
   TextTable<Document, &Document::name> by_name_;
   FieldIndexes fields_;
+  KeyRules rules_;
   ByTime by_valid_from_;
   ByTime by_valid_until_;
   DocumentId next_id_ = 1;

@@ -107,16 +107,27 @@ void write_vector_options(InfoMap& map, const VectorOptions& vector) {
   map.key("data_type").simple(vector.type);
   map.count("dim", vector.dimensions);
   map.key("distance_metric").simple(vector.metric);
-  if (vector.algorithm != "HNSW") return;
+  if (vector.algorithm == "FLAT") return;
   const auto write_tuning = [&](std::string_view name, std::size_t value) {
     for (const auto& [given, text] : vector.tuning) {
       if (is_word(given, name)) value = parse_count(text).value_or(value);
     }
     map.count(name, value);
   };
-  write_tuning("M", 16);
-  write_tuning("ef_construction", 200);
-  write_tuning("ef_runtime", 10);
+  if (vector.algorithm == "HNSW") {
+    write_tuning("M", 16);
+    write_tuning("ef_construction", 200);
+    write_tuning("ef_runtime", 10);
+    return;
+  }
+  write_tuning("graph_max_degree", 32);
+  write_tuning("construction_window_size", 200);
+  for (const auto& [given, text] : vector.tuning) {
+    if (given == "COMPRESSION") map.key("compression").bulk(text);
+    if (given == "REDUCE" || given == "SEARCH_WINDOW_SIZE" || given == "TRAINING_THRESHOLD") {
+      write_tuning(ascii_lowercase(given), 0);
+    }
+  }
 }
 
 void write_attribute(resp::Writer& reply, const Field& field) {
@@ -143,8 +154,10 @@ void write_index_definition(resp::Writer& reply, const Definition& definition) {
   InfoMap map(reply);
   map.key("key_type").simple(definition.is_json() ? "JSON" : "HASH");
   map.list("prefixes", definition.prefixes);
+  if (definition.filter) map.key("filter").bulk(*definition.filter);
   if (definition.language != "english") map.key("default_language").bulk(definition.language);
   map.key("default_score").number(definition.score);
+  if (definition.score_field) map.key("score_field").bulk(*definition.score_field);
 }
 
 // Writes figures that have no counterpart in this index, for the clients that read them.

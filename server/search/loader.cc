@@ -1,5 +1,6 @@
 #include "server/search/loader.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "server/search/field_path.h"
@@ -13,11 +14,15 @@ namespace {
 
 constexpr std::size_t kLoadedBytesPerStep = 256;
 
+std::uint64_t path_steps_of(const LoadWork* work) {
+  return work == nullptr ? json::Path::kStepsMax : std::min(work->path_steps_max, json::Path::kStepsMax);
+}
+
 // Selects the matches of a path, and reports the work when it is destroyed.
 class PathSelection {
  public:
   PathSelection(const json::Path& path, const store::Key& key, LoadWork* work)
-      : work_(work), budget_(json::Path::kStepsMax, [work] {
+      : work_(work), budget_(path_steps_of(work), [work] {
           if (work != nullptr && work->breather != nullptr) work->breather->breathe();
         }) {
     const Status status = path.select(static_cast<const store::Json*>(key.object())->root(), matches_, budget_);
@@ -39,6 +44,7 @@ class PathSelection {
         if (!element->is_container() && !element->is_null()) return text_of(*element);
       }
     }
+    if (!matches_.empty() && budget_.exhausted()) give_up(invalid_input("a path needs too many steps"));
     return std::nullopt;
   }
 

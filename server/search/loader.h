@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -22,7 +23,8 @@ namespace redraft::search {
 
 // The cost of some loads.
 struct LoadWork {
-  store::Breather* breather = nullptr;  // long loads yield to it
+  store::Breather* breather = nullptr;        // long loads yield to it
+  std::uint64_t path_steps_max = UINT64_MAX;  // for each load, if it is below the limit for all paths
   std::size_t steps = 0;
   std::optional<Error> error = {};  // set if a path has exceeded its limits, in which case the load returns nothing
 };

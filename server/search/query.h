@@ -22,7 +22,7 @@ inline constexpr std::size_t kQueryClausesMax = 4096;  // a list of tags is one 
 inline constexpr std::size_t kQueryValuesMax = 100'000;  // for tags, for INKEYS and for PARAMS
 inline constexpr std::size_t kResultsMax = 1'000'000;    // for LIMIT and KNN
 
-enum class Scorer : std::uint8_t { kBm25, kTfIdf, kTfIdfByLength, kDisMax, kDocumentScore };
+enum class Scorer : std::uint8_t { kBm25, kBm25Tanh, kTfIdf, kTfIdfByLength, kDisMax, kDocumentScore };
 
 // The options that FT.SEARCH and FT.AGGREGATE have in common, and those of FT.SEARCH that restrict the matches.
 struct QueryOptions {
@@ -33,6 +33,7 @@ struct QueryOptions {
   bool keep_stop_words = false;
   std::string language;  // empty means the index's
   Scorer scorer = Scorer::kBm25;
+  double tanh_factor = 4;
   std::optional<std::size_t> slop;
   bool in_order = false;
   std::optional<std::vector<std::string>> keys;         // INKEYS
@@ -40,8 +41,8 @@ struct QueryOptions {
   std::vector<std::string> filters;                     // FILTER and GEOFILTER, as query text
 };
 
-// Parses the option at `arguments[at]` if it is PARAMS, DIALECT, VERBATIM, NOSTOPWORDS, LANGUAGE, SCORER, SLOP, INORDER
-// or TIMEOUT, and moves `at` past it. Returns false for any other word.
+// Parses the option at `arguments[at]` if it is PARAMS, DIALECT, VERBATIM, NOSTOPWORDS, LANGUAGE, SCORER,
+// BM25STD_TANH_FACTOR, SLOP, INORDER or TIMEOUT, and moves `at` past it. Returns false for any other word.
 [[nodiscard]] Result<bool> parse_query_option(Arguments arguments, std::size_t& at, QueryOptions& options);
 
 struct Clause;
@@ -62,6 +63,7 @@ struct Query {
   // The names of the distances that each hit has. With `nearest`, the first one is its distance.
   std::vector<std::string> distance_names;
   Scorer scorer = Scorer::kBm25;
+  double tanh_factor = 4;
 };
 
 [[nodiscard]] Result<Query> parse_query(const Definition& definition, std::string_view text,

@@ -7,8 +7,9 @@
 namespace redraft::search {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, Scorer>, 6> kScorers = {{{"BM25STD", Scorer::kBm25},
+constexpr std::array<std::pair<std::string_view, Scorer>, 7> kScorers = {{{"BM25STD", Scorer::kBm25},
                                                                           {"BM25", Scorer::kBm25},
+                                                                          {"BM25STD.TANH", Scorer::kBm25Tanh},
                                                                           {"TFIDF", Scorer::kTfIdf},
                                                                           {"TFIDF.DOCNORM", Scorer::kTfIdfByLength},
                                                                           {"DISMAX", Scorer::kDisMax},
@@ -56,6 +57,9 @@ Result<bool> parse_query_option(Arguments arguments, std::size_t& at, QueryOptio
     const auto found = std::ranges::find_if(kScorers, [&](const auto& each) { return is_word(value, each.first); });
     if (found == kScorers.end()) return unsupported_feature("SCORER " + quoted_excerpt(value));
     options.scorer = found->second;
+  } else if (is_word(word, "BM25STD_TANH_FACTOR")) {
+    options.tanh_factor = static_cast<double>(parse_count(value).value_or(0));
+    if (options.tanh_factor == 0) return bad_arguments_for("BM25STD_TANH_FACTOR", "expected a positive integer");
   } else if (is_word(word, "SLOP")) {
     options.slop = parse_count(value);
     if (!options.slop && value != "-1") return bad_arguments_for("SLOP", "expected a count");

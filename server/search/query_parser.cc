@@ -13,8 +13,9 @@ namespace redraft::search {
 namespace {
 
 // An exact scan has no use for these attributes of vector clauses.
-constexpr auto kIgnoredVectorAttributes = std::to_array<std::string_view>(
-    {"EF_RUNTIME", "EPSILON", "HYBRID_POLICY", "BATCH_SIZE", "SHARD_K_RATIO", "SEARCH_WINDOW_SIZE"});
+constexpr auto kIgnoredVectorAttributes =
+    std::to_array<std::string_view>({"EF_RUNTIME", "EPSILON", "HYBRID_POLICY", "BATCH_SIZE", "SHARD_K_RATIO",
+                                     "SEARCH_WINDOW_SIZE", "SEARCH_BUFFER_CAPACITY", "USE_SEARCH_HISTORY"});
 
 // A recursive descent parser for the grammar in README.md. A function returns no clause for text that has only stop
 // words, and such text does not restrict the clauses around it.
@@ -50,6 +51,7 @@ class QueryParser {
     if (query_.nearest) shift_distances(root);
     query_.root = std::make_shared<const Clause>(std::move(root));
     query_.scorer = options_.scorer;
+    query_.tanh_factor = options_.tanh_factor;
     return std::move(query_);
   }
 

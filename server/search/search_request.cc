@@ -214,9 +214,13 @@ class SearchParser {
 
 }  // namespace
 
+Result<SearchCommand> parse_search_command(const Definition& definition, Arguments arguments) {
+  return SearchParser(definition, arguments).parse();
+}
+
 Result<std::unique_ptr<Request>> parse_search(const Definition& definition, Arguments arguments) {
   if (arguments.size() < 3) return invalid_input("ERR wrong number of arguments for 'ft.search' command");
-  Result<SearchCommand> command = SearchParser(definition, arguments).parse();
+  Result<SearchCommand> command = parse_search_command(definition, arguments);
   if (!command) return command.error();
   return std::unique_ptr<Request>(std::make_unique<SearchRequest>(*std::move(command)));
 }

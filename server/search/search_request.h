@@ -47,6 +47,9 @@ struct SearchCommand {
   bool with_sort_keys = false;
 };
 
+// `arguments` are the whole command, with at least an index and a query.
+[[nodiscard]] Result<SearchCommand> parse_search_command(const Definition& definition, Arguments arguments);
+
 // The format of the partial results that these two exchange is in README.md. `command` must outlive both.
 [[nodiscard]] std::unique_ptr<Scan> begin_search_scan(const SearchCommand& command, bool is_sole);
 [[nodiscard]] std::unique_ptr<Merge> begin_search_merge(const SearchCommand& command, std::vector<std::string> results);

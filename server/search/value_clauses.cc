@@ -78,7 +78,7 @@ Pattern checked_wildcard(QueryText& text, std::string pattern) {
 }  // namespace
 
 Error empty_value_error() {
-  return invalid_input("ERR a query for an empty string needs a field with INDEXEMPTY");
+  return invalid_input("Use `INDEXEMPTY` in field creation to search a field for empty strings");
 }
 
 Pattern parse_wildcard(QueryText& text, bool folds_case) {

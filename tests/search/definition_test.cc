@@ -21,10 +21,12 @@ Result<Definition> create(std::string_view text) {
 
 TEST(Definition, HasACanonicalForm) {
   const std::string canonical =
-      "FT.CREATE i ON HASH PREFIX 2 a: b: LANGUAGE german SCORE 0.5 NOHL STOPWORDS 0 SKIPINITIALSCAN SCHEMA "
+      "FT.CREATE i ON HASH PREFIX 2 a: b: FILTER @n>1 LANGUAGE german SCORE 0.5 SCORE_FIELD s NOHL STOPWORDS 0 "
+      "SKIPINITIALSCAN SCHEMA "
       "t AS title TEXT WEIGHT 2.5 NOSTEM SORTABLE g AS g TAG SEPARATOR | CASESENSITIVE INDEXEMPTY INDEXMISSING "
       "n AS n NUMERIC SORTABLE UNF NOINDEX p AS p GEO v AS v VECTOR HNSW 8 TYPE FLOAT16 DIM 3 DISTANCE_METRIC IP M 4";
-  EXPECT_EQ(stored_form(create("skipinitialscan stopwords 0 nohl score .5 language German prefix 2 a: b: schema "
+  EXPECT_EQ(stored_form(create("score_field s filter @n>1 "
+                               "skipinitialscan stopwords 0 nohl score .5 language German prefix 2 a: b: schema "
                                "t as title text sortable nostem weight 2.5 "
                                "g tag indexmissing casesensitive separator | indexempty n numeric noindex sortable "
                                "p geo v vector hnsw 8 m 4 dim 3 distance_metric ip type float16")),
@@ -64,7 +66,10 @@ TEST(Definition, RefusesBadArguments) {
       {"SCHEMA v VECTOR FLAT 2 M 4", "algorithm FLAT"},
       {"SCHEMA a GEOSHAPE", "GEOSHAPE is not supported"},
       {"SCHEMA a TEXT PHONETIC dm:en", "PHONETIC is not supported"},
-      {"FILTER @a>1 SCHEMA a NUMERIC", "FILTER in FT.CREATE is not supported"},
+      {"LANGUAGE_FIELD l SCHEMA a TEXT", "LANGUAGE_FIELD in FT.CREATE is not supported"},
+      {"ON JSON SCORE_FIELD $[ SCHEMA $.a TAG", "Invalid JSONPath"},
+      {"SCHEMA v VECTOR SVS-VAMANA 2 COMPRESSION zip", "COMPRESSION"},
+      {"SCHEMA v VECTOR HNSW 2 COMPRESSION LVQ8", "algorithm HNSW"},
       {"SCHEMA " + std::string(kDefinitionBytesMax / 2, 'a') + " TAG", "exceeds the limit"},
   };
   for (const auto& [text, error] : cases) EXPECT_THAT(stored_form(create(text)), ::testing::HasSubstr(error));

@@ -1,6 +1,7 @@
 #include "tests/search/fuzz_body.h"
 
 #include "base/check.h"
+#include "server/search/explain.h"
 #include "tests/search/rig.h"
 
 namespace redraft::search::testing {
@@ -20,6 +21,11 @@ bool check_search_input(std::string_view input) {
   rig.set_json("d", R"({"t":"","g":null,"n":{}})");
   const Words search = joined({"FT.SEARCH", "idx"}, split(input.substr(std::min(line_end + 1, input.size())), '\t'));
   const resp::Reply whole = rig.run(search);
+  if (whole.type != resp::Reply::Type::kError) {
+    const Result<std::string> tree = explain_search(*definition, views_of(search));
+    ensure(tree ? tree->ends_with('\n') : tree.error().message.find("explanation") != std::string::npos,
+           "every valid query can be explained, up to a size");
+  }
   rig.steps = 1;
   ensure(rig.run(search) == whole, "the size of the slices does not change a reply");
   rig.protocol = resp::Writer::Protocol::kResp3;

@@ -17,7 +17,7 @@ TEST(Mutations, AreAnsweredOrRefused) {
   const char* setting = std::getenv("REDRAFT_MUTATIONS");
   const int count = setting == nullptr ? 600 : std::stoi(setting);
   Random random(1);
-  for (const char* name : {"words", "values", "legacy", "vectors", "json"}) {
+  for (const char* name : {"words", "values", "legacy", "vectors", "json", "filter"}) {
     std::ifstream file(std::string(SEARCH_CORPUS "/") + name, std::ios::binary);
     const std::string original{std::istreambuf_iterator<char>(file), {}};
     ASSERT_TRUE(check_search_input(original)) << name;

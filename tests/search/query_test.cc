@@ -54,6 +54,16 @@ TEST_F(QueryTest, MatchesPhrases) {
   expect_keys({{"hello world", "a d"}}, "SLOP 2 INORDER");
 }
 
+TEST_F(QueryTest, CountsSlopAcrossFields) {
+  expect_keys(
+      {{"\"hello running\"", "a"}, {"(world running)=>{$slop: 1}", "a"}, {"(world running)=>{$slop: 2}", "a b"}});
+  Rig json("ON JSON SCHEMA $.a AS a TEXT $.n AS n NUMERIC $.b AS b TEXT $.c AS c TEXT");
+  json.set_json("k", R"({"a":["one","two"],"n":[1,2,3],"c":"three"})");
+  EXPECT_EQ(json.keys("two three", "SLOP 1 INORDER"), "k");
+  EXPECT_EQ(json.keys("three two", "SLOP 1 INORDER"), "");
+  EXPECT_EQ(json.keys("one three", "SLOP 99"), "");
+}
+
 TEST_F(QueryTest, BindsOperatorsByDialect) {
   expect_keys({{"-hello moon", "c"}, {"@u:running hello", "b"}, {"big wide | \"goodbye\" moon", "c d"}});
   expect_keys({{"-hello moon", "a b c d"},
@@ -143,9 +153,20 @@ TEST(Scores, FollowTheFormulas) {
   };
   const double rarity = std::log(1 + 1.5 / 2.5);
   EXPECT_THAT(scores("red", "BM25STD"), near(rarity * 4 * 2.2 / 5.2, rarity * 2.2 / (1 + 1.2 * (0.25 + 1.25))));
+  const std::vector<double> plain = scores("red", "BM25STD");
+  EXPECT_THAT(scores("red", "BM25STD.TANH"), near(std::tanh(plain.at(0) / 4), std::tanh(plain.at(1) / 4)));
   EXPECT_THAT(scores("red", "TFIDF"), near(std::log2(2.5), std::log2(2.5) / 3));
   EXPECT_THAT(scores("red=>{$weight: 3}", "DISMAX"), near(12, 3));
   EXPECT_EQ(rig.search("red ~dog", "NOCONTENT"), "[2 b a]");
+}
+
+TEST(Vamana, IsAnExactScanThatKeepsItsParameters) {
+  Rig rig("SCHEMA v VECTOR SVS-VAMANA 10 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 COMPRESSION leanvec4x8 REDUCE 1");
+  rig.hset("a", {{"v", blob_of({1, 1})}});
+  rig.hset("b", {{"v", blob_of({1, 1.001F})}});
+  EXPECT_EQ(rig.keys("*=>[KNN 1 @v $v USE_SEARCH_HISTORY ON]", "PARAMS 2 v", {blob_of({1, 2})}), "b");
+  EXPECT_THAT(flat(rig.run({"FT.INFO", "idx"})),
+              HasSubstr("graph_max_degree 32 construction_window_size 200 compression LeanVec4x8 reduce 1"));
 }
 
 TEST(Languages, ChooseStemsAndStopWords) {

@@ -196,6 +196,20 @@ Result<Expression> Expression::parse(std::string_view text, const Resolver& reso
   return Parser(text, resolve).parse();
 }
 
+bool Expression::calls(std::string_view name) const {
+  return std::ranges::any_of(program_, [name](const auto& instruction) {
+    const Call* const call = std::get_if<Call>(&instruction);
+    return call != nullptr && call->function->name == name;
+  });
+}
+
+void Expression::replace(const Function& function) {
+  for (auto& instruction : program_) {
+    Call* const call = std::get_if<Call>(&instruction);
+    if (call != nullptr && call->function->name == function.name) call->function = &function;
+  }
+}
+
 Value Expression::evaluate(const Row& row, Budget& budget) const {
   Row stack;
   stack.reserve(std::min<std::size_t>(program_.size(), 8));

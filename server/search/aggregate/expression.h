@@ -13,7 +13,7 @@
 
 namespace redraft::search::aggregate {
 
-// An expression of APPLY or FILTER, compiled to postfix order so that evaluation does not recurse.
+// An expression of APPLY or a FILTER, compiled to postfix order so that evaluation does not recurse.
 class Expression {
  public:
   // Returns the position in a row of the property with this name.
@@ -23,6 +23,11 @@ class Expression {
 
   // `row` must have every position that the resolver returned. The result is meaningless if the budget has failed.
   [[nodiscard]] Value evaluate(const Row& row, Budget& budget) const;
+
+  // `name` is that of a function or an operator.
+  [[nodiscard]] bool calls(std::string_view name) const;
+  // Makes the expression call `function`, which must outlive it, in place of the function with the same name.
+  void replace(const Function& function);
 
  private:
   class Parser;

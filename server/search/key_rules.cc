@@ -1,0 +1,99 @@
+#include "server/search/key_rules.h"
+
+#include <array>
+#include <string>
+#include <utility>
+
+#include "server/search/syntax.h"
+#include "server/store/breather.h"
+#include "server/store/key.h"
+#include "server/store/object.h"
+
+namespace redraft::search {
+namespace {
+
+constexpr double kKeyScoreMax = 1e9;
+
+// The results of these functions depend on the C library, and the cost of an array depends on the C++ library.
+constexpr auto kUnportableFunctions =
+    std::to_array<std::string_view>({"^", "exp", "geodistance", "log", "log2", "split"});
+
+// In an aggregation, null differs from every value. In an index's filter, `@a != ""` must fail for a key without `a`.
+Value exists_and_differs(aggregate::Operands operands, aggregate::Budget& budget) {
+  return operands[0].is_null() ? Value(0.0) : aggregate::find_function("!=")->call(operands, budget);
+}
+constexpr aggregate::Function kExistsAndDiffers{"!=", 2, 2, exists_and_differs};
+
+// A path gets time in proportion to the size of the document, as the paths of the schema do.
+LoadWork work_for(const store::Key& key, store::Breather& breather) {
+  return {.breather = &breather, .path_steps_max = 10'000 + 64 * std::uint64_t{key.object()->size()}};
+}
+
+}  // namespace
+
+Result<KeyRules> KeyRules::make(const Definition& definition) {
+  KeyRules rules;
+  rules.default_score_ = definition.score;
+  if (definition.score_field) {
+    Result<Loader> loader = Loader::make(definition, *definition.score_field, 2);
+    if (!loader) return loader.error();
+    rules.score_loader_ = *std::move(loader);
+  }
+  if (Status status = rules.compile_filter(definition); !status) return status.error();
+  return rules;
+}
+
+Status KeyRules::compile_filter(const Definition& definition) {
+  if (!definition.filter) return Done{};
+  if (definition.filter->size() > kFilterBytesMax) return over_limit("FILTER", kFilterBytesMax, "bytes");
+  std::vector<std::string> names;
+  const auto resolve = [&](std::string_view name) -> Result<std::size_t> {
+    const auto slot = static_cast<std::size_t>(std::ranges::find(names, name) - names.begin());
+    if (slot < names.size()) return slot;
+    if (slot == kFilterPropertiesMax) return over_limit("FILTER", kFilterPropertiesMax, "properties");
+    names.emplace_back(name);
+    Property& property = properties_.emplace_back();
+    if (name == "__key") return slot;
+    Result<Loader> loader = Loader::make(definition, name, 2);
+    if (!loader) return loader.error();
+    const std::optional<std::size_t> field = loader->field();
+    property = {*std::move(loader), field && definition.fields[*field].kind == FieldKind::kNumeric};
+    return slot;
+  };
+  Result<aggregate::Expression> filter = aggregate::Expression::parse(*definition.filter, resolve);
+  if (!filter) return filter.error();
+  for (const std::string_view name : kUnportableFunctions) {
+    if (filter->calls(name)) return unsupported_feature(quoted_excerpt(name) + " in the FILTER of FT.CREATE");
+  }
+  filter->replace(kExistsAndDiffers);
+  filter_ = *std::move(filter);
+  return Done{};
+}
+
+KeyRules::Verdict KeyRules::test(const store::Key& key, store::Breather& breather) const {
+  if (!filter_) return Verdict::kPasses;
+  aggregate::Budget budget({}, 0);
+  LoadWork work = work_for(key, breather);
+  Row row;
+  row.reserve(properties_.size());
+  for (const Property& property : properties_) {
+    std::optional<std::string> text =
+        property.loader ? property.loader->load_first(key, &work) : std::string(key.name());
+    if (work.error || !budget.charge_row(1, text ? text->size() : 0)) return Verdict::kTooCostly;
+    const std::optional<double> number = text && property.is_numeric ? parse_number(*text) : std::nullopt;
+    row.push_back(number ? Value(*number) : text ? Value(*std::move(text)) : Value());
+  }
+  const Value result = filter_->evaluate(row, budget);
+  store::Steps(breather).step(64 * budget.steps());
+  if (!budget.ok()) return Verdict::kTooCostly;
+  return aggregate::is_true(result) ? Verdict::kPasses : Verdict::kFails;
+}
+
+std::optional<double> KeyRules::score(const store::Key& key, store::Breather& breather) const {
+  if (!score_loader_) return std::nullopt;
+  LoadWork work = work_for(key, breather);
+  const double score = parse_number(score_loader_->load_first(key, &work).value_or("")).value_or(-1);
+  return score >= 0 && score <= kKeyScoreMax ? score : default_score_;
+}
+
+}  // namespace redraft::search

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "base/result.h"
+#include "server/search/aggregate/expression.h"
+#include "server/search/definition.h"
+#include "server/search/loader.h"
+
+namespace redraft::search {
+
+inline constexpr std::size_t kFilterBytesMax = 16'384;
+inline constexpr std::size_t kFilterPropertiesMax = 64;
+
+// The FILTER and the SCORE_FIELD of a definition. FT.DROPINDEX deletes the keys that pass the filter, so a verdict
+// depends only on the key and the definition, and is the same on every node.
+class KeyRules {
+ public:
+  enum class Verdict : std::uint8_t { kPasses, kFails, kTooCostly };
+
+  [[nodiscard]] static Result<KeyRules> make(const Definition& definition);
+
+  // Both functions require a key of the definition's type. Every key passes if there is no filter.
+  [[nodiscard]] Verdict test(const store::Key& key, store::Breather& breather) const;
+  // Returns nothing if there is no SCORE_FIELD, and the definition's score if the key has no valid one.
+  [[nodiscard]] std::optional<double> score(const store::Key& key, store::Breather& breather) const;
+
+ private:
+  struct Property {
+    std::optional<Loader> loader;  // none for the key's name
+    bool is_numeric = false;
+  };
+
+  [[nodiscard]] Status compile_filter(const Definition& definition);
+
+  std::optional<aggregate::Expression> filter_;
+  std::vector<Property> properties_;  // in the order of the filter's slots
+  std::optional<Loader> score_loader_;
+  double default_score_ = 1;
+};
+
+}  // namespace redraft::search
