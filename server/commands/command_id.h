@@ -126,6 +126,9 @@ enum class CommandId : std::uint16_t {
   kFtInfo = 629,
   kFtSearch = 630,
   kFtTagvals = 631,
+  kFtDrop = 632,
+  kFtExplain = 633,
+  kFtExplaincli = 634,
 };
 // All are below.
 inline constexpr std::size_t kCommandIdsEnd = 1024;

@@ -74,6 +74,7 @@ constexpr auto kForms = std::to_array<CommandForm>({
     {"ft.aliasupdate", Form::kAlways},
     {"ft.alter", Form::kAlways},
     {"ft.create", Form::kAlways},
+    {"ft.drop", Form::kDroppedIndex},
     {"ft.dropindex", Form::kDroppedIndex},
     {"function|delete", Form::kAlways},
     {"function|flush", Form::kAlways},
@@ -239,7 +240,7 @@ bool Effects::put_command(Context& context, std::string_view reply) {
   }
   // PFDEBUG SIMD changes nothing, and Redis 7 does not know it.
   if (context.command->name == "pfdebug" && option_is(context, 1, "simd")) return true;
-  if (form == Form::kDroppedIndex) put_same(context, context.command->name, 2);
+  if (form == Form::kDroppedIndex) put_same(context, "ft.dropindex", 2);
   if (form == Form::kValues || form == Form::kDroppedIndex) return false;
   if (form == Form::kFromHandler || (form == Form::kString && !handler_effects_.empty())) {
     return put_handler_effects(), true;

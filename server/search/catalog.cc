@@ -7,6 +7,7 @@
 #include "resp/number.h"
 #include "server/search/definition.h"
 #include "server/search/options.h"
+#include "server/search/syntax.h"
 #include "server/store/codec.h"
 #include "server/store/store.h"
 
@@ -65,10 +66,11 @@ Result<CatalogEdits> plan_alter(const store::Store& store, Arguments command) {
   return plan_definition(apply_alter(*definition, command));
 }
 
-Result<CatalogEdits> plan_drop(const store::Store& store, Arguments command) {
+// redis-py up to 5.2 sends an empty word when it does not want the option.
+Result<CatalogEdits> plan_drop(const store::Store& store, Arguments command, std::string_view option) {
   const std::optional<std::string> name = resolve_index(store, command[1]);
   if (!name) return catalog_error("Unknown Index name");
-  if (command.size() > 3 || (command.size() == 3 && !is_catalog_word(command[2], "DD"))) {
+  if (command.size() > 3 || (command.size() == 3 && !command[2].empty() && !is_catalog_word(command[2], option))) {
     return catalog_error("ERR syntax error");
   }
   CatalogEdits edits{{index_record(*name), std::nullopt}};
@@ -97,6 +99,10 @@ Result<CatalogEdits> plan_option(std::string_view name, std::string_view text) {
   const auto* const option =
       std::ranges::find_if(kOptions, [name](const Option& one) { return is_catalog_word(name, one.name); });
   if (option == kOptions.end()) return catalog_error("Invalid option");
+  if (!option->only_word.empty()) {
+    if (is_word(text, option->only_word)) return CatalogEdits{{option_record(*option), std::nullopt}};
+    return catalog_error(std::string("ERR ").append(option->name).append(" can only be ").append(option->only_word));
+  }
   const std::optional<std::int64_t> value = resp::parse_int64(text);
   if (!value || *value < option->min || *value > option->max) {
     return catalog_error("ERR " + std::string(option->name) + " must be an integer from " +
@@ -112,7 +118,8 @@ Result<CatalogEdits> plan_unbounded(const store::Store& store, Arguments command
   };
   if (is("FT.CREATE", 2)) return plan_create(store, command);
   if (is("FT.ALTER", 2)) return plan_alter(store, command);
-  if (is("FT.DROPINDEX", 2)) return plan_drop(store, command);
+  if (is("FT.DROPINDEX", 2)) return plan_drop(store, command, "DD");
+  if (is("FT.DROP", 2)) return plan_drop(store, command, "KEEPDOCS");
   if (is("FT.ALIASADD", 3)) return plan_alias(store, command, false);
   if (is("FT.ALIASUPDATE", 3)) return plan_alias(store, command, true);
   if (is("FT.ALIASDEL", 2)) return plan_alias_deletion(store, command[1]);
@@ -188,6 +195,12 @@ Result<Definition> load_definition(const store::Store& store, std::string_view n
   const std::optional<std::string_view> stored = stored_definition(store, name);
   if (!stored) return catalog_error(kUnknownIndexError);
   return decode_definition(*stored);
+}
+
+bool drops_documents(Arguments command) {
+  const std::string_view option = command.size() > 2 ? command[2] : std::string_view();
+  if (is_catalog_word(command[0], "FT.DROP")) return !is_catalog_word(option, "KEEPDOCS");
+  return is_catalog_word(command[0], "FT.DROPINDEX") && is_catalog_word(option, "DD");
 }
 
 Status check_change(const store::Store& store, Arguments command) {

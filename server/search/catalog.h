@@ -37,7 +37,10 @@ void for_each_index(const store::Store& store,
 // Parses the stored definition of an index. Fails if there is none.
 [[nodiscard]] Result<Definition> load_definition(const store::Store& store, std::string_view name);
 
-// `command` is a whole FT.CREATE, FT.ALTER, FT.DROPINDEX, FT.ALIASADD, FT.ALIASUPDATE, FT.ALIASDEL or FT.CONFIG SET.
+// Returns true for FT.DROPINDEX with DD, and for FT.DROP without KEEPDOCS.
+[[nodiscard]] bool drops_documents(std::span<const std::string_view> command);
+
+// `command` is a whole FT.CREATE, FT.ALTER, FT.DROP, FT.DROPINDEX, FT.CONFIG SET or a command for aliases.
 // `check_change` returns what `change_catalog` would. A failed change changes nothing. Neither deletes any key.
 [[nodiscard]] Status check_change(const store::Store& store, std::span<const std::string_view> command);
 [[nodiscard]] Status change_catalog(store::Store& store, std::span<const std::string_view> command);

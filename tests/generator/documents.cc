@@ -49,6 +49,8 @@ class SearchWords {
     if (command == "ft.alter")
       add({"%I SCHEMA ADD", "%I SKIPINITIALSCAN SCHEMA ADD"}), add({"0 NUMERIC", "$..a AS d TAG", "1 TEXT", "a TAG"});
     if (command == "ft.dropindex") add("%I"), maybe({"DD"});
+    if (command == "ft.drop") add({"%I KEEPDOCS", "%I KEEPDOCS", "%I"});
+    if (command == "ft.explain" || command == "ft.explaincli") add_search();
     if (command == "ft.aliasadd" || command == "ft.aliasupdate") add("alias %I");
     if (command == "ft.aliasdel") add("alias");
     if (command == "ft.info") add("%I");
@@ -82,6 +84,7 @@ class SearchWords {
     add({"i0", "i1"});
     add(is_json ? "ON JSON" : "ON HASH");
     maybe({"PREFIX 2 j h", "PREFIX 1 {t}"});
+    maybe({"FILTER @c>0", "FILTER exists(@b)||@a!='a'", "SCORE_FIELD c"});
     maybe({"LANGUAGE english", "LANGUAGE german", "SCORE 0.5", "SKIPINITIALSCAN", "STOPWORDS 0", "STOPWORDS 1 b"});
     add("SCHEMA");
     const auto add_field = [&](const char* path, const char* name, std::initializer_list<const char*> types) {

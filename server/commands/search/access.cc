@@ -68,7 +68,7 @@ bool may_use_index(const AclUser& user, const store::Store& store, const Command
     return true;
   }
   const std::vector<std::string> prefixes = prefixes_used_by(store, command, arguments);
-  const bool deletes = command.id == CommandId::kFtDropindex && arguments.size() > 2;
+  const bool deletes = search::drops_documents(arguments);
   store::Steps steps(breather);
   return std::ranges::any_of(user.selectors, [&](const AclSelector& selector) {
     const auto is_allowed = [&](const std::string& prefix) {

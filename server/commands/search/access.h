@@ -11,8 +11,8 @@ inline constexpr std::string_view kIndexDeniedError =
     "NOPERM User does not have the required permissions to query the index";
 
 // FT.* commands name no keys, so `check_acl` is not enough for them. Returns false if the command uses or creates an
-// index, and no selector that permits the command may read all keys with the index's prefixes. FT.DROPINDEX with DD
-// must also be allowed to write those keys.
+// index, and no selector that permits the command may read all keys with the index's prefixes. A command that deletes
+// the documents must also be allowed to write those keys.
 [[nodiscard]] bool may_use_index(const AclUser& user, const store::Store& store, const Command& command,
                                  std::span<const std::string_view> arguments, AclDatabases databases,
                                  store::Breather& breather);

@@ -11,6 +11,7 @@
 #include "server/commands/table/search.h"
 #include "server/search/catalog.h"
 #include "server/search/definition.h"
+#include "server/search/key_rules.h"
 
 namespace redraft::commands {
 namespace {
@@ -21,8 +22,8 @@ Status check_search_database(std::uint32_t db, const Command& command) {
   return Error{ErrorCode::kInvalid, std::string(creates ? "Cannot create index on db != 0" : kSearchDatabaseError)};
 }
 
-// Deletes the keys of the index's type and prefixes, in the same order on every node.
-void delete_covered_keys(Context& context, const search::Definition& definition) {
+// Deletes the keys of the index's type and prefixes that pass its filter, in the same order on every node.
+void delete_covered_keys(Context& context, const search::Definition& definition, const search::KeyRules& rules) {
   constexpr std::size_t kKeysPerBreath = 256;
   std::vector<std::string> names;
   std::uint64_t cursor = 0;
@@ -31,7 +32,13 @@ void delete_covered_keys(Context& context, const search::Definition& definition)
     cursor = context.store.scan_sorted(0, cursor, kKeysPerBreath, context.breather, [&](const store::Key& key) {
       if (definition.covers(key.name(), key.type())) names.emplace_back(key.name());
     });
-    for (const std::string& name : names) delete_key(context, name);
+    for (const std::string& name : names) {
+      const store::Key* const key = context.store.peek(0, name);
+      if (key != nullptr && rules.test(*key, context.breather) == search::KeyRules::Verdict::kPasses) {
+        delete_key(context, name);
+      }
+      if (definition.filter) context.breather.breathe();
+    }
     context.breather.breathe();
   } while (cursor != 0);
 }
@@ -67,11 +74,12 @@ void ft_change(Context& context) {
 
 void ft_dropindex(Context& context) {
   const std::optional<std::string> name = search::resolve_index(context.store, context.argument(1));
-  // The only third argument that the catalog accepts is DD.
-  if (!name || context.argument_count() != 3) return ft_change(context);
+  if (!name || !search::drops_documents(context.arguments)) return ft_change(context);
   const Result<search::Definition> definition = search::load_definition(context.store, *name);
   if (!definition) return context.reply.error(definition.error().message);
-  if (apply_index_change(context)) delete_covered_keys(context, *definition);
+  const Result<search::KeyRules> rules = search::KeyRules::make(*definition);
+  if (!rules) return context.reply.error(rules.error().message);
+  if (apply_index_change(context)) delete_covered_keys(context, *definition, *rules);
 }
 
 }  // namespace redraft::commands

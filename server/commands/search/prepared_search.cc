@@ -4,13 +4,14 @@
 #include <utility>
 
 #include "server/search/catalog.h"
+#include "server/search/explain.h"
 #include "server/search/options.h"
 
 namespace redraft::commands {
 namespace {
 
 bool has_search_query(CommandId id) {
-  return id == CommandId::kFtSearch || id == CommandId::kFtAggregate;
+  return id != CommandId::kFtTagvals && id != CommandId::kFtInfo;
 }
 
 Result<std::unique_ptr<search::Request>> parse_scan(CommandId id, const search::Definition& definition,
@@ -19,6 +20,12 @@ Result<std::unique_ptr<search::Request>> parse_scan(CommandId id, const search::
   if (id == CommandId::kFtAggregate) return search::parse_aggregate(definition, arguments);
   if (id == CommandId::kFtTagvals) return search::parse_tag_values(definition, arguments);
   return search::parse_info(definition, arguments);
+}
+
+Error missing_index_error(CommandId id, std::string_view name) {
+  constexpr std::size_t kNameShown = 1024;
+  return {ErrorCode::kNotFound, has_search_query(id) ? std::string(name.substr(0, kNameShown)) + ": no such index"
+                                                     : std::string(search::kUnknownIndexError)};
 }
 
 }  // namespace
@@ -43,12 +50,7 @@ std::vector<std::string_view> resolved_search(const store::Store& store, Command
 Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes& indexes, CommandId id,
                                       search::Arguments arguments) {
   std::optional<std::string> name = search::resolve_index(store, arguments[1]);
-  if (!name) {
-    constexpr std::size_t kNameShown = 1024;
-    return Error{ErrorCode::kNotFound, has_search_query(id)
-                                           ? std::string(arguments[1].substr(0, kNameShown)) + ": no such index"
-                                           : std::string(search::kUnknownIndexError)};
-  }
+  if (!name) return missing_index_error(id, arguments[1]);
   indexes.catch_up();
   const Result<search::Indexes::View> view = indexes.find(*name);
   if (!view) return view.error();
@@ -57,6 +59,15 @@ Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes
       parse_scan(id, view->index->definition(), resolved_search(store, id, *name, arguments, storage));
   if (!request) return request.error();
   return PreparedSearch{*std::move(name), view->definition_id, *std::move(request)};
+}
+
+Result<std::string> explain_query(const store::Store& store, search::Arguments arguments) {
+  const std::optional<std::string> name = search::resolve_index(store, arguments[1]);
+  if (!name) return missing_index_error(CommandId::kFtExplain, arguments[1]);
+  const Result<search::Definition> definition = search::load_definition(store, *name);
+  if (!definition) return definition.error();
+  std::vector<std::string> storage;
+  return search::explain_search(*definition, resolved_search(store, CommandId::kFtExplain, *name, arguments, storage));
 }
 
 }  // namespace redraft::commands

@@ -40,4 +40,7 @@ struct PreparedSearch {
 [[nodiscard]] Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes& indexes, CommandId id,
                                                     search::Arguments arguments);
 
+// Returns the text of FT.EXPLAIN, which needs only the definition of the index.
+[[nodiscard]] Result<std::string> explain_query(const store::Store& store, search::Arguments arguments);
+
 }  // namespace redraft::commands

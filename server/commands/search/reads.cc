@@ -1,6 +1,7 @@
 // The FT.* commands that read. A client's own search does not come here, because the node runs it in slices
 // (server/replica/clients/searches.h). These handlers serve transactions and scripts.
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,7 +34,7 @@ bool run_search_phase(Context& context, Advance advance) {
 // Returns the reason why a search cannot run inside this transaction or script, or an empty string.
 std::string_view nested_search_error(Context& context) {
   if (context.db != 0) return kSearchDatabaseError;
-  if (context.store.shards().several) {
+  if (context.store.shards().several && scans_index(context.command->id)) {
     return "ERR A search cannot run inside a transaction or a script in a cluster with several shards";
   }
   // Results depend on each node's libraries and memory, so they must not decide what a script writes.
@@ -72,6 +73,20 @@ void ft_scan(Context& context) {
   merge->write(context.reply, ~std::size_t{0});
 }
 
+void ft_explain(Context& context) {
+  if (const std::string_view error = nested_search_error(context); !error.empty()) return context.reply.error(error);
+  const Result<std::string> text = explain_query(context.store, context.arguments);
+  if (!text) return context.reply.error(text.error().message);
+  if (context.command->id == CommandId::kFtExplain) return context.reply.bulk(*text);
+  // The text ends with a line break, so the last element is empty, as in Redis.
+  context.reply.array(static_cast<std::size_t>(std::ranges::count(*text, '\n')) + 1);
+  for (std::size_t begin = 0; begin <= text->size();) {
+    const std::size_t end = std::min(text->find('\n', begin), text->size());
+    context.reply.bulk(std::string_view(*text).substr(begin, end - begin));
+    begin = end + 1;
+  }
+}
+
 void ft_cursor(Context& context) {
   context.reply.error("ERR A cursor can be used only by a client, outside of transactions and scripts");
 }
@@ -91,7 +106,8 @@ void ft_config_get(Context& context) {
     if (!glob_matches(context.argument(2), option.name, steps, true)) continue;
     if (!context.reply.resp3()) context.reply.array(2);
     context.reply.bulk(option.name);
-    context.reply.bulk_integer(search::option_value(context.store, option));
+    option.only_word.empty() ? context.reply.bulk_integer(search::option_value(context.store, option))
+                             : context.reply.bulk(option.only_word);
     ++count;
   }
   context.reply.resp3() ? context.reply.end_map(start, count) : context.reply.end_array(start, count);

@@ -95,10 +95,11 @@ std::optional<AdminReply> IndexChanges::advance(Change& change) {
   return begin_attempt(change);
 }
 
-// FT.DROPINDEX is not checked here, so that it also removes an index that only other shards have.
+// A drop is not checked here, so that it also removes an index that only other shards have.
 std::optional<AdminReply> IndexChanges::begin_attempt(Change& change) {
   const std::vector<std::string_view> words = views_of_command(change.command);
-  if (commands::find_command(words)->id != commands::CommandId::kFtDropindex) {
+  const commands::CommandId id = commands::find_command(words)->id;
+  if (id != commands::CommandId::kFtDropindex && id != commands::CommandId::kFtDrop) {
     const Status valid = search::check_change(*requests_.group().state().store(), words);
     if (!valid) return AdminReply::error(valid.error().message);
   }

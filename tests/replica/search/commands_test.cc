@@ -65,7 +65,11 @@ TEST_F(SearchCommands, ErrorsHaveTheTextsThatLibrariesMatch) {
       {"FT.CURSOR DEL i 7", "Cursor does not exist"},
       {"FT.CURSOR READ i x", "Bad cursor ID"},
       {"FT.CONFIG SET x 1", "Invalid option"},
-      {"FT.CONFIG SET DEFAULT_DIALECT 9", "ERR DEFAULT_DIALECT must be an integer from 1 to 3"},
+      {"FT.CONFIG SET DEFAULT_DIALECT 9", "ERR DEFAULT_DIALECT must be an integer from 1 to 4"},
+      {"FT.CONFIG SET ON_TIMEOUT RETURN", "ERR ON_TIMEOUT can only be fail"},
+      {"FT.DROP i DD", "ERR syntax error"},
+      {"FT.EXPLAIN x *", "x: no such index"},
+      {"FT.MGET i k", "ERR FT.MGET is not supported"},
       {"FT.SUGADD k s 1", "ERR FT.SUGADD is not supported"},
       {"FT.HYBRID i", "ERR FT.HYBRID is not supported"},
   };
@@ -89,6 +93,34 @@ TEST_F(SearchCommands, AliasesFollowTheirIndex) {
   EXPECT_EQ(ask("FT.DROPINDEX a"), kOk);
   EXPECT_EQ(ask("FT._LIST"), "*1\r\n$1\r\ni\r\n");
   EXPECT_EQ(ask("FT.ALIASDEL a"), "-Alias does not exist\r\n");
+}
+
+TEST_F(SearchCommands, ADropDeletesKeysOnlyIfAskedTo) {
+  begin_with_index(1, 0);
+  const std::vector<std::pair<std::vector<std::string>, bool>> cases = {
+      {{"FT.DROPINDEX", "j"}, false},        {{"FT.DROPINDEX", "j", ""}, false}, {{"FT.DROPINDEX", "j", "dd"}, true},
+      {{"FT.DROP", "j", "keepdocs"}, false}, {{"FT.DROP", "j", ""}, true},       {{"ft.drop", "j"}, true},
+  };
+  for (const auto& [drop, deletes] : cases) {
+    ask_all(*client_, {"FT.CREATE j PREFIX 1 e: FILTER @n>1 SCHEMA t TAG", "HSET e:1 n 1", "HSET e:2 n 2"});
+    EXPECT_EQ(client_->ask(drop), kOk);
+    EXPECT_EQ(ask("FT.INFO j"), "-Unknown index name\r\n");
+    EXPECT_EQ(ask("EXISTS e:1"), ":1\r\n") << "the key fails the filter";
+    EXPECT_EQ(ask("EXISTS e:2"), deletes ? ":0\r\n" : ":1\r\n") << drop.front() << " " << drop.back();
+  }
+}
+
+TEST_F(SearchCommands, ExplainUsesAliasesAndTheDefaultDialect) {
+  begin_with_index(1, 0);
+  EXPECT_EQ(ask("FT.ALIASADD a i"), kOk);
+  EXPECT_EQ(ask("FT.EXPLAIN a @unknown:{x}"), "$8\r\n<empty>\n\r\n");
+  EXPECT_EQ(ask("FT.EXPLAINCLI a -*"), "*4\r\n$5\r\nNOT {\r\n$12\r\n  <WILDCARD>\r\n$1\r\n}\r\n$0\r\n\r\n");
+  EXPECT_EQ(ask("FT.CONFIG SET DEFAULT_DIALECT 2"), kOk);
+  EXPECT_EQ(ask("FT.CONFIG SET ON_TIMEOUT FAIL"), kOk);
+  EXPECT_TRUE(ask("FT.EXPLAIN a @unknown:{x}").starts_with("-Unknown field"));
+  EXPECT_NE(client_->ask({"EVAL", "redis.call('SET', 'k', 1) return redis.call('FT.EXPLAIN', 'i', '*')", "0"})
+                .find("script that is replicated"),
+            std::string::npos);
 }
 
 TEST_F(SearchCommands, AlterIndexesTheExistingKeys) {
@@ -242,7 +274,7 @@ TEST_F(SearchCommands, AUserMustBeAllowedToReadAllPrefixes) {
   ASSERT_EQ(ask("FT.CREATE j SCHEMA t TAG"), kOk);
   world_->run_for(100'000);
   for (const std::string line :
-       {"FT.CREATE k SCHEMA t TAG", "FT.DROPINDEX i DD", "FT.DROPINDEX j", "FT.ALIASADD a j"}) {
+       {"FT.CREATE k SCHEMA t TAG", "FT.DROPINDEX i DD", "FT.DROP i", "FT.DROPINDEX j", "FT.ALIASADD a j"}) {
     EXPECT_EQ(sim::ask(user, line), kDenied) << line;
   }
   ASSERT_EQ(ask("AUTH u x"), kOk);
