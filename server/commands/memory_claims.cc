@@ -10,6 +10,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/memory_budget.h"
 #include "server/store/array.h"
+#include "server/store/bloom.h"
 #include "server/store/stream.h"
 
 namespace redraft::commands {
@@ -146,8 +147,10 @@ std::uint64_t nominal_size(Context& context, const store::Object& value) {
     case store::Type::kArray:
       for (store::Array::Cursor at(static_cast<const store::Array&>(value)); at.next();) add(at.value().size());
       break;
-    case store::Type::kJson:
     case store::Type::kBloom:
+      bytes += static_cast<const store::Bloom&>(value).shape().layers.size() * kNominalBloomLayerBytes;
+      break;
+    case store::Type::kJson:
     case store::Type::kString:
       break;
   }

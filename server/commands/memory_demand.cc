@@ -15,7 +15,9 @@ enum class Growth : std::uint8_t {
   kByArguments,
   kOverwrites,  // the command stores its arguments, which replace the strings that its keys held
   kOpenEnded,   // the command can add any amount: it is a script, or its handler calls claim_memory
-  kByPath,      // as kOverwrites if its JSON path is the root, and otherwise as kOpenEnded
+  // JSON.SET of a whole document. It overwrites, but is also open-ended, because the stored text can be almost four
+  // times as long as the argument: 1e15 becomes 1000000000000000.0. With another path the command is kOpenEnded.
+  kSetsDocument,
 };
 
 Growth growth_of(const Command& command, std::span<const std::string_view> arguments) {
@@ -37,29 +39,32 @@ Growth growth_of(const Command& command, std::span<const std::string_view> argum
     mark(Growth::kOpenEnded, {"zdiffstore", "zinterstore", "zrangestore", "zunionstore"});
     mark(Growth::kOpenEnded, {"georadius", "georadiusbymember", "geosearchstore"});
     mark(Growth::kOpenEnded, {"json.arrappend", "json.arrinsert", "json.merge", "json.mset", "json.strappend"});
-    mark(Growth::kByPath, {"json.set"});
+    mark(Growth::kOpenEnded, {"json.numincrby", "json.nummultby"});
+    mark(Growth::kSetsDocument, {"json.set"});
     return by_id;
   }();
   const Growth growth = kById[static_cast<std::size_t>(command.id)];
-  if (growth != Growth::kByPath) return growth;
-  return arguments.size() > 2 && (arguments[2] == "$" || arguments[2] == ".") ? Growth::kOverwrites
-                                                                              : Growth::kOpenEnded;
+  if (growth != Growth::kSetsDocument) return growth;
+  return arguments.size() > 2 && (arguments[2] == "$" || arguments[2] == ".") ? growth : Growth::kOpenEnded;
 }
 
 }  // namespace
 
 MemoryDemand memory_demand(const Command& command, std::span<const std::string_view> arguments) {
-  const bool open_ended = growth_of(command, arguments) == Growth::kOpenEnded;
+  const Growth growth = growth_of(command, arguments);
+  const bool open_ended = growth == Growth::kOpenEnded;
   if (!open_ended && !command.is(kDenyOom)) return {};
   const std::uint64_t each = (command.categories & kList) != 0 ? kNominalListElementBytes : kNominalElementBytes;
   std::uint64_t bytes = kNominalKeyBytes;
   for (const std::string_view argument : arguments.subspan(1)) bytes += argument.size() + each;
+  if (growth == Growth::kSetsDocument) return {.open_ended_bytes = bytes, .open_ended = 1, .stored_bytes = bytes};
   return open_ended ? MemoryDemand{.open_ended_bytes = bytes, .open_ended = 1} : MemoryDemand{.bytes = bytes};
 }
 
 std::uint64_t overwritten_bytes(store::Store& store, std::uint32_t db, const Command& command,
                                 std::span<const std::string_view> arguments) {
-  if (growth_of(command, arguments) != Growth::kOverwrites) return 0;
+  const Growth growth = growth_of(command, arguments);
+  if (growth != Growth::kOverwrites && growth != Growth::kSetsDocument) return 0;
   std::uint64_t bytes = 0;
   for (const std::string_view name : distinct_keys(command, arguments)) {
     const store::Key* const key = peek_key(store, db, name);

@@ -19,6 +19,7 @@ namespace redraft::commands {
 inline constexpr std::uint64_t kNominalKeyBytes = 32;
 inline constexpr std::uint64_t kNominalElementBytes = 24;
 inline constexpr std::uint64_t kNominalListElementBytes = 4;
+inline constexpr std::uint64_t kNominalBloomLayerBytes = 96;
 
 // An estimate of a write's memory, made before it runs. Most writes store their arguments, so the leader checks them
 // before it logs them. An open-ended write (a script, SETBIT, COPY, ...) can add any amount, and is checked at apply.
@@ -26,18 +27,21 @@ struct MemoryDemand {
   std::uint64_t bytes = 0;             // the most that the writes which are not open-ended can add
   std::uint64_t open_ended_bytes = 0;  // the size of the open-ended writes' arguments: a guess of what they add
   std::uint64_t open_ended = 0;        // how many open-ended writes there are
+  // The part of `open_ended_bytes` that is stored as a value. The leader makes space for it as it does for `bytes`.
+  std::uint64_t stored_bytes = 0;
 
   [[nodiscard]] bool any() const { return bytes != 0 || open_ended != 0; }
   void add(const MemoryDemand& other) {
     bytes += other.bytes;
     open_ended_bytes += other.open_ended_bytes;
     open_ended += other.open_ended;
+    stored_bytes += other.stored_bytes;
   }
 };
 
 [[nodiscard]] MemoryDemand memory_demand(const Command& command, std::span<const std::string_view> arguments);
 
-// The bytes of the strings that SET, MSET and their variants would overwrite; 0 for other commands.
+// The bytes of the values that SET, MSET, their variants and JSON.SET would overwrite; 0 for other commands.
 [[nodiscard]] std::uint64_t overwritten_bytes(store::Store& store, std::uint32_t db, const Command& command,
                                               std::span<const std::string_view> arguments);
 

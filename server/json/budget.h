@@ -4,6 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "base/result.h"
+
 namespace redraft::json {
 
 // Limits work by counting steps, so that every node stops at the same point. A step takes about 10 ns: a visit to one
@@ -42,5 +44,17 @@ class Budget {
   std::uint64_t next_yield_ = kStepsBetweenYields;
   std::function<void()> yield_;
 };
+
+// Limits on working memory count nominal bytes, which are the same on every node.
+inline constexpr std::uint64_t kNoMemoryMax = ~std::uint64_t{0};
+
+[[nodiscard]] inline Error too_many_steps() {
+  return {ErrorCode::kInvalid, "the path needs too many steps on this document"};
+}
+
+// This is the only error of this module with the code kNoSpace.
+[[nodiscard]] inline Error too_much_memory() {
+  return {ErrorCode::kNoSpace, "the command needs too much working memory"};
+}
 
 }  // namespace redraft::json

@@ -8,11 +8,15 @@
 
 namespace redraft::json {
 
-bool Builder::begin_value() {
+bool Builder::check_size() {
   if (text_.size() > kTextMax) error_ = kTooLarge;
   if (claim_ && !claim_(text_.size() - claimed_)) error_ = "the document does not fit in memory";
   claimed_ = text_.size();
-  if (failed()) return false;
+  return !failed();
+}
+
+bool Builder::begin_value() {
+  if (!check_size()) return false;
   if (std::exchange(needs_comma_, true)) text_ += ',';
   return true;
 }
@@ -40,7 +44,14 @@ void Builder::number(double value) {
 
 void Builder::string(std::string_view bytes) {
   if (bytes.size() > kTextMax) error_ = kTooLarge;
-  if (begin_value()) print_string(bytes, text_);
+  if (!begin_value()) return;
+  // Escapes can make the text six times as long, so it is checked as it grows.
+  constexpr std::size_t kCheckedBytes = 4096;
+  text_ += '"';
+  for (std::size_t at = 0; at < bytes.size() && check_size(); at += kCheckedBytes) {
+    escape(bytes.substr(at, kCheckedBytes), text_);
+  }
+  text_ += '"';
 }
 
 void Builder::name(std::string_view bytes) {

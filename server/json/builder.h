@@ -38,6 +38,7 @@ class Builder {
   [[nodiscard]] Result<std::string> finish(Budget* budget = nullptr);
 
  private:
+  [[nodiscard]] bool check_size();
   [[nodiscard]] bool begin_value();
   void open(char bracket);
   void close(char bracket);

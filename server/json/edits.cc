@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "server/json/parse.h"
-#include "server/json/path.h"
 #include "server/json/pieces.h"
 
 namespace redraft::json {

@@ -9,7 +9,6 @@
 
 #include "base/result.h"
 #include "server/json/pages.h"
-#include "server/json/path.h"
 #include "server/json/value.h"
 
 namespace redraft::json {

@@ -54,14 +54,15 @@ std::uint32_t hash_ends(const char* at, std::size_t size) {
 // already is not copied. Each parsing function returns the position after what it has read, or null after an error.
 class Parser {
  public:
-  Parser(std::string_view text, std::string& out, Budget* budget, bool converts_doubles)
+  Parser(std::string_view text, std::string& out, Budget* budget, bool converts_doubles, std::uint64_t growth_max)
       : begin_(text.data()),
         end_(begin_ + text.size()),
         pending_(begin_),
         charged_(begin_),
         out_(out),
         budget_(budget),
-        converts_doubles_(converts_doubles) {
+        converts_doubles_(converts_doubles),
+        growth_max_(growth_max) {
     out_.clear();
   }
 
@@ -71,7 +72,7 @@ class Parser {
     if (begin_ == end_) return Error{ErrorCode::kInvalid, "EOF while parsing a value at line 1 column 0"};
     const char* at = value(begin_, 0);
     if (at != nullptr && (at = space(at)) != end_) at = fail(at, "trailing characters");
-    if (at == nullptr) return error();
+    if (at == nullptr) return error_ == kGrewTooMuch ? too_much_memory() : error();
     if (offset_of(end_) > kTextMax) return too_large();
     if (pending_ == begin_) return Parsed{{begin_, end_}, depth_max_};
     flush(end_);
@@ -85,6 +86,7 @@ class Parser {
   };
   static constexpr std::size_t kComparedMax = 64;  // larger objects are sorted to find duplicate names
   static constexpr std::ptrdiff_t kChargedBytes = 16 << 10;
+  static constexpr std::string_view kGrewTooMuch = "the text grows too much";
 
   static Error too_large() { return {ErrorCode::kInvalid, std::string(kTooLarge)}; }
 
@@ -218,6 +220,8 @@ class Parser {
     if (token_ == std::string_view(from, to)) return to;
     drop(from, to);
     out_ += token_;
+    const auto read = static_cast<std::size_t>(to - begin_);
+    if (out_.size() > read && out_.size() - read > growth_max_) return fail(from, kGrewTooMuch);
     return out_.size() > kTextMax ? fail(from, kTooLarge) : to;
   }
 
@@ -355,6 +359,7 @@ class Parser {
   std::string& out_;
   Budget* budget_;
   bool converts_doubles_;
+  std::uint64_t growth_max_;
   std::size_t depth_max_ = 0;
   std::vector<Name> names_;  // of all open objects
   std::string token_;
@@ -364,15 +369,15 @@ class Parser {
 
 }  // namespace
 
-Result<Parsed> parse(std::string_view text, std::string& scratch, Budget* budget) {
+Result<Parsed> parse(std::string_view text, std::string& scratch, Budget* budget, std::uint64_t growth_max) {
   if (const std::optional<std::size_t> depth = quick_check(text)) return Parsed{text, *depth};
-  return Parser(text, scratch, budget, true).run();
+  return Parser(text, scratch, budget, true, growth_max).run();
 }
 
 bool is_intact(std::string_view canonical, Budget* budget) {
   if (quick_check(canonical)) return true;
   std::string scratch;
-  const Result<Parsed> parsed = Parser(canonical, scratch, budget, false).run();
+  const Result<Parsed> parsed = Parser(canonical, scratch, budget, false, kNoMemoryMax).run();
   return parsed && (parsed->text.data() == canonical.data() || parsed->text == canonical);
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -17,7 +18,9 @@ struct Parsed {
 // Checks JSON text (RFC 8259) and converts it to canonical text. The result views `text` if that is canonical already,
 // and `scratch` otherwise. An error's message says what is wrong and where, and has no error code. The budget only
 // provides yield points: its steps depend on the library's sorting, so it must not be one that limits a write.
-[[nodiscard]] Result<Parsed> parse(std::string_view text, std::string& scratch, Budget* budget = nullptr);
+// Numbers can make the result longer than `text`. The error is `too_much_memory` if it grows by more than `growth_max`.
+[[nodiscard]] Result<Parsed> parse(std::string_view text, std::string& scratch, Budget* budget = nullptr,
+                                   std::uint64_t growth_max = kNoMemoryMax);
 
 // Checks text that was stored as canonical, so that a corrupt copy cannot mislead a `Value`. It is faster than `parse`
 // because it does not convert doubles.

@@ -208,14 +208,6 @@ class Evaluator {
 
 }  // namespace
 
-Error too_many_steps() {
-  return {ErrorCode::kInvalid, "the path needs too many steps on this document"};
-}
-
-Error too_much_memory() {
-  return {ErrorCode::kNoSpace, "the command needs too much working memory"};
-}
-
 Result<Path> Path::parse(std::string_view text, Budget* budget) {
   Path path;
   path.legacy_ = text != "$" && !text.starts_with("$.") && !text.starts_with("$[");

@@ -16,9 +16,6 @@ namespace redraft::json {
 
 struct PathSyntax;
 
-// Limits on working memory count nominal bytes, which are the same on every node.
-inline constexpr std::uint64_t kNoMemoryMax = ~std::uint64_t{0};
-
 // A parsed path in either language: JSONPath, which begins with `$`, or the legacy form such as `.a.b[0]`. It is
 // immutable and cheap to copy. Error messages have no error code.
 class Path {
@@ -49,9 +46,5 @@ class Path {
   std::shared_ptr<const PathSyntax> syntax_;
   bool legacy_ = false;
 };
-
-[[nodiscard]] Error too_many_steps();
-// This is the only error of this module with the code kNoSpace.
-[[nodiscard]] Error too_much_memory();
 
 }  // namespace redraft::json

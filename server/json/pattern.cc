@@ -9,8 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "server/json/path.h"
-
 namespace redraft::json {
 namespace {
 

@@ -88,7 +88,6 @@ TEST_F(ModuleValues, JsonIsReadFromTextAndTreesAndWrittenAsText) {
   EXPECT_EQ(json_of(module_value("ReJSON-RL", 0, repeated("64 1 ", 100'000).append("1"))), kBadFormat);
 }
 
-// The items without tags are mostly from appendix A of RFC 8949.
 TEST_F(ModuleValues, ReadingJsonStopsWhenItsTextExceedsMaxmemory) {
   node_.store->set_setting("maxmemory", "100000");
   node_.budget.load(*node_.store);
@@ -97,8 +96,23 @@ TEST_F(ModuleValues, ReadingJsonStopsWhenItsTextExceedsMaxmemory) {
   EXPECT_TRUE(json_of(cbor_value(repeated("0100", 40'000).insert(0, "d8545a00013880"))).starts_with("-OOM"));
   EXPECT_LT(node_.breaths, 10'000u / 256);
   EXPECT_EQ(json_of(cbor_value("d85442003e")), "[1.5]");
+  // Neither document is read as far as its flaw at the end. Each control character takes 6 bytes as text.
+  EXPECT_TRUE(json_of(cbor_value(repeated("01", 40'000).insert(0, "799c41").append("ff"))).starts_with("-OOM"));
+  EXPECT_TRUE(json_of(module_value("ReJSON-RL", 3, repeated("1e15,", 10'000).insert(0, "'["))).starts_with("-OOM"));
 }
 
+TEST_F(ModuleValues, SubFiltersCountTowardMaxmemory) {
+  node_.store->set_setting("maxmemory", "100000");
+  node_.budget.load(*node_.store);
+  node_.budget.grant(100'000, 150'000);
+  const std::string layers = repeated(" 1 0.5 1 1.5 8 0 'x 0", 1000).insert(0, "0 1000 5 2");
+  EXPECT_EQ(node_.restore("a", module_value("MBbloom--", 4, layers)), "+OK\r\n");
+  EXPECT_TRUE(node_.restore("b", module_value("MBbloom--", 4, layers)).starts_with("-OOM"));
+  const std::string header = node_.ask({"BF.SCANDUMP", "a", "0"}).elements.at(1).text;
+  EXPECT_TRUE(node_.run({"BF.LOADCHUNK", "b", "1", header}).starts_with("-OOM"));
+}
+
+// The items without tags are mostly from appendix A of RFC 8949.
 TEST_F(ModuleValues, JsonIsReadFromCbor) {
   const std::vector<std::pair<std::string_view, std::string_view>> cases{
       {"1b000000e8d4a51000", "1000000000000"},

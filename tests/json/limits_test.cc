@@ -127,6 +127,34 @@ TEST(JsonLimits, AWriteToManyMatchesRespectsMaxmemory) {
   EXPECT_EQ(budget.charged(), 101);
 }
 
+TEST(JsonLimits, NumbersCountWithTheirStoredText) {
+  TestNode node;
+  node.run({"JSON.SET", "k", "$", "[1,1,1,1,1,1]"});
+  node.store->set_setting("maxmemory", "1000000");
+  commands::MemoryBudget budget;
+  budget.load(*node.store);
+  budget.grant(1'000'000, 90);
+  node.budget = &budget;
+  const std::string numbers = "[1e15,1e15,1e15,1e15,1e15,1e15]";  // 115 bytes when it is stored
+  for (const char* command : {"JSON.SET", "JSON.MSET", "JSON.MERGE"}) {
+    for (const char* key : {"k", "new"})
+      EXPECT_TRUE(node.run({command, key, "$", numbers}).starts_with("-OOM")) << command;
+  }
+  for (const char* command : {"JSON.NUMINCRBY", "JSON.NUMMULTBY"}) {
+    EXPECT_TRUE(node.run({command, "k", "$[*]", "1e15"}).starts_with("-OOM")) << command;
+  }
+  EXPECT_EQ(node.run({"JSON.GET", "k"}), bulk("[1,1,1,1,1,1]"));
+  EXPECT_EQ(node.run({"JSON.SET", "k", "$", "1e15"}), "+OK\r\n");
+  EXPECT_EQ(budget.charged(), 18 - 13);
+}
+
+TEST(JsonLimits, ParsingStopsWhenTheTextGrowsTooMuch) {
+  std::string scratch;
+  EXPECT_TRUE(parse("[1e15,1e15,1e15]", scratch, nullptr, 42).ok());
+  EXPECT_EQ(parse("[1e15,1e15,1e15]", scratch, nullptr, 27).error().code, ErrorCode::kNoSpace);
+  EXPECT_EQ(scratch.size(), 38u);
+}
+
 // A node with maxmemory, whose commands may use 64 MiB of working memory.
 class JsonWorkingMemory : public testing::Test {
  protected:

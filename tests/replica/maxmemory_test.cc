@@ -88,6 +88,23 @@ TEST_F(MaxmemoryTest, OneWriteMayUseTheMarginAndNoMore) {
   expect_equal_nodes();
 }
 
+TEST_F(MaxmemoryTest, ADocumentCountsWithItsStoredText) {
+  begin(3);
+  limit_to(kMegabyte, "noeviction");
+  const auto set_numbers = [](const std::string& key, std::size_t count) {
+    std::string text = "[1";
+    for (std::size_t i = 0; i < count; ++i) text += ",1e15";  // 19 bytes when it is stored
+    return Command{"JSON.SET", key, "$", text.append("]")};
+  };
+  EXPECT_EQ(pipe({set_numbers("k", 120'000)}), "-" + std::string(kWouldExceed) + "\r\n");
+  EXPECT_EQ(pipe({set_numbers("k", 45'000)}), "+OK\r\n");
+  EXPECT_TRUE(has_oom(pipe({{"MULTI"}, set_numbers("a", 45'000), set_numbers("b", 45'000), {"EXEC"}})));
+  EXPECT_EQ(pipe({{"JSON.NUMMULTBY", "k", "$[0]", "1e15"}}),
+            "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
+  EXPECT_LE(peak_, 2 * kMegabyte);
+  expect_equal_nodes();
+}
+
 TEST_F(MaxmemoryTest, WritesInFlightShareTheMargin) {
   begin(3);
   limit_to(4 * kMegabyte, "noeviction");
@@ -190,6 +207,8 @@ TEST_F(MaxmemoryTest, AFullCacheEvictsForLargeAndOpenEndedWrites) {
   limit_to(8 * kMegabyte, "allkeys-random");
   EXPECT_FALSE(has_oom(pipe(setranges(200, 200'000))));
   EXPECT_FALSE(has_oom(pipe(sets(2, 3 * kMegabyte))));
+  EXPECT_EQ(pipe({{"JSON.SET", "document", "$", std::string("\"").append(5 * kMegabyte, 'x').append("\"")}}),
+            "+OK\r\n");
   EXPECT_LE(peak_, 10 * kMegabyte);
   EXPECT_EQ(pipe({{"SETRANGE", "large", "5000000", "x"}}), ":5000001\r\n");
   EXPECT_TRUE(has_oom(pipe({{"SETRANGE", "too large", "11000000", "x"}})));

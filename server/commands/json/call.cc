@@ -67,9 +67,10 @@ std::optional<json::Parsed> JsonCall::value(std::size_t i) {
   const std::string_view text = context.argument(i);
   std::string scratch;
   json::Budget pace(json::Budget::kUnlimited, [this] { budget.yield(); });
-  Result<json::Parsed> parsed = json::parse(text, scratch, &pace);
+  Result<json::Parsed> parsed = json::parse(text, scratch, &pace, memory_max() - grown_bytes_);
   if (!parsed && !check(parsed.error())) return std::nullopt;
   if (parsed->text.data() != text.data()) parsed->text = texts_.emplace_front(std::move(scratch));
+  grown_bytes_ += parsed->text.size() - std::min(parsed->text.size(), text.size());
   budget.spend_on_text(text.size());
   return *parsed;
 }

@@ -75,6 +75,7 @@ class JsonCall {
   void put(std::string_view key, std::unique_ptr<store::Json> replacement);
 
   std::forward_list<std::string> texts_;
+  std::uint64_t grown_bytes_ = 0;  // by which `texts_` are longer than their arguments
 };
 
 // Returns an error if a value of that depth does not fit inside so many containers.

@@ -156,7 +156,7 @@ void json_set(Context& context) {
   if (document == nullptr && condition == JsonCondition::kIfPresent) return context.reply.null();
   if (path->is_root()) {
     if (document != nullptr && condition == JsonCondition::kIfAbsent) return context.reply.null();
-    // The leader has checked this memory before it logged the command (memory_demand.cc).
+    if (!claim_value(context, {context.db, context.argument(1)}, value->text.size())) return;
     call.assign(context.argument(1), document, value->text);
     return context.reply.ok();
   }

@@ -9,6 +9,7 @@
 #include "server/commands/rdb/cbor.h"
 #include "server/commands/rdb/skip.h"
 #include "server/json/builder.h"
+#include "server/json/parse.h"
 #include "server/store/bloom.h"
 #include "server/store/json.h"
 #include "server/store/store.h"
@@ -89,11 +90,14 @@ std::unique_ptr<store::Object> load_json(store::Store& store, std::uint64_t enco
                                          store::Breather& breather) {
   PieceReader from(bytes);
   std::string scratch;
+  json::Budget budget(json::Budget::kUnlimited, [&breather] { breather.breathe(); });
   if (encoding == kJsonText || encoding == kJsonTextWithTrailer) {
     const std::string_view text = from.string(scratch);
     if (!(encoding == kJsonText ? from.finish() : skip_module_pieces(bytes))) return nullptr;
-    Result<std::unique_ptr<store::Json>> document = store::Json::parse(store, text);
-    return document ? std::move(*document) : nullptr;
+    std::string converted;
+    const Result<json::Parsed> parsed = json::parse(text, converted, &budget, bytes.memory_left());
+    if (!parsed && parsed.error().code == ErrorCode::kNoSpace) bytes.spend(bytes.memory_left() + 1);
+    return parsed ? store::Json::make(store, parsed->text) : nullptr;
   }
   // The text can be ten times as long as these encodings.
   json::Builder builder([&bytes](std::size_t grown) { return bytes.spend(grown); });
@@ -104,7 +108,6 @@ std::unique_ptr<store::Object> load_json(store::Store& store, std::uint64_t enco
     from.expect(read_cbor(from.string(scratch), builder, steps));
   }
   if (!from.finish()) return nullptr;
-  json::Budget budget(json::Budget::kUnlimited, [&breather] { breather.breathe(); });
   const Result<std::string> text = builder.finish(&budget);
   return text ? store::Json::make(store, *text) : nullptr;
 }

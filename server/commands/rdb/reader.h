@@ -81,6 +81,7 @@ class Reader {
     if (expect(bytes <= memory_left_)) memory_left_ -= bytes;
     return ok_;
   }
+  [[nodiscard]] std::uint64_t memory_left() const { return memory_left_; }
   [[nodiscard]] bool out_of_memory() const { return out_of_memory_; }
 
   [[nodiscard]] std::uint8_t byte();

@@ -35,7 +35,7 @@ bool MemoryAdmission::out_of_memory(const Session& session, const Command& comma
 
 std::string_view MemoryAdmission::size_error(const MemoryDemand& demand, std::size_t encoded_bytes) const {
   const commands::MemoryLimit& limit = group_.memory_limit();
-  if (demand.bytes > limit.with_margin()) return commands::kOverBudget;
+  if (demand.bytes + demand.stored_bytes > limit.with_margin()) return commands::kOverBudget;
   // A large request is in memory several times over on its way through the log, whether or not it stores anything.
   if (encoded_bytes > limit.transient_max()) {
     return "OOM the request is larger than both 64 MB and half of 'maxmemory'.";
@@ -56,7 +56,8 @@ Group::Admission MemoryAdmission::admit(Session& session, const Command& command
     const std::uint64_t unproposed = proposer_.unproposed_bytes();
     if (group_.has_memory_for(demand, unproposed)) return Group::Admission::kPropose;
     const std::uint64_t freed = commands::overwritten_bytes(*state_.store(), session.db, command, arguments);
-    admission = group_.admit(demand.bytes - std::min(demand.bytes, freed), unproposed);
+    const std::uint64_t added = demand.bytes + demand.stored_bytes;
+    admission = group_.admit(added - std::min(added, freed), unproposed);
   }
   if (admission == Group::Admission::kRefuse) refusals_.refuse(session, &command, commands::kOverBudget);
   if (admission == Group::Admission::kWait) {
