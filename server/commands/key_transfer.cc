@@ -123,6 +123,10 @@ void encode_key(const store::Store& store, std::uint32_t db, std::string_view na
     const bool raw = text.size() <= kEmbeddedStringMax && key->encoding() == "raw";
     return put(raw ? TransferForm::kRawString : TransferForm::kString, text);
   }
+  if (key->is_inline()) {
+    bytes.push_back(static_cast<char>(store::Type::kJson));
+    return put(TransferForm::kSmallObject, bytes.append(key->inline_bytes()));
+  }
   const store::Object& object = *key->object();
   if (object.expires()) {
     return put(TransferForm::kExpiringHash, encode_expiring_hash(static_cast<const store::Hash&>(object), breather));

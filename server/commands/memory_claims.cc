@@ -25,9 +25,9 @@ bool is_sized_in_bytes(store::Type type) {
   return type == store::Type::kString || type == store::Type::kJson || type == store::Type::kBloom;
 }
 
-std::uint64_t nominal_element_bytes(const store::Object& value) {
-  if (is_sized_in_bytes(value.type())) return 1;
-  return value.type() == store::Type::kList ? kNominalListElementBytes : kNominalElementBytes;
+std::uint64_t nominal_element_bytes(store::Type type) {
+  if (is_sized_in_bytes(type)) return 1;
+  return type == store::Type::kList ? kNominalListElementBytes : kNominalElementBytes;
 }
 
 // Returns the nominal size of a stream's producers and consumer groups, excluding the names of groups and consumers.
@@ -87,8 +87,7 @@ Outline outline_of(Context& context, const std::vector<std::string_view>& names)
     breaths.step();
     const store::Key* const key = peek_key(context.store, context.db, name);
     if (key == nullptr) continue;
-    const std::uint64_t value =
-        key->is_string() ? key->string_size() : key->object()->size() * nominal_element_bytes(*key->object());
+    const std::uint64_t value = key->size() * nominal_element_bytes(key->type());
     outline.bytes += static_cast<std::int64_t>(kNominalKeyBytes + name.size() + value);
     if (key->type() == store::Type::kStream) {
       outline.bytes +=
@@ -117,7 +116,7 @@ bool is_charged(const Context& context) {
 
 std::uint64_t nominal_size(Context& context, const store::Object& value) {
   if (value.type() == store::Type::kString) return value.size();
-  std::uint64_t bytes = value.size() * nominal_element_bytes(value);
+  std::uint64_t bytes = value.size() * nominal_element_bytes(value.type());
   Breaths breaths(context);
   const auto add = [&](std::uint64_t more) {
     bytes += more;
@@ -161,7 +160,7 @@ std::uint64_t nominal_size(Context& context, const Place& place) {
   const store::Key* const key = peek_key(context.store, place.db, place.key);
   if (key == nullptr) return 0;
   return kNominalKeyBytes + place.key.size() +
-         (key->is_string() ? key->string_size() : nominal_size(context, *key->object()));
+         (key->object() == nullptr ? key->size() : nominal_size(context, *key->object()));
 }
 
 std::uint64_t memory_available_for(Context& context, const Place& place) {

@@ -68,8 +68,7 @@ std::uint64_t overwritten_bytes(store::Store& store, std::uint32_t db, const Com
   std::uint64_t bytes = 0;
   for (const std::string_view name : distinct_keys(command, arguments)) {
     const store::Key* const key = peek_key(store, db, name);
-    if (key != nullptr && key->is_string()) bytes += key->string_size();
-    if (key != nullptr && key->type() == store::Type::kJson) bytes += key->object()->size();
+    if (key != nullptr && (key->is_string() || key->type() == store::Type::kJson)) bytes += key->size();
   }
   return bytes;
 }

@@ -46,6 +46,7 @@ class Edits {
   [[nodiscard]] std::size_t count() const { return count_; }  // of the edits that were not dropped
   [[nodiscard]] std::size_t added_bytes() const { return added_bytes_; }
   [[nodiscard]] std::size_t removed_bytes() const { return removed_bytes_; }
+  [[nodiscard]] std::size_t result_size() const { return result_size_; }
   // Fails if the text that `result` returns would not fit in the memory that is left.
   [[nodiscard]] Status check_result_fits() const;
   // Returns the edited text of `root`.

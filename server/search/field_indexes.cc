@@ -64,12 +64,10 @@ Document* FieldIndexes::add(Document header, const store::Key& key, std::optiona
   cells_.clear();
   vector_bytes_ = 0;
   steps_ = store::Steps(breather_);
-  const store::Object& value = *key.object();
-  definition_.is_json() ? limit_json_work(value.size()) : read_hash(static_cast<const store::Hash&>(value));
+  definition_.is_json() ? limit_json_work(key.size()) : read_hash(static_cast<const store::Hash&>(*key.object()));
   for (std::size_t i = 0; i < fields_.size(); ++i) {
     const Field& field = definition_.fields[i];
-    const Outcome outcome =
-        definition_.is_json() ? add_json_field(i, static_cast<const store::Json&>(value).root()) : add_hash_field(i);
+    const Outcome outcome = definition_.is_json() ? add_json_field(i, store::JsonView(key).root()) : add_hash_field(i);
     ends_.push_back(static_cast<std::uint32_t>(cells_.size()) |
                     (outcome == Outcome::kMissing ? 0 : Document::kPresent));
     if (outcome == Outcome::kMissing && field.index_missing) fields_[i].missing.add(header_.id, missing_memory_);

@@ -23,7 +23,8 @@ constexpr std::uint64_t kBytesBetweenChecks = std::uint64_t{16} << 20;
 
 // The size stands in for the value, whose hash would cost as much as indexing it.
 IndexingRecord::Fingerprint fingerprint_of(std::string_view name, const store::Key* key) {
-  return store::hash_of(key == nullptr || key->object() == nullptr ? 0 : key->object()->memory(), name) | 1;
+  const std::size_t size = key == nullptr ? 0 : key->object() == nullptr ? key->size() : key->object()->memory();
+  return store::hash_of(size, name) | 1;
 }
 
 }  // namespace
@@ -142,7 +143,6 @@ void Indexes::for_each_covering(std::string_view name, Visit visit) const {
 }
 
 bool Indexes::is_covered(const store::Key& key) const {
-  if (key.object() == nullptr) return false;
   const store::Type type = key.type();
   if (type != store::Type::kHash && type != store::Type::kJson) return false;
   bool covered = false;
@@ -270,11 +270,11 @@ std::size_t Indexes::continue_pass() {
   std::size_t steps = 1;
   store_->peek_slot(0, slot, pass_cursor_, [&](const store::Key& key) {
     ++steps;
-    if (key.object() == nullptr) return;
+    if (key.is_string()) return;
     for_each_covering(key.name(), [&](Entry& entry) {
       if (entry.index->definition().type != key.type() || !entry.in_pass.contains(slot)) return;
       update_entry(entry, key.name(), &key);
-      steps += kStepsPerUpdate + key.object()->memory() / kBytesPerBuildStep;
+      steps += kStepsPerUpdate + (key.is_inline() ? key.size() : key.object()->memory()) / kBytesPerBuildStep;
     });
   });
   if (pass_cursor_ == 0 && ++pass_at_ == pass_slots_.size()) {

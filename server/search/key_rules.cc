@@ -26,7 +26,7 @@ constexpr aggregate::Function kExistsAndDiffers{"!=", 2, 2, exists_and_differs};
 
 // A path gets time in proportion to the size of the document, as the paths of the schema do.
 LoadWork work_for(const store::Key& key, store::Breather& breather) {
-  return {.breather = &breather, .path_steps_max = 10'000 + 64 * std::uint64_t{key.object()->size()}};
+  return {.breather = &breather, .path_steps_max = 10'000 + 64 * std::uint64_t{key.size()}};
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ class PathSelection {
       : work_(work), budget_(path_steps_of(work), [work] {
           if (work != nullptr && work->breather != nullptr) work->breather->breathe();
         }) {
-    const Status status = path.select(static_cast<const store::Json*>(key.object())->root(), matches_, budget_);
+    const Status status = path.select(store::JsonView(key).root(), matches_, budget_);
     if (!status) give_up(status.error());
   }
   ~PathSelection() {
@@ -132,7 +132,7 @@ void load_all(const store::Key& key, int dialect,
   };
   if (key.type() == store::Type::kHash) return static_cast<const store::Hash*>(key.object())->for_each(visit_and_count);
   std::string scratch;
-  const std::string_view text = static_cast<const store::Json*>(key.object())->text(scratch);
+  const std::string_view text = store::JsonView(key).text(scratch);
   if (dialect < 3) return visit_and_count("$", text);
   visit_and_count("$", std::string("[").append(text).append("]"));
 }

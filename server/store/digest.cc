@@ -37,7 +37,7 @@ void put_value(std::string& text, const Key& key, bool whole, Breather& breather
     if (whole || key.object()->units() <= Store::kAuditUnitsMax) put_number(text, key.object()->digest(breather));
   } else {
     std::string scratch;
-    const std::string_view bytes = key.string(scratch);
+    const std::string_view bytes = key.is_inline() ? key.inline_bytes() : key.string(scratch);
     put_number(text, bytes.size());
     put_number(text, XXH3_64bits(bytes.data(), bytes.size()));
   }

@@ -58,7 +58,8 @@ void put_part(std::string& to, std::uint64_t object, std::string_view body) {
 }
 
 Type Key::type() const {
-  return kind() == Kind::kObject ? object()->type() : Type::kString;
+  if (kind() == Kind::kObject) return object()->type();
+  return (flags_ & kJson) != 0 ? Type::kJson : Type::kString;
 }
 
 std::string_view Key::encoding() const {
@@ -66,7 +67,7 @@ std::string_view Key::encoding() const {
     case Kind::kInteger:
       return "int";
     case Kind::kInline:
-      return inline_bytes().size() <= kEmbeddedMax && (flags_ & kRaw) == 0 ? "embstr" : "raw";
+      return inline_bytes().size() <= kEmbeddedMax && (flags_ & (kRaw | kJson)) == 0 ? "embstr" : "raw";
     case Kind::kObject:
       break;
   }
@@ -136,6 +137,9 @@ std::size_t Key::memory() const {
 KeyBlock::Value KeyBlock::inline_value(std::string_view bytes, bool raw) {
   return {.bytes = bytes, .kind = Key::Kind::kInline, .raw = raw};
 }
+KeyBlock::Value KeyBlock::json_value(std::string_view canonical) {
+  return {.bytes = canonical, .kind = Key::Kind::kInline, .json = true};
+}
 KeyBlock::Value KeyBlock::integer_value(std::int64_t value) {
   return {.bytes = {}, .integer = value, .kind = Key::Kind::kInteger};
 }
@@ -143,6 +147,7 @@ KeyBlock::Value KeyBlock::object_value(Object* object) {
   return {.bytes = {}, .object = object, .kind = Key::Kind::kObject};
 }
 KeyBlock::Value KeyBlock::value_of(const Key& key) {
+  if ((key.flags_ & Key::kJson) != 0) return json_value(key.inline_bytes());
   if (key.kind() == Key::Kind::kInline) return inline_value(key.inline_bytes(), (key.flags_ & Key::kRaw) != 0);
   if (key.kind() == Key::Kind::kInteger) return integer_value(key.integer());
   return object_value(key.object());
@@ -158,6 +163,7 @@ Key* KeyBlock::make(std::string_view name, const Value& value, std::uint64_t dea
   key->flags_ =
       static_cast<std::uint8_t>(kind | (deadline_ms == 0 ? 0u : Key::kHasDeadline) | (value.raw ? Key::kRaw : 0u));
   if (value.object != nullptr && value.object->expires()) key->flags_ |= Key::kFieldsExpire;
+  if (value.json) key->flags_ |= Key::kJson;
   key->set_access(access);
   key->name_size_ = static_cast<std::uint32_t>(name.size());
   char* to = key->rest();

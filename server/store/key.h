@@ -10,11 +10,11 @@
 namespace redraft::store {
 
 // A key and what belongs to it, in one block of memory: flags, deadline where it has one, the key's bytes, then an
-// integer, a short string's bytes, or a pointer to the object. 8 + 16 + 4 + 100 bytes for a 16-byte key with a 100-byte
-// value.
+// integer, the bytes of a short string or JSON document, or a pointer to the object. 8 + 16 + 4 + 100 bytes for a
+// 16-byte key with a 100-byte value.
 class Key {
  public:
-  // Longer strings live in a LongString.
+  // Longer strings live in a LongString, and longer documents in a Json.
   static constexpr std::size_t kInlineMax = 4096;  // a leaf of 32 keys is copied at once
 
   [[nodiscard]] std::string_view name() const { return {rest() + deadline_size(), name_size_}; }
@@ -29,15 +29,17 @@ class Key {
   [[nodiscard]] bool is_string() const { return type() == Type::kString; }
   [[nodiscard]] bool is_integer() const { return kind() == Kind::kInteger; }
   [[nodiscard]] std::int64_t integer() const;
-  // A short string's bytes. Only if is_inline().
+  // The bytes of a short string or JSON document. Only if is_inline().
   [[nodiscard]] bool is_inline() const { return kind() == Kind::kInline; }
   [[nodiscard]] std::string_view inline_bytes() const;
-  // Everything else. nullptr for integers and short strings.
+  // Everything else. nullptr for integers, short strings and short JSON documents.
   [[nodiscard]] Object* object() const;
 
   // The string's bytes, whatever its form; in `scratch` where they do not lie in one piece. Only if is_string().
   [[nodiscard]] std::string_view string(std::string& scratch) const;
   [[nodiscard]] std::size_t string_size() const;
+  // Returns Object::size, or the number of bytes of a value without an object.
+  [[nodiscard]] std::size_t size() const { return string_size(); }
 
   // Node-local access data of 24 bits, see AccessClock: outside digest and snapshot.
   [[nodiscard]] std::uint32_t access() const { return access_low_ | std::uint32_t{access_high_} << 16; }
@@ -56,6 +58,7 @@ class Key {
   static constexpr std::uint8_t kHasDeadline = 1;
   static constexpr std::uint8_t kRaw = 2;  // changed in place once: Redis shows "raw" for it however short
   static constexpr std::uint8_t kFieldsExpire = 4;
+  static constexpr std::uint8_t kJson = 8;  // the inline bytes are the canonical text of a document
   static constexpr int kKindShift = 4;
 
   [[nodiscard]] const char* rest() const { return reinterpret_cast<const char*>(this + 1); }
@@ -80,8 +83,10 @@ class KeyBlock {
     Object* object = nullptr;  // kObject, owned by the block from here on
     Key::Kind kind = Key::Kind::kInline;
     bool raw = false;
+    bool json = false;
   };
   [[nodiscard]] static Value inline_value(std::string_view bytes, bool raw = false);
+  [[nodiscard]] static Value json_value(std::string_view canonical);
   [[nodiscard]] static Value integer_value(std::int64_t value);
   [[nodiscard]] static Value object_value(Object* object);
   [[nodiscard]] static Value value_of(const Key& key);

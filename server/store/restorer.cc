@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "server/json/parse.h"
 #include "server/store/array.h"
 #include "server/store/bloom.h"
 #include "server/store/json.h"
@@ -30,7 +31,7 @@ std::unique_ptr<Object> make_object(std::uint8_t type, Shared& shared) {
     case Type::kArray:
       return std::make_unique<Array>(shared);
     case Type::kJson:
-      return Json::restore_in_parts(shared);
+      return std::make_unique<Json>(shared);
     default:
       return nullptr;
   }
@@ -162,11 +163,13 @@ Result<Key*> Restorer::read_key(std::string_view& body) {
     return KeyBlock::make(name, KeyBlock::object_value(claimed.mapped().release()), deadline, access);
   }
   if (!take_bytes(body, bytes)) return malformed("value");
-  const bool is_json = static_cast<Type>(detail) == Type::kJson;
-  std::unique_ptr<Object> object =
-      is_json ? Json::restore(store_->shared_, bytes) : make_object(detail, store_->shared_);
+  if (static_cast<Type>(detail) == Type::kJson) {
+    if (bytes.size() > Key::kInlineMax || !json::is_intact(bytes)) return malformed("JSON text");
+    return KeyBlock::make(name, KeyBlock::json_value(bytes), deadline, access);
+  }
+  std::unique_ptr<Object> object = make_object(detail, store_->shared_);
   if (object == nullptr) return malformed("value");
-  if (Status decoded = is_json ? Done{} : object->decode(bytes); !decoded) return decoded.error();
+  if (Status decoded = object->decode(bytes); !decoded) return decoded.error();
   return KeyBlock::make(name, KeyBlock::object_value(object.release()), deadline, access);
 }
 

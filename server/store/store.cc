@@ -293,6 +293,11 @@ SortedSet& Store::create_sorted_set(std::uint32_t db, std::string_view name) {
 
 void Store::put_object(std::uint32_t db, std::string_view name, std::unique_ptr<Object> object,
                        std::uint64_t deadline_ms) {
+  if (object->type() == Type::kJson && object->size() <= Key::kInlineMax) {
+    std::string text;
+    object->encode(text);
+    return set_json(db, name, text, deadline_ms);
+  }
   put(db, name, KeyBlock::object_value(object.release()), deadline_ms);
 }
 

@@ -172,8 +172,10 @@ class Store {
   [[nodiscard]] std::unique_ptr<T> make_object() {
     return std::make_unique<T>(shared_);
   }
-  // In the place of whatever the name held.
+  // In the place of whatever the name held. A short JSON document moves into its key, and its object is destroyed.
   void put_object(std::uint32_t db, std::string_view name, std::unique_ptr<Object> object, std::uint64_t deadline_ms);
+  // Replaces whatever the name held with a JSON document. The text must be canonical, as json::parse returns it.
+  void set_json(std::uint32_t db, std::string_view name, std::string_view canonical, std::uint64_t deadline_ms);
 
   // Detaches in O(1). False when it did not exist.
   bool remove(std::uint32_t db, std::string_view name);

@@ -25,7 +25,7 @@ void Store::set_string(std::uint32_t db, std::string_view name, std::string_view
   }
   Place found = place(db, name);
   if (found && found.key()->is_inline() && found.key()->inline_bytes().size() == bytes.size() &&
-      found.key()->deadline_ms() == 0 && deadline_ms == 0 && (found.key()->flags_ & Key::kRaw) == 0) {
+      found.key()->deadline_ms() == 0 && deadline_ms == 0 && (found.key()->flags_ & (Key::kRaw | Key::kJson)) == 0) {
     before_change(*found.database, found.slot, *found.at.leaf);
     note_mutation(db, name);
     KeyBlock::set_inline(*found.key(), bytes);

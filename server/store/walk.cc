@@ -126,6 +126,13 @@ void Store::write_leaf(const Database& database, std::uint32_t slot, KeyTrie::Le
     put_bytes(body, key.name());
     put_number(body, key.deadline_ms());
     Object* const object = key.object();
+    if ((key.flags_ & Key::kJson) != 0) {  // has the form of a small object
+      body.push_back(static_cast<char>(Key::Kind::kObject));
+      body.push_back(static_cast<char>(Type::kJson));
+      put_number(body, 0);
+      put_bytes(body, key.inline_bytes());
+      continue;
+    }
     if (object == nullptr) {
       body.push_back(static_cast<char>(key.kind()));
       body.push_back(static_cast<char>(key.flags_ & Key::kRaw));

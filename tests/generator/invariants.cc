@@ -294,9 +294,11 @@ void check_array(const Array& array) {
   require(size == array.size() && std::cmp_equal(memory, array.bytes_), "an array knows its size and its memory");
 }
 
-void check_json(const Json& document) {
+void check_json(JsonView document) {
   std::string pages;
   const std::string_view text = document.text(pages);
+  require(document.object() == nullptr ? text.size() <= Key::kInlineMax : text.size() > Key::kInlineMax / 2,
+          "a short JSON document lies in its key, and a long one in pages");
   std::string scratch;
   const Result<json::Parsed> parsed = json::parse(text, scratch);
   require(parsed.ok() && parsed->text == text, "a JSON document is canonical text within the limits");
@@ -337,7 +339,7 @@ void check_value(const Object& object) {
     case Type::kArray:
       return check_array(static_cast<const Array&>(object));
     case Type::kJson:
-      return check_json(static_cast<const Json&>(object));
+      return;  // check_json takes the key, because a short document has no object
     case Type::kBloom:
       return check_bloom(static_cast<const Bloom&>(object));
   }
@@ -474,6 +476,7 @@ std::int64_t InvariantChecker::check_database(const Store& store, const Database
         database.slot(slot_of(key->name())).find(KeyTraits::hash(store.shared_.hash_seed, key), key->name());
     require(found && found.item() == key, "a key is found by its name");
     if (object != nullptr) check_value(*object);
+    if (key->type() == Type::kJson) check_json(JsonView(*key));
   }
   current_key_ = {};
   if (all_values) {

@@ -64,6 +64,41 @@ TEST(JsonLimits, ADocumentTakesLittleMoreThanAString) {
   }
 }
 
+TEST(JsonLimits, AShortDocumentTakesNoMoreThanAString) {
+  for (const std::size_t size : {0u, 93u, 4094u}) {
+    const std::string text = std::string("\"").append(size, 'x').append("\"");
+    TestNode node;
+    node.run({"SET", "string", text});
+    node.run({"JSON.SET", "direct", "$", text});
+    node.run({"JSON.SET", "edited", "$", wide_document(200)});
+    node.run({"JSON.MERGE", "edited", "$", "1"});
+    node.run({"JSON.MERGE", "edited", "$", text});
+    const std::string dump = node.run({"DUMP", "direct"});
+    const std::size_t payload = dump.find('\n') + 1;
+    node.run({"RESTORE", "loaded", "0", dump.substr(payload, dump.size() - payload - 2)});
+    for (const char* key : {"direct", "edited", "loaded"}) {
+      EXPECT_EQ(node.run({"JSON.GET", key}), bulk(text)) << key;
+      EXPECT_EQ(node.run({"MEMORY", "USAGE", key}), node.run({"MEMORY", "USAGE", "string"})) << key;
+      EXPECT_EQ(node.store->find(0, key)->memory(), node.store->find(0, "string")->memory()) << key;
+      EXPECT_EQ(node.store->find(0, key)->object(), nullptr) << key;
+    }
+  }
+}
+
+TEST(JsonKeys, AShortDocumentIsNoString) {
+  TestNode node;
+  node.run({"JSON.SET", "a", "$", "true"});
+  node.run({"EXPIRE", "a", "100"});
+  node.run({"RENAME", "a", "b"});
+  node.run({"COPY", "b", "k"});
+  node.run({"PERSIST", "k"});
+  EXPECT_EQ(node.run({"TYPE", "k"}), "+ReJSON-RL\r\n");
+  EXPECT_TRUE(node.run({"APPEND", "k", "x"}).starts_with("-WRONGTYPE"));
+  EXPECT_EQ(node.run({"MGET", "k"}), "*1\r\n$-1\r\n");
+  EXPECT_EQ(node.run({"SET", "k", "text"}), "+OK\r\n");  // of the same size, which a string overwrites in place
+  EXPECT_EQ(node.run({"TYPE", "k"}), "+string\r\n");
+}
+
 TEST(JsonLimits, APathStopsAtItsBudget) {
   const std::string text = std::string(100, '[').append(100, ']');
   Budget budget(100'000);
@@ -229,7 +264,7 @@ TEST(JsonKeys, OnlyAChangeFailsAWatch) {
 TEST(JsonLimits, CorruptPagesAreRefused) {
   const auto restores = [](const std::vector<std::string>& texts, std::size_t count) {
     store::Shared shared;
-    const std::unique_ptr<store::Json> document = store::Json::restore_in_parts(shared);
+    const std::unique_ptr<store::Json> document = std::make_unique<store::Json>(shared);
     bool ok = document->restore_header(std::string(1, static_cast<char>(count))).ok();
     for (std::size_t i = 0; i < texts.size(); ++i)
       ok = ok && document->restore_part(static_cast<char>(i) + texts[i]).ok();

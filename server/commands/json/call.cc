@@ -12,12 +12,11 @@
 namespace redraft::commands {
 namespace {
 
-template <class Document>
-bool json_document_of(Context& context, const store::Key* key, Document*& document) {
-  document = nullptr;
+bool json_document_of(Context& context, const store::Key* key, OptionalDocument& document) {
+  document.reset();
   if (key == nullptr) return true;
   if (key->type() != store::Type::kJson) return context.reply.error(kWrongType), false;
-  document = static_cast<Document*>(key->object());
+  document.emplace(*key);
   return true;
 }
 
@@ -75,11 +74,11 @@ std::optional<json::Parsed> JsonCall::value(std::size_t i) {
   return *parsed;
 }
 
-bool JsonCall::find(std::string_view key, const store::Json*& document) {
+bool JsonCall::find(std::string_view key, OptionalDocument& document) {
   return json_document_of(context, context.store.find(context.db, key), document);
 }
 
-bool JsonCall::find_for_change(std::string_view key, store::Json*& document) {
+bool JsonCall::find_for_change(std::string_view key, OptionalDocument& document) {
   return json_document_of(context, context.store.find_for_change(context.db, key), document);
 }
 
@@ -87,7 +86,7 @@ std::uint64_t JsonCall::memory_max() const {
   return transient_max(context);
 }
 
-bool JsonCall::select(const JsonPath& path, const store::Json& document, std::vector<json::Value>& matches) {
+bool JsonCall::select(const JsonPath& path, store::JsonView document, std::vector<json::Value>& matches) {
   return check(path.select(document.root(), matches, budget, memory_max()));
 }
 
@@ -99,7 +98,7 @@ void JsonCall::refuse_reply() {
   context.reply.error(reply_max() == transient_max(context) ? kOverTransientMax : "ERR the reply would exceed 1 GiB");
 }
 
-bool JsonCall::commit(std::string_view key, store::Json& document, const JsonPath& path, json::Edits& edits) {
+bool JsonCall::commit(std::string_view key, store::JsonView document, const JsonPath& path, json::Edits& edits) {
   if (!check(edits.finish())) return false;
   if (edits.count() == 0) return true;
   if (context.command->is(kDenyOom) && !claim_memory(context, edits.added_bytes(), edits.removed_bytes())) return false;
@@ -108,24 +107,18 @@ bool JsonCall::commit(std::string_view key, store::Json& document, const JsonPat
   return true;
 }
 
-void JsonCall::put(std::string_view key, std::unique_ptr<store::Json> replacement) {
-  if (replacement == nullptr) return;
-  const std::uint64_t deadline_ms = peek_key(context.store, context.db, key)->deadline_ms();
-  context.store.put_object(context.db, key, std::move(replacement), deadline_ms);
-}
-
-void JsonCall::assign(std::string_view key, store::Json* document, std::string_view canonical) {
-  if (document == nullptr) {
-    context.store.put_object(context.db, key, store::Json::make(context.store, canonical), 0);
-    context.notify(Event::kNew, "new", key);
-  } else {
-    put(key, document->assign(canonical));
-  }
+void JsonCall::assign(std::string_view key, const OptionalDocument& document, std::string_view canonical) {
+  context.store.set_json(context.db, key, canonical, document ? document->key().deadline_ms() : 0);
+  if (!document) context.notify(Event::kNew, "new", key);
   notify_change(key);
 }
 
-void JsonCall::apply(std::string_view key, store::Json& document, const json::Edits& edits) {
-  put(key, document.apply(edits));
+void JsonCall::apply(std::string_view key, store::JsonView document, const json::Edits& edits) {
+  // A document stays in pages down to half of the inline size, so that it does not change its form with every write.
+  if (document.object() == nullptr || edits.result_size() <= store::Key::kInlineMax / 2) {
+    return assign(key, document, edits.result());
+  }
+  document.object()->apply(edits);
   notify_change(key);
 }
 

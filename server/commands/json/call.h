@@ -19,6 +19,8 @@ namespace redraft::commands {
 inline constexpr std::string_view kNoSuchDocument = "ERR could not perform this operation on a key that doesn't exist";
 inline constexpr std::string_view kOnlyAtRoot = "ERR new objects must be created at the root";
 
+using OptionalDocument = std::optional<store::JsonView>;
+
 // A path argument.
 struct JsonPath : json::Path {
   std::string_view text;
@@ -45,13 +47,13 @@ class JsonCall {
   // Replies with the status's error, if it has one.
   [[nodiscard]] bool check(const Status& status);
 
-  // These functions set `document` to null if the key does not exist.
-  [[nodiscard]] bool find(std::string_view key, const store::Json*& document);
-  [[nodiscard]] bool find_for_change(std::string_view key, store::Json*& document);
+  // These functions leave `document` empty if the key does not exist.
+  [[nodiscard]] bool find(std::string_view key, OptionalDocument& document);
+  [[nodiscard]] bool find_for_change(std::string_view key, OptionalDocument& document);
 
   // Returns the limit of the command's working memory.
   [[nodiscard]] std::uint64_t memory_max() const;
-  [[nodiscard]] bool select(const JsonPath& path, const store::Json& document, std::vector<json::Value>& matches);
+  [[nodiscard]] bool select(const JsonPath& path, store::JsonView document, std::vector<json::Value>& matches);
 
   // Returns the largest text that a reply may have.
   [[nodiscard]] std::size_t reply_max() const;
@@ -59,11 +61,11 @@ class JsonCall {
   void refuse_reply();
 
   // Finishes the edits, claims their memory and applies them to the key's document, unless there are none.
-  [[nodiscard]] bool commit(std::string_view key, store::Json& document, const JsonPath& path, json::Edits& edits);
+  [[nodiscard]] bool commit(std::string_view key, store::JsonView document, const JsonPath& path, json::Edits& edits);
   // The next two functions change a key for which memory has been claimed. They keep its expiry time and raise the
-  // command's event. `document` is null for a key that does not exist.
-  void assign(std::string_view key, store::Json* document, std::string_view canonical);
-  void apply(std::string_view key, store::Json& document, const json::Edits& edits);
+  // command's event. `document` is empty for a key that does not exist, and is invalid afterwards.
+  void assign(std::string_view key, const OptionalDocument& document, std::string_view canonical);
+  void apply(std::string_view key, store::JsonView document, const json::Edits& edits);
   void notify_change(std::string_view key);
   // Has a Redis replica receive the key's new value, because it might run this command differently.
   void send_value(std::string_view key);
@@ -72,8 +74,6 @@ class JsonCall {
   json::Budget budget;
 
  private:
-  void put(std::string_view key, std::unique_ptr<store::Json> replacement);
-
   std::forward_list<std::string> texts_;
   std::uint64_t grown_bytes_ = 0;  // by which `texts_` are longer than their arguments
 };

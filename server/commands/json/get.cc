@@ -13,15 +13,19 @@ namespace redraft::commands {
 namespace {
 
 // Copies the whole document straight into the reply.
-void answer_json_root(Context& context, const store::Json& document, bool in_array) {
+void answer_json_root(Context& context, store::JsonView document, bool in_array) {
   std::string& out = context.reply.out();
   const std::size_t size = document.size() + (in_array ? 2 : 0);
   char header[1 + resp::kIntegerTextMax + 3] = {'$'};
   char* const end = header + 1 + resp::format_uint64(size, header + 1);
   std::copy_n("\r\n[", 3, end);
-  if (!document.small()) out.reserve(out.size() + sizeof header + size + 2);
+  if (document.object() != nullptr) out.reserve(out.size() + sizeof header + size + 2);
   out.append(header, static_cast<std::size_t>(end - header) + (in_array ? 3 : 2));
-  document.encode(out);
+  if (document.object() != nullptr) {
+    document.object()->encode(out);
+  } else {
+    out += document.key().inline_bytes();
+  }
   out.append(in_array ? std::string_view("]\r\n") : std::string_view("\r\n"));
 }
 
@@ -94,14 +98,14 @@ bool parse_json_get_options(JsonCall& call, json::Format& format, std::vector<Js
 
 void json_get(Context& context) {
   JsonCall call(context);
-  const store::Json* document = nullptr;
+  OptionalDocument document;
   const std::string_view only = context.argument_count() == 2 ? "." : context.argument(2);
   const bool is_root = context.argument_count() <= 3 && (only == "$" || only == ".");
   json::Format format;
   std::vector<JsonPath> paths;
   if (!is_root && !parse_json_get_options(call, format, paths)) return;
   if (!call.find(context.argument(1), document)) return;
-  if (document == nullptr) return context.reply.null();
+  if (!document) return context.reply.null();
   if (is_root) return answer_json_root(context, *document, only == "$");
 
   const bool legacy = std::ranges::all_of(paths, &JsonPath::legacy);
@@ -129,7 +133,7 @@ void json_mget(Context& context) {
     const store::Key* const key = context.store.find(context.db, name);
     if (key == nullptr || key->type() != store::Type::kJson) continue;
     std::vector<json::Value> matches;
-    if (!call.select(*path, static_cast<const store::Json&>(*key->object()), matches)) return;
+    if (!call.select(*path, store::JsonView(*key), matches)) return;
     if (path->legacy() && matches.empty()) continue;
     JsonText text(call, {}, bytes);
     if (!(path->legacy() ? text.add_value(matches.front(), 0) : text.add_array(matches, 0))) return;

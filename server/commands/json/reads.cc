@@ -21,7 +21,7 @@ class JsonRead {
     if (!parsed || !call.find(call.context.argument(i), document)) return false;
     path = std::move(*parsed);
     size_max_ = call.reply_max();
-    return document == nullptr || call.select(path, *document, matches);
+    return !document || call.select(path, *document, matches);
   }
 
   [[nodiscard]] bool within_limits() const { return !call.budget.exhausted() && !too_large(); }
@@ -56,7 +56,7 @@ class JsonRead {
   JsonCall call;
   resp::Writer& reply;
   JsonPath path;
-  const store::Json* document = nullptr;
+  OptionalDocument document;
   std::vector<json::Value> matches;
   std::string scratch;
 
@@ -117,14 +117,14 @@ void json_type(Context& context) {
   JsonRead read(context);
   if (!read.open(1, 3)) return;
   if (context.reply.resp3()) context.reply.array(1);
-  if (read.document == nullptr || (read.path.legacy() && read.matches.empty())) return context.reply.null();
+  if (!read.document || (read.path.legacy() && read.matches.empty())) return context.reply.null();
   read.answer([&](const json::Value& match) { context.reply.bulk(json_type_name(match)); });
 }
 
 void json_strlen(Context& context) {
   JsonRead read(context);
   if (!read.open(1, 3)) return;
-  if (read.document == nullptr) return read.path.legacy() ? context.reply.null() : context.reply.error(kNoSuchDocument);
+  if (!read.document) return read.path.legacy() ? context.reply.null() : context.reply.error(kNoSuchDocument);
   if (read.path.legacy() && read.matches.empty()) return context.reply.error(read.path.missing());
   read.answer_kind(json::Kind::kString, "string", [&](const json::Value& match) {
     const std::size_t size = match.string(read.scratch).size();
@@ -136,7 +136,7 @@ void json_strlen(Context& context) {
 void json_arrlen(Context& context) {
   JsonRead read(context);
   if (!read.open(1, 3)) return;
-  if (read.document == nullptr) return read.path.legacy() ? context.reply.null() : context.reply.error(kNoSuchDocument);
+  if (!read.document) return read.path.legacy() ? context.reply.null() : context.reply.error(kNoSuchDocument);
   if (read.path.legacy() && read.matches.empty()) return context.reply.error(read.path.missing());
   read.answer_kind(json::Kind::kArray, "array",
                    [&](const json::Value& match) { read.integer(match.size(&read.call.budget)); });
@@ -146,7 +146,7 @@ void json_objlen(Context& context) {
   JsonRead read(context);
   if (!read.open(1, 3)) return;
   if (read.path.legacy() && read.matches.empty()) return context.reply.null();
-  if (read.document == nullptr) return context.reply.error(read.path.missing(" or not an object"));
+  if (!read.document) return context.reply.error(read.path.missing(" or not an object"));
   read.answer_kind(json::Kind::kObject, "object",
                    [&](const json::Value& match) { read.integer(match.size(&read.call.budget)); });
 }
@@ -155,7 +155,7 @@ void json_objkeys(Context& context) {
   JsonRead read(context);
   if (!read.open(1, 3)) return;
   if (read.path.legacy() && read.matches.empty()) return context.reply.null();
-  if (read.document == nullptr) return context.reply.error(kNoSuchDocument);
+  if (!read.document) return context.reply.error(kNoSuchDocument);
   read.answer_kind(json::Kind::kObject, "object", [&](const json::Value& match) {
     context.reply.array(match.size(&read.call.budget));
     for (auto member = match.first(); member && read.within_limits(); member = member->next(&read.call.budget)) {
@@ -172,7 +172,7 @@ void json_arrindex(Context& context) {
   if (!start) return;
   const std::optional<std::int64_t> stop = context.argument_count() > 5 ? integer_argument(context, 5) : 0;
   if (!stop || !read.open(1, 6)) return;
-  if (read.document == nullptr || (read.path.legacy() && read.matches.empty())) {
+  if (!read.document || (read.path.legacy() && read.matches.empty())) {
     return context.reply.error(read.path.missing());
   }
   read.answer_kind(json::Kind::kArray, "array", [&](const json::Value& match) {
@@ -183,7 +183,7 @@ void json_arrindex(Context& context) {
 void json_resp(Context& context) {
   JsonRead read(context);
   if (!read.open(1, 3)) return;
-  if (read.document == nullptr) return context.reply.null();
+  if (!read.document) return context.reply.null();
   if (read.path.legacy() && read.matches.empty()) return context.reply.error(read.path.missing());
   read.answer([&](const json::Value& match) { answer_as_resp(read, match); });
 }
@@ -192,7 +192,7 @@ void json_resp(Context& context) {
 void json_debug_memory(Context& context) {
   JsonRead read(context);
   if (!read.open(2, 4)) return;
-  if (read.path.legacy() && read.document == nullptr) return context.reply.integer(0);
+  if (read.path.legacy() && !read.document) return context.reply.integer(0);
   if (read.path.legacy() && read.matches.empty()) return context.reply.error(read.path.missing());
   read.answer([&](const json::Value& match) { read.integer(match.text_size(&read.call.budget)); });
 }

@@ -48,7 +48,7 @@ Result<bool> plan_json_set(const json::Value& root, const JsonPath& path, const 
 }
 
 // Replies to a JSON.SET or JSON.MERGE below the root, and applies its edits.
-void finish_json_set(JsonCall& call, store::Json& document, const JsonPath& path, const Result<bool>& planned,
+void finish_json_set(JsonCall& call, store::JsonView document, const JsonPath& path, const Result<bool>& planned,
                      json::Edits& edits) {
   if (!planned && !call.check(planned.error())) return;
   if (!*planned) return call.context.reply.null();
@@ -69,7 +69,7 @@ class JsonKeyPlan {
   // Returns false after an error reply.
   [[nodiscard]] bool prepare() {
     if (!call_.find_for_change(key_, document_)) return false;
-    if (document_ != nullptr && assignments_.size() > 1 && prepare_independent()) return true;
+    if (document_ && assignments_.size() > 1 && prepare_independent()) return true;
     edits_.reset();
     for (const Assignment& assignment : assignments_) {
       const std::optional<JsonPath> path = call_.path(assignment.path_argument);
@@ -78,10 +78,10 @@ class JsonKeyPlan {
     return whole_.empty() || take_result();
   }
   [[nodiscard]] std::uint64_t working_memory() const { return copy_.size() + (edits_ ? edits_->memory() : 0); }
-  [[nodiscard]] std::size_t size_before() const { return document_ == nullptr ? 0 : document_->size(); }
+  [[nodiscard]] std::size_t size_before() const { return document_ ? document_->size() : 0; }
   [[nodiscard]] std::size_t size_after() const {
-    if (edits_) return size_before() + edits_->added_bytes() - edits_->removed_bytes();
-    return whole_.size() + (document_ == nullptr ? kNominalKeyBytes + key_.size() : 0);
+    if (edits_) return edits_->result_size();
+    return whole_.size() + (document_ ? 0 : kNominalKeyBytes + key_.size());
   }
   void commit() {
     edits_ ? call_.apply(key_, *document_, *edits_) : call_.assign(key_, document_, whole_);
@@ -107,7 +107,7 @@ class JsonKeyPlan {
   // Plans an assignment on the result of those before it.
   [[nodiscard]] bool prepare_next(const JsonPath& path, const json::Parsed& value) {
     if (path.is_root()) return edits_.reset(), whole_ = value.text, true;
-    if (document_ == nullptr && whole_.empty()) return call_.context.reply.error(kOnlyAtRoot), false;
+    if (!document_ && whole_.empty()) return call_.context.reply.error(kOnlyAtRoot), false;
     if (!take_result()) return false;
     depends_on_order_ = depends_on_order_ || !whole_.empty() || !path.is_static();
     const json::Value root = whole_.empty() ? document_->root() : json::Value(whole_);
@@ -130,7 +130,7 @@ class JsonKeyPlan {
   JsonCall& call_;
   std::string_view key_;
   std::vector<Assignment> assignments_;
-  store::Json* document_ = nullptr;
+  OptionalDocument document_;
   std::string_view whole_;            // the text that replaces the document, or empty
   std::optional<json::Edits> edits_;  // of `whole_` if there is one, and else of the document
   std::string copy_;
@@ -151,16 +151,16 @@ void json_set(Context& context) {
   const std::optional<JsonPath> path = call.path(2);
   if (!path) return;
   const std::optional<json::Parsed> value = call.value(3);
-  store::Json* document = nullptr;
+  OptionalDocument document;
   if (!value || !call.find_for_change(context.argument(1), document)) return;
-  if (document == nullptr && condition == JsonCondition::kIfPresent) return context.reply.null();
+  if (!document && condition == JsonCondition::kIfPresent) return context.reply.null();
   if (path->is_root()) {
-    if (document != nullptr && condition == JsonCondition::kIfAbsent) return context.reply.null();
+    if (document && condition == JsonCondition::kIfAbsent) return context.reply.null();
     if (!claim_value(context, {context.db, context.argument(1)}, value->text.size())) return;
     call.assign(context.argument(1), document, value->text);
     return context.reply.ok();
   }
-  if (document == nullptr) return context.reply.error(kOnlyAtRoot);
+  if (!document) return context.reply.error(kOnlyAtRoot);
   json::Edits edits(document->root(), call.budget, call.memory_max());
   finish_json_set(call, *document, *path, plan_json_set(document->root(), *path, *value, condition, edits), edits);
 }
@@ -202,12 +202,12 @@ void json_merge(Context& context) {
   const std::optional<JsonPath> path = call.path(2);
   if (!path) return;
   const std::optional<json::Parsed> value = call.value(3);
-  store::Json* document = nullptr;
+  OptionalDocument document;
   if (!value || !call.find_for_change(key, document)) return;
-  if (document == nullptr && !path->is_root()) return context.reply.error(kOnlyAtRoot);
+  if (!document && !path->is_root()) return context.reply.error(kOnlyAtRoot);
   const json::Value patch(value->text);
   std::vector<json::Value> matches;
-  if (document != nullptr && !call.select(*path, *document, matches)) return;
+  if (document && !call.select(*path, *document, matches)) return;
   if (!matches.empty()) {
     for (const json::Value& match : matches) {
       if (!call.check(check_json_depth(match.depth(), value->depth))) return;
@@ -216,13 +216,13 @@ void json_merge(Context& context) {
     if (!call.check(json::merge(std::move(matches), patch, edits))) return;
     return finish_json_set(call, *document, *path, true, edits);
   }
-  if (document != nullptr && patch.is_null()) return context.reply.ok();
+  if (document && patch.is_null()) return context.reply.ok();
   std::string created;
   json::append_merged(patch, created, call.budget);
   if (call.budget.exhausted() && !call.check(json::too_many_steps())) return;
-  if (document == nullptr) {
+  if (!document) {
     if (!claim_value(context, {context.db, key}, created.size())) return;
-    call.assign(key, nullptr, created);
+    call.assign(key, document, created);
     context.reply.ok();
   } else {
     json::Edits edits(document->root(), call.budget, call.memory_max());

@@ -28,7 +28,7 @@ class JsonWrite {
   [[nodiscard]] bool open(std::size_t i, bool needs_key = true) {
     std::optional<JsonPath> parsed = call.path(i);
     if (!parsed || !call.find_for_change(call.context.argument(1), document_)) return false;
-    if (document_ == nullptr) {
+    if (!document_) {
       return needs_key ? call.context.reply.error(kNoSuchDocument) : call.context.reply.integer(0), false;
     }
     path = std::move(*parsed);
@@ -78,7 +78,7 @@ class JsonWrite {
   std::vector<Outcome> outcomes;
 
  private:
-  store::Json* document_ = nullptr;
+  OptionalDocument document_;
 };
 
 using JsonOutcome = Result<JsonWrite::Outcome>;

@@ -155,7 +155,7 @@ void save_bloom(const store::Bloom& filter, std::string& to, store::Breather& br
   pieces.finish();
 }
 
-void save_json(const store::Json& document, std::string& to, store::Breather& breather) {
+void save_json(store::JsonView document, std::string& to, store::Breather& breather) {
   PieceWriter pieces(to, {kJsonModule, kJsonText});
   std::string scratch;
   pieces.string(document.text(scratch), breather);

@@ -10,7 +10,7 @@
 
 namespace redraft::store {
 class Bloom;
-class Json;
+class JsonView;
 class Store;
 }  // namespace redraft::store
 
@@ -26,6 +26,6 @@ namespace redraft::rdb {
 
 // These functions append the type's byte and the value.
 void save_bloom(const store::Bloom& filter, std::string& to, store::Breather& breather);
-void save_json(const store::Json& document, std::string& to, store::Breather& breather);
+void save_json(store::JsonView document, std::string& to, store::Breather& breather);
 
 }  // namespace redraft::rdb

@@ -258,7 +258,7 @@ std::uint16_t save_value(const store::Store& store, const store::Key& key, std::
       save_array(static_cast<const store::Array&>(*key.object()), to, steps);
       return kVersionOfArrays;
     case store::Type::kJson:
-      save_json(static_cast<const store::Json&>(*key.object()), to, breather);
+      save_json(store::JsonView(key), to, breather);
       break;
     case store::Type::kBloom:
       save_bloom(static_cast<const store::Bloom&>(*key.object()), to, breather);

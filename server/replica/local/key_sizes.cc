@@ -26,7 +26,7 @@ std::string size_bucket_label(std::size_t bit_width) {
 void KeySizes::add(const store::Key& key) {
   const auto* const type = std::ranges::find(kHistogramTypes, key.type());
   if (type == kHistogramTypes.end()) return;
-  const std::uint64_t size = key.is_string() ? key.string_size() : key.object()->size();
+  const std::uint64_t size = key.size();
   ++counts_[static_cast<std::size_t>(type - kHistogramTypes.begin())][static_cast<std::size_t>(std::bit_width(size))];
 }
 
