@@ -3,6 +3,7 @@
 #include <cmath>
 #include <utility>
 
+#include "server/json/long_text.h"
 #include "server/json/parse.h"
 #include "server/json/print.h"
 
@@ -11,7 +12,9 @@ namespace redraft::json {
 bool Builder::check_size() {
   if (text_.size() > kTextMax) error_ = kTooLarge;
   if (claim_ && !claim_(text_.size() - claimed_)) error_ = "the document does not fit in memory";
+  if (budget_ != nullptr) budget_->spend((text_.size() - claimed_) / 4);
   claimed_ = text_.size();
+  if (!failed()) reserve_more(text_, 0, budget_);
   return !failed();
 }
 
@@ -72,10 +75,10 @@ void Builder::close(char bracket) {
   needs_comma_ = true;
 }
 
-Result<std::string> Builder::finish(Budget* budget) {
+Result<std::string> Builder::finish() {
   if (failed()) return Error{ErrorCode::kInvalid, std::string(error_)};
   std::string scratch;
-  const Result<Parsed> parsed = parse(text_, scratch, budget);
+  const Result<Parsed> parsed = parse(text_, scratch, budget_);
   if (!parsed) return parsed.error();
   return std::move(parsed->text.data() == text_.data() ? text_ : scratch);
 }

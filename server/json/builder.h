@@ -17,8 +17,9 @@ namespace redraft::json {
 class Builder {
  public:
   Builder() = default;
-  // `claim` is called with the number of bytes by which the text has grown. The builder fails if it returns false.
-  explicit Builder(std::function<bool(std::size_t)> claim) : claim_(std::move(claim)) {}
+  // `claim` is called with the number of bytes by which the text has grown. The builder fails if it returns false. The
+  // budget provides yield points, as it does for `parse`.
+  Builder(std::function<bool(std::size_t)> claim, Budget& budget) : claim_(std::move(claim)), budget_(&budget) {}
 
   void null();
   void boolean(bool value);
@@ -35,7 +36,7 @@ class Builder {
   // Returns true once the document is too deep or too large, or has a number that JSON lacks.
   [[nodiscard]] bool failed() const { return !error_.empty(); }
   // Returns the canonical text.
-  [[nodiscard]] Result<std::string> finish(Budget* budget = nullptr);
+  [[nodiscard]] Result<std::string> finish();
 
  private:
   [[nodiscard]] bool check_size();
@@ -44,6 +45,7 @@ class Builder {
   void close(char bracket);
 
   std::function<bool(std::size_t)> claim_;
+  Budget* budget_ = nullptr;
   std::size_t claimed_ = 0;
   std::string text_;
   std::string_view error_;

@@ -105,10 +105,10 @@ std::string Edits::result() const {
   const Position end = root_.end(budget_);
   Position from = root_.begin();
   std::string text;
-  text.reserve(result_size_);
+  reserve_more(text, result_size_, budget_);
   for (const Edit& edit : edits_) {
     append_between(root_.pages(), from, edit.begin, text, budget_);
-    text += edit.text;
+    append_long(text, edit.text, budget_);
     budget_->spend_on_text(edit.text.size());
     from = edit.end;
   }
@@ -126,13 +126,14 @@ std::vector<Pages::Replacement> Edits::replacements() const {
     text.clear();
     for (;;) {
       for (; edit != edits_.end() && edit->begin.page == from.page; ++edit) {
-        text.append(from.at, edit->begin.at).append(edit->text);
+        append_long(text, {from.at, edit->begin.at}, budget_);
+        append_long(text, edit->text, budget_);
         budget_->spend_on_text(edit->text.size());
         from = edit->end;
       }
       // An edit never ends after the last comma of its page, so the new text ends with that comma too.
       const std::string_view last = pages[from.page].text();
-      text.append(from.at, last.data() + last.size());
+      append_long(text, {from.at, last.data() + last.size()}, budget_);
       // A page that has become short takes in the next one.
       const std::uint32_t next = from.page + 1;
       if (text.size() >= Page::kSizeMax / 4 || next == pages.count() || pages[next].text().size() > Page::kSizeMax)

@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "server/json/long_text.h"
 #include "server/json/path.h"
 
 namespace redraft::json {
@@ -48,8 +49,8 @@ class MemberFinder {
   std::map<std::string_view, Value> index_;
 };
 
-void append_member_name(const Value& member, std::string& to) {
-  to.append(member.begin_with_name().at, member.begin().at);
+void append_member_name(const Value& member, std::string& to, const Budget& budget) {
+  append_long(to, {member.begin_with_name().at, member.begin().at}, &budget);
 }
 
 void merge_one(const Value& target, const Value& patch, Edits& edits) {
@@ -72,7 +73,7 @@ void merge_one(const Value& target, const Value& patch, Edits& edits) {
       if (member->is_null()) ++removed;
     } else if (!member->is_null()) {
       added += ',';
-      append_member_name(*member, added);
+      append_member_name(*member, added, budget);
       append_merged(*member, added, budget);
     }
   }
@@ -127,7 +128,7 @@ void append_merged(const Value& patch, std::string& to, Budget& budget) {
   for (auto member = patch.first(&budget); member && !budget.exhausted(); member = member->next(&budget)) {
     if (member->is_null()) continue;
     to += std::exchange(separator, ',');
-    append_member_name(*member, to);
+    append_member_name(*member, to, budget);
     append_merged(*member, to, budget);
   }
   to += separator == '{' ? "{}" : "}";

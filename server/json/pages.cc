@@ -10,17 +10,19 @@
 
 namespace redraft::json {
 
-Page::Page(std::string_view text, std::uint32_t depth)
+Page::Page(std::string_view text, std::uint32_t depth, const Budget& budget)
     : text_(new char[text.size()]),
       size_(static_cast<std::uint32_t>(text.size())),
       depth_at_begin_(static_cast<std::uint8_t>(depth)) {
-  std::memcpy(text_.get(), text.data(), text.size());
+  for_each_slice(text, &budget, [&](std::string_view slice) {
+    std::memcpy(text_.get() + (slice.data() - text.data()), slice.data(), slice.size());
+  });
   std::uint32_t lowest = depth;
   std::vector<std::string_view> names;
   const char* const end = text.data() + text.size();
   for (const char* at = text.data(); at != end;) {
     if (*at == '"') {
-      const char* const after = skip_string(at, end);
+      const char* const after = skip_string(at, end, &budget);
       if (depth == lowest && after != end && *after == ':') names.emplace_back(at + 1, after - 1);
       at = after;
       continue;
@@ -44,15 +46,17 @@ Page::Page(std::string_view text, std::uint32_t depth)
   filter_words_ = static_cast<std::uint32_t>(names.size() / kNamesPerWord + 1);
   filter_ = std::make_unique<std::uint64_t[]>(filter_words_);
   for (const std::string_view name : names) {
-    const std::uint64_t hash = hash_name(name);
+    const std::uint64_t hash = hash_name(name, &budget);
     filter_[word_of(hash)] |= bits_of(hash);
   }
 }
 
 // The steps that a lookup costs depend on this hash, so it must be the same on every node.
-std::uint64_t Page::hash_name(std::string_view escaped) {
+std::uint64_t Page::hash_name(std::string_view escaped, const Budget* budget) {
   std::uint64_t hash = 0xcbf29ce484222325u;
-  for (const char c : escaped) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3u;
+  for_each_slice(escaped, budget, [&](std::string_view slice) {
+    for (const char c : slice) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3u;
+  });
   return mix(hash);
 }
 
@@ -68,14 +72,14 @@ std::vector<Page> Pages::cut(std::string_view text, std::uint32_t depth, std::si
       const char* after_comma = nullptr;
       for (const char* at = text.data(); at != end && (at < limit || after_comma == nullptr);) {
         if (*at == '"') {
-          at = skip_string(at, end);
+          at = skip_string(at, end, &budget);
         } else if (*at++ == ',') {
           after_comma = at;
         }
       }
       if (after_comma != nullptr) size = static_cast<std::size_t>(after_comma - text.data());
     }
-    depth = pages.emplace_back(text.substr(0, size), depth).depth_at_end();
+    depth = pages.emplace_back(text.substr(0, size), depth, budget).depth_at_end();
     text.remove_prefix(size);
     budget.spend_on_text(2 * size);
   }

@@ -16,8 +16,8 @@ class Page {
  public:
   static constexpr std::size_t kSizeMax = 4096;  // exceeded only where the text has no comma to cut at
 
-  // `depth` is the number of containers that are open where the text begins.
-  Page(std::string_view text, std::uint32_t depth);
+  // `depth` is the number of containers that are open where the text begins. The budget only yields.
+  Page(std::string_view text, std::uint32_t depth, const Budget& budget);
 
   [[nodiscard]] std::string_view text() const { return {text_.get(), size_}; }
   [[nodiscard]] std::uint32_t depth_at_begin() const { return depth_at_begin_; }
@@ -28,7 +28,7 @@ class Page {
   [[nodiscard]] bool may_have_name(std::uint64_t hash) const {
     return filter_words_ != 0 && (filter_[word_of(hash)] & bits_of(hash)) == bits_of(hash);
   }
-  [[nodiscard]] static std::uint64_t hash_name(std::string_view escaped);
+  [[nodiscard]] static std::uint64_t hash_name(std::string_view escaped, const Budget* budget);
   [[nodiscard]] bool ends_with_separator() const { return ends_with_separator_; }
   [[nodiscard]] std::size_t memory() const { return sizeof(Page) + size_ + filter_words_ * sizeof(std::uint64_t); }
 

@@ -20,8 +20,9 @@
 namespace redraft::json {
 namespace {
 
-// Returns the first byte that is not plain, or `end`.
+// Returns the first byte that is not plain, or `end`. Stops after one slice, so that the caller can yield.
 const char* skip_plain(const char* at, const char* end) {
+  end = at + std::min(static_cast<std::size_t>(end - at), kSliceBytes);
   for (; end - at >= 16; at += 16) {
     if (const std::uint64_t bits = special_bits(at); bits != 0) return at + std::countr_zero(bits);
   }
@@ -96,9 +97,14 @@ class Parser {
     return nullptr;
   }
   [[nodiscard]] Error error() const {
-    const std::string_view before(begin_, error_at_);
-    const std::size_t line = 1 + static_cast<std::size_t>(std::ranges::count(before, '\n'));
-    const std::size_t column = before.size() - (before.rfind('\n') + 1) + (error_at_ == end_ ? 0 : 1);
+    std::size_t line = 1;
+    const char* line_begin = begin_;
+    for_each_slice({begin_, error_at_}, budget_, [&](std::string_view slice) {
+      for (std::size_t at = 0; (at = slice.find('\n', at)) != std::string_view::npos; ++line) {
+        line_begin = slice.data() + ++at;
+      }
+    });
+    const std::ptrdiff_t column = error_at_ - line_begin + (error_at_ == end_ ? 0 : 1);
     std::string message(error_);
     message.append(" at line ").append(std::to_string(line)).append(" column ").append(std::to_string(column));
     return {ErrorCode::kInvalid, std::move(message)};
@@ -108,8 +114,8 @@ class Parser {
     return out_.size() + static_cast<std::size_t>(at - pending_);
   }
   void flush(const char* at) {
-    if (pending_ == begin_) out_.reserve(static_cast<std::size_t>(end_ - begin_));
-    out_.append(pending_, static_cast<std::size_t>(at - pending_));
+    if (pending_ == begin_) reserve_more(out_, static_cast<std::size_t>(end_ - begin_), budget_);
+    append_long(out_, {pending_, at}, budget_);
     pending_ = at;
   }
   // Leaves [from, to) out of the output. The caller may then append a replacement to `out_`.
@@ -127,7 +133,7 @@ class Parser {
   [[nodiscard]] bool is_at(const char* at, char c) const { return at != end_ && *at == c; }
   [[gnu::noinline]] const char* space(const char* from) {
     const char* at = from;
-    while (at != end_ && (*at == ' ' || *at == '\n' || *at == '\r' || *at == '\t')) ++at;
+    while (at != end_ && (*at == ' ' || *at == '\n' || *at == '\r' || *at == '\t')) charge(++at);
     if (at != from) drop(from, at);
     return at;
   }
@@ -225,8 +231,10 @@ class Parser {
     return out_.size() > kTextMax ? fail(from, kTooLarge) : to;
   }
 
+  // Stops early if there are too many digits, which `convert_double` then refuses.
   const char* digits(const char* at) const {
-    while (at != end_ && is_digit(*at)) ++at;
+    const char* const stop = at + std::min(static_cast<std::size_t>(end_ - at), kNumberLengthMax + 1);
+    while (at != stop && is_digit(*at)) ++at;
     return at;
   }
   const char* number(const char* start) {
@@ -252,6 +260,7 @@ class Parser {
     return (*from == '-' ? std::from_chars(from, to, negative) : std::from_chars(from, to, positive)).ec == std::errc();
   }
   [[gnu::noinline]] const char* convert_double(const char* from, const char* to) {
+    if (static_cast<std::size_t>(to - from) > kNumberLengthMax) return fail(from, "number longer than 64 KiB");
     if (!converts_doubles_) return to;
     // Versions of fast_float differ in whether they report overflow and underflow, but all store the rounded value.
     double converted = 0;
@@ -320,7 +329,7 @@ class Parser {
     const std::size_t count = names_.size() - first;
     const auto name_of = [&](std::uint32_t member) {
       const char* const quote = out_.data() + names[member].offset;
-      const std::string_view name(quote, skip_string(quote, out_.data() + out_.size()));
+      const std::string_view name(quote, skip_string(quote, out_.data() + out_.size(), budget_));
       if (budget_ != nullptr) budget_->spend_on_text(name.size());
       return name;
     };
@@ -345,11 +354,11 @@ class Parser {
       if (member == kDropped) continue;
       const std::size_t end = member + 1 == count ? out_.size() : names[member + 1].offset - 1;
       if (!members.empty()) members += ',';
-      members.append(out_, names[member].offset, end - names[member].offset);
+      append_long(members, std::string_view(out_).substr(names[member].offset, end - names[member].offset), budget_);
       if (budget_ != nullptr) budget_->spend_on_text(end - names[member].offset);
     }
     out_.resize(names[0].offset);
-    out_ += members;
+    append_long(out_, members, budget_);
   }
 
   const char* const begin_;

@@ -26,6 +26,8 @@ struct Parsed {
 // because it does not convert doubles.
 [[nodiscard]] bool is_intact(std::string_view canonical, Budget* budget = nullptr);
 
+inline constexpr std::size_t kNumberLengthMax = 64 << 10;  // bytes; a number is converted without a yield
+
 inline constexpr std::string_view kTooDeep = "recursion limit exceeded: a document may be 128 levels deep";
 inline constexpr std::string_view kTooLarge = "the document would exceed 512 MiB";
 

@@ -136,7 +136,7 @@ class Evaluator {
   }
 
   std::string_view string_of(const Value& value, std::string& scratch) {
-    const std::string_view bytes = value.string(scratch);
+    const std::string_view bytes = value.string(scratch, &budget_);
     budget_.spend_on_text(bytes.data() == scratch.data() ? 8 * bytes.size() : bytes.size());
     return bytes;
   }
@@ -158,6 +158,7 @@ class Evaluator {
     if (condition.pattern) return condition.pattern->occurs_in(string_of(text, scratch), budget_);
     // A pattern from the document is data, so an invalid one matches nothing.
     if (const std::string_view source = string_of(pattern, scratch); source != last_source_) {
+      if (source.size() > Pattern::kWeightMax) return false;
       last_source_ = source;
       Result<Pattern> compiled = Pattern::compile(source, budget_);
       last_pattern_ = compiled ? std::optional(std::move(*compiled)) : std::nullopt;

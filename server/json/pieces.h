@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "server/json/long_text.h"
 #include "server/json/pages.h"
 #include "server/json/value.h"
 
@@ -31,7 +32,7 @@ bool for_each_piece(const Pages* pages, Position from, Position to, Visit visit)
 
 inline void append_between(const Pages* pages, Position from, Position to, std::string& out, Budget* budget) {
   for_each_piece(pages, from, to, [&](std::string_view piece) {
-    out.append(piece);
+    append_long(out, piece, budget);
     if (budget != nullptr) budget->spend_on_text(piece.size());
     return true;
   });

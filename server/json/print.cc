@@ -30,8 +30,8 @@ bool print(const Value& value, const Format& format, std::size_t level, std::siz
         if (!print_break(format, --level, size_max, to)) return false;
         to += *token;
       } else if (*token != ',' && *token != '[' && *token != '{') {
-        at = skip_scalar(token, end);
-        to.append(token, at);
+        at = skip_scalar(token, end, budget);
+        append_long(to, {token, at}, budget);
       } else if (*token != ',' && (*at == ']' || *at == '}')) {
         to.append(token, ++at);
       } else {
@@ -46,9 +46,9 @@ bool print(const Value& value, const Format& format, std::size_t level, std::siz
   };
   const Position end = value.end(budget);
   if (!format.compact()) return for_each_piece(value.pages(), value.begin(), end, print_piece);
-  const std::size_t size = to.size() + distance(value.pages(), value.begin(), end);
-  if (size > size_max) return false;
-  to.reserve(size);
+  const std::size_t size = distance(value.pages(), value.begin(), end);
+  if (to.size() + size > size_max) return false;
+  reserve_more(to, size, budget);
   append_between(value.pages(), value.begin(), end, to, budget);
   return true;
 }
@@ -112,10 +112,15 @@ void escape(std::string_view bytes, std::string& to) {
   }
 }
 
-void unescape(std::string_view canonical, std::string& to) {
-  for (;;) {
+void unescape(std::string_view canonical, std::string& to, const Budget* budget) {
+  reserve_more(to, canonical.size(), budget);
+  for (std::size_t yielded = to.size();;) {
+    if (budget != nullptr && to.size() - yielded >= kSliceBytes) {
+      budget->yield();
+      yielded = to.size();
+    }
     const std::size_t backslash = canonical.find('\\');
-    to.append(canonical.substr(0, backslash));
+    append_long(to, canonical.substr(0, backslash), budget);
     if (backslash == std::string_view::npos) return;
     canonical.remove_prefix(backslash + 1);
     if (canonical.front() == 'u') {

@@ -31,6 +31,6 @@ void print_string(std::string_view bytes, std::string& to);
 
 // Convert between a string's bytes and its canonical text without the quotes.
 void escape(std::string_view bytes, std::string& to);
-void unescape(std::string_view canonical, std::string& to);
+void unescape(std::string_view canonical, std::string& to, const Budget* budget = nullptr);
 
 }  // namespace redraft::json

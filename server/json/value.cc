@@ -45,7 +45,7 @@ class Value::Scanner {
 
   // Moves from the start of a member to the member with that name.
   bool seek_name(std::string_view name) {
-    const std::uint64_t hash = place_.pages_ == nullptr ? 0 : Page::hash_name(name);
+    const std::uint64_t hash = place_.pages_ == nullptr ? 0 : Page::hash_name(name, budget_);
     for (std::size_t passed = 0; !is_at_name(name);) {
       if (!advance(passed, [hash](const Page& page) { return !page.may_have_name(hash); })) return false;
     }
@@ -57,7 +57,7 @@ class Value::Scanner {
     Value value = place_;
     value.name_size_ = 0;
     if (is_member) {
-      value.at_ = skip_string(place_.at_, place_.end_) + 1;
+      value.at_ = skip_string(place_.at_, place_.end_, budget_) + 1;
       value.name_size_ = static_cast<std::uint32_t>(value.at_ - place_.at_);
       steps_ += value.name_size_ / 16;
     }
@@ -94,7 +94,7 @@ class Value::Scanner {
     for (;;) {
       const char c = *at;
       if (c == '"') {
-        at = skip_string(at, place_.end_);
+        at = skip_string(at, place_.end_, budget_);
         continue;
       }
       if (c == '[' || c == '{') {
@@ -102,8 +102,13 @@ class Value::Scanner {
       } else if (c == ']' || c == '}') {
         if (depth == level_) break;
         --depth;
-      } else if (c == ',' && (depth == level_ || at + 1 == place_.end_)) {
-        break;
+      } else if (c == ',') {
+        // Text in one piece has no page ends at which to yield.
+        if (static_cast<std::size_t>(at - charged_) >= kSliceBytes) [[unlikely]] {
+          place_.at_ = at;
+          charge();
+        }
+        if (depth == level_ || at + 1 == place_.end_) break;
       }
       ++at;
     }
@@ -171,27 +176,27 @@ double Value::number() const {
   return value;
 }
 
-std::string_view Value::token() const {
-  return {at_, skip_scalar(at_, end_)};
+std::string_view Value::token(const Budget* budget) const {
+  return {at_, skip_scalar(at_, end_, budget)};
 }
 
 namespace {
 
-std::string_view unescaped(std::string_view escaped, std::string& scratch) {
+std::string_view unescaped(std::string_view escaped, std::string& scratch, const Budget* budget) {
   if (escaped.find('\\') == std::string_view::npos) return escaped;
   scratch.clear();
-  unescape(escaped, scratch);
+  unescape(escaped, scratch, budget);
   return scratch;
 }
 
 }  // namespace
 
-std::string_view Value::string(std::string& scratch) const {
-  return unescaped({at_ + 1, skip_string(at_, end_) - 1}, scratch);
+std::string_view Value::string(std::string& scratch, const Budget* budget) const {
+  return unescaped({at_ + 1, skip_string(at_, end_, budget) - 1}, scratch, budget);
 }
 
-std::string_view Value::name(std::string& scratch) const {
-  return unescaped(escaped_name(), scratch);
+std::string_view Value::name(std::string& scratch, const Budget* budget) const {
+  return unescaped(escaped_name(), scratch, budget);
 }
 
 std::size_t Value::size(Budget* budget) const {
@@ -260,7 +265,7 @@ bool Value::read_numbers(std::vector<double>& to, std::size_t count_max) const {
 
 void Value::append_text(std::string& to, Budget* budget) const {
   const Position stop = end(budget);
-  if (stop.page != page_) to.reserve(to.size() + distance(pages_, begin(), stop));
+  if (stop.page != page_) reserve_more(to, distance(pages_, begin(), stop), budget);
   append_between(pages_, begin(), stop, to, budget);
 }
 
@@ -286,8 +291,8 @@ bool equal(const Value& a, const Value& b, Budget& budget) {
   if (a.is_number() && b.is_number()) return compare_numbers(a, b) == 0;
   if (!a.is_container() || !b.is_container()) {
     if (a.is_container() || b.is_container()) return false;
-    const std::string_view first = a.token();
-    const std::string_view second = b.token();
+    const std::string_view first = a.token(&budget);
+    const std::string_view second = b.token(&budget);
     budget.spend_on_text(first.size() + second.size());
     return first == second;
   }

@@ -28,7 +28,8 @@ struct Position {
 };
 
 // A read-only view of one value in canonical text (see README.md). It is cheap to copy, and valid until the document
-// changes. A function that takes a budget charges its work to it, but always completes.
+// changes. A function that takes a budget charges its work to it, but always completes. A const budget only
+// provides yield points.
 class Value {
  public:
   Value() : Value("null") {}
@@ -50,9 +51,9 @@ class Value {
   [[nodiscard]] std::int64_t integer() const;
   [[nodiscard]] double number() const;  // of kInteger or kDouble
   // Returns the string's bytes, which are in `scratch` if the text has escapes.
-  [[nodiscard]] std::string_view string(std::string& scratch) const;
+  [[nodiscard]] std::string_view string(std::string& scratch, const Budget* budget = nullptr) const;
   // Returns the JSON text of any scalar.
-  [[nodiscard]] std::string_view token() const;
+  [[nodiscard]] std::string_view token(const Budget* budget = nullptr) const;
 
   // ---- Arrays and objects. Their children are the elements or the members' values, in order.
   [[nodiscard]] bool empty() const { return at_[1] == ']' || at_[1] == '}'; }
@@ -66,7 +67,7 @@ class Value {
   [[nodiscard]] std::optional<Value> first(Budget* budget = nullptr) const;
   [[nodiscard]] std::optional<Value> next(Budget* budget = nullptr) const;
   // Return the name of a value that is an object's member.
-  [[nodiscard]] std::string_view name(std::string& scratch) const;
+  [[nodiscard]] std::string_view name(std::string& scratch, const Budget* budget = nullptr) const;
   [[nodiscard]] std::string_view escaped_name() const { return {at_ - name_size_ + 1, name_size_ - 3}; }
   // Appends the elements of an array of numbers in one pass. Returns false for any other value, or if the array has
   // more than `count_max` elements.

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "server/json/edits.h"
+#include "server/json/long_text.h"
 #include "server/json/parse.h"
 #include "server/store/store.h"
 
@@ -82,10 +83,13 @@ void Json::encode(std::string& to) const {
 }
 
 void Json::write_part(std::string& to, json::Page& page) const {
-  std::string body;
-  put_number(body, page.ordinal);
-  body += page.text();
-  put_part(to, id(), body);
+  // This is `put_part` with one copy of the text in place of three, because a page can hold a very long string.
+  std::string header;
+  put_number(header, id());
+  put_number(header, page.ordinal);
+  to.push_back(static_cast<char>(Record::kPart));
+  put_number(to, header.size() + page.text().size());
+  json::append_long(to.append(header), page.text(), nullptr);
   page.epoch = shared_.epoch;
 }
 
@@ -124,16 +128,17 @@ Status Json::restore_end() {
   if (restoring == nullptr || restoring->parts.size() != restoring->count) return malformed("JSON: pages are missing");
   std::vector<std::size_t> sizes;
   std::string whole;
+  json::Budget budget = yielding_budget();
   for (auto& [ordinal, part] : restoring->parts) {
     sizes.push_back(part.size());
-    whole += std::exchange(part, {});
+    json::append_long(whole, std::exchange(part, {}), &budget);
   }
-  if (!json::is_intact(whole)) return malformed("JSON text");
+  if (!json::is_intact(whole, &budget)) return malformed("JSON text");
   std::vector<json::Page> pages;
   pages.reserve(sizes.size());
   std::string_view rest = whole;
   for (const std::size_t bytes : sizes) {
-    pages.emplace_back(rest.substr(0, bytes), pages.empty() ? 0 : pages.back().depth_at_end());
+    pages.emplace_back(rest.substr(0, bytes), pages.empty() ? 0 : pages.back().depth_at_end(), budget);
     rest.remove_prefix(bytes);
     if (!rest.empty() && !pages.back().ends_with_separator()) return malformed("JSON page");
   }
@@ -159,8 +164,10 @@ std::uint64_t Json::digest_part(std::uint64_t first, std::uint64_t count, Breath
 std::unique_ptr<Object> Json::copy(Breather& breather) const {
   std::vector<json::Page> pages;
   pages.reserve(pages_.count());
-  for_each_text(0, pages_.count(), breather,
-                [&](std::string_view piece) { pages.emplace_back(piece, pages_[pages.size()].depth_at_begin()); });
+  const json::Budget budget = yielding_budget();
+  for_each_text(0, pages_.count(), breather, [&](std::string_view piece) {
+    pages.emplace_back(piece, pages_[pages.size()].depth_at_begin(), budget);
+  });
   return std::make_unique<Json>(shared_, std::move(pages));
 }
 

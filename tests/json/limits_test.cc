@@ -2,6 +2,7 @@
 
 #include "server/commands/transient_memory.h"
 #include "server/json/edits.h"
+#include "server/json/long_text.h"
 #include "server/json/parse.h"
 #include "server/json/path.h"
 #include "server/json/pattern.h"
@@ -52,6 +53,60 @@ TEST(JsonLimits, ALargeDocumentYieldsAndIsFreedInSlices) {
   node.run({"DEL", "k"});
   node.store->free_some(10);
   EXPECT_EQ(node.store->garbage(), 1u);
+}
+
+TEST(JsonLimits, EveryPassOverALongTokenYields) {
+  constexpr std::size_t kSlices = 6;
+  std::string quotes;
+  while (quotes.size() < kSlices * kSliceBytes) quotes += "\\\"";
+  const std::string text = std::string("{\"a\":[\"").append(quotes).append("\"],\"z\":1}");
+  TestNode node;
+  node.store->set_breather(node);
+  const auto expect_passes = [&](std::size_t passes, const std::vector<std::string>& command) {
+    node.yields = 0;
+    node.run(command);
+    EXPECT_GE(node.yields, passes * (kSlices - 1)) << command[0] << " " << command[2];
+  };
+  expect_passes(4, {"JSON.SET", "k", "$", text});  // parses, cuts, copies and summarizes
+  expect_passes(1, {"JSON.TYPE", "k", "$.z"});
+  expect_passes(1, {"JSON.GET", "k", "."});
+  expect_passes(3, {"JSON.GET", "k", "$.a"});
+  expect_passes(3, {"JSON.GET", "k", "INDENT", " "});
+  expect_passes(1, {"JSON.STRLEN", "k", "$.a[0]"});
+  expect_passes(2, {"COPY", "k", "c"});
+  expect_passes(6, {"JSON.STRAPPEND", "k", "$.a[0]", "\"x\""});
+  expect_passes(4, {"JSON.ARRPOP", "k", "$.a"});
+  expect_passes(1, {"JSON.SET", "k", "$", std::string(kSlices * kSliceBytes, ' ').append("1")});
+  expect_passes(2, {"JSON.SET", "k", "$", std::string("[\"").append(kSlices * kSliceBytes, 'x').append("\"")});
+}
+
+TEST(JsonLimits, AScanOfTextWithoutPagesYields) {
+  std::string text = "[[0";
+  while (text.size() < 4 << 20) text += ",1234567890123";
+  text += "],1]";
+  std::size_t yields = 0;
+  Budget budget(Budget::kUnlimited, [&] { ++yields; });
+  EXPECT_EQ(Value(text).size(&budget), 2u);
+  EXPECT_GE(yields, 3u);
+}
+
+TEST(JsonLimits, AnEscapeMayCrossTheEndOfASlice) {
+  for (std::size_t size = kSliceBytes - 4; size <= kSliceBytes; ++size) {
+    for (const std::string_view escapes : {R"(\")", R"(\\)", R"(\\\"x)", R"(\\\\)"}) {
+      const std::string token = std::string("\"").append(size, 'x').append(escapes).append("\"");
+      const std::string text = std::string("[").append(token).append(",\"b\"]");
+      EXPECT_EQ(Value(text).first()->token().size(), token.size()) << size << escapes;
+    }
+  }
+}
+
+TEST(JsonLimits, ANumberHasALimitedLength) {
+  std::string scratch;
+  EXPECT_EQ(parse(std::string("1.").append(kNumberLengthMax - 2, '0'), scratch)->text, "1.0");
+  for (const char* start : {"1", "1.", "1e"}) {
+    EXPECT_EQ(parse(std::string(start).append(2 * kNumberLengthMax, '0'), scratch).error().message,
+              "number longer than 64 KiB at line 1 column 1");
+  }
 }
 
 TEST(JsonLimits, ADocumentTakesLittleMoreThanAString) {
@@ -196,7 +251,7 @@ class JsonWorkingMemory : public testing::Test {
   JsonWorkingMemory() {
     node_.store->set_setting("maxmemory", "1000000");
     budget_.load(*node_.store);
-    budget_.grant(1'000'000, 1'000'000);
+    budget_.grant(1'000'000, 2'000'000);
     node_.budget = &budget_;
   }
 

@@ -8,6 +8,7 @@
 #include "server/commands/keyspace.h"
 #include "server/commands/memory_claims.h"
 #include "server/commands/transient_memory.h"
+#include "server/json/long_text.h"
 
 namespace redraft::commands {
 namespace {
@@ -88,6 +89,15 @@ std::uint64_t JsonCall::memory_max() const {
 
 bool JsonCall::select(const JsonPath& path, store::JsonView document, std::vector<json::Value>& matches) {
   return check(path.select(document.root(), matches, budget, memory_max()));
+}
+
+void JsonCall::reply_bulk(std::string_view bytes) {
+  std::string& out = context.reply.out();
+  json::reserve_more(out, bytes.size(), &budget);
+  if (bytes.size() <= json::kSliceBytes) return context.reply.bulk(bytes);
+  out.append("$").append(std::to_string(bytes.size())).append("\r\n");
+  json::append_long(out, bytes, &budget);
+  out += "\r\n";
 }
 
 std::size_t JsonCall::reply_max() const {

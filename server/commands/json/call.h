@@ -55,6 +55,8 @@ class JsonCall {
   [[nodiscard]] std::uint64_t memory_max() const;
   [[nodiscard]] bool select(const JsonPath& path, store::JsonView document, std::vector<json::Value>& matches);
 
+  // Replies with a bulk string, and yields while it copies a long one.
+  void reply_bulk(std::string_view bytes);
   // Returns the largest text that a reply may have.
   [[nodiscard]] std::size_t reply_max() const;
   // Replies with the error for a larger one.

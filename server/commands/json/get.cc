@@ -19,7 +19,6 @@ void answer_json_root(Context& context, store::JsonView document, bool in_array)
   char header[1 + resp::kIntegerTextMax + 3] = {'$'};
   char* const end = header + 1 + resp::format_uint64(size, header + 1);
   std::copy_n("\r\n[", 3, end);
-  if (document.object() != nullptr) out.reserve(out.size() + sizeof header + size + 2);
   out.append(header, static_cast<std::size_t>(end - header) + (in_array ? 3 : 2));
   if (document.object() != nullptr) {
     document.object()->encode(out);
@@ -118,7 +117,7 @@ void json_get(Context& context) {
     if (level == 1 && !text.add_name(path.text)) return;
     if (!(legacy ? text.add_value(matches.front(), level) : text.add_array(matches, level))) return;
   }
-  if (level == 0 || text.close('}', 0)) context.reply.bulk(text.take());
+  if (level == 0 || text.close('}', 0)) call.reply_bulk(text.take());
 }
 
 void json_mget(Context& context) {
@@ -141,7 +140,7 @@ void json_mget(Context& context) {
   }
   context.reply.array(texts.size());
   for (const std::optional<std::string>& text : texts) {
-    text ? context.reply.bulk(*text) : context.reply.null();
+    text ? call.reply_bulk(*text) : context.reply.null();
     call.budget.spend_on_text(text ? text->size() : 0);
   }
 }

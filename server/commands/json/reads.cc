@@ -4,6 +4,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/json/call.h"
 #include "server/commands/table/json.h"
+#include "server/json/long_text.h"
 
 namespace redraft::commands {
 namespace {
@@ -50,7 +51,7 @@ class JsonRead {
   void integer(std::size_t value) { reply.integer(static_cast<std::int64_t>(value)); }
   void bulk(std::string_view bytes) {
     call.budget.spend_on_text(bytes.size());
-    reply.bulk(bytes);
+    call.reply_bulk(bytes);
   }
 
   JsonCall call;
@@ -69,6 +70,7 @@ class JsonRead {
 };
 
 void answer_as_resp(JsonRead& read, const json::Value& value) {
+  json::reserve_more(read.reply.out(), 0, &read.call.budget);  // so that a long reply does not grow without a yield
   switch (value.kind()) {
     case json::Kind::kNull:
       return read.reply.null();
@@ -79,7 +81,7 @@ void answer_as_resp(JsonRead& read, const json::Value& value) {
     case json::Kind::kDouble:
       return read.call.budget.spend(10), read.reply.number(value.number());
     case json::Kind::kString:
-      return read.bulk(value.string(read.scratch));
+      return read.bulk(value.string(read.scratch, &read.call.budget));
     case json::Kind::kArray:
     case json::Kind::kObject:
       break;
@@ -88,7 +90,7 @@ void answer_as_resp(JsonRead& read, const json::Value& value) {
   read.reply.array(1 + value.size(&budget) * (value.is_object() ? 2 : 1));
   read.reply.simple(value.is_object() ? "{" : "[");
   for (auto child = value.first(); child && read.within_limits(); child = child->next(&budget)) {
-    if (value.is_object()) read.bulk(child->name(read.scratch));
+    if (value.is_object()) read.bulk(child->name(read.scratch, &budget));
     answer_as_resp(read, *child);
   }
 }
@@ -127,7 +129,7 @@ void json_strlen(Context& context) {
   if (!read.document) return read.path.legacy() ? context.reply.null() : context.reply.error(kNoSuchDocument);
   if (read.path.legacy() && read.matches.empty()) return context.reply.error(read.path.missing());
   read.answer_kind(json::Kind::kString, "string", [&](const json::Value& match) {
-    const std::size_t size = match.string(read.scratch).size();
+    const std::size_t size = match.string(read.scratch, &read.call.budget).size();
     read.call.budget.spend_on_text(size);
     read.integer(size);
   });
@@ -159,7 +161,7 @@ void json_objkeys(Context& context) {
   read.answer_kind(json::Kind::kObject, "object", [&](const json::Value& match) {
     context.reply.array(match.size(&read.call.budget));
     for (auto member = match.first(); member && read.within_limits(); member = member->next(&read.call.budget)) {
-      read.bulk(member->name(read.scratch));
+      read.bulk(member->name(read.scratch, &read.call.budget));
     }
   });
 }

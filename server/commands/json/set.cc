@@ -7,6 +7,7 @@
 #include "server/commands/memory_claims.h"
 #include "server/commands/table/json.h"
 #include "server/commands/transient_memory.h"
+#include "server/json/long_text.h"
 #include "server/json/merge.h"
 
 namespace redraft::commands {
@@ -24,7 +25,7 @@ Result<bool> add_json_member(const json::Value& root, const JsonPath& path, cons
   const json::Value& parent = parents.front();
   if (Status fits = check_json_depth(parent.depth() + 1, value.depth); !fits) return fits.error();
   std::string member = parent.empty() ? "\"" : ",\"";
-  member.append(*name).append("\":").append(value.text);
+  json::append_long(member.append(*name).append("\":"), value.text, &edits.budget());
   edits.append(parent, edits.keep(std::move(member)));
   return true;
 }

@@ -7,6 +7,7 @@
 #include "server/commands/json/call.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/table/json.h"
+#include "server/json/long_text.h"
 #include "server/json/print.h"
 
 namespace redraft::commands {
@@ -67,7 +68,7 @@ class JsonWrite {
     if (!path.legacy()) reply.array(outcomes.size());
     for (const auto& [number, text] : outcomes) {
       call.budget.spend_on_text(text.size());
-      number ? reply.integer(static_cast<std::int64_t>(*number)) : text.empty() ? reply.null() : reply.bulk(text);
+      number ? reply.integer(static_cast<std::int64_t>(*number)) : text.empty() ? reply.null() : call.reply_bulk(text);
     }
   }
 
@@ -149,7 +150,8 @@ void insert_json_elements(Context& context, std::size_t first_value, std::option
     if (joined.size() + value->text.size() > json::kTextMax) {
       return context.reply.error(std::string("ERR ").append(json::kTooLarge));
     }
-    joined.append(value->text).append(",");
+    json::append_long(joined, value->text, &write.call.budget);
+    joined += ',';
     depth = std::max(depth, value->depth);
   }
   if (!write.open(2)) return;
@@ -228,10 +230,10 @@ void json_strappend(Context& context) {
   const json::Value suffix(parsed->text);
   if (!suffix.is_string()) return context.reply.error(wrong_json_type("string", suffix));
   std::string scratch;
-  const std::size_t added = suffix.string(scratch).size();
+  const std::size_t added = suffix.string(scratch, &write.call.budget).size();
   const auto change = [&](const json::Value& value) -> JsonOutcome {
     write.edits->append(value, parsed->text.substr(1, parsed->text.size() - 2));
-    const std::size_t size = value.string(scratch).size();
+    const std::size_t size = value.string(scratch, &write.call.budget).size();
     write.call.budget.spend_on_text(size);
     return JsonWrite::Outcome{.number = size + added};
   };

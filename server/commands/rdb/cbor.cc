@@ -129,11 +129,8 @@ class CborReader {
         return to_.integer(static_cast<std::int64_t>(~head.argument));
       case CborMajor::kBytes:
         return from_.fail();
-      case CborMajor::kText: {
-        const std::string_view text = read_string(head, CborMajor::kText);
-        steps_.step(text.size());
-        return to_.string(text);
-      }
+      case CborMajor::kText:
+        return to_.string(read_string(head, CborMajor::kText));
       case CborMajor::kArray:
         to_.begin_array();
         while (has_child(head)) read_item();

@@ -59,11 +59,8 @@ void read_json_tree(PieceReader& from, json::Builder& to, store::Steps& steps) {
   switch (from.integer()) {
     case kNull:
       return to.null();
-    case kText: {
-      const std::string_view text = from.string(scratch);
-      steps.step(text.size());
-      return to.string(text);
-    }
+    case kText:
+      return to.string(from.string(scratch));
     case kDouble:
       return to.number(from.number());
     case kInteger:
@@ -100,7 +97,7 @@ std::unique_ptr<store::Object> load_json(store::Store& store, std::uint64_t enco
     return parsed ? store::Json::make(store, parsed->text) : nullptr;
   }
   // The text can be ten times as long as these encodings.
-  json::Builder builder([&bytes](std::size_t grown) { return bytes.spend(grown); });
+  json::Builder builder([&bytes](std::size_t grown) { return bytes.spend(grown); }, budget);
   store::Steps steps(breather);
   if (encoding == kJsonTree) {
     read_json_tree(from, builder, steps);
@@ -108,7 +105,7 @@ std::unique_ptr<store::Object> load_json(store::Store& store, std::uint64_t enco
     from.expect(read_cbor(from.string(scratch), builder, steps));
   }
   if (!from.finish()) return nullptr;
-  const Result<std::string> text = builder.finish(&budget);
+  const Result<std::string> text = builder.finish();
   return text ? store::Json::make(store, *text) : nullptr;
 }
 
