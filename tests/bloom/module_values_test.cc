@@ -23,14 +23,18 @@ std::string module_value(const std::string& name, std::uint64_t version, const s
   return rdb::module_bytes(name, version, pieces).insert(0, 1, rdb::kModule2);
 }
 
-std::string cbor_value(std::string_view hex) {
+std::string bytes_of(std::string_view hex) {
   std::string bytes;
   for (; !hex.empty(); hex.remove_prefix(2)) {
     bytes.push_back(static_cast<char>(std::stoi(std::string(hex.substr(0, 2)), nullptr, 16)));
   }
+  return bytes;
+}
+
+std::string cbor_value(std::string_view hex) {
   std::string value = module_value("ReJSON-RL", 4, "");
   value.back() = static_cast<char>(rdb::Piece::kString);
-  rdb::put_string(value, bytes);
+  rdb::put_string(value, bytes_of(hex));
   return value.append(1, '\0');
 }
 
@@ -61,6 +65,16 @@ TEST_F(ModuleValues, AFilterIsWrittenInEncoding4) {
   EXPECT_EQ(node_.dump("f"), value);
   node_.level = kSecondLevel;
   EXPECT_EQ(node_.restore("f", value), kBadFormat);
+}
+
+// The payload is what DUMP returned in Redis 8.10 after the same BF.INSERT, as recorded in the tests of KiviDB.
+TEST_F(ModuleValues, AFilterFromRedisEqualsOurOwn) {
+  const std::string payload = bytes_of(
+      "07813016e5a289bef80402030201020502030232049a9999999999993f0206040bd81f7830b61e40024180020005301000000000000120"
+      "0040200000c2000000000008001000000000008400000000000400020000000020000080100000000203000f000ec4213c2476ee3a");
+  ASSERT_EQ(node_.run({"RESTORE", "theirs", "0", payload}), "+OK\r\n");
+  node_.run({"BF.INSERT", "ours", "CAPACITY", "50", "ERROR", "0.05", "EXPANSION", "3", "ITEMS", "a", "b", "c"});
+  EXPECT_EQ(node_.dump("theirs"), node_.dump("ours"));
 }
 
 TEST_F(ModuleValues, InconsistentFiltersAndOtherModulesAreRefused) {
