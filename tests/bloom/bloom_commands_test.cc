@@ -97,7 +97,7 @@ TEST_F(BloomCommands, RefuseBadArgumentsAndChangeNothing) {
       {{"BF.LOADCHUNK", "f", "10", kRedisBits}, "ERR invalid chunk - Too big for current filter"},
       {{"BF.LOADCHUNK", "f", "17", kRedisBits}, "ERR invalid offset - no link found"},
       {{"BF.ADD", "s", "a"}, "WRONGTYPE"},
-      {{"BF.EXISTS", "s", "a"}, "WRONGTYPE"},
+      {{"BF.CARD", "s"}, "WRONGTYPE"},
       {{"BF.RESERVE", "s", "0.1", "10"}, "WRONGTYPE"},
       {{"GET", "f"}, "WRONGTYPE"},
   };
@@ -142,6 +142,12 @@ TEST_F(BloomCommands, CountAHugeFilterAtOnceAndYieldWhileCreatingIt) {
   node_.store->free_some(1000);
   EXPECT_GT(node_.store->garbage(), 0u);
   EXPECT_EQ(node_.free_all(), 0u);
+}
+
+TEST_F(BloomCommands, AKeyOfAnotherTypeHasNoItems) {
+  node_.run({"SET", "s", "a"});
+  EXPECT_EQ(node_.run({"BF.EXISTS", "s", "a"}), ":0\r\n");
+  EXPECT_EQ(node_.run({"BF.MEXISTS", "s", "a", "b"}), "*2\r\n:0\r\n:0\r\n");
 }
 
 TEST_F(BloomCommands, RespectMaxmemoryAndTellARedisReplicaWhatWasRefused) {

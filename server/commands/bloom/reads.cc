@@ -33,7 +33,11 @@ std::array<BloomProperty, 5> properties_of(const store::Bloom& filter) {
            {"expansion", "Expansion rate", shape.scales() ? std::optional(shape.expansion) : std::nullopt}}};
 }
 
-void answer_membership(Context& context, const store::Bloom* filter) {
+// As in Redis, a key of another type has no items.
+void answer_membership(Context& context) {
+  const store::Key* const key = context.store.find(context.db, context.argument(1));
+  const bool is_filter = key != nullptr && key->type() == store::Type::kBloom;
+  const auto* const filter = is_filter ? static_cast<const store::Bloom*>(key->object()) : nullptr;
   const std::size_t cost = filter == nullptr ? 0 : bloom_lookup_cost(*filter);
   Breaths breaths(context);
   for (const std::string_view item : context.arguments.subspan(2)) {
@@ -45,15 +49,12 @@ void answer_membership(Context& context, const store::Bloom* filter) {
 }  // namespace
 
 void bf_exists(Context& context) {
-  const store::Bloom* filter = nullptr;
-  if (find_bloom_for_read(context, filter)) answer_membership(context, filter);
+  answer_membership(context);
 }
 
 void bf_mexists(Context& context) {
-  const store::Bloom* filter = nullptr;
-  if (!find_bloom_for_read(context, filter)) return;
   context.reply.array(context.argument_count() - 2);
-  answer_membership(context, filter);
+  answer_membership(context);
 }
 
 void bf_card(Context& context) {
