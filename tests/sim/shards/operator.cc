@@ -61,6 +61,7 @@ void Operator::ask(Node& node, Command command, Then then) {
     busy_ = false;
     const resp::Reply& reply = answers[0].reply;
     last_reply_ = text + " -> " + reply.text;
+    if (answers[0].fate == Fate::kUnknown) has_unanswered_ = true;
     if (answers[0].fate != Fate::kDone || reply.type == resp::Reply::Type::kError) return;
     if (then) then(reply);
   });

@@ -25,6 +25,8 @@ class Operator {
   void finish();
   // Runs the cluster until it has accepted a CLUSTER REBALANCE.
   void rebalance_evenly();
+  // Returns true if the outcome of a command is unknown, so that it may still take effect.
+  [[nodiscard]] bool has_unanswered() const { return has_unanswered_; }
   // Checks that CLUSTER SLOTS names the leader of each slot's shard, on one node of every shard.
   void check_slots_replies();
 
@@ -56,6 +58,7 @@ class Operator {
   std::map<std::uint64_t, std::string> names_;  // by node
   Shard* leaving_ = nullptr;
   std::string last_reply_;
+  bool has_unanswered_ = false;
   bool busy_ = false;
   bool running_ = false;
 };

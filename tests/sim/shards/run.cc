@@ -13,6 +13,8 @@ namespace redraft::sim::shards {
 namespace {
 
 constexpr std::uint64_t kSettleLimit_us = 60'000'000;
+// After this time, no node retries a CLUSTER command any more.
+constexpr std::uint64_t kAdminRetriesEnd_us = 15'000'000;
 constexpr std::uint64_t kCalmLoad_us = 40'000;
 // Without faults, only a deadlock keeps a key locked for this long.
 constexpr std::uint64_t kCalmLockMax_us = 900'000;
@@ -71,7 +73,14 @@ class Run {
     if (!cluster_.plan.ends_balanced) return;
     operator_.rebalance_evenly();
     settle();
-    check_balance();
+    if (imbalance() && operator_.has_unanswered()) {
+      // A move that the operator gave up on may have started after the rebalance.
+      cluster_.run_for(kAdminRetriesEnd_us);
+      settle();
+      operator_.rebalance_evenly();
+      settle();
+    }
+    if (const Verdict uneven = imbalance()) cluster_.fail(*uneven);
   }
 
   void work_calmly() {
@@ -152,15 +161,14 @@ class Run {
     cluster_.fail("a minute after the last fault, " + obstacle.value_or(""));
   }
 
-  void check_balance() {
+  [[nodiscard]] Verdict imbalance() const {
     std::vector<std::uint32_t> counts;
     for (const auto& shard : cluster_.shards()) {
       if (!shard->retired()) counts.push_back(shard->newest().served.count());
     }
     const auto [least, most] = std::ranges::minmax(counts);
-    if (most - least <= 1) return;
-    cluster_.fail("after a rebalance, the shards have " + std::to_string(least) + " to " + std::to_string(most) +
-                  " slots");
+    if (most - least <= 1) return std::nullopt;
+    return "after a rebalance, the shards have " + std::to_string(least) + " to " + std::to_string(most) + " slots";
   }
 
   void check_state(Shard& shard) {
