@@ -119,6 +119,14 @@ class DocumentRecipes(unittest.TestCase):
             _, _, found, groups = replies(search.splitlines())
             self.assertEqual((found[:2], groups), ([1, b"item:1"], [1, [b"color", b"red", b"mean", b"12"]]))
 
+    @runs("search.md", "FT.CREATE open")
+    def test_an_index_with_a_filter(self, create):
+        with Cluster(1) as cluster, cluster.wait_leader().connect() as node:
+            node.ask(*shlex.split(create))
+            for number, (state, total) in enumerate((("closed", 10), ("new", 10), ("new", 9))):
+                node.ask("HSET", f"order:{number}", "state", state, "total", total)
+            self.assertEqual(node.ask("FT.SEARCH", "open", "*", "NOCONTENT"), [1, b"order:1"])
+
 
 class Recipes(unittest.TestCase):
     names = itertools.count()

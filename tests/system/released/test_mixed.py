@@ -14,7 +14,7 @@ import unittest
 from pathlib import Path
 
 from cluster import SERVER, Cluster, free_ports, wait_for
-from durability.test_same_everywhere import FUNCTIONS, chance
+from durability.test_same_everywhere import FUNCTIONS, ITERATES, chance
 from fuzz import payloads
 from fuzz_grammar import FAMILIES, Generator
 from load import Load
@@ -23,6 +23,10 @@ from resp import Connection, command
 
 SECONDS = 600 if os.environ.get("REDRAFT_LONG") else 0
 BATCH, BATCHES = 50, 20
+# Below feature level 3, the order of KEYS depends on when a node has freed its expired keys. Nodes of one release
+# diverge too if a script stores that order.
+ITERATES_IN_ORDER = "local names = redis.call('KEYS','*') table.sort(names) " + ITERATES.replace(
+    "redis.call('KEYS','*')", "names")
 
 
 class Mixed(unittest.TestCase):
@@ -33,6 +37,7 @@ class Mixed(unittest.TestCase):
             leader.ask("FUNCTION", "LOAD", "REPLACE", FUNCTIONS)
             for _ in range(BATCHES):
                 batch = [chance(rng) if rng.random() < 0.3 else self.generator.command() for _ in range(BATCH)]
+                batch = [[ITERATES_IN_ORDER if word == ITERATES else word for word in words] for words in batch]
                 leader.send_raw(b"".join(command(*words) for words in batch))
                 good += sum(not leader.read().is_error for _ in batch)
         return good
