@@ -15,6 +15,8 @@ namespace {
 constexpr std::uint64_t kSettleLimit_us = 60'000'000;
 // After this time, no node retries a CLUSTER command any more.
 constexpr std::uint64_t kAdminRetriesEnd_us = 15'000'000;
+// A handshake that a fault has interrupted is given up after 2 s, by a check that runs once a second.
+constexpr std::uint64_t kLinksRecover_us = 3'200'000;
 constexpr std::uint64_t kCalmLoad_us = 40'000;
 // Without faults, only a deadlock keeps a key locked for this long.
 constexpr std::uint64_t kCalmLockMax_us = 900'000;
@@ -66,6 +68,7 @@ class Run {
 
   void recover() {
     faults_.heal();
+    calm_from_us_ = cluster_.now_us() + kLinksRecover_us;
     load_.stop();
     operator_.finish();
     load_.finish_requests();
@@ -84,6 +87,7 @@ class Run {
   }
 
   void work_calmly() {
+    if (cluster_.now_us() < calm_from_us_) cluster_.run_for(calm_from_us_ - cluster_.now_us());
     watch_locks();
     load_.start(true);
     cluster_.run_for(kCalmLoad_us);
@@ -195,6 +199,7 @@ class Run {
   Load load_{cluster_};
   Operator operator_{cluster_, load_};
   Faults faults_{cluster_, load_};
+  std::uint64_t calm_from_us_ = 0;
   std::map<std::pair<const Shard*, store::AttemptId>, std::uint64_t> locked_since_us_;  // only looked up
 };
 
