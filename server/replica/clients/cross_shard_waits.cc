@@ -112,7 +112,9 @@ CrossShardWaits::Step CrossShardWaits::ask(Session& session, Wait& wait) {
   Attempts::Requests requests;
   for (auto& [shard, probes] : wait.request.probes(group_.state().store()->shards())) {
     if (shard == store::kNoShard) return fail(session, wait, kUnassignedSlotError);
-    requests[shard] = {.type = polls ? ShardStep::Type::kPoll : ShardStep::Type::kAwait, .probes = std::move(probes)};
+    requests[shard] = {.type = polls ? ShardStep::Type::kPoll : ShardStep::Type::kAwait,
+                       .index = protocol_.known_index_of(shard),
+                       .probes = std::move(probes)};
   }
   wait.attempt = protocol_.attempts().begin(session.id(), std::move(requests),
                                             Attempts::kPatience_us + (polls ? 0 : KeyWaits::kHold_us));
@@ -135,13 +137,20 @@ std::optional<CrossShardWaits::Step> CrossShardWaits::take_answers(Session& sess
 }
 
 // A locked key may be part of a write that has been acknowledged, so only a lock of its own tells the request more.
+// The shards answer at different times, so the same holds for a key that has changed since the poll began: an element
+// may have moved from it to a key that was polled earlier.
 std::optional<CrossShardWaits::Step> CrossShardWaits::take_poll(Session& session, Wait& wait) {
-  wait.has_polled = true;
-  bool may_be_ready = false;
+  bool is_ready = false;
+  bool is_uncertain = false;
   for (const KeyReadiness& key : wait.request.readiness()) {
     if (key.state == KeyReadiness::State::kWrongType || key.state == KeyReadiness::State::kFails) return Step::kTry;
-    may_be_ready = may_be_ready || key.locked || key.state == KeyReadiness::State::kReady;
+    is_ready = is_ready || key.state == KeyReadiness::State::kReady;
+    is_uncertain = is_uncertain || key.locked;
   }
+  // The first poll often names an old state. Its answers bring newer ones, and a second poll is cheaper than locks.
+  if (!is_ready && is_uncertain && !std::exchange(wait.has_repeated_poll, true)) return std::nullopt;
+  wait.has_polled = true;
+  const bool may_be_ready = is_ready || is_uncertain;
   if (!may_be_ready) block(session, wait);
   return may_be_ready && has_turn(wait) ? std::optional(Step::kTry) : std::nullopt;
 }

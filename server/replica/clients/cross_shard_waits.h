@@ -41,6 +41,7 @@ class CrossShardWaits {
     std::uint64_t ticket = 0;  // its place in the line
     Phase phase = Phase::kPolling;
     bool has_polled = false;
+    bool has_repeated_poll = false;
     bool has_blocked = false;  // the keys were found empty, so it may time out
     std::optional<bool> unblocked_with_error = {};
     std::optional<AttemptId> attempt = {};

@@ -33,6 +33,11 @@ class CommitProtocol final : private ShardStepListener {
   [[nodiscard]] std::uint64_t lock_changes() const { return lock_changes_; }
   // While moves are paused, this shard locks no further slots for them.
   void pause_moves(bool paused) { mover_.set_paused(paused); }
+  // Returns a log index that `shard` has applied already.
+  [[nodiscard]] std::uint64_t known_index_of(ShardId shard) const {
+    const StepChannel::Progress* const progress = channel_.progress_of(shard);
+    return progress == nullptr ? 0 : progress->applied;
+  }
   [[nodiscard]] Participant& participant() { return participant_; }
   [[nodiscard]] const RemoteReads& remote_reads() const { return remote_reads_; }
   [[nodiscard]] Attempts& attempts() { return attempts_; }

@@ -54,7 +54,7 @@ KeyReadiness probe_xreadgroup(Group& group, std::uint32_t db, const store::Key* 
 
 }  // namespace
 
-std::vector<KeyReadiness> probe_keys(Group& group, std::string_view probes) {
+std::vector<KeyReadiness> probe_keys(Group& group, std::string_view probes, std::optional<std::uint64_t> since) {
   store::Store& store = *group.state().store();
   std::vector<KeyReadiness> results;
   std::vector<std::string_view> arguments;
@@ -79,7 +79,8 @@ std::vector<KeyReadiness> probe_keys(Group& group, std::string_view probes) {
       results.push_back(is_xread ? probe_xread(key, arguments.back()) : probe_pop(command, key));
     }
     const std::uint32_t slot = store::slot_of(name);
-    results.back().locked = store.shards().locks.blocks_key(name, slot);
+    results.back().locked =
+        store.shards().locks.blocks_key(name, slot) || (since && store.changed_since(header.db, name, *since));
     results.back().foreign = !store.shards().slots.serves(slot);
   }
   return results;

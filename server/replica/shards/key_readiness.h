@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,15 +22,17 @@ struct KeyReadiness {
   };
 
   State state = State::kBlocks;
-  bool locked = false;
+  bool locked = false;       // in a poll also: the key has changed since the state that the poll names
   bool foreign = false;      // this shard does not serve the key
   std::string last_id = {};  // for XREAD with "$": the id that it stands for
 
   [[nodiscard]] bool unblocks() const { return state == State::kReady || state == State::kFails; }
 };
 
-// Inspects the applied state for each of `probes`, which are blocking commands that wait for their first key.
-[[nodiscard]] std::vector<KeyReadiness> probe_keys(Group& group, std::string_view probes);
+// Inspects the applied state for each of `probes`, which are blocking commands that wait for their first key. With
+// `since`, a key that has changed after that log index counts as locked.
+[[nodiscard]] std::vector<KeyReadiness> probe_keys(Group& group, std::string_view probes,
+                                                   std::optional<std::uint64_t> since = std::nullopt);
 
 [[nodiscard]] std::string encode_readiness(const std::vector<KeyReadiness>& keys);
 // Returns an empty vector if the bytes are malformed.

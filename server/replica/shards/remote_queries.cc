@@ -83,7 +83,7 @@ void RemoteQueries::reset() {
 }
 
 void RemoteQueries::answer_poll(const ShardStep& step) {
-  const std::vector<KeyReadiness> keys = probe_keys(group_, step.probes);
+  const std::vector<KeyReadiness> keys = probe_keys(group_, step.probes, step.index);
   const bool has_moved = std::ranges::any_of(keys, &KeyReadiness::foreign);
   channel_.send(step.id.shard, {.type = ShardStep::Type::kValues,
                                 .id = step.id,

@@ -66,7 +66,7 @@ struct ShardStep {
     kConfirm,    // watched, last: it belongs to the second round
     kConfirmed,  // answers kConfirm: outcome, last: as in the request
     kQuery,      // db, probes: one command without keys. The answer has slots, index: the key count, data: the reply
-    kPoll,       // probes. The answer has outcome and readiness
+    kPoll,       // probes, index: a state from before the poll. The answer has outcome and readiness
     kAwait,      // probes. The answer is kChanged once a command would not block, or kOk after a while
   };
 
