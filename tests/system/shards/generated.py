@@ -12,11 +12,13 @@ from cluster import BUILD
 LEFT_OUT = {b"spop", b"randomkey", b"scan", b"clusterscan", b"script", b"function", b"select", b"migrate"}
 FOR_ALL_KEYS = {b"flushall", b"flushdb", b"swapdb", b"dbsize", b"keys"}
 SCRIPT_CALLS = {b"eval", b"eval_ro", b"evalsha", b"evalsha_ro", b"fcall", b"fcall_ro"}
+ACCESS_STATISTICS = ([b"object", b"idletime"], [b"object", b"freq"])
 TIME_OPTIONS = {b"ex", b"px", b"exat", b"pxat"}
 TIME_COMMANDS = re.compile(rb"h?p?expire(at)?|p?setex|restore(-asking)?")
 FUTURE_S = 4_102_444_800  # where the generator's clock starts
 # Expiry times lie at least this far apart, so that their order does not depend on delays.
 TIME_STEP_S = 1000
+TIME_STEPS = 50_000
 
 UNORDERED = {b"smembers", b"sinter", b"sunion", b"sdiff", b"hkeys", b"hvals", b"keys"}
 ARBITRARY = {b"srandmember", b"hrandfield", b"zrandmember", b"dump", b"memory", b"object", b"hscan", b"sscan", b"zscan"}
@@ -52,9 +54,16 @@ def calls_of_script(words):
     return calls
 
 
+def script_request(database, commands):
+    """A script may read access statistics only if it does not go through the log. That depends on where its keys are
+    and on whether it has written on that node before, so these calls are left out."""
+    kept = [words for words in commands if [word.lower() for word in words[:2]] not in ACCESS_STATISTICS]
+    return Request("script", database, kept, [])
+
+
 class Adapter:
     def __init__(self, rng):
-        self.steps = iter(rng.sample(range(1, 50_000), 20_000))
+        self.steps = iter(rng.sample(range(1, TIME_STEPS), 20_000))
 
     def distant_time(self, word, unit):
         """Replaces a valid expiry time with one that no test lives to see. `unit` is the option or command."""
@@ -112,7 +121,7 @@ class Adapter:
             elif name == b"watch":
                 watched.append(words[1])
             elif name in SCRIPT_CALLS:
-                yield Request("script", database, self.adapt(words), [])
+                yield script_request(database, self.adapt(words))
             else:
                 for adapted in [words] if name in FOR_ALL_KEYS else self.adapt(words):
                     yield Request("command", database, [adapted], [])
@@ -158,7 +167,7 @@ def are_close(words, ours, expected):
     if not isinstance(ours, int) or not isinstance(expected, int) or expected < 0:
         return ours == expected
     scale = 1000 if b"p" in words[0].lower()[:2] else 1
-    was_absolute = b"time" in words[0].lower() and expected >= FUTURE_S * scale
+    was_absolute = b"time" in words[0].lower() and 0 <= expected / scale - FUTURE_S <= TIME_STEPS * TIME_STEP_S
     return (0 if was_absolute else -10 * scale) <= ours - expected <= 30 * scale
 
 

@@ -14,7 +14,7 @@ import unittest
 
 from cluster import SANITIZED, Cluster, wait_for
 from resp import Connection
-from shards.generated import FOR_ALL_KEYS, Adapter, Request, are_equivalent, plain_with_errors
+from shards.generated import FOR_ALL_KEYS, Adapter, Request, are_equivalent, plain_with_errors, script_request
 from shards.routing import Movable, RoutingClient, new_id, pipeline, redirect_in, transaction
 from shards.sharded import ask
 
@@ -102,6 +102,11 @@ class Generated(unittest.TestCase):
         replies = pipeline(self.reference, [("COMMAND", "GETKEYS", *words) for words in commands])
         return [key for reply in replies if not reply.is_error for key in reply.plain()]
 
+    def may_write(self, commands):
+        replies = pipeline(self.reference, [("COMMAND", "GETKEYSANDFLAGS", *words) for words in commands])
+        return any(flag in (b"insert", b"update", b"delete") for reply in replies if not reply.is_error
+                   for _, flags in reply.plain() for flag in flags)
+
     def assert_equivalent(self, request, ours, expected):
         self.count += len(request.commands)
         self.history.append(f"{str(request)[:1500]} -> {str(expected)[:200]}")
@@ -112,9 +117,9 @@ class Generated(unittest.TestCase):
             differences = [(words, *pair) for words, *pair in replies if not are_equivalent(words, *pair)]
         else:
             differences = [] if ours == expected else [(request.kind, ours, expected)]
-        for words, *pair in differences:
-            self.fail("\n".join([*self.history, str(words)[:300], *(f"{side}: {str(reply)[:2000]}" for side, reply
-                                                                    in zip(("shards", "one node"), pair))]))
+        for words, sharded, single in differences:
+            self.fail("\n".join([str(words)[:300], f"shards: {str(sharded)[:2000]}", f"one node: {str(single)[:2000]}",
+                                 "The latest requests, oldest first:", *self.history]))
 
     def run_request(self, request, once_id=None):
         keys = self.keys_of(request.commands)
@@ -184,12 +189,14 @@ class Generated(unittest.TestCase):
                 self.run_on_all_shards(request.database, request.commands[0])
             elif request.watched:
                 self.run_watching(request, previous)
-            elif request.kind == "transaction" and self.keys_of(request.commands) and self.rng.random() < 0.3:
+            # A repeated transaction that only reads may get its stored reply or a new one.
+            elif request.kind == "transaction" and self.may_write(request.commands) and self.rng.random() < 0.3:
                 with_ids.append((request, new_id()))
                 self.run_request(*with_ids[-1])
                 self.run_request(*self.rng.choice(with_ids))
             else:
-                previous = request._replace(kind="script") if request.kind == "transaction" else request
+                is_transaction = request.kind == "transaction"
+                previous = script_request(request.database, request.commands) if is_transaction else request
                 self.run_request(request)
             if number % REQUESTS_PER_MOVE == 0:
                 self.mover.due.release()
