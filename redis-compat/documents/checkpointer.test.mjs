@@ -2,13 +2,21 @@
 import { RedisSaver } from '@langchain/langgraph-checkpoint-redis';
 import { validate } from '@langchain/langgraph-checkpoint-validation';
 
-import { parseServer } from './common.mjs';
+import { connect, parseServer } from './common.mjs';
 
-validate({
-  checkpointerName: '@langchain/langgraph-checkpoint-redis',
-  createCheckpointer: () => RedisSaver.fromUrl(parseServer(process.env.REDRAFT_SERVER_PORT).url),
-  async destroyCheckpointer(checkpointer) {
-    await checkpointer.client.flushAll();
-    await checkpointer.end();
-  },
-});
+const server = parseServer(process.env.REDRAFT_SERVER_PORT);
+const CHECKPOINTERS = {
+  RESP2: () => RedisSaver.fromUrl(server.url),
+  RESP3: async () => new RedisSaver(await connect(server, 3)),
+};
+
+for (const [checkpointerName, createCheckpointer] of Object.entries(CHECKPOINTERS)) {
+  validate({
+    checkpointerName,
+    createCheckpointer,
+    async destroyCheckpointer(checkpointer) {
+      await checkpointer.client.flushAll();
+      await checkpointer.end();
+    },
+  });
+}

@@ -1,21 +1,34 @@
 // What the applications in this directory share.
-import { createClient, createCluster } from 'redis';
+import assert from 'node:assert/strict';
+
+import * as nodeRedis6 from 'node-redis-6';
+import * as nodeRedis4 from 'redis';
 
 // The driver names the server as `PORT` for a plain client, or as `cluster:PORT` for a cluster client.
 export function parseServer(text) {
   return { url: `redis://127.0.0.1:${text.split(':').at(-1)}`, isCluster: text.startsWith('cluster:') };
 }
 
-// Runs `work` with a connected client of the given library, which defaults to node-redis 4.
-export async function withClient(server, work, library = { createClient, createCluster }, options = {}) {
+// Returns a connected client for one protocol. The libraries depend on node-redis 4, which has no RESP3. They accept
+// any client though, so they get node-redis 6 for RESP3.
+export async function connect(server, RESP, library = RESP === 2 ? nodeRedis4 : nodeRedis6) {
   const client = server.isCluster
-    ? library.createCluster({ rootNodes: [{ url: server.url }], ...options })
-    : library.createClient({ url: server.url, ...options });
+    ? library.createCluster({ rootNodes: [{ url: server.url }], RESP })
+    : library.createClient({ url: server.url, RESP });
   await client.connect();
-  try {
-    await work(client);
-  } finally {
-    await (client.close ? client.close() : client.disconnect());
+  return client;
+}
+
+// Runs `work` with a client and a name for its keys, first in RESP2 and then in RESP3.
+export async function inBothProtocols(server, work, library) {
+  for (const RESP of [2, 3]) {
+    const client = await connect(server, RESP, library);
+    try {
+      if (!server.isCluster) assert.match(await client.sendCommand(['CLIENT', 'INFO']), new RegExp(` resp=${RESP}`));
+      await work(client, `resp${RESP}`);
+    } finally {
+      await (client.close ? client.close() : client.disconnect());
+    }
   }
 }
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 
 import { RedisVectorStore } from '@langchain/redis';
 
-import { embeddings, withClient } from './common.mjs';
+import { embeddings, inBothProtocols } from './common.mjs';
 
 const TEXTS = ['banana and papaya', 'fizzy jazz buzz', 'moon room noon', 'crisp strips', 'bandana cabana'];
 // The store escapes quotes in its metadata text, so only the inner words of a value can be searched for.
@@ -17,17 +17,17 @@ const storeOn = (redisClient, indexName) =>
   });
 
 export const write = (server) =>
-  withClient(server, async (client) => {
+  inBothProtocols(server, async (client, name) => {
     // The store numbers the second batch from FT.INFO's count of documents.
-    await storeOn(client, 'texts').addDocuments(documents.slice(0, 3));
-    await storeOn(client, 'texts').addDocuments(documents.slice(3));
-    await storeOn(client, 'dropped').addDocuments(documents);
-    await storeOn(client, 'dropped').delete({ deleteAll: true });
+    await storeOn(client, `${name}-texts`).addDocuments(documents.slice(0, 3));
+    await storeOn(client, `${name}-texts`).addDocuments(documents.slice(3));
+    await storeOn(client, `${name}-dropped`).addDocuments(documents);
+    await storeOn(client, `${name}-dropped`).delete({ deleteAll: true });
   });
 
 export const check = (server) =>
-  withClient(server, async (client) => {
-    const store = storeOn(client, 'texts');
+  inBothProtocols(server, async (client, name) => {
+    const store = storeOn(client, `${name}-texts`);
     const ranks = (found) => found.map((document) => document.metadata.rank);
     for (const { pageContent, metadata } of documents) {
       const [[nearest, distance]] = await store.similaritySearchWithScore(pageContent, 1);
@@ -40,6 +40,6 @@ export const check = (server) =>
     const filter = { kind: 'even', rank: { min: 1 } };
     const filtered = await store.similaritySearchVectorWithScoreAndMetadata(query, 5, filter);
     assert.deepEqual(filtered.map(([document]) => document.pageContent), [TEXTS[4], TEXTS[2]]);
-    assert.equal(await storeOn(client, 'dropped').checkIndexExists(), false);
-    assert.deepEqual(await client.keys('doc:dropped:*'), []);
+    assert.equal(await storeOn(client, `${name}-dropped`).checkIndexExists(), false);
+    assert.deepEqual(await client.keys(`doc:${name}-dropped:*`), []);
   });

@@ -5,9 +5,9 @@ import { Annotation, END, START, StateGraph } from '@langchain/langgraph';
 import { RedisSaver } from '@langchain/langgraph-checkpoint-redis';
 import { RedisStore } from '@langchain/langgraph-checkpoint-redis/store';
 
-import { DIMENSIONS, embeddings, withClient } from './common.mjs';
+import { DIMENSIONS, embeddings, inBothProtocols } from './common.mjs';
 
-const THREADS = ['ann@example.org', 'f81d4fae-7dec-11d0', 'third thread'];
+const threadsOf = (name) => [`${name}@example.org`, `f81d4fae-7dec-${name}`, `third ${name}`];
 const NOTES = { fruit: 'banana and papaya', buzz: 'fizzy jazz buzz', moon: 'moon room noon' };
 const State = Annotation.Root({ steps: Annotation({ reducer: (old, more) => old.concat(more), default: () => [] }) });
 
@@ -22,9 +22,9 @@ const graphOn = (client) =>
 const storeOn = (client) => new RedisStore(client, { index: { dims: DIMENSIONS, embed: embeddings } });
 
 export const write = (server) =>
-  withClient(server, async (client) => {
+  inBothProtocols(server, async (client, name) => {
     for (const input of ['first', 'second']) {
-      for (const thread_id of THREADS) {
+      for (const thread_id of threadsOf(name)) {
         await graphOn(client).invoke({ steps: [input] }, { configurable: { thread_id } });
       }
     }
@@ -38,9 +38,9 @@ export const write = (server) =>
   });
 
 export const check = (server) =>
-  withClient(server, async (client) => {
+  inBothProtocols(server, async (client, name) => {
     const graph = graphOn(client);
-    for (const thread_id of THREADS) {
+    for (const thread_id of threadsOf(name)) {
       const config = { configurable: { thread_id } };
       assert.deepEqual((await graph.getState(config)).values.steps, ['first', 'plan', 'act', 'second', 'plan', 'act']);
       const steps = [];

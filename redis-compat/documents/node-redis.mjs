@@ -3,17 +3,13 @@ import assert from 'node:assert/strict';
 
 import * as library from 'node-redis-6';
 
-import { withClient } from './common.mjs';
+import { inBothProtocols } from './common.mjs';
 
 const COLORS = ['red', 'green', 'dark blue'];
 const item = (i) => ({ title: `item number${i}`, color: COLORS[i % 3], price: i, at: [i, 1] });
 const ITEMS = Array.from({ length: 30 }, (_, i) => item(i));
 const WORDS = Array.from({ length: 300 }, (_, i) => `word${i}`);
 const plain = (value) => JSON.parse(JSON.stringify(value));
-
-async function inBothProtocols(server, work) {
-  for (const RESP of [2, 3]) await withClient(server, (client) => work(client, `resp${RESP}`), library, { RESP });
-}
 
 async function editDocument({ json }, key) {
   const path = '$.list';
@@ -115,7 +111,7 @@ export const write = (server) =>
     for (const isNew of [true, false]) assert.equal(await client.bf.add(`${name}-filter`, 'a'), isNew);
     await client.bf.mAdd(`${name}-filter`, WORDS);
     await copyFilter(client, `${name}-filter`, `${name}-copy`);
-  });
+  }, library);
 
 export const check = (server) =>
   inBothProtocols(server, async (client, name) => {
@@ -127,4 +123,4 @@ export const check = (server) =>
       assert.equal(await client.bf.card(key), WORDS.length + 1);
       assert.equal((await client.bf.info(key))['Number of filters'], 3);
     }
-  });
+  }, library);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 
 import { Repository, Schema } from 'redis-om';
 
-import { withClient } from './common.mjs';
+import { inBothProtocols } from './common.mjs';
 
 const FIELDS = {
   name: { type: 'string' },
@@ -24,11 +24,13 @@ const PEOPLE = Array.from({ length: 24 }, (_, i) => ({
   skills: i % 4 ? ['c++', 'go'] : ['sql'],
   home: CITIES[i % 5 ? 0 : 1],
 }));
+// Redis OM puts a word in single quotes. They turn stemming off in dialect 2, which node-redis 6 asks for.
+const RUN = { resp2: 'run', resp3: 'running' };
 // Each search with the condition that it stands for.
-const SEARCHES = [
+const searchesOf = (name) => [
   [(all) => all, () => true],
   [(all) => all.where('name').eq('Mary-Jo 7'), (one) => one.age === 27],
-  [(all) => all.where('bio').matches('run'), (one) => one.bio.includes('running')],
+  [(all) => all.where('bio').matches(RUN[name]), (one) => one.bio.includes('running')],
   [(all) => all.where('bio').matchesExactly('writes compilers'), (one) => one.bio.includes('writes')],
   [(all) => all.where('age').between(25, 30).and('active').true(), (one) => [26, 28, 30].includes(one.age)],
   [(all) => all.where('age').gt(40).or('skills').contains('sql'), (one) => one.age > 40 || one.skills[0] === 'sql'],
@@ -37,12 +39,12 @@ const SEARCHES = [
   [(all) => all.where('home').inRadius((area) => area.origin(0, 51.5).radius(50).km), (one) => one.home === CITIES[1]],
 ];
 
-const repositories = (client) =>
-  ['JSON', 'HASH'].map((dataStructure) => new Repository(new Schema(dataStructure, FIELDS, { dataStructure }), client));
+const repositories = (client, name) =>
+  ['JSON', 'HASH'].map((type) => new Repository(new Schema(`${name}-${type}`, FIELDS, { dataStructure: type }), client));
 
 export const write = (server) =>
-  withClient(server, async (client) => {
-    for (const repository of repositories(client)) {
+  inBothProtocols(server, async (client, name) => {
+    for (const repository of repositories(client, name)) {
       await repository.save('removed', PEOPLE[0]);
       for (const [i, person] of PEOPLE.entries()) {
         if (i === 10) await repository.createIndex();
@@ -53,10 +55,10 @@ export const write = (server) =>
   });
 
 export const check = (server) =>
-  withClient(server, async (client) => {
-    for (const repository of repositories(client)) {
+  inBothProtocols(server, async (client, name) => {
+    for (const repository of repositories(client, name)) {
       assert.deepEqual(Object.fromEntries(Object.entries(await repository.fetch('5'))), PEOPLE[5]);
-      for (const [search, condition] of SEARCHES) {
+      for (const [search, condition] of searchesOf(name)) {
         const expected = PEOPLE.filter(condition).map((person) => person.name).reverse();
         const found = await search(repository.search()).sortDescending('age').return.all();
         assert.deepEqual(found.map((person) => person.name), expected, String(search));

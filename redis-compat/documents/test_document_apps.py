@@ -1,5 +1,5 @@
-"""LangGraph, LangChain, Redis OM and node-redis, unchanged: at a leader, at a proxy port and on three shards. Each must
-find all of its data after the leaders are killed."""
+"""LangGraph, LangChain, Redis OM and node-redis, unchanged, in RESP2 and RESP3: at a leader, at a proxy port and on
+three shards. Each must find all of its data after the leaders are killed."""
 
 import json
 import os
@@ -64,7 +64,7 @@ class Applications(unittest.TestCase):
         failures = [(test["fullName"], test["failureMessages"][0][:600]) for file in results["testResults"]
                     for test in file["assertionResults"] if test["status"] == "failed"]
         self.assertEqual((done.returncode, failures[:5]), (0, []), f"{len(failures)} failures; {done.stderr}")
-        self.assertGreater(results["numPassedTests"], 700)
+        self.assertGreater(results["numPassedTests"], 1400)
 
     def test_at_the_leader(self):
         self.start(1)
