@@ -32,6 +32,9 @@ std::string_view shard_error_in_script(const store::ShardState& shards, const Co
   constexpr std::string_view kForeign =
       "Script attempted to access a non local key in a cluster node: the key is on another shard and was not declared. "
       "Pass it in KEYS, or give it the hash tag of the script's first key";
+  if ((command.categories & kSearchCategory) != 0 && is_removed_shard(shards)) {
+    return kRemovedShardError.substr(kRemovedShardError.find(' ') + 1);
+  }
   if (changes_indexes(command) && (shards.several || shards.phase == store::ShardState::Phase::kJoining)) {
     return kNestedIndexChangeError.substr(kNestedIndexChangeError.find(' ') + 1);
   }

@@ -22,6 +22,12 @@ namespace redraft::commands {
 inline constexpr std::string_view kNestedIndexChangeError =
     "ERR Search indexes cannot be changed inside a transaction or a script in a cluster with several shards";
 
+// A removed shard counts no other shards, but must not answer as if it were the whole cluster.
+[[nodiscard]] inline bool is_removed_shard(const store::ShardState& shards) {
+  return shards.phase == store::ShardState::Phase::kLeaving && !shards.several;
+}
+inline constexpr std::string_view kRemovedShardError = "CLUSTERDOWN The shard of this node was removed from the cluster";
+
 // Returns true for a command that may use keys that it does not name: a script, or SORT with patterns.
 [[nodiscard]] bool uses_whole_slots(const Command& command, std::span<const std::string_view> arguments);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/planted.h"
+#include "server/commands/shard_access.h"
 
 namespace redraft::replica {
 
@@ -14,6 +15,21 @@ constexpr std::size_t kMovableTransactionMax = std::size_t{2} << 20;
 
 constexpr std::string_view kOvertakenError =
     "ERR The command had no effect, and its reply was lost with the connection to the leader";
+
+namespace {
+
+// Returns true for a command without keys whose client expects it to act on the whole cluster.
+bool speaks_for_cluster(const Session& session, const Command& command) {
+  if ((command.categories & commands::kSearchCategory) != 0) return true;
+  if (!session.proxy.active || command.id == CommandId::kClientOnce) return false;
+  const bool changes_catalog = command.id == CommandId::kAclSetuser || command.id == CommandId::kAclDeluser ||
+                               command.id == CommandId::kAclLoad || command.id == CommandId::kConfigSet;
+  const bool uses_data =
+      command.where != commands::Where::kLocal && command.range.first == 0 && command.find_keys == nullptr;
+  return changes_catalog || uses_data;
+}
+
+}  // namespace
 
 KeyRouter::KeyRouter(const ClientServices& services, Redirects& redirects, WatchedKeys& watched_keys,
                      Idempotency& idempotency, Refusals& refusals, ShardGate& gate, CrossShardCommands& cross_shard)
@@ -29,6 +45,9 @@ KeyRouter::KeyRouter(const ClientServices& services, Redirects& redirects, Watch
 
 std::optional<bool> KeyRouter::route(Session& session, const Command& command, Arguments arguments) {
   session.proxy.sharded = session.proxy.active && state_.store()->shards().several;
+  if (commands::is_removed_shard(state_.store()->shards()) && speaks_for_cluster(session, command)) {
+    return refusals_.refuse(session, &command, commands::kRemovedShardError);
+  }
   if (gate_.hold_behind_reads(session)) return false;
   const store::SlotTable& slots = state_.store()->shards().slots;
   Transaction& transaction = session.transaction;

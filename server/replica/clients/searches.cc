@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/out_of_memory.h"
+#include "server/commands/shard_access.h"
 
 namespace redraft::replica {
 namespace {
@@ -46,6 +47,7 @@ bool Searches::run(Session& session, Pending& head, Arguments arguments) {
 bool Searches::answer(Session& session, Pending& head, Arguments arguments, std::uint64_t& work_ns) {
   resp::Writer& reply = session.writer();
   if (head.db != 0) return reply.error(commands::kSearchDatabaseError), true;
+  if (commands::is_removed_shard(state_.store()->shards())) return reply.error(commands::kRemovedShardError), true;
   if (!commands::scans_index(head.command->id)) {
     cursors_.run(session.login.user_id, head.command->id, arguments, reply);
     return true;
