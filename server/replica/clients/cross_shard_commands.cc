@@ -39,7 +39,7 @@ constexpr std::string_view kTooLargeError =
 
 std::uint64_t fetched_bytes(const Attempts::Attempt& attempt) {
   std::uint64_t bytes = 0;
-  for (const auto& [shard, part] : attempt.parts) bytes += part.answer->data.size();
+  for (const auto& [shard, part] : attempt.parts) bytes += part.request.fetch ? part.answer->data.size() : 0;
   return bytes;
 }
 
@@ -128,6 +128,9 @@ bool CrossShardCommands::advance(Session& session, Request& request, Arguments a
     return retry(session, request, kStaleMapPause_us, kSlotsInFluxError);
   }
   if (request.plan.form == Form::kQuery) return answer_query(session, request, arguments);
+  if (request.plan.reach != Reach::kOneShard && !covers_all_shards(attempt, protocol_.network())) {
+    return retry(session, request, kStaleMapPause_us, kShardDownError);
+  }
   if (fetched_bytes(attempt) > cross_shard_max_bytes(*state_.store())) return fail(session, request, kTooLargeError);
   if (request.plan.form == Form::kWatch) return finish_watch(session, request, arguments);
   if (request.blocks) return commit_blocking(session, request, arguments, keys);

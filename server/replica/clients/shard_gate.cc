@@ -108,10 +108,7 @@ bool ShardGate::holds_search(Session& session, const Pending& search) {
   if (locks.empty()) return false;
   ShardWait::Start& wait = session.shard_wait.read;
   if (wait.request != search.number) wait = {search.number, now_.monotonic_us, state_.applied().value};
-  const bool is_locked = std::ranges::any_of(locks.all(), [&wait](const auto& held) {
-    return held.second.index <= wait.index && std::ranges::count(held.second.keys, kWiderScopeKey) != 0;
-  });
-  if (!is_locked || now_.monotonic_us >= wait.time_us + kWaitMax_us) return false;
+  if (!has_wider_lock(locks, wait.index) || now_.monotonic_us >= wait.time_us + kWaitMax_us) return false;
   readers_.push_back(session.id());
   return true;
 }

@@ -9,11 +9,14 @@
 #include "server/replica/cluster_errors.h"
 #include "server/replica/group/group.h"
 #include "server/replica/state/map_changes.h"
+#include "server/replica/state/shard_steps.h"
 
 namespace redraft::replica {
 namespace {
 
 using ShardPhase = store::ShardState::Phase;
+
+constexpr std::uint64_t kWelcomeWait_us = 1'500'000;  // less than the new shard waits for an answer
 
 ControlReply not_committed_yet() {
   return ControlReply::retry("the change is not committed yet");
@@ -84,7 +87,7 @@ void HomeShard::assign(store::Decoder& request, const Answer& answer) {
 }
 
 void HomeShard::admit(const ShardDescription& group, const Answer& answer) {
-  if (const ShardDescription* const admitted = map_.find_group(group.group)) return welcome(*admitted, answer);
+  if (const ShardDescription* const admitted = map_.find_group(group.group)) return welcome(admitted->shard, answer);
   claim(group.served_slots(), store::kNoShard, answer, [this, group](std::uint32_t epoch, const Answer& granted) {
     // The first byte of a group's id is never 0, so neither is the cluster's id.
     const auto cluster = load_little<std::uint64_t>(map_.group_id().data());
@@ -93,16 +96,27 @@ void HomeShard::admit(const ShardDescription& group, const Answer& answer) {
       if (!applied || admitted == nullptr) return granted(not_committed_yet());
       host_.log(LogLevel::kNotice, fmt::format("The group of the node at {} joins the cluster as shard {}",
                                                group.find(group.leader)->address, admitted->shard));
-      welcome(*admitted, granted);
+      welcome(admitted->shard, granted);
     });
   });
 }
 
-void HomeShard::welcome(const ShardDescription& admitted, const Answer& answer) {
-  store::Encoder to;
-  to.number(admitted.shard).number(group_.state().store()->hash_seed());
-  map_.whole().encode(to);
-  answer(ControlReply::done(to.bytes(router_.save_catalog()).take()));
+// Changes of functions, scripts and indexes that began before the admission do not reach the new shard, so its copy of
+// the catalog must include them. An entry without effect flushes those that were logged while this shard was alone. The
+// others hold a lock here.
+void HomeShard::welcome(ShardId admitted, const Answer& answer) {
+  const auto send_catalog = [this, admitted, answer](bool is_current) {
+    if (!is_current || !map_.leads()) return answer(ControlReply::retry("a command for all shards is in progress"));
+    store::Encoder to;
+    to.number(admitted).number(group_.state().store()->hash_seed());
+    map_.whole().encode(to);
+    answer(ControlReply::done(to.bytes(router_.save_catalog()).take()));
+  };
+  calls_.commit(map_change::learn({map_.cluster()}), [this, answer, send_catalog](bool applied) {
+    if (!applied) return answer(not_committed_yet());
+    calls_.wait([this, index = group_.state().applied().value] { return !has_wider_lock(map_.state().locks, index); },
+                kWelcomeWait_us, send_catalog);
+  });
 }
 
 // Home knows which slots were never assigned. A slot that was assigned may have moved without its knowledge before its

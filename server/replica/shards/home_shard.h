@@ -27,7 +27,7 @@ class HomeShard {
   void add_slots(store::Decoder& request, const Answer& answer);
   void assign(store::Decoder& request, const Answer& answer);
   void inspect(store::Decoder& request, const Answer& answer);
-  void welcome(const ShardDescription& admitted, const Answer& answer);
+  void welcome(ShardId admitted, const Answer& answer);
   // Calls `grant` if no shard other than `shard` owns any of the slots, and answers otherwise.
   void claim(const store::SlotSet& slots, ShardId shard, const Answer& answer, Grant grant);
   void conclude(const Survey& survey) const;

@@ -107,12 +107,9 @@ std::optional<AdminReply> IndexChanges::begin_attempt(Change& change) {
   return std::nullopt;
 }
 
-// A shard that has joined meanwhile has copied the definitions without this change, so it must take part.
 bool IndexChanges::may_commit(const Attempts::Attempt& attempt) const {
-  const auto is_locked = [&attempt](ShardId shard) { return attempt.parts.contains(shard); };
   return attempt.state == Attempts::State::kAnswered && requests_.group().takes_writes() &&
-         std::ranges::all_of(requests_.network().shards(), is_locked) &&
-         covers_all_slots(attempt, requests_.shard().slots);
+         covers_all_shards(attempt, requests_.network()) && covers_all_slots(attempt, requests_.shard().slots);
 }
 
 void IndexChanges::commit(Change& change) {

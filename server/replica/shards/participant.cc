@@ -8,6 +8,7 @@
 #include "base/planted.h"
 #include "server/replica/shards/fetched_values.h"
 #include "server/replica/shards/key_readiness.h"
+#include "server/replica/shards/whole_shards.h"
 
 namespace redraft::replica {
 
@@ -165,6 +166,7 @@ void Participant::grant(const ShardStep& request, StepOutcome outcome, std::stri
     answer.piece = lock.pieces;
     answer.token = group_.state().token();
     if (request.scope == LockScope::kWholeShard) answer.slots = lock.slots;
+    if (request.scope != LockScope::kKeys) answer.data = encode_shard_list(channel_.known_shards());
     answer.readiness = encode_readiness(probe_keys(group_, request.probes));
   }
   if (outcome == StepOutcome::kOk && request.fetch) {

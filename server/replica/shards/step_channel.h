@@ -29,6 +29,7 @@ class StepChannel {
   [[nodiscard]] store::Store& store() const { return *group_.state().store(); }
   [[nodiscard]] const store::ShardState& shards() const { return store().shards(); }
   [[nodiscard]] std::uint64_t now_us() const { return now_.monotonic_us; }
+  [[nodiscard]] std::vector<ShardId> known_shards() const { return network_.shards(); }
   [[nodiscard]] bool has_left(ShardId shard) const { return network_.has_left(shard); }
 
   void send(ShardId to, const ShardStep& step);

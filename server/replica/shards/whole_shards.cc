@@ -12,6 +12,22 @@ Attempts::Requests whole_shard_locks(std::span<const ShardId> shards, bool wait)
   return requests;
 }
 
+std::string encode_shard_list(std::span<const ShardId> shards) {
+  store::Encoder to;
+  for (const ShardId shard : shards) to.number(shard);
+  return to.take();
+}
+
+bool covers_all_shards(const Attempts::Attempt& attempt, const ShardNetwork& network) {
+  for (const auto& [sender, part] : attempt.parts) {
+    for (store::Decoder from(part.answer->data); from.more();) {
+      const ShardId shard = from.number32();
+      if (!attempt.parts.contains(shard) && !network.has_left(shard)) return false;
+    }
+  }
+  return true;
+}
+
 bool covers_all_slots(const Attempts::Attempt& attempt, const store::SlotTable& table) {
   store::SlotSet covered;
   for (const auto& [shard, part] : attempt.parts) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <span>
+#include <string>
 
 #include "server/replica/shards/attempts.h"
 
@@ -11,6 +12,12 @@ namespace redraft::replica {
 // grant has the lock's log index and the locked slots. With `wait`, the attempt queues for its locks instead of being
 // refused with kBusy. `Attempts::end` releases them.
 [[nodiscard]] Attempts::Requests whole_shard_locks(std::span<const ShardId> shards, bool wait);
+
+// The grant of a lock with a wider scope lists the shards that its sender knows.
+[[nodiscard]] std::string encode_shard_list(std::span<const ShardId> shards);
+// Returns whether an attempt has locked every shard that any of its grants lists. If not, the coordinator has not heard
+// of a new shard yet, which would miss the change.
+[[nodiscard]] bool covers_all_shards(const Attempts::Attempt& attempt, const ShardNetwork& network);
 
 // Returns whether the answers of an attempt name each slot that `table` knows as assigned, and no slot twice. If not,
 // slots were on their way between two shards or the coordinator's map is stale, and the attempt has to be repeated.

@@ -40,6 +40,12 @@ bool is_list_of_known_commands(std::string_view queued) {
 
 }  // namespace
 
+bool has_wider_lock(const store::LockTable& locks, std::uint64_t until_index) {
+  return std::ranges::any_of(locks.all(), [until_index](const auto& held) {
+    return held.second.index <= until_index && std::ranges::count(held.second.keys, kWiderScopeKey) != 0;
+  });
+}
+
 store::Lock ShardStep::lock() const {
   store::Lock wanted{
       .kind = slots.empty() ? store::Lock::Kind::kKeys : store::Lock::Kind::kExport, .keys = keys, .slots = slots};

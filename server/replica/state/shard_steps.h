@@ -43,6 +43,8 @@ enum class LockScope : std::uint8_t {
 
 // The wider scopes also lock this reserved key name, so that they exclude each other even on a shard without slots.
 inline constexpr std::string_view kWiderScopeKey = "\xff(scripts and functions)";
+// Returns whether a lock of a wider scope that was taken at or before the log index is still held.
+[[nodiscard]] bool has_wider_lock(const store::LockTable& locks, std::uint64_t until_index);
 
 // One message between the leaders of two shards. A leader logs the requests that change its shard's state, and the log
 // entry has the same form. Each type uses only the fields that its comment names, besides `id`.
@@ -58,7 +60,8 @@ struct ShardStep {
     kFailJob,   // job, data: the reason
     kDone,      // data: the other shards' replies, if the decision has an unjoined reply
     // Messages that are never logged
-    kGrant,      // answers kLock and kImport: outcome, index, token, piece, slots, readiness, data: values
+    kGrant,      // answers kLock and kImport: outcome, index, token, piece, slots, readiness, data: values, or for a
+                 // wider scope the shards that the sender knows
     kFinished,   // answers kUnlock: data: the replies of the part's commands, if they are still known
     kAsk,        // index: a participant asks for the decision on its lock
     kRead,       // db, keys, fetch, max_bytes, watched: a state of the receiver from before the read began

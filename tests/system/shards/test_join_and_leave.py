@@ -1,0 +1,88 @@
+"""Commands that concern the whole cluster, while shards join and after a shard has left."""
+
+import itertools
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
+
+from cluster import wait_for
+from resp import Connection
+from shards.routing import Movable, pipeline, transaction
+from shards.sharded import ask, node_id
+
+REMOVED = b"CLUSTERDOWN The shard of this node was removed from the cluster"
+
+
+def definitions_of(node):
+    return sorted(library[1] for library in ask(node, "FUNCTION", "LIST")), sorted(ask(node, "FT._LIST"))
+
+
+def load_library(number):
+    return "FUNCTION", "LOAD", f"#!lua name=lib{number}\nredis.register_function('f{number}', function() end)"
+
+
+def create_index(number):
+    return "FT.CREATE", f"index{number}", "PREFIX", 1, "doc:", "SCHEMA", "n", "NUMERIC"
+
+
+class Joining(unittest.TestCase):
+    def keep_defining(self, port, define, undefine, stop):
+        """Keeps the number of definitions small, and removes each one late enough that a missed one shows."""
+        with Connection(port, timeout=30) as connection:
+            for number in itertools.takewhile(lambda _: not stop.is_set(), range(10**6)):
+                for words in [define(number)] + [undefine(number - 5)] * (number >= 5):
+                    reply = connection.call(*words)
+                    while reply.is_error and reply.value.startswith((b"TRYAGAIN", b"CLUSTERDOWN")):
+                        reply = connection.call(*words)
+                    self.assertFalse(reply.is_error, (words, reply.value))
+
+    def check_joins(self, shards, define, undefine):
+        cluster, stop = self.enterContext(Movable(shards, proxy=True)), Event()
+        with ThreadPoolExecutor(1) as pool:
+            changes = pool.submit(self.keep_defining, cluster.nodes[-1].proxy_port, define, undefine, stop)
+            try:
+                for _ in range(4):
+                    cluster.add_shard()
+            finally:
+                stop.set()
+            changes.result()
+        for node in cluster.nodes[1:]:
+            self.assertEqual(definitions_of(node), definitions_of(cluster.nodes[0]))
+
+    def test_new_shards_miss_no_change_of_functions(self):
+        for shards in 1, 2:
+            with self.subTest(shards=shards):
+                self.check_joins(shards, load_library, lambda number: ("FUNCTION", "DELETE", f"lib{number}"))
+
+    def test_new_shards_miss_no_change_of_indexes(self):
+        for shards in 1, 2:
+            with self.subTest(shards=shards):
+                self.check_joins(shards, create_index, lambda number: ("FT.DROPINDEX", f"index{number}"))
+
+
+class Left(unittest.TestCase):
+    def test_a_removed_shard_does_not_answer_for_the_cluster(self):
+        cluster = self.enterContext(Movable(3, proxy=True))
+        first, _, removed = cluster.nodes
+        earlier = self.enterContext(Connection(removed.proxy_port))
+        earlier.ask(*create_index(0))
+        earlier.ask("HSET", "doc:1", "n", 1)
+        ask(first, "CLUSTER", "REBALANCE", "WEIGHT", node_id(removed), 0)
+        cluster.wait_until_moved()
+        ask(first, "CLUSTER", "FORGET", node_id(removed))
+        direct, proxied = self.enterContext(removed.connect()), self.enterContext(Connection(removed.proxy_port))
+        for connection in earlier, proxied:
+            wait_for(lambda: connection.call("SCAN", 0).value == REMOVED, "news of the removal")
+
+        searches = [("FT.SEARCH", "index0", "*"), ("FT.INFO", "index0"), ("FT._LIST",), create_index(1)]
+        everything = [*searches, ("DBSIZE",), ("KEYS", "*"), ("SCAN", 0), ("FLUSHALL",), load_library(0),
+                      ("PUBLISH", "a", "b"), ("ACL", "DELUSER", "app"), ("CONFIG", "SET", "maxmemory", "1gb")]
+        for connection, commands in (direct, searches), (earlier, everything), (proxied, everything):
+            for words in commands:
+                self.assertEqual(connection.call(*words).value, REMOVED, words)
+                self.assertTrue(pipeline(connection, transaction(words))[-1].is_error, words)
+        self.assertIn(b"was removed", direct.call("EVAL_RO", "return redis.call('FT._LIST')", 0).value)
+        self.assertEqual(ask(first, "FT.SEARCH", "index0", "*", "NOCONTENT"), [1, b"doc:1"])
+
+        ask(removed, "CLUSTER", "MEET", "127.0.0.1", first.port)
+        wait_for(lambda: direct.call("FT.SEARCH", "index0", "*", "NOCONTENT").raw.endswith(b"doc:1\r\n"), "new join")
