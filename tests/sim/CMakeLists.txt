@@ -12,7 +12,7 @@ set_target_properties(sim PROPERTIES UNITY_BUILD_BATCH_SIZE 21)  # some have nam
 
 add_library(sim_shards
   shards/atomicity.cc shards/cluster.cc shards/cluster_client.cc shards/faults.cc shards/history.cc shards/load.cc
-  shards/model.cc shards/operator.cc shards/plan.cc shards/requests.cc shards/run.cc)
+  shards/model.cc shards/operator.cc shards/plan.cc shards/requests.cc shards/run.cc shards/search_load.cc)
 target_link_libraries(sim_shards PUBLIC sim PRIVATE warnings)
 
 add_library(sim_runner planted_table.cc runner.cc)

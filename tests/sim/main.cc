@@ -16,7 +16,8 @@ namespace redraft::sim {
 namespace {
 
 constexpr std::string_view kUsage =
-    "redraft-sim [--seeds N] [--first S] [--jobs J] [--aim AIM | --shards N] [--bug NAME] [--trace] [--twice]\n"
+    "redraft-sim [--seeds N] [--first S] [--jobs J] [--aim AIM | --shards N [--searches]] [--bug NAME]\n"
+    "            [--trace] [--twice]\n"
     "redraft-sim --table [--bug NAME] [--seeds N]\n"
     "  --seeds N   how many seeds (200)\n"
     "  --first S   the first one (1)\n"
@@ -25,6 +26,7 @@ constexpr std::string_view kUsage =
     "              or poison: what the seeds' faults are aimed at\n"
     "  --crashes   the same as --aim crashes\n"
     "  --shards N  simulate sharded clusters of N shards; with a range such as 1-5, each seed draws a number\n"
+    "  --searches  with --shards: further clients search documents, and create and drop indexes\n"
     "  --bug NAME  plant a bug (docs/internals/testing.md has the names); the run succeeds when it is found\n"
     "  --twice     run each seed twice and compare the traces\n"
     "  --trace     print everything that happens, with one seed\n"
@@ -70,6 +72,8 @@ bool take(Wish& wish, std::string_view name, const std::string& value) {
     options.shards = *parse_shard_count(value);
   } else if (name == "--crashes") {
     options.aim = Aim::kCrashes;
+  } else if (name == "--searches") {
+    options.searches = true;
   } else if (name == "--twice") {
     options.twice = true;
   } else if (name == "--trace") {
@@ -91,12 +95,14 @@ int run(const std::vector<std::string>& arguments) {
   wish.options.progress = true;
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     const std::string& name = arguments[i];
-    const bool flag = name == "--crashes" || name == "--trace" || name == "--twice" || name == "--table";
+    const bool flag =
+        name == "--crashes" || name == "--searches" || name == "--trace" || name == "--twice" || name == "--table";
     if (!flag && i + 1 == arguments.size()) return usage();
     if (!take(wish, name, flag ? "" : arguments[++i])) return usage();
   }
   if (wish.options.shards.high != 0 && (wish.options.aim != Aim::kAll || wish.options.bug != Bug::kNone))
     return usage();
+  if (wish.options.searches && wish.options.shards.high == 0) return usage();
   if (wish.table) return print_planted_table(wish.options) ? 0 : 1;
   const RunSummary summary = run_seeds(wish.options);
   std::fputs(summary.describe().c_str(), stdout);

@@ -41,6 +41,7 @@ struct Report {
   std::uint64_t copies = 0;
   std::uint64_t moves = 0;
   std::uint64_t cross_shard = 0;
+  std::uint64_t searches = 0;
   FaultCounts kinds{};
   char broken = 0;
 };
@@ -59,7 +60,11 @@ Outcome run_seed(const RunOptions& options, std::uint64_t seed) {
     if (options.print_trace) std::fprintf(stderr, "%s\n", plan.describe().c_str());
     return simulate(plan);
   };
-  if (options.shards.high != 0) return run(shards::ShardPlan::draw(seed, options.shards));
+  if (options.shards.high != 0) {
+    shards::ShardPlan plan = shards::ShardPlan::draw(seed, options.shards);
+    plan.searches = options.searches;
+    return run(plan);
+  }
   Plan plan = Plan::draw(seed, options.aim);
   plan.bug = options.bug;
   return run(plan);
@@ -108,6 +113,7 @@ void write_all(int file, const void* bytes, std::size_t size) {
   report.copies = outcome.copies;
   report.moves = outcome.moves;
   report.cross_shard = outcome.cross_shard;
+  report.searches = outcome.searches;
   report.settled = outcome.settled;
   report.broken = outcome.broken ? 1 : 0;
   write_all(report_to, &report, sizeof report);
@@ -190,6 +196,7 @@ Outcome outcome_of(const Child& child) {
   outcome.copies = report.copies;
   outcome.moves = report.moves;
   outcome.cross_shard = report.cross_shard;
+  outcome.searches = report.searches;
   outcome.settled = report.settled;
   if (report.broken != 0) outcome.broken = child.reported.substr(sizeof report);
   return outcome;
@@ -213,6 +220,7 @@ void add(RunSummary& summary, const Child& child) {
   for (std::size_t kind = 0; kind < kFaultNames.size(); ++kind) summary.total.kinds[kind] += outcome.kinds[kind];
   summary.total.moves += outcome.moves;
   summary.total.cross_shard += outcome.cross_shard;
+  summary.total.searches += outcome.searches;
   summary.total.settled += outcome.settled;
   // Order does not matter, so that the sum is the same however many run at once.
   summary.total.trace += outcome.trace;
@@ -234,6 +242,7 @@ std::string command_for(const RunOptions& options, std::uint64_t seed) {
   if (options.aim != Aim::kAll) command += " --aim " + std::string(kAimNames[static_cast<std::size_t>(options.aim)]);
   if (options.shards.high != 0) command += " --shards " + std::to_string(options.shards.low);
   if (options.shards.high != options.shards.low) command += "-" + std::to_string(options.shards.high);
+  if (options.searches) command += " --searches";
   if (options.bug != Bug::kNone) command += " --bug " + std::string(name_of(options.bug));
   if (planted) command += " --bug " + std::string(planted::name_of(options.planted));
   return command;
@@ -296,6 +305,7 @@ std::string RunSummary::describe() const {
     say(total.cross_shard, "cross-shard requests");
     say(total.moves, "moves of slots");
     say(total.changes, "shards removed");
+    if (options.searches) say(total.searches, "searches");
   } else {
     say(total.refusals, "damaged starts refused");
     say(total.changes, "changes of members");

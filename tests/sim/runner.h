@@ -15,6 +15,7 @@ struct RunOptions {
   std::uint64_t jobs = 0;  // 0: as many as there are cores
   Aim aim = Aim::kAll;
   shards::ShardCount shards;  // if it is not 0, the seeds run sharded clusters and `aim` has no effect
+  bool searches = false;      // in sharded clusters
   bool twice = false;
   bool print_trace = false;
   bool progress = false;

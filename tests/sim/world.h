@@ -199,6 +199,7 @@ struct Outcome {
   std::uint64_t settled = 0;      // operations whose place in the order was checked
   std::uint64_t moves = 0;        // of slots between shards
   std::uint64_t cross_shard = 0;  // requests with keys on several shards that ran
+  std::uint64_t searches = 0;     // whose results were checked
 };
 
 // A cluster's life: a start without faults, faults under load, healing, and then everything must come to rest and be

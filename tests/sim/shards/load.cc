@@ -316,7 +316,6 @@ void Load::compare_retry(const Request& first, const Request& retry) {
 
 // ---- Requests that must succeed
 
-// Sends the pipeline until all its commands have run. Returns no answers if that takes too long.
 std::vector<Answer> Load::insist(const std::string& key, const std::vector<Command>& pipeline) {
   const std::uint64_t end_us = cluster_.now_us() + kLoadPatience_us;
   std::string error;

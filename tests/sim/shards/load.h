@@ -31,6 +31,9 @@ class Load {
 
   // Returns a slot that has keys, most often one that is in use.
   [[nodiscard]] std::uint32_t busy_slot();
+  [[nodiscard]] const std::vector<std::string>& tags() const { return tags_; }
+  // Sends the pipeline until all its commands have run. Returns no answers if that takes too long.
+  [[nodiscard]] std::vector<Answer> insist(const std::string& key, const std::vector<Command>& pipeline);
 
  private:
   struct Group {
@@ -61,7 +64,6 @@ class Load {
   void once_answered(ClusterClient& client, Once once, const std::vector<Answer>& answers);
   void compare_retry(const Request& first, const Request& retry);
 
-  [[nodiscard]] std::vector<Answer> insist(const std::string& key, const std::vector<Command>& pipeline);
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> cold_keys(const std::string& tag) const;
   void bound_expiry(GroupHistory& history) const;
 

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "raft/raft.h"
 #include "server/store/store.h"
 #include "tests/sim/shards/faults.h"
 #include "tests/sim/shards/operator.h"
+#include "tests/sim/shards/search_load.h"
 
 namespace redraft::sim::shards {
 namespace {
@@ -36,7 +38,9 @@ Verdict unfinished_work(const store::Store& store) {
 
 class Run {
  public:
-  explicit Run(const ShardPlan& plan) : cluster_(plan) {}
+  explicit Run(const ShardPlan& plan) : cluster_(plan) {
+    if (plan.searches) searches_.emplace(cluster_, load_);
+  }
 
   [[nodiscard]] Outcome run() {
     for (const auto phase : {&Run::create, &Run::suffer, &Run::recover, &Run::work_calmly, &Run::check}) {
@@ -57,10 +61,11 @@ class Run {
   void create() {
     operator_.create_cluster();
     load_.write_cold_keys();
+    if (searches_) searches_->write_documents();
   }
 
   void suffer() {
-    load_.start(false);
+    start_clients(false);
     operator_.start();
     faults_.start();
     cluster_.run_for(cluster_.plan.load_us);
@@ -69,9 +74,9 @@ class Run {
   void recover() {
     faults_.heal();
     calm_from_us_ = cluster_.now_us() + kLinksRecover_us;
-    load_.stop();
+    stop_clients();
     operator_.finish();
-    load_.finish_requests();
+    finish_requests();
     settle();
     if (!cluster_.plan.ends_balanced) return;
     operator_.rebalance_evenly();
@@ -89,10 +94,10 @@ class Run {
   void work_calmly() {
     if (cluster_.now_us() < calm_from_us_) cluster_.run_for(calm_from_us_ - cluster_.now_us());
     watch_locks();
-    load_.start(true);
+    start_clients(true);
     cluster_.run_for(kCalmLoad_us);
-    load_.stop();
-    load_.finish_requests();
+    stop_clients();
+    finish_requests();
     settle();
   }
 
@@ -104,6 +109,22 @@ class Run {
       if (!shard->retired() && !cluster_.outcome.broken) check_state(*shard);
     }
     if (!cluster_.outcome.broken) load_.check_histories();
+    if (!cluster_.outcome.broken && searches_) searches_->check_indexes();
+  }
+
+  void start_clients(bool calm) {
+    load_.start(calm);
+    if (searches_) searches_->start(calm);
+  }
+
+  void stop_clients() {
+    load_.stop();
+    if (searches_) searches_->stop();
+  }
+
+  void finish_requests() {
+    load_.finish_requests();
+    if (searches_) searches_->finish_requests();
   }
 
   // Fails the run if any lock from now on is held for too long.
@@ -199,6 +220,7 @@ class Run {
   Load load_{cluster_};
   Operator operator_{cluster_, load_};
   Faults faults_{cluster_, load_};
+  std::optional<SearchLoad> searches_;
   std::uint64_t calm_from_us_ = 0;
   std::map<std::pair<const Shard*, store::AttemptId>, std::uint64_t> locked_since_us_;  // only looked up
 };
