@@ -107,6 +107,9 @@ StepOutcome ShardEntries::lock(const ShardStep& step) {
   if (shards().locks.find(step.id) != nullptr) return StepOutcome::kOk;  // a repeated request
   // A coordinator's own lock stands for its undecided attempt, which cannot outlive its term.
   if (step.id.shard == shards().self && step.id.term != state_.applied_term().value) return StepOutcome::kBusy;
+  // The participants abort the locks of a coordinator that has left, so a leaving shard must not commit anything.
+  const bool is_leaving = shards().phase == store::ShardState::Phase::kLeaving;
+  if (step.id.shard == shards().self && is_leaving) return StepOutcome::kForeign;
   store::Lock wanted = step.lock();
   wanted.index = state_.applied().value;
   if (shards().locks.conflicts_with(wanted)) return StepOutcome::kBusy;
