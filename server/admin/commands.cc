@@ -193,7 +193,7 @@ std::span<const Command> all_commands() {
        {{"PATH", {}, "The archive or the data directory.", kRequired},
         {"--from", "TIME", "Only from this time on: RFC 3339 with a zone, or milliseconds since 1970."},
         {"--to", "TIME", "Only up to this time."},
-        {"--key", "PATTERN", "Only commands that name a matching key, and FLUSHALL, FLUSHDB and SWAPDB."},
+        {"--key", "PATTERN", "Only commands that name a matching key, or may remove any, as FLUSHALL does."},
         {"--command", "NAMES", "Only these commands, separated by commas."}},
        "log /mnt/archive --key 'order:*' --command del,unlink",
        search_log},

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <span>
@@ -18,6 +19,8 @@
 #include "server/replica/settings_file.h"
 #include "server/replica/state/logged_command.h"
 #include "server/replica/state/once.h"
+#include "server/replica/state/search_changes.h"
+#include "server/replica/state/shard_steps.h"
 #include "wal/inspect.h"
 
 namespace redraft::tools {
@@ -83,8 +86,13 @@ class EntryLister {
         add_fragment(command, node);
       } else if (id == CommandId::kTransaction || commands::find_command(id) != nullptr) {
         add_requests(command);
+      } else if (id == CommandId::kSearchChange && command.arguments.size() > replica::kForwardingWords) {
+        std::uint64_t db = resp::parse_uint64(command.arguments[2]).value_or(0);
+        add_request(std::span(command.arguments).subspan(replica::kForwardingWords), db);
       } else {
         add_internal(command);
+        if (id == CommandId::kShardCommit && command.arguments.size() >= 2) add_commit(command);
+        if (id == CommandId::kShardStep && !command.arguments.empty()) add_step(command.arguments.back());
       }
     }
   }
@@ -103,13 +111,45 @@ class EntryLister {
 
   void add_requests(const replica::LoggedCommand& logged) {
     std::uint64_t db = logged.header.db;
-    logged.for_each_request([&](std::span<const std::string_view> words) {
-      if (words.empty()) return;
-      visitor_({.index = index_, .time_ms = clock_ms_, .db = db, .words = before_passwords(words)});
-      if (words.size() == 2 && commands::equals_ignoring_case(words[0], "select")) {
-        db = resp::parse_uint64(words[1]).value_or(db);
-      }
-    });
+    logged.for_each_request([&](std::span<const std::string_view> words) { add_request(words, db); });
+  }
+
+  void add_request(std::span<const std::string_view> words, std::uint64_t& db) {
+    if (words.empty()) return;
+    visitor_({.index = index_, .time_ms = clock_ms_, .db = db, .words = before_passwords(words)});
+    if (words.size() == 2 && commands::equals_ignoring_case(words[0], "select")) {
+      db = resp::parse_uint64(words[1]).value_or(db);
+    }
+  }
+
+  // The coordinator of a cross-shard command logs either the whole command, or each shard's share of it.
+  void add_commit(const replica::LoggedCommand& commit) {
+    const std::optional<replica::CommitPlan> plan = replica::CommitPlan::decode(commit.arguments[1]);
+    if (!plan) return remark("(unreadable)");
+    if (plan->form == replica::CommitPlan::Form::kGather) {
+      return add_requests({.header = {.id = plan->command, .db = commit.header.db},
+                           .arguments = {commit.arguments.begin() + 2, commit.arguments.end()}});
+    }
+    const auto own = plan->parts.find(plan->id.shard);
+    if (own != plan->parts.end()) add_share(own->second.data, commit.header.db);
+  }
+
+  // A participant logs either its share of the commands, or only the new values of its keys.
+  void add_step(std::string_view encoded) {
+    const std::optional<replica::ShardStep> step = replica::ShardStep::decode(encoded);
+    if (step && step->type != replica::ShardStep::Type::kUnlock) return;
+    const std::optional<replica::PartWork> work = step ? replica::PartWork::decode(step->data) : std::nullopt;
+    if (!work) return remark("(unreadable)");
+    add_share(work->commands, work->db);
+    for (const auto& [db, key] : work->touched) {
+      const std::array<std::string_view, 2> words{kCrossShardWrite, key};
+      visitor_({.index = index_, .time_ms = clock_ms_, .db = db, .words = words});
+    }
+  }
+
+  void add_share(std::string_view encoded, std::uint64_t db) {
+    replica::CommandReader reader(encoded);
+    for (replica::LoggedCommand one; reader.next(one.header, one.arguments);) add_request(one.arguments, db);
   }
 
   // Only the names of settings and users are shown, since their values may be passwords.

@@ -12,6 +12,9 @@
 
 namespace redraft::tools {
 
+// Takes the place of the command in a line for a key that a command on another shard has changed. The key follows it.
+inline constexpr std::string_view kCrossShardWrite = "(changed-by-another-shard)";
+
 // One command of the Raft log, or a remark about an entry. The views are valid only during the visit.
 struct LogLine {
   std::uint64_t index = 0;                       // 0 for a remark about missing entries

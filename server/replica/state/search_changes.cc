@@ -6,11 +6,6 @@
 #include "server/commands/search/changes.h"
 
 namespace redraft::replica {
-namespace {
-
-constexpr std::size_t kForwardingWords = 3;
-
-}  // namespace
 
 std::vector<std::string> forwarded_search_change(std::uint64_t node, std::uint32_t user, std::uint32_t db,
                                                  std::span<const std::string_view> command) {

@@ -13,6 +13,8 @@
 
 namespace redraft::replica {
 
+inline constexpr std::size_t kForwardingWords = 3;
+
 [[nodiscard]] std::vector<std::string> forwarded_search_change(std::uint64_t node, std::uint32_t user, std::uint32_t db,
                                                                std::span<const std::string_view> command);
 
