@@ -40,8 +40,9 @@ std::optional<std::vector<std::string_view>> public_search_command(std::span<con
   const auto ends_with = [&](std::string_view word) { return commands::equals_ignoring_case(result.back(), word); };
   if (result[0] == "FT.DROPINDEX" && result.size() == 3 && (ends_with("_forcekeepdocs") || ends_with("keepdocs"))) {
     result.pop_back();
-  } else if (commands::equals_ignoring_case(name, "ft._dropifx") && result.size() == 2) {
-    result.emplace_back("DD");
+  } else if (commands::equals_ignoring_case(name, "ft._dropifx")) {
+    if (result.size() == 3 && result.back().empty()) result.pop_back();  // old versions of redis-py send that
+    if (result.size() == 2) result.emplace_back("DD");
   }
   return result;
 }

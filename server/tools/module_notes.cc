@@ -60,13 +60,19 @@ Result<std::vector<std::string>> ModuleNotes::finish(const std::string& dump_pat
     sentences.push_back(fmt::format("A server refuses this file unless it has these modules: {}. Redis 8 includes them",
                                     fmt::join(modules_, ", ")));
   }
-  if (index_lines_.empty()) return sentences;
+  const std::string path = dump_path + ".indexes";
+  if (index_lines_.empty()) {
+    std::error_code error;
+    if (dump_path != "-" && std::filesystem::exists(path, error)) {
+      sentences.push_back(fmt::format("There are no search indexes, so {} does not belong to this file", path));
+    }
+    return sentences;
+  }
   if (std::error_code error; dump_path == "-" || !std::filesystem::is_regular_file(dump_path, error)) {
     sentences.push_back(fmt::format("Redis does not load the search indexes from this file. Create them with:\n{}",
                                     index_lines_.substr(0, index_lines_.size() - 1)));
     return sentences;
   }
-  const std::string path = dump_path + ".indexes";
   OutputFile file(path);
   Status written = file.open();
   if (written) written = file.write(index_lines_);

@@ -83,7 +83,10 @@ class Modules(unittest.TestCase):
         self.assertEqual(self.load(STACK_DUMP + command("JSON.SET", "doc:2", "$", '{"colour":"blue"}') +
                                    command("BF.ADD", "seen", "more") +
                                    command("FT._CREATEIFNX", "gone", "SCHEMA", "a", "TAG") +
-                                   command("FT._DROPINDEXIFX", "gone", "_FORCEKEEPDOCS")), (0, ""))
+                                   command("FT._DROPINDEXIFX", "gone", "_FORCEKEEPDOCS") +
+                                   command("FT.CREATE", "old", "PREFIX", 1, "old:", "SCHEMA", "a", "TAG") +
+                                   command("HSET", "old:1", "a", "b") + command("FT._DROPIFX", "old", "")), (0, ""))
+        self.assertEqual(self.node.ask("EXISTS", "old:1"), 0)
         self.assert_has_stack_data(self.node)
         self.assertEqual(self.node.ask("BF.CARD", "seen"), 2)
         self.assertEqual(self.node.ask("FT._LIST"), [b"shop"])
@@ -117,6 +120,8 @@ class Modules(unittest.TestCase):
         self.assertEqual(set(replies.split()), {b"OK"})
         self.assert_has_stack_data(other)
         self.assertIn(b'$["a b"]', repr(other.ask("FT.INFO", "shop")).encode())
+        self.node.ask("FT.DROPINDEX", "shop")
+        self.assertIn(f"{path}.indexes does not belong to this file", self.tool("--export", self.address, path)[1])
 
     def test_several_shards_import_move_and_export_everything(self):
         shards = self.enterContext(Movable(2))
