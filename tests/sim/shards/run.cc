@@ -22,6 +22,7 @@ constexpr std::uint64_t kLinksRecover_us = 3'200'000;
 constexpr std::uint64_t kCalmLoad_us = 40'000;
 // Without faults, only a deadlock keeps a key locked for this long.
 constexpr std::uint64_t kCalmLockMax_us = 900'000;
+constexpr std::uint64_t kOrphanedLocksEnd_us = 1'000'000;
 
 // Returns what a node's state still has to finish, if anything.
 Verdict unfinished_work(const store::Store& store) {
@@ -127,8 +128,15 @@ class Run {
     if (searches_) searches_->finish_requests();
   }
 
-  // Fails the run if any lock from now on is held for too long.
+  // Fails the run if any lock from now on is held for too long. A leader may still hand over to a preferred node, and
+  // the locks of its attempts then stay until their participants ask for the decisions.
   void watch_locks() {
+    std::uint64_t leaders = 0;
+    for (const auto& shard : cluster_.shards()) leaders += shard->observer().leaders();
+    if (std::exchange(calm_leaders_, leaders).value_or(leaders) != leaders) {
+      locks_excused_until_us_ = cluster_.now_us() + kOrphanedLocksEnd_us;
+    }
+    if (cluster_.now_us() < locks_excused_until_us_) locked_since_us_.clear();
     for (const auto& shard : cluster_.shards()) {
       Node* leader = shard->leader();
       if (leader == nullptr) continue;
@@ -222,6 +230,8 @@ class Run {
   Faults faults_{cluster_, load_};
   std::optional<SearchLoad> searches_;
   std::uint64_t calm_from_us_ = 0;
+  std::optional<std::uint64_t> calm_leaders_;  // how many elections there had been at the last check of the locks
+  std::uint64_t locks_excused_until_us_ = 0;
   std::map<std::pair<const Shard*, store::AttemptId>, std::uint64_t> locked_since_us_;  // only looked up
 };
 
