@@ -14,6 +14,7 @@
 #include "server/replica/shards/fetched_values.h"
 #include "server/replica/shards/whole_shards.h"
 #include "server/replica/state/borrowed_keys.h"
+#include "server/replica/state/map_records.h"
 #include "server/search/catalog.h"
 
 namespace redraft::replica {
@@ -161,6 +162,10 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
                                     command.id == CommandId::kExec ? watched_keys_.encode(session) : std::string(),
                                     request.read_failures < kLockFreeReadsMax, all);
   if (!all.empty() && request.plan.form == Form::kGather) return fail(session, request, kUnsplittableError);
+  const bool locks_all = request.plan.reach == Reach::kWholeShards && request.plan.form == Form::kSplit;
+  if (locks_all && !first_awaited_shard(state_.store()->shards()).empty()) {
+    return retry(session, request, kStaleMapPause_us, kAwaitedShardError);
+  }
   if (request.blocks) plan_blocking(session, request);
   if (request.plan.shares.contains(store::kNoShard)) return fail(session, request, kUnassignedSlotError);
   Attempts::Requests requests = request.plan.requests(*state_.store(), session.db, request.contended);

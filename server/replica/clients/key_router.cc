@@ -13,6 +13,7 @@ using commands::CommandId;
 // A proxy can repeat a transaction at another shard only up to 16 MiB of RESP, so a long one is coordinated here.
 constexpr std::size_t kMovableTransactionMax = std::size_t{2} << 20;
 
+constexpr std::string_view kNotJoinedError = "CLUSTERDOWN The shard of this node has not joined its cluster yet";
 constexpr std::string_view kOvertakenError =
     "ERR The command had no effect, and its reply was lost with the connection to the leader";
 
@@ -33,7 +34,8 @@ bool speaks_for_cluster(const Session& session, const Command& command) {
 
 KeyRouter::KeyRouter(const ClientServices& services, Redirects& redirects, WatchedKeys& watched_keys,
                      Idempotency& idempotency, Refusals& refusals, ShardGate& gate, CrossShardCommands& cross_shard)
-    : group_(services.group),
+    : settings_(services.settings),
+      group_(services.group),
       state_(services.state),
       output_(services.output),
       redirects_(redirects),
@@ -43,10 +45,23 @@ KeyRouter::KeyRouter(const ClientServices& services, Redirects& redirects, Watch
       gate_(gate),
       cross_shard_(cross_shard) {}
 
+// A group that has left its cluster, or has yet to join it, counts no other shards. It must not answer for them.
+std::string_view KeyRouter::outsider_error(const Session& session, const Command& command) const {
+  const store::ShardState& shards = state_.store()->shards();
+  if (shards.several) return {};
+  if (commands::is_removed_shard(shards)) {
+    const bool changes_users = command.id == CommandId::kAclSetuser || command.id == CommandId::kAclDeluser;
+    return changes_users || speaks_for_cluster(session, command) ? commands::kRemovedShardError : std::string_view();
+  }
+  const bool waits_to_join = shards.phase == store::ShardState::Phase::kJoining ||
+                             (shards.slots.served().empty() && !settings_.values().meet.empty());
+  return waits_to_join && speaks_for_cluster(session, command) ? kNotJoinedError : std::string_view();
+}
+
 std::optional<bool> KeyRouter::route(Session& session, const Command& command, Arguments arguments) {
   session.proxy.sharded = session.proxy.active && state_.store()->shards().several;
-  if (commands::is_removed_shard(state_.store()->shards()) && speaks_for_cluster(session, command)) {
-    return refusals_.refuse(session, &command, commands::kRemovedShardError);
+  if (const std::string_view why = outsider_error(session, command); !why.empty()) {
+    return refusals_.refuse(session, &command, why);
   }
   if (gate_.hold_behind_reads(session)) return false;
   const store::SlotTable& slots = state_.store()->shards().slots;

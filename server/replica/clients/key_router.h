@@ -30,6 +30,7 @@ class KeyRouter {
   [[nodiscard]] bool only_waits(const Session& session) const { return cross_shard_.waits().is_idle(session); }
 
  private:
+  [[nodiscard]] std::string_view outsider_error(const Session& session, const commands::Command& command) const;
   void collect_keys(const Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] std::optional<bool> route_data(Session& session, const commands::Command& command, Arguments arguments);
   bool continue_cross_shard(Session& session, const commands::Command& command, Arguments arguments);
@@ -38,6 +39,7 @@ class KeyRouter {
   bool refuse_after_misrouted(Session& session, const commands::Command& command);
   bool redirect(Session& session, const commands::Command& command, std::uint32_t slot);
 
+  const Settings& settings_;
   Group& group_;
   StateMachine& state_;
   ClientOutput& output_;

@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "resp/number.h"
 #include "server/commands/letter_case.h"
+#include "server/commands/shard_access.h"
 #include "server/replica/cluster_errors.h"
 #include "server/replica/local/node_names.h"
 
@@ -164,9 +165,11 @@ void RedisReplicas::confirm(Replica& replica) {
 
 // This node may have learned of other shards since REPLCONF, for example by catching up while SYNC waited.
 void RedisReplicas::check_shards(Replica& replica) {
-  if (!has_several_shards()) return;
+  const store::Store* const store = group_.state().store();
+  const bool is_removed = store != nullptr && commands::is_removed_shard(store->shards());
+  if (!is_removed && !has_several_shards()) return;
   replica.stage = Stage::kHandshake;
-  write(replica, fmt::format("-{}\r\n", kSeveralShards));
+  write(replica, fmt::format("-{}\r\n", is_removed ? commands::kRemovedShardError : kSeveralShards));
 }
 
 // A snapshot for a backup of all shards begins in this event loop iteration or not at all.

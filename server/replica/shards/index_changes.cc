@@ -6,6 +6,7 @@
 #include "server/commands/search/changes.h"
 #include "server/replica/shards/whole_shards.h"
 #include "server/replica/state/entry_payload.h"
+#include "server/replica/state/map_records.h"
 #include "server/search/catalog.h"
 
 namespace redraft::replica {
@@ -97,6 +98,7 @@ std::optional<AdminReply> IndexChanges::advance(Change& change) {
 
 // A drop is not checked here, so that it also removes an index that only other shards have.
 std::optional<AdminReply> IndexChanges::begin_attempt(Change& change) {
+  if (!first_awaited_shard(requests_.shard()).empty()) return AdminReply::error(std::string(kAwaitedShardError));
   const std::vector<std::string_view> words = views_of_command(change.command);
   const commands::CommandId id = commands::find_command(words)->id;
   if (id != commands::CommandId::kFtDropindex && id != commands::CommandId::kFtDrop) {

@@ -13,6 +13,9 @@ namespace redraft::replica {
 // refused with kBusy. `Attempts::end` releases them.
 [[nodiscard]] Attempts::Requests whole_shard_locks(std::span<const ShardId> shards, bool wait);
 
+// A restored shard that has not met the others yet is not in their map, and would miss a change for all shards.
+inline constexpr std::string_view kAwaitedShardError = "CLUSTERDOWN A shard of the restored backup is still missing";
+
 // The grant of a lock with a wider scope lists the shards that its sender knows.
 [[nodiscard]] std::string encode_shard_list(std::span<const ShardId> shards);
 // Returns whether an attempt has locked every shard that any of its grants lists. If not, the coordinator has not heard

@@ -107,13 +107,12 @@ StepOutcome ShardEntries::lock(const ShardStep& step) {
   if (shards().locks.find(step.id) != nullptr) return StepOutcome::kOk;  // a repeated request
   // A coordinator's own lock stands for its undecided attempt, which cannot outlive its term.
   if (step.id.shard == shards().self && step.id.term != state_.applied_term().value) return StepOutcome::kBusy;
-  // The participants abort the locks of a coordinator that has left, so a leaving shard must not commit anything.
-  const bool is_leaving = shards().phase == store::ShardState::Phase::kLeaving;
-  if (step.id.shard == shards().self && is_leaving) return StepOutcome::kForeign;
   store::Lock wanted = step.lock();
   wanted.index = state_.applied().value;
   if (shards().locks.conflicts_with(wanted)) return StepOutcome::kBusy;
   if (state_.watched_changed(step.watched)) return StepOutcome::kChanged;
+  // Once a shard has left, the others abort the attempts that it coordinates and send it no decisions.
+  if (shards().phase == store::ShardState::Phase::kLeaving) return StepOutcome::kForeign;
   const auto is_served = [this](const std::string& key) { return shards().slots.serves(store::slot_of(key)); };
   if (!std::ranges::all_of(step.keys, is_served) || !shards().slots.serves_all(step.slots))
     return StepOutcome::kForeign;

@@ -1,6 +1,7 @@
 """Commands that concern the whole cluster, while shards join and after a shard has left."""
 
 import itertools
+import signal
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event
@@ -8,7 +9,8 @@ from threading import Event
 from cluster import wait_for
 from resp import Connection
 from shards.routing import Movable, pipeline, transaction
-from shards.sharded import ask, node_id
+from shards.sharded import NO_SLOTS, ask, node_id
+from shards.test_backup import WithTools, address
 
 REMOVED = b"CLUSTERDOWN The shard of this node was removed from the cluster"
 
@@ -59,8 +61,39 @@ class Joining(unittest.TestCase):
             with self.subTest(shards=shards):
                 self.check_joins(shards, create_index, lambda number: ("FT.DROPINDEX", f"index{number}"))
 
+    def test_a_group_that_waits_to_join_does_not_answer_for_the_cluster(self):
+        cluster = self.enterContext(Movable(1, proxy=True))
+        first, = cluster.nodes
+        ask(first, "SET", "key", 1)
+        first.signal(signal.SIGSTOP)
+        waiting, = cluster.start_group(1, *NO_SLOTS, "--meet", address(first))
+        client = self.enterContext(Connection(waiting.proxy_port))
+        for words in ("DBSIZE",), ("FLUSHALL",), ("ACL", "DELUSER", "app"), load_library(0), create_index(0):
+            self.assertRegex(client.call(*words).value, b"^CLUSTERDOWN .* not joined", words)
+        first.signal(signal.SIGCONT)
+        wait_for(lambda: client.call("DBSIZE").value == b"1", "count of the cluster's keys")
 
-class Left(unittest.TestCase):
+
+class Left(WithTools):
+    def test_a_change_at_a_leaving_shard_reaches_all_shards_or_none(self):
+        cluster = self.enterContext(Movable(2, proxy=True))
+        home, other = cluster.nodes
+        leaving, = cluster.add_shard()
+        operator, client = self.enterContext(leaving.connect()), self.enterContext(Connection(leaving.proxy_port))
+        client.ask(*load_library(0))
+        name, index = node_id(leaving), operator.info("raft")["raft_applied_index"]
+        home.signal(signal.SIGSTOP)
+        operator.send("CLUSTER", "FORGET", name)
+        with leaving.connect() as observer:
+            wait_for(lambda: observer.info("raft")["raft_applied_index"] != index, "start of the removal")
+        client.send(*load_library(1))
+        home.signal(signal.SIGCONT)
+        self.assertEqual(operator.read().value, b"OK")
+        reply = client.read()
+        self.assertRegex(reply.value, b"^(CLUSTERDOWN|lib1)")
+        expected = [b"lib0"] if reply.is_error else [b"lib0", b"lib1"]
+        self.assertEqual([definitions_of(node)[0] for node in (home, other)], [expected, expected])
+
     def test_a_removed_shard_does_not_answer_for_the_cluster(self):
         cluster = self.enterContext(Movable(3, proxy=True))
         first, _, removed = cluster.nodes
@@ -82,6 +115,10 @@ class Left(unittest.TestCase):
                 self.assertEqual(connection.call(*words).value, REMOVED, words)
                 self.assertTrue(pipeline(connection, transaction(words))[-1].is_error, words)
         self.assertIn(b"was removed", direct.call("EVAL_RO", "return redis.call('FT._LIST')", 0).value)
+        self.assertEqual(direct.call("ACL", "DELUSER", "app").value, REMOVED)
+        for tool in "--backup", "--export":
+            self.assertIn("was removed", self.tool(tool, address(removed), cluster.directory / "file", status=1))
+            self.assertFalse((cluster.directory / "file").exists())
         self.assertEqual(ask(first, "FT.SEARCH", "index0", "*", "NOCONTENT"), [1, b"doc:1"])
 
         ask(removed, "CLUSTER", "MEET", "127.0.0.1", first.port)
