@@ -36,7 +36,8 @@ bool ShardServices::several() const {
 
 void ShardServices::turn() {
   requests_.turn();
-  catalog_.turn();
+  // A copy of the home shard has an old catalog, which must not be on its way when the copy is reattached.
+  if (!node_.control_plane().map().copied()) catalog_.turn();
   searches_.turn();
   const raft::Raft* const raft = node_.group().raft();
   if (several() && !std::exchange(settings_checked_, true)) check_settings();

@@ -8,7 +8,7 @@ target_link_libraries(commit_protocol PUBLIC group PRIVATE fmt::fmt)
 # This group as one shard of a larger cluster.
 add_library(shards
   admin_commands.cc control_calls.cc control_plane.cc group_change.cc home_shard.cc map_gossip.cc shard_envelope.cc shard_joining.cc
-  shard_leaving.cc shard_map.cc shard_reports.cc shard_router.cc shard_routes.cc)
+  reattachment.cc shard_leaving.cc shard_map.cc shard_reports.cc shard_router.cc shard_routes.cc)
 target_link_libraries(shards PUBLIC group PRIVATE fmt::fmt)
 
 # What spans all shards but involves no keys: users and settings, PUBLISH, and the requests that start slot moves.

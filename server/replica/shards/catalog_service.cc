@@ -80,7 +80,7 @@ CatalogService::CatalogService(AdminRequests& requests, Host& host, const Cluste
   requests_.serve(ShardChannel::kCatalog,
                   [this](std::string_view request, const Finish& finish) { serve(request, finish); });
   requests_.network().transfer_catalog({.save = [this] { return present(true).encode(); },
-                                        .load = [this](std::string_view encoded) { return log_transferred(encoded); }});
+                                        .load = std::bind_front(&CatalogService::log_transferred, this)});
 }
 
 Catalog CatalogService::present(bool with_scripts) const {
@@ -88,14 +88,15 @@ Catalog CatalogService::present(bool with_scripts) const {
   return Catalog::of(*state.store(), {to_hex(cluster_), state.applied().value}, with_scripts);
 }
 
-// Logs the catalog that this shard gets when it joins a cluster or becomes its home.
-bool CatalogService::log_transferred(std::string_view encoded) {
+// Logs the catalog that this shard gets when it joins a cluster, is reattached to it or becomes its home.
+bool CatalogService::log_transferred(std::string_view encoded, bool reattaches) {
   const Result<Catalog> catalog = Catalog::receive(encoded, *requests_.group().state().store());
   if (!catalog) {
     host_.log(LogLevel::kWarning, "Cannot adopt the users and settings of the home shard: " + catalog.error().message);
     return false;
   }
-  requests_.group().log(commands::CommandId::kCatalog, {std::string(kAdminRequester), catalog->encode()});
+  const std::string requester(reattaches ? kReattachRequester : kAdminRequester);
+  requests_.group().log(commands::CommandId::kCatalog, {requester, catalog->encode()});
   return true;
 }
 

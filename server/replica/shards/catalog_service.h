@@ -43,7 +43,7 @@ class CatalogService {
   };
 
   [[nodiscard]] Catalog present(bool with_scripts) const;
-  [[nodiscard]] bool log_transferred(std::string_view encoded);
+  [[nodiscard]] bool log_transferred(std::string_view encoded, bool reattaches);
   void serve(std::string_view request, const Finish& finish);
   void log_changes(const std::vector<UserChange>& changes, const Finish& finish);
   void await_copies(std::string reply, const Finish& finish);

@@ -16,7 +16,8 @@ ControlPlane::ControlPlane(const Settings& settings, Host& host, Peers& peers, M
       gossip_(map_, reports_, router_, group, now),
       calls_(router_, map_, group, now),
       home_(host, map_, router_, calls_, group),
-      joining_(settings, host, peers, map_, router_, calls_, home_, group),
+      reattachment_(host, map_, router_, calls_),
+      joining_(settings, host, peers, map_, router_, calls_, home_, reattachment_, group),
       leaving_(host, membership, map_, router_, calls_),
       commands_(settings, host, membership, map_, calls_, group),
       group_change_(settings, host, peers, membership, map_, calls_, group, node) {
@@ -38,7 +39,9 @@ void ControlPlane::begin_turn() {
 void ControlPlane::continue_phase() {
   using Phase = store::ShardState::Phase;
   // A shard of a restored cluster counts as a copy only until it has applied its log.
-  if (map_.copied() && map_.leads() && !std::exchange(warned_of_copy_, true)) {
+  const bool leads_copy = map_.copied() && map_.leads();
+  if (leads_copy) reattachment_.found_cluster_if_alone();
+  if (leads_copy && map_.state().several && !std::exchange(warned_of_copy_, true)) {
     host_.log(LogLevel::kWarning,
               "This group is a restored copy of a shard. It serves that shard's slots, but does not connect to the "
               "other shards. If the original is lost, send this group CLUSTER MEET with a node of another shard");

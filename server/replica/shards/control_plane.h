@@ -47,6 +47,7 @@ class ControlPlane {
   MapGossip gossip_;
   ControlCalls calls_;
   HomeShard home_;
+  Reattachment reattachment_;
   ShardJoining joining_;
   ShardLeaving leaving_;
   AdminCommands commands_;

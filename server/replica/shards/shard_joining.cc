@@ -15,9 +15,6 @@ namespace {
 using JoiningPhase = store::ShardState::Phase;
 
 constexpr std::uint64_t kAskToJoinAgain_us = 20'000;
-constexpr std::uint64_t kLossCheck_us = 4'000'000;  // a shard without a leader for this long counts as lost
-// Another shard may know a later term of a lost group than the shard that was asked.
-constexpr std::uint64_t kTermsSkipped = 1000;
 
 }  // namespace
 
@@ -29,13 +26,14 @@ struct ShardJoining::Standing {
   bool may_join = false;  // it has neither keys nor other shards
   bool knows_asker = false;
   bool awaits_shards = false;  // it was restored, and has not met all other shards of its backup
+  bool copied = false;
   store::SlotSet served;
   store::SlotSet assigned;  // to any shard of its cluster
   std::string obstacle;     // the error reply if it cannot be part of a sharded cluster
 
   [[nodiscard]] std::string encode() const {
     store::Encoder to;
-    to.bytes(group).number(cluster).flag(left).flag(may_join).flag(knows_asker).flag(awaits_shards);
+    to.bytes(group).number(cluster).flag(left).flag(may_join).flag(knows_asker).flag(awaits_shards).flag(copied);
     served.encode(to);
     assigned.encode(to);
     return to.bytes(obstacle).take();
@@ -43,6 +41,7 @@ struct ShardJoining::Standing {
   [[nodiscard]] static Standing decode(store::Decoder& from) {
     Standing standing{std::string(from.bytes()),
                       from.number(),
+                      from.flag(),
                       from.flag(),
                       from.flag(),
                       from.flag(),
@@ -60,7 +59,7 @@ std::string ShardJoining::meet_request(const MemberAddress& address, Cause cause
 }
 
 ShardJoining::ShardJoining(const Settings& settings, Host& host, Peers& peers, ShardMap& map, ShardRouter& router,
-                           ControlCalls& calls, HomeShard& home, Group& group)
+                           ControlCalls& calls, HomeShard& home, Reattachment& reattachment, Group& group)
     : settings_(settings),
       host_(host),
       peers_(peers),
@@ -68,10 +67,10 @@ ShardJoining::ShardJoining(const Settings& settings, Host& host, Peers& peers, S
       router_(router),
       calls_(calls),
       home_(home),
+      reattachment_(reattachment),
       group_(group) {
   calls_.handle(ControlRequest::kMeet, std::bind_front(&ShardJoining::meet, this));
   calls_.handle(ControlRequest::kJoin, std::bind_front(&ShardJoining::serve_join, this));
-  calls_.handle(ControlRequest::kConfirmLoss, std::bind_front(&ShardJoining::confirm_loss, this));
   calls_.handle(ControlRequest::kIntroduce, std::bind_front(&ShardJoining::learn_restored_shards, this));
   calls_.handle(ControlRequest::kInquire, [this](store::Decoder& request, const Answer& answer) {
     answer(ControlReply::done(own_standing(request.bytes()).encode()));
@@ -87,6 +86,7 @@ ShardJoining::Standing ShardJoining::own_standing(std::string_view asker) const 
   own.may_join = !map_.state().several && !store.has_data();
   own.knows_asker = map_.find_group(asker) != nullptr;
   own.awaits_shards = !first_awaited_shard(map_.state()).empty();
+  own.copied = map_.copied();
   for (const auto& [shard, slots] : map_.slots_by_owner()) {
     if (shard == map_.self()) own.served = slots;
     if (!own.left) own.assigned.add(slots);
@@ -135,8 +135,9 @@ void ShardJoining::decide(const MemberAddress& address, Cause cause, const Stand
   // A directive must not undo the removal of a shard.
   const bool obsolete = cause == Cause::kDirective && (own.left || other.left);
   if (own.group == other.group || obsolete) return answer(ControlReply::done(own.group));
-  if (map_.copied() && cause == Cause::kCommand && other.cluster == own.cluster && other.obstacle.empty()) {
-    return reattach(address, answer);
+  const bool may_witness = other.cluster == own.cluster && (other.copied || other.obstacle.empty());
+  if (own.copied && cause == Cause::kCommand && may_witness) {
+    return reattachment_.begin(address, answer);
   }
   for (const Standing* side : {&own, &other}) {
     if (!side->obstacle.empty()) return answer(ControlReply::failed(side->obstacle));
@@ -217,45 +218,6 @@ void ShardJoining::learn_restored_shards(store::Decoder& map, const Answer& answ
     map_.whole().encode(to);
     answer(ControlReply::done(to.take()));
   });
-}
-
-// ---- A shard that was recovered after it lost its quorum
-
-void ShardJoining::reattach(const MemberAddress& address, const Answer& answer) {
-  store::Encoder request;
-  map_.state().slots.served().encode(request.number(map_.cluster().id).number(map_.self()));
-  const auto confirmed = [this, answer](const ControlReply& reply) {
-    if (!reply.is_done()) return answer(reply);
-    store::Decoder from(reply.text);
-    const std::uint64_t lost_term = from.number();
-    if (!from.done()) return answer(ControlReply::malformed());
-    host_.log(LogLevel::kWarning, fmt::format("This group takes the place of the lost shard {}", map_.self()));
-    calls_.commit(map_change::reattach(map_.group_id(), lost_term + kTermsSkipped),
-                  [answer](bool) { answer(ControlReply::retry("the map is still spreading")); });
-  };
-  calls_.call(router_.routes().group_at(address), ControlRequest::kConfirmLoss, request.take(), confirmed,
-              kLossCheck_us + ControlCalls::kStep_us);
-}
-
-// Checks that a shard does not answer, and that its copy has the same slots. The result is the shard's last known term.
-void ShardJoining::confirm_loss(store::Decoder& request, const Answer& answer) {
-  const std::uint64_t cluster = request.number();
-  const ShardId shard = request.number32(kShardIdMax);
-  const store::SlotSet slots = store::SlotSet::decode(request);
-  if (!request.done() || cluster != map_.cluster().id) return answer(ControlReply::malformed());
-  const auto judge = [this, shard, slots, answer](const ControlReply& reply) {
-    const ShardDescription* const lost = map_.find(shard);
-    if (reply.kind != ControlReply::Kind::kRetry) {
-      answer(ControlReply::failed("ERR The original of this shard is still running"));
-    } else if (lost == nullptr) {
-      answer(ControlReply::failed("ERR This shard was removed from the cluster"));
-    } else if (map_.slots_by_owner()[shard] != slots) {
-      answer(ControlReply::failed("ERR Slots have moved to or from this shard since its data was saved"));
-    } else {
-      answer(ControlReply::done(store::Encoder().number(lost->version.term).take()));
-    }
-  };
-  calls_.repeat(shard, ControlRequest::kInquire, store::Encoder().bytes({}).take(), kLossCheck_us, judge);
 }
 
 // ---- The group that joins

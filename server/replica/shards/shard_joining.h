@@ -6,6 +6,7 @@
 #include "server/replica/settings.h"
 #include "server/replica/shards/control_calls.h"
 #include "server/replica/shards/home_shard.h"
+#include "server/replica/shards/reattachment.h"
 
 namespace redraft::replica {
 
@@ -24,7 +25,7 @@ class ShardJoining {
   [[nodiscard]] static std::string meet_request(const MemberAddress& address, Cause cause);
 
   ShardJoining(const Settings& settings, Host& host, Peers& peers, ShardMap& map, ShardRouter& router,
-               ControlCalls& calls, HomeShard& home, Group& group);
+               ControlCalls& calls, HomeShard& home, Reattachment& reattachment, Group& group);
 
   // Call it on the leader while the phase is kJoining.
   void ask_to_join();
@@ -38,8 +39,6 @@ class ShardJoining {
   void finish_meeting(const MemberAddress& address, Cause cause, const Standing& other, const Answer& answer);
   void introduce(const MemberAddress& address, const Answer& answer);
   void learn_restored_shards(store::Decoder& map, const Answer& answer);
-  void reattach(const MemberAddress& address, const Answer& answer);
-  void confirm_loss(store::Decoder& request, const Answer& answer);
   void serve_join(store::Decoder& request, const Answer& answer);
   void join_answered(const std::string& address, const ControlReply& reply);
   void give_up(const std::string& error);
@@ -51,6 +50,7 @@ class ShardJoining {
   ShardRouter& router_;
   ControlCalls& calls_;
   HomeShard& home_;
+  Reattachment& reattachment_;
   Group& group_;
   bool asking_ = false;
   std::string waits_for_;  // why the last request to join was not granted

@@ -47,12 +47,13 @@ class ShardNetwork {
     std::uint64_t term = 0;  // in which it leads; 0 if unknown
   };
 
-  // Carries the cluster-wide users and settings to a group that joins, and to a shard that becomes home.
+  // Carries the cluster-wide users and settings to a group that joins or is reattached, and to a shard that becomes
+  // home.
   struct CatalogTransfer {
-    std::function<std::string()> save;  // runs on home's leader
+    std::function<std::string()> save;  // runs on the sending leader
     // Runs on the receiving leader, possibly more than once. It logs its entries, which the change of membership then
     // follows, or returns false if the bytes are malformed.
-    std::function<bool(std::string_view)> load;
+    std::function<bool(std::string_view, bool reattaches)> load;
   };
 
   virtual ~ShardNetwork() = default;

@@ -27,7 +27,9 @@ class ShardRouter final : public ShardNetwork {
   // `call` also accepts the destinations of ShardRoutes.
   [[nodiscard]] ShardRoutes& routes() { return routes_; }
   [[nodiscard]] std::string save_catalog() const { return catalog_.save ? catalog_.save() : std::string(); }
-  [[nodiscard]] bool load_catalog(std::string_view bytes) const { return !catalog_.load || catalog_.load(bytes); }
+  [[nodiscard]] bool load_catalog(std::string_view bytes, bool reattaches = false) const {
+    return !catalog_.load || catalog_.load(bytes, reattaches);
+  }
   // Sets the function that is called on the leader when another shard reports that this one was removed.
   void on_expelled(std::function<void()> expelled) { expelled_ = std::move(expelled); }
 

@@ -186,7 +186,7 @@ void adopt_catalog(commands::Context& context, commands::AclUsers& users, Replie
       context.arguments.size() == 2 ? Catalog::decode(context.arguments[1]) : std::nullopt;
   if (!catalog || !store.shards().active()) return;
   replies.change_applied(context, "+OK\r\n");
-  if (store.shards().phase == store::ShardState::Phase::kJoining) {
+  if (store.shards().phase == store::ShardState::Phase::kJoining || context.arguments[0] == kReattachRequester) {
     if (auto scripts = decode_catalog_scripts(catalog->scripts)) {
       store.scripts() = *std::move(scripts);
       // If this release cannot read the definitions, searches report that the shards disagree once it has slots.

@@ -32,6 +32,10 @@ struct CatalogVersion {
   }
 };
 
+// Replaces kAdminRequester in the kCatalog entry of a group that takes the place of a lost shard. That group has gone
+// back in time, so it adopts all of another shard's catalog, even if it is the home shard.
+inline constexpr std::string_view kReattachRequester = "reattach";
+
 // The users and settings that all shards share. The home shard changes them, and every other shard adopts a whole copy
 // with a kCatalog entry, whose arguments are kAdminRequester and the encoded catalog.
 struct Catalog {
@@ -46,7 +50,7 @@ struct Catalog {
   CatalogVersion version = {};
   std::vector<std::pair<std::string, std::string>> settings = {};
   std::vector<User> users = {};
-  std::string scripts = {};  // encoded store::Scripts; only a shard that joins adopts them
+  std::string scripts = {};  // encoded store::Scripts; only a shard that joins or is reattached adopts them
   std::string indexes = {};  // the definitions of search indexes (search/catalog.h), which go with `scripts`
 
   [[nodiscard]] static Catalog of(const store::Store& store, CatalogVersion version, bool with_scripts = false);
