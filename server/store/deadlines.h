@@ -65,6 +65,11 @@ class Deadlines {
   [[nodiscard]] std::uint64_t latest_ms() const { return runs_.back().entries.back().deadline_ms; }
   // From the first key whose deadline is that or later.
   [[nodiscard]] Position from(std::uint64_t deadline_ms) const;
+  // Returns a position that `random` chooses about evenly among the keys. Requires that there is one.
+  [[nodiscard]] Position any(std::uint64_t random) const {
+    const std::size_t run = random % runs_.size();
+    return {runs_, run, random / runs_.size() % runs_[run].entries.size()};
+  }
 
   // The key has a deadline.
   void insert(Key& key);

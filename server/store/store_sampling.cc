@@ -35,14 +35,12 @@ std::size_t sample_slot(const KeyTrie& keys, std::uint64_t random, std::size_t c
   return count;
 }
 
-// Visits `count` keys that expire one after the other, from a random time between the first and the last expiry on.
+// Visits `count` keys that expire one after the other, starting at a random key.
 template <class Visit>
 void sample_expiring(const Deadlines& deadlines, std::uint64_t random, std::size_t count, Visit visit) {
   if (deadlines.empty()) return;
-  const std::uint64_t first = deadlines.earliest_ms();
-  const std::uint64_t span = deadlines.latest_ms() - first + 1;
-  for (auto at = deadlines.from(first + (span == 0 ? 0 : random % span)); count > 0; --count, at.advance()) {
-    if (at.at_end()) at = deadlines.from(first);
+  for (auto at = deadlines.any(random); count > 0; --count, at.advance()) {
+    if (at.at_end()) at = deadlines.from(deadlines.earliest_ms());
     visit(at.key());
   }
 }

@@ -53,6 +53,26 @@ TEST(Sampling, NoKeyOfASlotIsLeftOutOrMuchPreferred) {
   }
 }
 
+TEST(Sampling, KeysAreDrawnEvenlyHoweverTheirExpiryTimesCluster) {
+  Store store({.databases = 1, .hash_seed = 1});
+  store.begin_entry(1, 1000);
+  for (std::uint64_t i = 0; i < 10'000; ++i) {
+    store.set_string(0, "key" + std::to_string(i), "v", (i < 9'900 ? 600'000 : 86'400'000) + i);
+  }
+  Draw draw(4);
+  std::size_t late = 0;
+  std::set<std::string> seen;
+  for (int round = 0; round < 4'000; ++round) {
+    store.sample(0, draw.next(), 5, true, [&](const Key& key) {
+      if (key.deadline_ms() >= 86'400'000) ++late;
+      seen.emplace(key.name());
+    });
+  }
+  EXPECT_GT(late, 50U);  // of 20,000 samples, 200 are expected
+  EXPECT_LT(late, 800U);
+  EXPECT_GT(seen.size(), 7'000U);
+}
+
 TEST(Sampling, PrefetchingALargeStoreChangesNoSample) {
   Store store({.databases = 1, .hash_seed = 1});
   fill_for_sampling(store, "key", 50'000);
