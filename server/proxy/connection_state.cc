@@ -149,9 +149,12 @@ void ConnectionState::hello(Arguments arguments) {
       login_ = resp::encode_request({"AUTH", arguments[i + 1], arguments[i + 2]});
       i += 2;
     } else if (equals_ignoring_case(arguments[i], "setname") && i + 1 < arguments.size()) {
-      settings_["setname"] = resp::encode_request({"CLIENT", "SETNAME", arguments[++i]});
+      name_from_hello_ = arguments[++i];
     }
   }
+  // Such a name is restored with HELLO, because the user may lack the permission for CLIENT SETNAME.
+  if (!name_from_hello_) return;
+  settings_["setname"] = resp::encode_request({"HELLO", resp3_ ? "3" : "2", "SETNAME", *name_from_hello_});
 }
 
 void ConnectionState::client(std::string_view subcommand, Arguments arguments) {
@@ -176,6 +179,7 @@ void ConnectionState::client(std::string_view subcommand, Arguments arguments) {
     settings_[commands::lowercase(arguments[2])] = resp::encode_request(arguments);
   } else if (subcommand == "setname" || subcommand == "no-evict" || subcommand == "no-touch") {
     settings_[std::string(subcommand)] = resp::encode_request(arguments);
+    if (subcommand == "setname") name_from_hello_.reset();
     if (subcommand == "no-touch") no_touch_ = equals_ignoring_case(arguments[2], "on");
   }
 }

@@ -175,7 +175,8 @@ class ConnectionState {
   bool resp3_ = false;
   std::string database_;
   std::map<std::string, std::string> settings_;  // requests such as CLIENT SETNAME, keyed by the setting's name
-  std::vector<std::string> replication_;         // REPLCONF requests
+  std::optional<std::string> name_from_hello_;
+  std::vector<std::string> replication_;  // REPLCONF requests
   std::array<Names, kKinds> names_;
   bool monitors_ = false;
   bool no_touch_ = false;

@@ -66,6 +66,7 @@ void ConnectionState::copy_login(const ConnectionState& from) {
   resp3_ = from.resp3_;
   database_ = from.database_;
   settings_ = from.settings_;
+  name_from_hello_ = from.name_from_hello_;
   no_touch_ = from.no_touch_;
   import_source_ = from.import_source_;
 }

@@ -19,12 +19,22 @@ using Target = RequestGroup::Target;
 
 constexpr std::size_t kIdleInputCapacityMax = std::size_t{64} << 10;
 
+// The ids of proxied clients are at least 2^48 and mean the same on all shards. Each node counts the other ids itself.
+bool names_main_port_client(const commands::Command& command, std::span<const std::string_view> arguments) {
+  const auto is_per_node = [](std::string_view id) { return resp::parse_uint64(id).value_or(UINT64_MAX) >> 48 == 0; };
+  if (command.name == "client|unblock") return is_per_node(arguments[2]);
+  for (std::size_t i = 2; command.name == "client|kill" && i + 1 < arguments.size(); i += 2) {
+    if (commands::equals_ignoring_case(arguments[i], "id") && is_per_node(arguments[i + 1])) return true;
+  }
+  return false;
+}
+
 bool concerns_every_leader(const commands::Command& command, std::span<const std::string_view> arguments) {
   constexpr std::array<std::string_view, 6> kNames{"client|kill",    "client|unblock", "client|pause",
                                                    "client|unpause", "script|kill",    "function|kill"};
   const auto is_events = [](auto word) { return commands::equals_ignoring_case(word, "notify-keyspace-events"); };
   if (command.name == "config|set") return std::ranges::any_of(arguments, is_events);
-  return std::ranges::find(kNames, command.name) != kNames.end();
+  return std::ranges::find(kNames, command.name) != kNames.end() && !names_main_port_client(command, arguments);
 }
 
 Target target_without_key(const commands::Command& command, std::span<const std::string_view> arguments) {

@@ -67,6 +67,7 @@ void BlockedClients::end(const Served& served) {
   static_cast<void>(take_id(header, arguments));  // the slow log must not show a CLIENT ONCE id as an argument
   output_.executed_later(session, *head.command, arguments, reply);
   output_.count_errors(session, served.begin);
+  if (head.silent) session.output().resize(served.begin);
   output_.report(session);
   waiting_.erase(session.id());
   session.writes.last_token = group_.state().token();

@@ -38,6 +38,16 @@ constexpr std::string_view kSlotsInFluxError = "TRYAGAIN The shards did not agre
 constexpr std::string_view kTooLargeError =
     "CROSSSLOT The values that the command needs from other shards exceed cross-shard-max-bytes";
 
+// Returns true for a script that declares no-writes or allow-oom.
+bool is_script_for_full_memory(const Command& command, std::span<const std::string_view> arguments,
+                               StateMachine& state) {
+  if (!commands::is_script_call(command)) return false;
+  const store::Store& store = *state.store();
+  return commands::script_declares_writes(command, arguments, store, state.scripts())
+             ? !commands::script_needs_memory(command, arguments, store, state.scripts())
+             : commands::script_path(command, arguments, store, state.scripts()) == commands::ScriptPath::kRead;
+}
+
 std::uint64_t fetched_bytes(const Attempts::Attempt& attempt) {
   std::uint64_t bytes = 0;
   for (const auto& [shard, part] : attempt.parts) bytes += part.request.fetch ? part.answer->data.size() : 0;
@@ -162,6 +172,7 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
                                     command.id == CommandId::kExec ? watched_keys_.encode(session) : std::string(),
                                     request.read_failures < kLockFreeReadsMax, all);
   if (!all.empty() && request.plan.form == Form::kGather) return fail(session, request, kUnsplittableError);
+  if (is_script_for_full_memory(command, arguments, state_)) request.plan.needs_memory = false;
   const bool locks_all = request.plan.reach == Reach::kWholeShards && request.plan.form == Form::kSplit;
   if (locks_all && !first_awaited_shard(state_.store()->shards()).empty()) {
     return retry(session, request, kStaleMapPause_us, kAwaitedShardError);
@@ -287,8 +298,9 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
   std::vector<std::string_view> logged{"commit", encoded};
   if (!request.plan.split) logged.insert(logged.end(), inner.begin(), inner.end());
 
-  if (is_transaction && request.plan.split && session.tracking != nullptr) {
-    request.tracked_commands = session.transaction.commands;
+  if (request.plan.split && session.tracking != nullptr) {
+    request.tracked_commands = is_transaction ? session.transaction.commands : std::string();
+    if (command.is(commands::kReadonly)) append_command(request.tracked_commands, {.id = command.id}, arguments);
     request.caching = session.tracking->caching;
   }
   request.wake_us = now_.monotonic_us + kIdleAttemptMax_us;
@@ -337,7 +349,7 @@ void CrossShardCommands::join_replies(Session& session, const Request& request) 
   }
 }
 
-// A client must not cache what a split transaction has read. Other shards run their parts without knowing the client,
+// A client must not cache what a split request has read. Other shards run their parts without knowing the client,
 // and this shard's keys may have changed, and been invalidated, while the reply waited for those parts.
 void CrossShardCommands::invalidate_split_reads(Session& session, const Request& request) {
   if (session.tracking == nullptr || session.tracking->broadcast || request.tracked_commands.empty()) return;
@@ -349,7 +361,7 @@ void CrossShardCommands::invalidate_split_reads(Session& session, const Request&
   }
   // `invalidate_foreign_keys` does the same for the other shards.
   for (const std::string& key : request.plan.shares.at(request.attempt->shard).keys) {
-    events_.key_changed(session.db, key);
+    events_.invalidate(key);
   }
 }
 
@@ -358,7 +370,7 @@ void CrossShardCommands::invalidate_foreign_keys(const Session& session, const R
   if (session.tracking == nullptr) return;
   for (const auto& [shard, share] : request.plan.shares) {
     if (shard == request.attempt->shard) continue;
-    for (const std::string& key : share.keys) events_.key_changed(session.db, key);
+    for (const std::string& key : share.keys) events_.invalidate(key);
   }
 }
 

@@ -73,6 +73,8 @@ class Events final : public store::Observer {
 
   // Called before each command is applied, so that a flush sends tracking clients only one invalidation per command.
   void command_begins() { told_to_forget_ = false; }
+  // Tells all tracking clients to drop a key whose changes this node may miss. NOLOOP does not apply.
+  void invalidate(std::string_view key) { tracking_.changed(key, kNoSession); }
   // Records the keys that `command` has read, so that the client gets an invalidation when one of them changes. The
   // session must have CLIENT TRACKING on.
   void remember_read(Session& session, const commands::Command& command, std::span<const std::string_view> arguments,
