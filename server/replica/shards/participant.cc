@@ -9,6 +9,7 @@
 #include "server/replica/shards/fetched_values.h"
 #include "server/replica/shards/key_readiness.h"
 #include "server/replica/shards/whole_shards.h"
+#include "server/replica/state/map_records.h"
 
 namespace redraft::replica {
 
@@ -23,6 +24,7 @@ constexpr std::uint64_t kContention_us = 10'000;  // no Unlock is deferred for t
 constexpr std::uint64_t kOwnLockDelay_us = 10'000;
 constexpr std::size_t kKeptRepliesMax = std::size_t{8} << 20;  // bytes
 constexpr std::size_t kKeptReplyOverhead = 128;
+constexpr std::size_t kReplyBytesPerUs = 10;  // a slow link
 
 // A request for the whole shard gets the slots that are served now. Its log entry and its grant name them.
 store::Lock lock_for(ShardStep& step, const store::ShardState& shards) {
@@ -95,6 +97,7 @@ void Participant::reset() {
   proposed_ = {};
   proposed_us_.clear();
   ask_at_us_.clear();
+  unlock_barriers_.clear();
 }
 
 // ---- Taking locks
@@ -185,12 +188,27 @@ void Participant::request_unlock(const ShardStep& step) {
   if (lock != nullptr && (lock->index == step.index || planted::is(planted::Bug::kUnlockWithoutIndex))) {
     const bool is_wanted = channel_.now_us() < wanted_until_us_ || !queue_.empty();
     const std::uint64_t delay_us = step.wait && !is_wanted ? kUnlockDelay_us : 0;
-    if (!proposed_us_.contains(step.id) && channel_.log(step, delay_us)) proposed_us_[step.id] = channel_.now_us();
+    if (proposed_us_.contains(step.id) || !group_.takes_writes()) return;
+    group_.grant_memory(0);
+    if (channel_.log(step, delay_us)) proposed_us_[step.id] = channel_.now_us();
     return;
   }
-  if (group_.state().applied().value < step.index) return;  // this node has been replaced as the leader
+  if (group_.state().applied().value < step.index && !is_lock_of_lost_group(step.id)) return;
   const auto replies = replies_.find(step.id);
-  finish(step.id, replies == replies_.end() ? std::string_view() : replies->second);
+  if (replies != replies_.end()) return finish(step.id, replies->second);
+  // A short answer without the replies would overtake a long one that is still on its way.
+  if (channel_.now_us() >= sending_until_us_) finish(step.id, {});
+}
+
+// An Unlock for an index beyond this node's log usually means that the node has been replaced as the leader. In a
+// reattached shard the lost group may have granted the lock. A read barrier tells the two cases apart.
+bool Participant::is_lock_of_lost_group(const AttemptId& id) {
+  if (term_base(channel_.shards()) == 0) return false;
+  const auto [barrier, is_new] = unlock_barriers_.try_emplace(id);
+  if (is_new) barrier->second = group_.reads().join(kNoSession);
+  if (barrier->second > group_.reads().passed()) return false;
+  unlock_barriers_.erase(barrier);
+  return true;
 }
 
 void Participant::request_abort(const ShardStep& step) {
@@ -199,6 +217,7 @@ void Participant::request_abort(const ShardStep& step) {
 }
 
 void Participant::finish(const AttemptId& id, std::string_view replies) {
+  sending_until_us_ = std::max(sending_until_us_, channel_.now_us() + replies.size() / kReplyBytesPerUs);
   channel_.send(id.shard, {.type = ShardStep::Type::kFinished, .id = id, .data = std::string(replies)});
 }
 

@@ -47,6 +47,7 @@ class Participant {
   void grant(const ShardStep& request, StepOutcome outcome, std::string_view error = {});
   void request_import(const ShardStep& step);
   void request_unlock(const ShardStep& step);
+  [[nodiscard]] bool is_lock_of_lost_group(const AttemptId& id);
   void request_abort(const ShardStep& step);
   void finish(const AttemptId& id, std::string_view replies);
   void keep_replies(const AttemptId& id, std::string_view replies);
@@ -62,7 +63,8 @@ class Participant {
   store::LockTable queued_locks_;  // what they wait for; later requests do not overtake them
   bool queue_is_stale_ = false;
   std::uint64_t paused_until_us_ = 0;
-  std::uint64_t wanted_until_us_ = 0;  // until then no Unlock is deferred
+  std::map<AttemptId, std::uint64_t> unlock_barriers_;  // the read rounds of `is_lock_of_lost_group`
+  std::uint64_t wanted_until_us_ = 0;                   // until then no Unlock is deferred
   store::LockTable proposed_;
   std::uint64_t proposed_count_ = 0;
   std::map<AttemptId, std::uint64_t> proposed_us_;  // when a Lock or Unlock that is not applied yet was proposed
@@ -73,6 +75,7 @@ class Participant {
   std::map<AttemptId, std::string> replies_;
   std::deque<AttemptId> replies_order_;
   std::size_t replies_bytes_ = 0;
+  std::uint64_t sending_until_us_ = 0;  // until then replies may be on their way
 };
 
 }  // namespace redraft::replica

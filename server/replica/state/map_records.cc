@@ -172,6 +172,10 @@ std::string numbered_record(std::string_view prefix, std::uint64_t number) {
   return std::string(prefix) + std::to_string(number);
 }
 
+std::uint64_t term_base(const store::ShardState& state) {
+  return store::Decoder(find_record(state, map_record::kTermBase)).number();
+}
+
 std::string_view first_awaited_shard(const store::ShardState& state) {
   const auto record = state.records.lower_bound(map_record::kAwaited);
   if (record == state.records.end() || !record->first.starts_with(map_record::kAwaited)) return {};

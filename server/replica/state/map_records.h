@@ -118,6 +118,8 @@ struct MapUpdate {
 // Returns the number of a shard that was in the same backup as this restored one and has not met it yet, as text. It is
 // empty if there is no such shard.
 [[nodiscard]] std::string_view first_awaited_shard(const store::ShardState& state);
+// Returns what a reattached group adds to its Raft terms, so that they exceed those of the lost one. Others return 0.
+[[nodiscard]] std::uint64_t term_base(const store::ShardState& state);
 // Returns kNoShard until the group has met another.
 [[nodiscard]] inline ShardId home_shard(const store::ShardState& state) {
   return cluster_record(state).home;

@@ -110,13 +110,13 @@ void ShardEntries::end_decision(const ShardStep& step) {
 
 // Runs one shard's share of a committed command, and returns the replies as an array. Permissions and memory were
 // checked before the decision. They are not checked again, because the other shards run their shares in any case.
+// Only a command whose size was not known then, such as SETRANGE, can still fail alone as in any transaction.
 std::string ShardEntries::run_commands(const commands::Context& outer, const PartWork& work, Ran& ran) {
   std::string replies;
   resp::Writer writer(replies, work.resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
   commands::Context context = nested_context(outer, replies_, writer);
   const std::array<std::string_view, 3> transaction{"exec", "", work.commands};
   context.arguments = transaction;
-  context.budget = nullptr;
   state_.run_permitted_commands(context, work.db);
   if (work.drops_indexes) search::drop_indexes(context.store);
   ran.selected = context.db;

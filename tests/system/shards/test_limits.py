@@ -84,9 +84,21 @@ class Limits(TwoShards):
             self.assert_values(b"a", b"b")
         self.assert_refused(b"OOM", self.second, ("MSET", self.there, 1, self.here, 1))
         self.assertEqual(self.first.ask("MGET", self.here, self.there), [b"a", b"b"])
+        for flag in "no-writes", "allow-oom":
+            script = f"#!lua flags={flag}\nreturn redis.call('MGET', KEYS[1], KEYS[2])"
+            self.assertEqual(self.first.ask("EVAL", script, 2, self.here, self.there), [b"a", b"b"])
         self.assertEqual(self.first.ask("DEL", self.here, filler), 2)
         wait_for(lambda: self.first.ask("MSET", self.here, 1, self.there, 2), "free memory")
         self.assert_values(b"1", b"2")
+
+    def test_a_share_of_a_transaction_stays_within_the_margin_of_maxmemory(self):
+        self.start()
+        self.first.ask("CONFIG", "SET", "maxmemory", 10 * MEGABYTE)
+        for small, large in (self.here, self.there), (self.there, self.here):
+            commands = transaction(("DEL", self.here), ("SET", small, 1), ("SETRANGE", large, 60 * MEGABYTE, "x"),
+                                   ("SETRANGE", large, MEGABYTE, "x"), ("DEL", small, large))
+            _, stored, refused, grown, _ = pipeline(self.first, commands)[-1].value
+            self.assertEqual((stored.plain(), refused.raw[:4], grown.plain()), (b"OK", b"-OOM", MEGABYTE + 1))
 
     def test_a_move_to_a_full_shard_fails_and_changes_nothing(self):
         self.start()
