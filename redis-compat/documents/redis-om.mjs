@@ -39,8 +39,8 @@ const searchesOf = (name) => [
   [(all) => all.where('home').inRadius((area) => area.origin(0, 51.5).radius(50).km), (one) => one.home === CITIES[1]],
 ];
 
-const repositories = (client, name) =>
-  ['JSON', 'HASH'].map((type) => new Repository(new Schema(`${name}-${type}`, FIELDS, { dataStructure: type }), client));
+const schemaOf = (name, dataStructure) => new Schema(`${name}-${dataStructure}`, FIELDS, { dataStructure });
+const repositories = (client, name) => ['JSON', 'HASH'].map((type) => new Repository(schemaOf(name, type), client));
 
 export const write = (server) =>
   inBothProtocols(server, async (client, name) => {

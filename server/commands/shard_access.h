@@ -26,7 +26,8 @@ inline constexpr std::string_view kNestedIndexChangeError =
 [[nodiscard]] inline bool is_removed_shard(const store::ShardState& shards) {
   return shards.phase == store::ShardState::Phase::kLeaving && !shards.several;
 }
-inline constexpr std::string_view kRemovedShardError = "CLUSTERDOWN The shard of this node was removed from the cluster";
+inline constexpr std::string_view kRemovedShardError =
+    "CLUSTERDOWN The shard of this node was removed from the cluster";
 
 // Returns true for a command that may use keys that it does not name: a script, or SORT with patterns.
 [[nodiscard]] bool uses_whole_slots(const Command& command, std::span<const std::string_view> arguments);

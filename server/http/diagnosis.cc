@@ -116,6 +116,10 @@ class Diagnosis {
       add(Severity::kSevere, "This node is in a shard that has left its cluster.",
           "Send its clients to another shard, and stop the node.");
     }
+    if (info_.text("raft_shard_state") == "detached") {
+      add(Severity::kSevere, "This node is in a copy of a shard that is not connected to the other shards.",
+          "If the original is lost, send this node CLUSTER MEET with the address of a node of another shard.");
+    }
     if (info_.number("raft_stopping") != 0) {
       add(Severity::kSevere, "This node is shutting down.", "Send its clients to another node.");
     }

@@ -13,7 +13,7 @@ namespace {
 
 std::string_view shard_state(Actions& actions, const NodeView& view) {
   if (const ShardCommands* const shards = actions.shard_commands()) {
-    return shards->has_left_cluster() ? "left" : "member";
+    return shards->has_left_cluster() ? "left" : shards->is_detached() ? "detached" : "member";
   }
   const std::optional<InitialMember> target = parse_join(actions.settings().values().meet);
   if (!target) return "none";

@@ -26,6 +26,8 @@ class ShardCommands {
 
   [[nodiscard]] virtual std::size_t shard_count() const = 0;
   [[nodiscard]] virtual bool has_left_cluster() const = 0;
+  // Returns true for a recovered or restored copy of a shard that has not been reattached.
+  [[nodiscard]] virtual bool is_detached() const = 0;
   [[nodiscard]] virtual ShardOverview overview() const = 0;
   // Returns the shard of the node with these 40 digits, or kNoShard.
   [[nodiscard]] virtual store::ShardId shard_of_node(std::string_view name) const = 0;

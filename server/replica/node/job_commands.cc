@@ -63,6 +63,10 @@ bool JobCommands::has_left_cluster() const {
   return control_plane_.map().left();
 }
 
+bool JobCommands::is_detached() const {
+  return control_plane_.map().copied();
+}
+
 local::ShardOverview JobCommands::overview() const {
   const ShardMap& map = control_plane_.map();
   if (!map.attached() || map.left()) return {};

@@ -24,6 +24,7 @@ class JobCommands final : public local::ShardCommands {
   // local::ShardCommands
   [[nodiscard]] std::size_t shard_count() const override { return requests_.network().shards().size(); }
   [[nodiscard]] bool has_left_cluster() const override;
+  [[nodiscard]] bool is_detached() const override;
   [[nodiscard]] local::ShardOverview overview() const override;
   [[nodiscard]] ShardId shard_of_node(std::string_view name) const override {
     return requests_.network().shard_of_node(name);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/planted.h"
+#include "server/replica/state/map_records.h"
 #include "server/replica/state/split_replies.h"
 
 namespace redraft::replica {
@@ -19,7 +20,7 @@ constexpr std::uint64_t kUnlockBytesPerUs = 10;  // a large part is repeated onl
 }  // namespace
 
 AttemptId Coordinator::open() {
-  const AttemptId id{channel_.shards().self, channel_.serving_term(), ++last_number_};
+  const AttemptId id{channel_.shards().self, term_base(channel_.shards()) + channel_.serving_term(), ++last_number_};
   open_.insert(id);
   return id;
 }
@@ -65,7 +66,7 @@ void Coordinator::asked(ShardId from, const ShardStep& question) {
     if (!counted) send_abort(from, question.id, question.index);
     return;  // otherwise `deliver` is repeating the Unlock
   }
-  const bool is_stale = group_.raft()->term().value < question.id.term;
+  const bool is_stale = term_base(shards) + group_.raft()->term().value < question.id.term;
   if (is_stale && !planted::is(planted::Bug::kAbortFromOlderTerm)) return;
   const bool holds_lock = shards.locks.find(question.id) != nullptr;
   const bool ignores_lock = planted::is(planted::Bug::kAbortWhileCommitting) ||

@@ -1,7 +1,6 @@
 #pragma once
 
-#include <functional>
-#include <string>
+#include <memory>
 #include <vector>
 
 #include "server/replica/shards/control_calls.h"
@@ -23,11 +22,14 @@ class Reattachment {
   void found_cluster_if_alone();
 
  private:
+  struct Candidate;
+  class Checks;
+
   void take_place(store::Decoder& confirmation, const Answer& answer);
   void confirm_loss(store::Decoder& request, const Answer& answer);
-  [[nodiscard]] ControlReply confirmation(ShardId shard, const store::SlotSet& slots);
-  // Calls `then` with a shard whose group has a leader at one of its described addresses, or with kNoShard.
-  void find_running(const std::vector<ShardDescription>& shards, std::function<void(ShardId)> then);
+  void ask_other_shards(const std::shared_ptr<const Candidate>& candidate, const std::shared_ptr<Checks>& checks);
+  void probe_original(const ShardDescription& original, ShardId copied, const std::shared_ptr<Checks>& checks);
+  [[nodiscard]] ControlReply confirmation(const Candidate& candidate);
 
   Host& host_;
   ShardMap& map_;

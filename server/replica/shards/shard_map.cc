@@ -76,7 +76,7 @@ void ShardMap::read_records() {
   if (cluster.id != cluster_.id || (left_ && !cluster.left.contains(self()))) others_.clear();
   cluster_ = std::move(cluster);
   left_ = has_left(self());
-  term_base_ = store::Decoder(find_record(state(), map_record::kTermBase)).number();
+  term_base_ = term_base(state());
   copied_ = cluster_.id != 0 && find_record(state(), map_record::kGroup) != group_id();
   ++changes_;
   std::erase_if(others_, [this](const auto& other) {

@@ -9,6 +9,7 @@
 #include "server/commands/effects.h"
 #include "server/commands/key_transfer.h"
 #include "server/commands/shard_access.h"
+#include "server/replica/state/map_records.h"
 #include "server/replica/state/state_machine.h"
 #include "server/search/catalog.h"
 
@@ -106,7 +107,9 @@ void ShardEntries::skip_step(std::span<const std::string_view> arguments) {
 StepOutcome ShardEntries::lock(const ShardStep& step) {
   if (shards().locks.find(step.id) != nullptr) return StepOutcome::kOk;  // a repeated request
   // A coordinator's own lock stands for its undecided attempt, which cannot outlive its term.
-  if (step.id.shard == shards().self && step.id.term != state_.applied_term().value) return StepOutcome::kBusy;
+  if (step.id.shard == shards().self && step.id.term != term_base(shards()) + state_.applied_term().value) {
+    return StepOutcome::kBusy;
+  }
   store::Lock wanted = step.lock();
   wanted.index = state_.applied().value;
   if (shards().locks.conflicts_with(wanted)) return StepOutcome::kBusy;

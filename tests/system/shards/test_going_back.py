@@ -1,6 +1,8 @@
 """An operator finds a mistake in the logs of a sharded cluster, and puts shards back in time."""
 
 import json
+import re
+import signal
 
 from cluster import wait_for
 from resp import Connection
@@ -15,6 +17,18 @@ LIBRARY = "#!lua name=shop\nredis.register_function('version', function() return
 def catalog_of(node):
     return (ask(node, "ACL", "LIST"), ask(node, "CONFIG", "GET", "maxmemory"), ask(node, "FCALL", "version", 0),
             sorted(ask(node, "FT._LIST")))
+
+
+def locks_of(node):
+    with node.connect() as connection:
+        info = connection.info("shards")
+    found = re.search(r"\blocks=(\d+)", info.get(f"shard{info.get('shard_id')}", ""))
+    return int(found[1]) if found else None
+
+
+def wait_until_leader(node):
+    """Does not read, because the keys may be locked."""
+    wait_for(lambda: ask(node, "ROLE")[0] == b"master", "leader", 60)
 
 
 class Reattachment(WithTools):
@@ -65,6 +79,7 @@ class Reattachment(WithTools):
         cluster.drop(*originals)
         first, second, third = (self.restore_shard(cluster, f"{backup}{number}") for number in range(3))
         cluster.leaders()
+        self.assertIn("CLUSTER MEET", self.admin(first, "status", status=1))
         self.assertRegex(meet(first, second), "^-ERR .* still running")
         originals[0].kill()
         originals[1].kill()
@@ -100,6 +115,86 @@ class Reattachment(WithTools):
         last = self.restore_shard(restored, backup, "--shard", 3, meet=first)
         wait_for(lambda: ask(first, *create), "index")
         self.assertEqual(ask(last, "FT._LIST"), [b"index"])
+
+
+class Unfinished(WithTools):
+    """A shard is lost in the middle of a command for three shards."""
+
+    def setUp(self):
+        self.cluster = self.enterContext(Movable(3, proxy=True))
+        self.first, self.second, self.third = self.cluster.nodes
+        self.keys = [self.cluster.new_key(position) for position in (1, 0, 2)]
+        self.mset = ("MSET", *(word for key in self.keys for word in (key, 1)))
+        self.backup = self.cluster.directory / "backup"
+        self.tool("--backup", address(self.first), self.backup)
+
+    def begin(self, *words):
+        """The second shard coordinates the command. The first grants its lock, and the third is paused."""
+        wait_for(lambda: locks_of(self.first) == 0, "end of the earlier locks")
+        client = self.enterContext(Connection(self.second.proxy_port))
+        client.ask("DBSIZE")
+        self.third.signal(signal.SIGSTOP)
+        client.send(*words)
+        wait_for(lambda: locks_of(self.first), "lock")
+        return client
+
+    def replace(self, lost, number, witness):
+        self.cluster.drop(lost)
+        copy = self.restore_shard(self.cluster, self.backup / f"shard-{number}")
+        wait_until_leader(copy)
+        self.assertEqual(meet(copy, witness), b"OK")
+        self.cluster.wait_agreed()
+        return copy
+
+    def test_the_locks_of_a_coordinator_with_a_later_term_end(self):
+        for _ in range(4):
+            self.second.stop()
+            self.second.start()
+            self.cluster.leaders()
+        wait_for(lambda: ask(self.second, *self.mset), "write after the restarts")
+        self.begin(*self.mset)
+        self.second.kill()
+        self.third.signal(signal.SIGCONT)
+        self.replace(self.second, 2, self.first)
+        wait_for(lambda: locks_of(self.first) == locks_of(self.third) == 0, "end of the locks")
+
+    def test_a_decision_ends_although_the_participant_has_a_shorter_log(self):
+        with self.first.connect() as connection:
+            for number in range(200):
+                connection.ask("SET", self.keys[1], number)
+        client = self.begin(*self.mset)
+        self.first.kill()
+        self.third.signal(signal.SIGCONT)
+        client.read()
+        copy = self.replace(self.first, 1, self.second)
+        ask(copy, "CLUSTER", "REBALANCE", "WEIGHT", node_id(self.second), 0)
+        self.cluster.wait_until_moved()
+        self.assertEqual(call(copy, "CLUSTER", "FORGET", node_id(self.second)), b"OK")
+
+    def test_a_recovered_coordinator_keeps_a_function_that_the_witness_has_yet_to_load(self):
+        client = self.begin("FUNCTION", "LOAD", LIBRARY % 1)
+        self.first.kill()
+        self.third.signal(signal.SIGCONT)
+        client.read()
+        self.second.kill()
+        self.first.start()
+        self.tool("--recover", self.second.directory, "--yes-abandon-the-lost-majority")
+        self.second.start()
+        for node in self.first, self.second:
+            wait_until_leader(node)
+        self.assertEqual(meet(self.second, self.first), b"OK")
+        wait_for(lambda: set(map(locks_of, self.cluster.nodes)) == {0}, "end of the locks")
+        for node in self.first, self.third:
+            self.assertEqual(ask(self.second, "FUNCTION", "LIST"), ask(node, "FUNCTION", "LIST"))
+
+    def test_a_copy_is_refused_after_a_slot_has_moved_away_and_back(self):
+        for position in 0, 1:
+            self.cluster.move(self.keys[0], position)
+        self.second.kill()
+        self.cluster.drop(self.second)
+        copy = self.restore_shard(self.cluster, self.backup / "shard-2")
+        wait_until_leader(copy)
+        self.assertRegex(meet(copy, self.third), "^-ERR Slots have moved")
 
 
 class Listing(WithTools):
