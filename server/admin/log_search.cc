@@ -12,7 +12,6 @@
 #include "server/commands/letter_case.h"
 #include "server/net/disk_threads.h"
 #include "server/replica/disk/archive.h"
-#include "server/search/catalog.h"
 #include "server/tools/log_listing.h"
 #include "server/tools/utc_time.h"
 
@@ -63,7 +62,7 @@ struct LogFilter {
     const commands::Command* command = line.db ? commands::find_command(line.words) : nullptr;
     if (command == nullptr || !commands::arity_fits(*command, line.words.size())) return false;
     if (command->name == "flushall" || command->name == "flushdb" || command->name == "swapdb") return true;
-    if (search::drops_documents(line.words)) return true;
+    if (command->name == "ft.drop" || command->name == "ft.dropindex") return true;
     std::vector<std::uint32_t> positions;
     commands::find_key_positions(*command, line.words, positions);
     return std::ranges::any_of(positions, [&](std::uint32_t position) { return matches(line.words[position]); });
