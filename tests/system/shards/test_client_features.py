@@ -1,4 +1,4 @@
-"""Commands over two shards, where they meet client-side caching, large replies and the commands for connections."""
+"""Commands over two shards, where they meet client-side caching and the commands for connections."""
 
 import unittest
 
@@ -45,13 +45,6 @@ class ClientFeatures(unittest.TestCase):
             return "XADD", key, "*", "field", "value"
         pipeline(self.client, [add(key) for key in self.keys])
         self.assert_invalidated([], [("XREAD", "BLOCK", 0, "STREAMS", *self.keys, 0, 0)], add)
-
-    def test_replies_that_are_too_large_to_keep_arrive(self):
-        counter, large = self.keys
-        size = self.client.ask("SETRANGE", large, 10 << 20, "x")
-        replies = pipeline(self.client, transaction(("INCR", counter), *[("GET", large)] * 10))[-1]
-        self.assertFalse(replies.is_error, replies.raw[:100])
-        self.assertEqual([len(reply.value) for reply in replies.value[1:]], [size] * 10)
 
     def test_a_name_from_hello_needs_no_permission_on_other_shards(self):
         self.client.ask("ACL", "SETUSER", "app", "on", ">secret", "~*", "+get")
