@@ -101,9 +101,9 @@ void HomeShard::admit(const ShardDescription& group, const Answer& answer) {
   });
 }
 
-// Changes of functions, scripts and indexes that began before the admission do not reach the new shard, so its copy of
-// the catalog must include them. An entry without effect flushes those that were logged while this shard was alone. The
-// others hold a lock here.
+// Sends the catalog to a new shard. A change of functions, scripts or indexes that began before the admission does not
+// reach that shard, so the catalog must include it. This commits a no-op entry to wait for changes that are already in
+// the log, and then waits for multi-shard changes to release their locks.
 void HomeShard::welcome(ShardId admitted, const Answer& answer) {
   const auto send_catalog = [this, admitted, answer](bool is_current) {
     if (!is_current || !map_.leads()) return answer(ControlReply::retry("a command for all shards is in progress"));

@@ -43,7 +43,8 @@ std::vector<SlotRun> run_of_each_slot(const std::vector<SlotRun>& runs) {
 
 }  // namespace
 
-// What a copy tells the witness about itself.
+// The payload of kConfirmLoss. A copy of a lost shard sends its shard map, slots and unfinished transactions, and
+// another shard checks them before the copy may replace the lost one.
 struct Reattachment::Candidate {
   ShardId shard = store::kNoShard;
   MapUpdate map;
@@ -138,7 +139,8 @@ void Reattachment::take_place(store::Decoder& confirmation, const Answer& answer
   if (!map_.leads() || !map_.copied()) return answer(ControlReply::retry("the cluster is changing"));
   if (!confirmation.done() || !router_.load_catalog(catalog, true)) return answer(ControlReply::malformed());
   host_.log(LogLevel::kWarning, fmt::format("This group takes the place of the lost shard {}", map_.self()));
-  calls_.commit(map_change::learn(update), [](bool) {});  // it precedes the next change, whose outcome covers both
+  // The log applies entries in order, so only the result of the second one needs checking.
+  calls_.commit(map_change::learn(update), [](bool) {});
   calls_.commit(map_change::reattach(map_.group_id(), lost_term + kTermsSkipped),
                 [this, answer, witness_is_copy = update.shards.empty()](bool applied) {
                   answer(applied && witness_is_copy ? ControlReply::done(std::string(map_.group_id()))

@@ -223,8 +223,9 @@ Status ShardEntries::adopt_slots(const PartWork& work, const store::Lock& lock) 
   if (!lock.is_import() || work.epochs.size() != slots.size()) {
     return Error{ErrorCode::kCorrupt, "its slots differ from the imported ones"};
   }
-  // A shard without slots may have missed a change of the definitions while it joined. If it holds a lock, a change may
-  // be on its way to it that the source has already made. Unreadable definitions make searches fail, but lose no slots.
+  // With its first slots a shard takes the source's index definitions, which match the arriving keys. A shard with a
+  // lock keeps its own: the lock may be for a change that the source has already applied. Unreadable definitions make
+  // searches fail, but lose no slots.
   if (shards().slots.served().empty() && !shards().locks.blocks_any()) {
     static_cast<void>(search::replace_catalog(*state_.store(), work.values));
   }

@@ -38,7 +38,7 @@ struct ShardPlan {
   std::uint64_t reads_in_ten = 4;     // the share of requests that only read
   std::uint64_t load_us = 4'000'000;  // how long load and faults last
   bool follower_reads = false;
-  bool searches = false;  // further clients search documents; this is not drawn
+  bool searches = false;  // adds clients that search documents; set by --searches, not by the seed
 
   std::map<FaultKind, std::uint64_t> fault_ms;  // the mean interval of each kind of fault
   std::uint64_t disorder_one_of = 0;            // of the messages between shards, which are lost, late or repeated
