@@ -37,7 +37,9 @@ enum FeatureLevel : std::uint8_t {
   // JSON documents, Bloom filters and search indexes are new.
   // Groups can be shards of one cluster (docs/internals/shards.md).
   kThirdLevel = 3,
+  // docs/operate/upgrade.md lists the changes of this level.
+  kFourthLevel = 4,
 };
-inline constexpr std::uint8_t kNewestLevel = kThirdLevel;
+inline constexpr std::uint8_t kNewestLevel = kFourthLevel;
 
 }  // namespace redraft::commands
