@@ -10,6 +10,9 @@ READERS = {
         (group[1], group[7], in_pairs(node.ask("XINFO", "CONSUMERS", key, group[1]), 2),
          [entry[:2] for entry in node.ask("XPENDING", key, group[1], "-", "+", 10000)])
         for group in node.ask("XINFO", "GROUPS", key)]),
+    "array": lambda node, key: node.ask("ARSCAN", key, 0, 2**64 - 2),
+    "ReJSON-RL": lambda node, key: node.ask("JSON.GET", key),
+    "MBbloom--": lambda node, key: node.ask("DUMP", key),
 }
 
 

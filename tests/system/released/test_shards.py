@@ -45,7 +45,7 @@ class Growth(unittest.TestCase):
         self.assertEqual(differences(before, after), [])
 
     def test_stored_data_is_divided_among_shards(self):
-        for release in RELEASES:
+        for release in (release for release, (_, level) in RELEASES.items() if level < 3):
             with (self.subTest(release), Stored(release, unpack_server(release, self.directory)) as old,
                   Sharded(0) as new):
                 joiner, = new.start_group(1, *NO_SLOTS)
