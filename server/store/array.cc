@@ -52,12 +52,14 @@ bool Array::Cursor::next() {
 
 void Array::count_chunk(const ArrayChunk& chunk) {
   size_ += chunk.count();
+  content_bytes_ += chunk.bytes();
   bytes_ += static_cast<std::int64_t>(chunk.memory());
   shared_.memory += static_cast<std::int64_t>(chunk.memory());
 }
 
 void Array::uncount_chunk(const ArrayChunk& chunk) {
   size_ -= chunk.count();
+  content_bytes_ -= chunk.bytes();
   bytes_ -= static_cast<std::int64_t>(chunk.memory());
   shared_.memory -= static_cast<std::int64_t>(chunk.memory());
 }

@@ -64,6 +64,7 @@ class Array final : public Object {
   [[nodiscard]] std::string_view encoding() const override { return "sliced-array"; }
   [[nodiscard]] std::size_t size() const override { return size_; }
   [[nodiscard]] std::size_t memory() const override { return static_cast<std::size_t>(kBaseBytes + bytes_); }
+  [[nodiscard]] std::uint64_t content_bytes() const override { return content_bytes_; }
   [[nodiscard]] bool small() const override;
   void encode(std::string& to) const override;
   [[nodiscard]] Status decode(std::string_view from) override;
@@ -96,6 +97,7 @@ class Array final : public Object {
   Chunks chunks_;
   std::size_t size_ = 0;
   std::int64_t bytes_ = 0;
+  std::uint64_t content_bytes_ = 0;
   std::uint64_t next_index_ = 0;
   std::uint64_t walk_next_ = 0;      // the running snapshot has all chunks that begin below this index
   std::uint64_t restored_size_ = 0;  // while the array is being restored: the size that its header states

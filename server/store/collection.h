@@ -33,7 +33,8 @@ struct CollectionTable {
 // follows Redis's borders and is apart from that: the form follows bytes.
 //
 // `Traits` are HashTrie's, and how items are made and counted: `kName`, `kPackedItems` of an element in the packed
-// form, `bytes(item)`, `free(item)`, `put(to, item)` and `take(from)`, which is nullptr when malformed.
+// form, `bytes(item)`, `free(item)`, `put(to, item)` and `take(from)`, which is nullptr when malformed. `bytes(item)`
+// is `kOverhead` plus the item's texts.
 template <class Traits, class Table = CollectionTable<Traits>>
 class Collection : public Object {
  public:
@@ -107,6 +108,10 @@ class Collection : public Object {
   [[nodiscard]] std::size_t count() const {
     if (form_ == Form::kPacked) return packed_.count() / Traits::kPackedItems;
     return form_ == Form::kIntegers ? integers_.size() : static_cast<std::size_t>(table_->trie.size());
+  }
+
+  [[nodiscard]] std::uint64_t table_content_bytes() const {
+    return static_cast<std::uint64_t>(table_->bytes) - count() * Traits::kOverhead;
   }
 
   void add_bytes(std::int64_t bytes) {

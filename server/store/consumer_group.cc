@@ -124,6 +124,7 @@ Consumer& ConsumerGroup::create_consumer(std::string_view name, std::uint64_t no
   consumer->seen_ms = now_ms;
   consumer->epoch = stream_.shared_.epoch;
   count_bytes(kConsumerBytes + static_cast<std::int64_t>(name.size()));
+  consumer_name_bytes_ += name.size();
   Consumer& made = *consumer;
   consumers_.emplace(made.name, std::move(consumer));
   return made;
@@ -139,6 +140,7 @@ std::uint64_t ConsumerGroup::remove_consumer(Consumer& consumer, Breather& breat
   count_bytes(-kConsumerBytes - static_cast<std::int64_t>(consumer.name.size()) -
               static_cast<std::int64_t>(pending) * kPendingBytes);
   before_change(consumer);
+  consumer_name_bytes_ -= consumer.name.size();
   consumers_.erase(consumers_.find(consumer.name));
   return pending;
 }
@@ -336,6 +338,7 @@ bool ConsumerGroup::restore_end() {
     if (consumer->number == 0) return false;
     const std::string_view name = consumer->name;
     if (!consumers_.emplace(name, std::move(consumer)).second) return false;
+    consumer_name_bytes_ += name.size();
   }
   restored_.clear();
   bool in_order = true;

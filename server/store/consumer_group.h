@@ -60,6 +60,7 @@ class ConsumerGroup {
   void set_position(StreamId last_id, std::int64_t entries_read);
 
   [[nodiscard]] const Consumers& consumers() const { return consumers_; }
+  [[nodiscard]] std::uint64_t consumer_name_bytes() const { return consumer_name_bytes_; }
   [[nodiscard]] Consumer* find_consumer(std::string_view name) const;
   // The name is new.
   Consumer& create_consumer(std::string_view name, std::uint64_t now_ms);
@@ -130,6 +131,7 @@ class ConsumerGroup {
   std::int64_t entries_read_ = kUnknown;
   std::uint64_t next_consumer_ = 1;
   Consumers consumers_;
+  std::uint64_t consumer_name_bytes_ = 0;
   IdList<Delivery> pending_;
   std::uint64_t order_ = 0;  // of the next delivery
   std::uint64_t released_ = 0;

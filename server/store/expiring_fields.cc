@@ -131,6 +131,20 @@ std::size_t ExpiringFields::expired() const {
   return count;
 }
 
+std::uint64_t ExpiringFields::content_bytes() const {
+  const std::size_t due = expired();
+  std::size_t counted = order_.count_until(counted_until_ms_);
+  std::int64_t expired_bytes = expired_bytes_;
+  Steps steps(shared_.breather);
+  for (; counted < due; ++counted, steps.step()) expired_bytes += bytes_of(*order_.at(counted));
+  // The clock of an earlier read may have been ahead of the applied clock.
+  for (; counted > due; --counted, steps.step()) expired_bytes -= bytes_of(*order_.at(counted - 1));
+  expired_bytes_ = expired_bytes;
+  counted_until_ms_ = shared_.clock.passed_until();
+  return static_cast<std::uint64_t>(bytes_ - kExpiringFieldsBytes - expired_bytes_) -
+         (order_.size() - due) * kExpiringFieldBytes;
+}
+
 const Scored* ExpiringFields::find(std::string_view name) const {
   const Trie::Place place = trie_.find(ExpiringFieldTraits::hash_of(shared_.hash_seed, name), name);
   return place && !shared_.clock.has_passed(deadline_of(*place.item())) ? place.item() : nullptr;
@@ -147,6 +161,7 @@ void ExpiringFields::insert(Scored* field) {
                [this](Trie::Leaf& leaf) { before_change(leaf); });
   order_.insert(field);
   add_bytes(bytes_of(*field));
+  if (deadline_of(*field) <= counted_until_ms_) expired_bytes_ += bytes_of(*field);
 }
 
 bool ExpiringFields::erase(std::string_view name) {
@@ -162,6 +177,7 @@ void ExpiringFields::remove(std::uint64_t hashed, std::uint32_t position) {
   Scored* const field = trie_.erase(hashed, position, shared_.epoch, [this](Trie::Leaf& leaf) { before_change(leaf); });
   order_.erase(field);
   add_bytes(-bytes_of(*field));
+  if (deadline_of(*field) <= counted_until_ms_) expired_bytes_ -= bytes_of(*field);
   free_scored(field);
 }
 

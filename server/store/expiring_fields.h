@@ -72,6 +72,8 @@ class ExpiringFields {
   [[nodiscard]] std::size_t held() const { return static_cast<std::size_t>(trie_.size()); }
   [[nodiscard]] std::size_t size() const { return order_.size() - expired(); }
   [[nodiscard]] std::int64_t bytes() const { return bytes_; }
+  // Returns the bytes of the live fields' names and values. Visits only the fields that expired since the last call.
+  [[nodiscard]] std::uint64_t content_bytes() const;
 
   [[nodiscard]] const Scored* find(std::string_view name) const;
   // Adds a field, replacing any existing field with that name.
@@ -134,6 +136,9 @@ class ExpiringFields {
   Trie trie_;
   FieldOrder order_;
   std::int64_t bytes_ = 0;
+  // The share of bytes_ that belongs to the held fields whose expiry time is at most counted_until_ms_.
+  mutable std::int64_t expired_bytes_ = 0;
+  mutable std::uint64_t counted_until_ms_ = 0;
   mutable std::uint64_t listed_ms_ = 0;  // 0 until the store first calls `listed`
   bool in_walk_ = false;
   std::uint64_t walk_from_ = 0;

@@ -12,8 +12,6 @@
 namespace redraft::store {
 namespace {
 
-// A field's share beside its bytes: the lengths, pointer and tag in the leaf, and what the allocator rounds up.
-constexpr std::int64_t kFieldBytes = 28;
 constexpr char kIsPacked = 1;  // of what an encoding shows
 
 Field* make_field(std::string_view name, std::string_view value) {
@@ -32,7 +30,7 @@ std::uint64_t FieldTraits::hash_of(std::uint64_t seed, std::string_view name) {
 }
 
 std::int64_t FieldTraits::bytes(const Field* field) {
-  return kFieldBytes + field->name_size + field->value_size;
+  return kOverhead + field->name_size + field->value_size;
 }
 
 void FieldTraits::free(Field* field) {
@@ -233,6 +231,13 @@ std::string_view Hash::encoding() const {
 
 std::size_t Hash::memory() const {
   return Collection::memory() + (expires() ? static_cast<std::size_t>(expiring().bytes()) : 0);
+}
+
+std::uint64_t Hash::content_bytes() const {
+  std::uint64_t bytes = expires() ? expiring().content_bytes() : 0;
+  if (!in_block()) return bytes + table_content_bytes();
+  for_each_packed([&](std::string_view field, std::string_view value) { bytes += field.size() + value.size(); });
+  return bytes;
 }
 
 bool Hash::small() const {

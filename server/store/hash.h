@@ -25,6 +25,8 @@ struct FieldTraits {
   using Item = Field*;
   static constexpr std::string_view kName = "hash";
   static constexpr std::size_t kPackedItems = 2;
+  // The overhead of a field: its lengths, its pointer and tag in the leaf, and allocator rounding.
+  static constexpr std::int64_t kOverhead = 28;
   static std::string_view key(const Field* field) { return field->name(); }
   static std::uint64_t hash_of(std::uint64_t seed, std::string_view name);
   static std::uint64_t hash(std::uint64_t seed, const Field* field) { return hash_of(seed, field->name()); }
@@ -111,6 +113,7 @@ class Hash final : public Collection<FieldTraits> {
   [[nodiscard]] std::size_t held() const override { return count() + (expires() ? expiring().held() : 0); }
   [[nodiscard]] std::size_t memory() const override;
   [[nodiscard]] bool small() const override;
+  [[nodiscard]] std::uint64_t content_bytes() const override;
   void encode(std::string& to) const override;
   // Of what `encode` or `begin_walk` wrote.
   [[nodiscard]] static bool has_deadlines(std::string_view encoded);

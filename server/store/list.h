@@ -68,6 +68,8 @@ class List final : public Object {
   [[nodiscard]] std::string_view encoding() const override { return quicklist_ ? "quicklist" : "listpack"; }
   [[nodiscard]] std::size_t size() const override { return totals().count; }
   [[nodiscard]] std::size_t memory() const override;
+  // Includes the lengths that are stored with each element.
+  [[nodiscard]] std::uint64_t content_bytes() const override { return totals().bytes; }
   [[nodiscard]] bool small() const override { return chunks().size() <= 1 && totals().bytes <= ListChunk::kBytesMax; }
   void encode(std::string& to) const override;
   [[nodiscard]] Status decode(std::string_view from) override;

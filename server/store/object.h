@@ -86,6 +86,9 @@ class Object {
   [[nodiscard]] virtual std::string_view encoding() const = 0;  // as OBJECT ENCODING names it
   [[nodiscard]] virtual std::size_t size() const = 0;           // elements; of a string, bytes
   [[nodiscard]] virtual std::size_t memory() const = 0;         // bytes, approximately
+  // The bytes of the live elements' contents, without visiting all elements. Unlike `memory`, the result is the same on
+  // every node. It is 0 for a value whose `size` counts bytes.
+  [[nodiscard]] virtual std::uint64_t content_bytes() const { return 0; }
   // Elements in memory, those that have expired too.
   [[nodiscard]] virtual std::size_t held() const { return size(); }
   // Elements may expire by themselves: it is a hash (Hash::expires).

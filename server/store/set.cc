@@ -12,8 +12,6 @@
 namespace redraft::store {
 namespace {
 
-// A block's share of a member: its length, the pointer and tag in the leaf, and what the allocator rounds up.
-constexpr std::int64_t kMemberBytes = 24;
 // Begins the header of a table that OBJECT ENCODING does not show as one, which is the rest of the byte.
 constexpr std::uint8_t kLargeForm = 4;
 
@@ -32,7 +30,7 @@ std::uint64_t MemberTraits::hash_of(std::uint64_t seed, std::string_view member)
 }
 
 std::int64_t MemberTraits::bytes(const Member* member) {
-  return kMemberBytes + member->size;
+  return kOverhead + member->size;
 }
 
 void MemberTraits::free(Member* member) {
@@ -51,6 +49,13 @@ Member* MemberTraits::take(std::string_view& from) {
 std::string_view Set::encoding() const {
   if (shown_ == kHashtable) return "hashtable";
   return shown_ == kListpack ? "listpack" : "intset";
+}
+
+std::uint64_t Set::content_bytes() const {
+  if (!in_block()) return table_content_bytes();
+  std::uint64_t bytes = 0;
+  for_each([&](std::string_view member) { bytes += member.size(); });
+  return bytes;
 }
 
 bool Set::contains(std::string_view member) const {

@@ -20,6 +20,8 @@ struct MemberTraits {
   using Item = Member*;
   static constexpr std::string_view kName = "set";
   static constexpr std::size_t kPackedItems = 1;
+  // The overhead of a member: its length, its pointer and tag in the leaf, and allocator rounding.
+  static constexpr std::int64_t kOverhead = 24;
   static std::string_view key(const Member* member) { return member->bytes(); }
   static std::uint64_t hash_of(std::uint64_t seed, std::string_view member);
   static std::uint64_t hash(std::uint64_t seed, const Member* member) { return hash_of(seed, member->bytes()); }
@@ -76,6 +78,7 @@ class Set final : public Collection<MemberTraits> {
 
   [[nodiscard]] Type type() const override { return Type::kSet; }
   [[nodiscard]] std::string_view encoding() const override;
+  [[nodiscard]] std::uint64_t content_bytes() const override;
   void encode(std::string& to) const override;
   [[nodiscard]] Status decode(std::string_view from) override;
   void begin_walk(std::string& to) override;

@@ -12,9 +12,6 @@
 namespace redraft::store {
 namespace {
 
-// A member's share beside its bytes: score and length, pointer and tag in the leaf, its place in the order, and what
-// the allocator rounds up.
-constexpr std::int64_t kScoredBytes = 40;
 constexpr char kPackedForm = 1;  // of what an encoding shows
 
 void put_scored(std::string& to, std::string_view member, double score) {
@@ -39,7 +36,7 @@ std::uint64_t ScoredTraits::hash_of(std::uint64_t seed, std::string_view member)
 }
 
 std::int64_t ScoredTraits::bytes(const Scored* scored) {
-  return kScoredBytes + scored->size;
+  return kOverhead + scored->size;
 }
 
 void ScoredTraits::put(std::string& to, const Scored* scored) {
@@ -243,6 +240,13 @@ std::uint64_t SortedSet::count_before(std::string_view member, bool or_equal) co
     is_before ? begin = middle + 1 : end = middle;
   }
   return begin;
+}
+
+std::uint64_t SortedSet::content_bytes() const {
+  if (!in_block()) return table_content_bytes();
+  std::uint64_t bytes = 0;
+  for_each([&](std::string_view member, double) { bytes += member.size(); });
+  return bytes;
 }
 
 // ---- Snapshot, digest, freeing

@@ -17,6 +17,8 @@ struct ScoredTraits {
   using Item = Scored*;
   static constexpr std::string_view kName = "sorted set";
   static constexpr std::size_t kPackedItems = 2;
+  // The overhead of a member: its score and length, its entries in the leaf and in the order, and allocator rounding.
+  static constexpr std::int64_t kOverhead = 40;
   static std::string_view key(const Scored* scored) { return scored->member(); }
   static std::uint64_t hash_of(std::uint64_t seed, std::string_view member);
   static std::uint64_t hash(std::uint64_t seed, const Scored* scored) { return hash_of(seed, scored->member()); }
@@ -79,6 +81,7 @@ class SortedSet final : public Collection<ScoredTraits, ScoredTable> {
 
   [[nodiscard]] Type type() const override { return Type::kSortedSet; }
   [[nodiscard]] std::string_view encoding() const override { return shown_ == kIsListpack ? "listpack" : "skiplist"; }
+  [[nodiscard]] std::uint64_t content_bytes() const override;
   void encode(std::string& to) const override;
   [[nodiscard]] Status decode(std::string_view from) override;
   void begin_walk(std::string& to) override;

@@ -19,6 +19,21 @@ void Stream::add_bytes(std::int64_t bytes) {
   shared_.memory += bytes;
 }
 
+void Stream::add_node_bytes(std::int64_t bytes) {
+  node_bytes_ += bytes;
+  add_bytes(bytes);
+}
+
+std::uint64_t Stream::content_bytes() const {
+  std::uint64_t bytes = static_cast<std::uint64_t>(node_bytes_) - nodes_.size() * StreamNode::overhead();
+  Steps steps(shared_.breather);
+  for (const auto& [name, group] : groups_) {
+    steps.step();
+    bytes += name.size() + group->consumer_name_bytes();
+  }
+  return bytes;
+}
+
 // ---- Nodes
 
 void Stream::before_change(StreamNode& node) {
@@ -29,7 +44,7 @@ void Stream::before_change(StreamNode& node) {
 // The node leaves the stream. What the walk still needs becomes the walk's own, without a copy.
 void Stream::take_node(Nodes::iterator node) {
   length_ -= node->second.count();
-  add_bytes(-static_cast<std::int64_t>(node->second.memory()));
+  add_node_bytes(-static_cast<std::int64_t>(node->second.memory()));
   if (must_copy(node->second.epoch)) {
     walk_->trimmed.push_back(nodes_.extract(node));
   } else {
@@ -67,12 +82,12 @@ void Stream::append(StreamId id, Fields fields) {
   }
   if (tail == nullptr) {
     StreamNode& made = nodes_.try_emplace(nodes_.end(), id, id, fields, shared_.epoch)->second;
-    add_bytes(static_cast<std::int64_t>(made.memory()));
+    add_node_bytes(static_cast<std::int64_t>(made.memory()));
   } else {
     before_change(*tail);
     const std::size_t before = tail->bytes();
     tail->append(id, fields);
-    add_bytes(static_cast<std::int64_t>(tail->bytes() - before));
+    add_node_bytes(static_cast<std::int64_t>(tail->bytes() - before));
   }
   last_id_ = id;
   ++entries_added_;
@@ -89,7 +104,7 @@ bool Stream::erase(StreamId id) {
     before_change(node->second);
     const std::size_t before = node->second.bytes();
     node->second.erase(id);
-    add_bytes(static_cast<std::int64_t>(node->second.bytes()) - static_cast<std::int64_t>(before));
+    add_node_bytes(static_cast<std::int64_t>(node->second.bytes()) - static_cast<std::int64_t>(before));
     --length_;
   }
   max_deleted_id_ = std::max(max_deleted_id_, id);
@@ -142,7 +157,7 @@ std::uint64_t Stream::trim(const StreamTrim& trim, Breather& breather) {
     before_change(node);
     const std::size_t before = node.bytes();
     node.erase_front(count);
-    add_bytes(static_cast<std::int64_t>(node.bytes()) - static_cast<std::int64_t>(before));
+    add_node_bytes(static_cast<std::int64_t>(node.bytes()) - static_cast<std::int64_t>(before));
     length_ -= count;
     removed += count;
     break;
@@ -179,7 +194,7 @@ std::uint64_t Stream::trim_each(const StreamTrim& trim, StreamId last, Breather&
       before_change(node);
       const std::size_t before = node.bytes();
       node.erase_places(doomed);
-      add_bytes(static_cast<std::int64_t>(node.bytes()) - static_cast<std::int64_t>(before));
+      add_node_bytes(static_cast<std::int64_t>(node.bytes()) - static_cast<std::int64_t>(before));
       length_ -= doomed.size();
     }
     if (!covers_node) break;

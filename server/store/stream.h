@@ -117,6 +117,8 @@ class Stream final : public Object {
   [[nodiscard]] std::string_view encoding() const override { return "stream"; }
   [[nodiscard]] std::size_t size() const override { return length_; }
   [[nodiscard]] std::size_t memory() const override { return static_cast<std::size_t>(kBaseBytes + bytes_); }
+  // Counts the packed entries, in which field names are shared, and the names of groups and consumers.
+  [[nodiscard]] std::uint64_t content_bytes() const override;
   [[nodiscard]] bool small() const override { return nodes_.size() <= 1 && bytes_ <= 4096; }
   void encode(std::string& to) const override;
   [[nodiscard]] Status decode(std::string_view from) override;
@@ -139,6 +141,7 @@ class Stream final : public Object {
   static constexpr char kNode = 'n';
 
   void add_bytes(std::int64_t bytes);
+  void add_node_bytes(std::int64_t bytes);
   void before_change(StreamNode& node);
   void take_node(Nodes::iterator node);
   [[nodiscard]] Nodes::iterator node_of(StreamId id);
@@ -155,6 +158,7 @@ class Stream final : public Object {
   std::uint64_t entries_added_ = 0;
   std::uint64_t identity_ = 0;
   std::int64_t bytes_ = 0;
+  std::int64_t node_bytes_ = 0;  // the share of bytes_ that belongs to nodes_
   std::uint64_t next_group_ = 1;
   Groups groups_;
   StreamProducers producers_{*this};

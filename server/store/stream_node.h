@@ -38,7 +38,8 @@ class StreamNode {
   [[nodiscard]] StreamId first() const { return first_; }  // ever, by which the stream finds it
   [[nodiscard]] StreamId last() const { return last_; }    // ever: it may be deleted
   [[nodiscard]] std::size_t count() const { return count_; }
-  [[nodiscard]] std::size_t memory() const { return sizeof(StreamNode) + kIndexBytes + bytes_.size(); }
+  [[nodiscard]] static constexpr std::size_t overhead() { return sizeof(StreamNode) + kIndexBytes; }
+  [[nodiscard]] std::size_t memory() const { return overhead() + bytes_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_.size(); }
 
   // Where the entries lie, in order. Holds until the next change.

@@ -141,7 +141,7 @@ Status Stream::restore_part(std::string_view from) {
     node->second.epoch = shared_.epoch;
     if (Status decoded = node->second.decode(from); !decoded) return decoded;
     length_ += node->second.count();
-    add_bytes(static_cast<std::int64_t>(node->second.memory()));
+    add_node_bytes(static_cast<std::int64_t>(node->second.memory()));
     return Done{};
   }
   std::uint64_t number = 0;
@@ -252,7 +252,7 @@ std::unique_ptr<Object> Stream::copy(Breather& breather) const {
     steps.step();
     StreamNode& other = made->nodes_.emplace_hint(made->nodes_.end(), first, node)->second;
     other.epoch = shared_.epoch;
-    made->add_bytes(static_cast<std::int64_t>(other.memory()));
+    made->add_node_bytes(static_cast<std::int64_t>(other.memory()));
   }
   made->length_ = length_;
   made->last_id_ = last_id_;

@@ -322,7 +322,29 @@ void check_bloom(const Bloom& filter) {
   require(page == filter.pages_.size(), "a Bloom filter has no other pages");
 }
 
+// The memory budget is charged by this count, so a count that drifts would differ after a restart.
+void check_content_bytes(const Object& object) {
+  std::uint64_t bytes = 0;
+  if (object.type() == Type::kHash) {
+    static_cast<const Hash&>(object).for_each(
+        [&](std::string_view field, std::string_view value) { bytes += field.size() + value.size(); });
+  } else if (object.type() == Type::kArray) {
+    for (Array::Cursor at(static_cast<const Array&>(object)); at.next();) bytes += at.value().size();
+  } else if (object.type() == Type::kStream) {
+    const auto& stream = static_cast<const Stream&>(object);
+    for (const auto& [first, node] : stream.nodes_) bytes += node.bytes();
+    for (const auto& [name, group] : stream.groups()) {
+      bytes += name.size();
+      for (const auto& consumer : group->consumers()) bytes += consumer.first.size();
+    }
+  } else {
+    return;  // the checks of tables and lists cover the other types
+  }
+  require(bytes == object.content_bytes(), "a value counts the bytes of its contents");
+}
+
 void check_value(const Object& object) {
+  check_content_bytes(object);
   switch (object.type()) {
     case Type::kString:
       return check_long_string(static_cast<const LongString&>(object));
