@@ -11,6 +11,11 @@ namespace redraft::commands {
 // that index stays (redis-semantics, "Memory"). Returns how many went.
 std::uint64_t evict(Context& context);
 
+// Evicts keys until the memory budget is no longer overdrawn, and returns how many. An overdraft means that the writes
+// in flight have added more than everything that was evictable before them. The next write is already in the log and
+// cannot wait for the leader's choice, so every node evicts the same keys, from a random place in the order of SCAN.
+std::uint64_t evict_overdraft(Context& context);
+
 // What the leader expected to become free.
 [[nodiscard]] std::uint64_t evicted_bytes(const Context& context);
 

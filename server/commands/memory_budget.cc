@@ -32,8 +32,21 @@ std::uint64_t MemoryLimit::transient_max() const {
   return std::max(bytes / 2, kTransientMin);
 }
 
+MemoryBudget::ExtraMargin::ExtraMargin(MemoryBudget* budget)
+    : budget_(budget == nullptr || budget->has_extra_margin() ? nullptr : budget) {
+  if (budget_ == nullptr) return;
+  budget_->extended_ceiling_ = budget_->ceiling_for(MemoryLimit::kExtraMargin) + budget_->remaining();
+}
+
+MemoryBudget::ExtraMargin::~ExtraMargin() {
+  if (budget_ != nullptr) budget_->extended_ceiling_.reset();
+}
+
 void MemoryBudget::load(const store::Store& store) {
+  // A transaction can change settings, which loads the budget again. The transaction keeps its extra margin.
+  const std::optional<std::int64_t> extended_ceiling = extended_ceiling_;
   *this = {};
+  extended_ceiling_ = extended_ceiling;
   limit_ = MemoryLimit::of(store);
   ceiling_ = ceiling_for(limit_.with_margin());
   const std::optional<std::string> saved = store.setting(store::Store::kMemoryBudget);
@@ -46,6 +59,8 @@ void MemoryBudget::load(const store::Store& store) {
          "the saved memory budget has three numbers");
   charged_ = static_cast<std::int64_t>(charged);
   ceiling_ = for_limit == limit_.bytes ? static_cast<std::int64_t>(ceiling) : ceiling_for(limit_.with_margin());
+  if (for_limit != limit_.bytes || rest.empty()) return;
+  ensure(store::take_number(rest, per_write_), "the saved memory budget ends with a number");
 }
 
 void MemoryBudget::write(store::Store& store) {
@@ -53,8 +68,19 @@ void MemoryBudget::write(store::Store& store) {
   store::put_number(saved, limit_.bytes);
   store::put_number(saved, static_cast<std::uint64_t>(charged_));
   store::put_number(saved, static_cast<std::uint64_t>(ceiling_));
+  if (per_write_ != 0) store::put_number(saved, per_write_);
   store.set_setting(store::Store::kMemoryBudget, saved);
   changed_ = false;
+}
+
+std::int64_t MemoryBudget::remaining() const {
+  if (extended_ceiling_) return std::max<std::int64_t>(*extended_ceiling_ - charged_, 0);
+  return std::max(ceiling_ - charged_, overdrawn() ? 0 : static_cast<std::int64_t>(per_write_));
+}
+
+void MemoryBudget::stop_evicting() {
+  changed_ = changed_ || per_write_ != 0;
+  per_write_ = 0;
 }
 
 void MemoryBudget::charge(std::int64_t bytes) {
@@ -62,9 +88,10 @@ void MemoryBudget::charge(std::int64_t bytes) {
   changed_ = changed_ || bytes != 0;
 }
 
-void MemoryBudget::grant(std::uint64_t for_limit, std::int64_t ceiling) {
+void MemoryBudget::grant(std::uint64_t for_limit, std::int64_t ceiling, std::uint64_t per_write) {
   if (for_limit != limit_.bytes) return;
   ceiling_ = ceiling;
+  per_write_ = per_write;
   changed_ = true;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 namespace redraft::store {
 class Store;
@@ -10,13 +11,17 @@ namespace redraft::commands {
 
 // maxmemory and the bounds that follow from it (docs/reference/configuration.md, "Memory").
 struct MemoryLimit {
+  // How much more than a single command a script or transaction may add. Stopping one halfway leaves its earlier writes
+  // in place, so it is only the last defence against running out of memory.
+  static constexpr std::uint64_t kExtraMargin = std::uint64_t{64} << 20;
+
   std::uint64_t bytes = 0;  // 0: no limit
 
   // Returns the cluster's maxmemory. There is no limit while the cluster replicates from another server, as with
   // Redis's replica-ignore-maxmemory.
   [[nodiscard]] static MemoryLimit of(const store::Store& store);
 
-  // How far a single command, transaction or script may take the data past the limit.
+  // How far a single command may take the data past the limit.
   [[nodiscard]] std::uint64_t margin() const;
   [[nodiscard]] std::uint64_t with_margin() const { return bytes + margin(); }
   // How much a single command may add to a data set of `used` bytes, if nothing is evicted.
@@ -36,6 +41,20 @@ struct MemoryLimit {
 // the leader measured its memory are charged against the same ceiling.
 class MemoryBudget {
  public:
+  // While an object of this class exists, one script or transaction may add MemoryLimit::kExtraMargin more than
+  // remained when it began. A nested object, for a script in a transaction, has no effect.
+  class ExtraMargin {
+   public:
+    // `budget` may be null.
+    explicit ExtraMargin(MemoryBudget* budget);
+    ~ExtraMargin();
+    ExtraMargin(const ExtraMargin&) = delete;
+    ExtraMargin& operator=(const ExtraMargin&) = delete;
+
+   private:
+    MemoryBudget* budget_;
+  };
+
   // Reads maxmemory and the budget from the store. If maxmemory has changed since the budget was saved, the budget is
   // reset as if the data set were empty, until the leader logs a new ceiling.
   void load(const store::Store& store);
@@ -46,12 +65,21 @@ class MemoryBudget {
 
   [[nodiscard]] const MemoryLimit& limit() const { return limit_; }
   [[nodiscard]] std::int64_t charged() const { return charged_; }
-  [[nodiscard]] std::int64_t remaining() const { return ceiling_ > charged_ ? ceiling_ - charged_ : 0; }
+  // Returns how many bytes the running command may add.
+  [[nodiscard]] std::int64_t remaining() const;
+  // Returns true if earlier writes have added more than the leader expected, so that a new write must not begin.
+  [[nodiscard]] bool overdrawn() const { return charged_ > ceiling_ && !extended_ceiling_; }
+  [[nodiscard]] bool has_extra_margin() const { return extended_ceiling_.has_value(); }
+  // Returns true if an overdraft is paid back by evicting keys at apply (evict.h), and not by refusing writes.
+  [[nodiscard]] bool evicts() const { return per_write_ != 0; }
+  // Call it when no key is left to evict. Writes are then refused until the next grant.
+  void stop_evicting();
 
   // Charges `bytes` to the budget. A negative value is a refund.
   void charge(std::int64_t bytes);
-  // Sets the ceiling from a logged kGrantMemory command, unless the leader computed it for a different maxmemory.
-  void grant(std::uint64_t for_limit, std::int64_t ceiling);
+  // Sets the ceiling from a logged kGrantMemory command, unless the leader computed it for a different maxmemory. If
+  // `per_write` is not 0, the policy evicts, and each write may add that many bytes whatever the others have added.
+  void grant(std::uint64_t for_limit, std::int64_t ceiling, std::uint64_t per_write = 0);
   // Returns the ceiling at which commands may add `bytes` to what has been charged so far.
   [[nodiscard]] std::int64_t ceiling_for(std::uint64_t bytes) const;
 
@@ -61,6 +89,8 @@ class MemoryBudget {
   MemoryLimit limit_;
   std::int64_t charged_ = 0;
   std::int64_t ceiling_ = 0;
+  std::uint64_t per_write_ = 0;                   // always 0 below feature level 4
+  std::optional<std::int64_t> extended_ceiling_;  // set only during a command, by ExtraMargin
   bool changed_ = false;
 };
 

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "resp/number.h"
 #include "server/commands/arguments.h"
+#include "server/commands/charged_execution.h"
 #include "server/commands/script_calls.h"
 #include "server/store/store.h"
 
@@ -60,6 +61,7 @@ bool run_script(Context& context, const ScriptRun& run) {
     context.reply.error("OOM command not allowed when used memory > 'maxmemory'.");
     return false;
   }
+  const MemoryBudget::ExtraMargin margin(net_growth_budget(context));
   ScriptHost::Running running;
   running.name = run.name;
   running.arguments = context.arguments;

@@ -209,6 +209,62 @@ TEST(MemoryBudget, AScriptThatReusesItsMemoryIsNotRefusedAndLeavesNoGarbage) {
   }
 }
 
+// Each body adds 1 MB and removes it again.
+TEST(MemoryBudget, AScriptIsChargedItsNetGrowth) {
+  for (const std::string body : {
+           "r('rpush', 'k', v) r('lpop', 'k')",
+           "r('lpush', 'k', v, 'keep') r('ltrim', 'k', 0, 0)",
+           "r('rpush', 'k', 'keep', v) r('lrem', 'k', 0, v) r('ltrim', 'k', 0, 0)",
+           "r('rpush', 'k', v) r('lset', 'k', -1, '') r('ltrim', 'k', 0, 0)",
+           "r('sadd', 'k', 'keep', v) r('srem', 'k', v)",
+           "r('hset', 'k', 'f', v) r('hset', 'k', 'f', '')",
+           "r('hsetex', 'k', 'ex', 100, 'fields', 2, 'keep', '', 'f', v) r('hdel', 'k', 'f')",
+           "r('hset', 'k', 'keep', '', 'f', v) r('hpexpire', 'k', 0, 'fields', 1, 'f')",
+           "r('zadd', 'k', 1, 'keep', 2, v) r('zpopmax', 'k')",
+           "r('xadd', 'k', '*', 'f', v) r('xtrim', 'k', 'maxlen', 0)",
+           "r('xdel', 'k', r('xadd', 'k', '*', v, ''))",
+           "r('xgroup', 'create', 'k', v, 0, 'mkstream') r('xgroup', 'createconsumer', 'k', v, v) "
+           "r('xgroup', 'destroy', 'k', v)",
+           "r('arset', 'k', 0, 'keep', v) r('ardel', 'k', 1)",
+           "r('json.set', 'k', '$', '[\"' .. v .. '\"]') r('json.arrpop', 'k')",
+           "r('set', 'k', v) r('pexpire', 'k', 0)",
+           "r('set', 'k', v) r('sunionstore', 'k', 'none')",
+           "r('set', 'k', v) r('set', 'b', '') r('rename', 'b', 'k')",
+           "r('set', 'k', v) r('move', 'k', 1) r('flushall')",
+           "r('set', 'k', v) r('copy', 'k', 'c') r('flushdb')",
+       }) {
+    SCOPED_TRACE(body);
+    BudgetedStore node;
+    node.level = kFourthLevel;
+    const std::string script = "local r, v = redis.call, string.rep('x', 2^20) for i = 1, 3 do " + body + " end";
+    EXPECT_EQ(node.apply({"EVAL", script, "0"}), "$-1\r\n");
+    EXPECT_GE(node.budget().charged(), 0);
+    EXPECT_LT(node.budget().charged(), 1000);
+  }
+}
+
+TEST(MemoryBudget, AScriptHasAnExtraMarginAndNoMore) {
+  for (const std::string body : {
+           "r('rpush', 'k', v)",
+           "r('setrange', i, 2^20, 'x')",
+           "r('set', i, v) r('move', i, 1)",
+           "r('set', 'k', v) r('copy', 'k', i, 'db', 1)",
+           "r('set', i, '') r('rename', i, v .. i)",
+           "r('xreadgroup', 'group', 'g', v .. i, 'streams', 's', '>')",
+       }) {
+    SCOPED_TRACE(body);
+    BudgetedStore node;
+    node.level = kFourthLevel;
+    node.apply({"XGROUP", "CREATE", "s", "g", "0", "MKSTREAM"});
+    node.allow(0);
+    const std::string script = "local r, v = redis.call, string.rep('x', 2^20) for i = 1, 100 do " + body + " end";
+    EXPECT_TRUE(node.apply({"EVAL", script, "0"}).starts_with("-" + std::string(kOverBudget)));
+    EXPECT_GT(node.budget().charged(), static_cast<std::int64_t>(MemoryLimit::kExtraMargin - 2 * kBudgetLimit));
+    EXPECT_LT(node.store().used_memory(), MemoryLimit::kExtraMargin + 2 * kBudgetLimit);
+    EXPECT_EQ(node.apply({"SETRANGE", "alone", "2000000", "x"}), error_line(kOverBudget));
+  }
+}
+
 // If such a value counted as used memory, eviction during a snapshot would free nothing and delete every large value,
 // and writes would then be refused.
 TEST(MemoryBudget, ADeletedValueThatASnapshotStillNeedsIsNotCounted) {
@@ -310,6 +366,14 @@ BudgetWords draw_charged_write(Random& random) {
       {"SADD", key, value},
       {"SUNIONSTORE", key, other},
       {"XADD", key, "MAXLEN", "3", "*", field, value},
+      {"XGROUP", "CREATE", key, "g", "0"},
+      {"XREADGROUP", "GROUP", "g", field, "STREAMS", key, ">"},
+      {"HDEL", key, field},
+      {"LPOP", key},
+      {"ZADD", key, number, value},
+      {"ZPOPMIN", key},
+      {"ARSET", key, ttl, value},
+      {"ARDELRANGE", key, "0", ttl},
   };
   BudgetWords write = std::move(writes[random.below(writes.size())]);
   if (random.below(4) != 0) write.insert(write.begin(), {"EVAL", "return redis.pcall(unpack(ARGV))", "0"});
@@ -317,13 +381,14 @@ BudgetWords draw_charged_write(Random& random) {
 }
 
 // One node never frees expired or deleted values, one frees them at once, and one also restarts from snapshots.
-TEST(MemoryBudget, ChargesDoNotDependOnBackgroundWorkOrSnapshots) {
+void expect_equal_charges(std::uint8_t level) {
   BudgetedStore idle;
   BudgetedStore tidy;
   BudgetedStore restarted;
+  idle.level = tidy.level = restarted.level = level;
   Random random(1);
   int refusals = 0;
-  for (int step = 0; step < 3000; ++step) {
+  for (int step = 0; step < 5000; ++step) {
     const BudgetWords write = draw_charged_write(random);
     const std::uint64_t elapsed_ms = random.below(3U);
     for (BudgetedStore* node : {&idle, &tidy, &restarted}) {
@@ -340,9 +405,16 @@ TEST(MemoryBudget, ChargesDoNotDependOnBackgroundWorkOrSnapshots) {
       node->store().free_some(100'000);
     }
   }
-  EXPECT_GT(refusals, 50);
+  if (level == kThirdLevel) {
+    EXPECT_GT(refusals, 50);
+  }
   EXPECT_EQ(tidy.digest(), idle.digest());
   EXPECT_EQ(restarted.digest(), idle.digest());
+}
+
+TEST(MemoryBudget, ChargesDoNotDependOnBackgroundWorkOrSnapshots) {
+  expect_equal_charges(kThirdLevel);
+  expect_equal_charges(kFourthLevel);
 }
 
 }  // namespace

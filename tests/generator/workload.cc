@@ -169,7 +169,10 @@ void Workload::add_settings() {
 // are refused. Without maxmemory the nodes ignore it.
 void Workload::add_memory_grant() {
   const std::uint64_t ceiling = requests_ * choices_.pick(std::array<std::uint64_t, 4>{1000, 100, 20, 2});
-  log_internal(CommandId::kGrantMemory, 0, {"grant", kMaxMemory, std::to_string(ceiling)});
+  Words words{"grant", kMaxMemory, std::to_string(ceiling)};
+  // With an amount for each write, the nodes evict keys instead.
+  if (level_ >= commands::kFourthLevel && choices_.one_in(2)) words.emplace_back("10000");
+  log_internal(CommandId::kGrantMemory, 0, words);
 }
 
 void Workload::add_unblock(const store::Store& store) {
@@ -201,7 +204,7 @@ void Workload::add_leader_command(const store::Store& store) {
     return log_internal(CommandId::kSetSetting, 0,
                         {"1", std::string(store::Store::kWallOffset), choices_.pick({"0", "7", "-7", "2500"})});
   }
-  if (which < 63) return add_setting("maxmemory-policy", choices_.pick({"allkeys-lfu", "noeviction"}));
+  if (which < 63) return add_setting("maxmemory-policy", choices_.pick({"allkeys-lfu", "volatile-lru", "noeviction"}));
   // Enough keys in one slot to split a leaf of its table.
   if (choices_.one_in(4)) log_internal(CommandId::kPopulate, pick_database(), {"populate", "{t}", "0", "40", "0"});
 }

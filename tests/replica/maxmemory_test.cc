@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/commands/memory_budget.h"
 #include "server/store/store.h"
 #include "tests/replica/story.h"
 
@@ -18,6 +19,7 @@ namespace redraft::sim {
 namespace {
 
 constexpr std::string_view kWouldExceed = "OOM command not allowed when used memory would exceed 'maxmemory'.";
+constexpr const char* kGrow = "redis.call('setrange', KEYS[1], ARGV[1], 'x') redis.call('expire', KEYS[1], 1000)";
 constexpr std::size_t kKilobyte = 1024;
 constexpr std::size_t kMegabyte = 1024 * kKilobyte;
 
@@ -64,6 +66,15 @@ class MaxmemoryTest : public ReplicaTest {
     }
     return commands;
   }
+  static std::vector<Command> transaction(std::vector<Command> commands) {
+    commands.insert(commands.begin(), Command{"MULTI"});
+    commands.push_back({"EXEC"});
+    return commands;
+  }
+  // Makes the leader expect that open-ended writes add almost nothing, so that it proposes many of them at once.
+  void teach_small_scripts() {
+    for (int i = 0; i < 20; ++i) pipe({{"EVAL", kGrow, "1", "small", "0"}});
+  }
   static bool has_oom(const std::string& replies) { return replies.find("-OOM") != std::string::npos; }
 
   std::uint64_t peak_ = 0;
@@ -98,7 +109,7 @@ TEST_F(MaxmemoryTest, ADocumentCountsWithItsStoredText) {
   };
   EXPECT_EQ(pipe({set_numbers("k", 120'000)}), "-" + std::string(kWouldExceed) + "\r\n");
   EXPECT_EQ(pipe({set_numbers("k", 45'000)}), "+OK\r\n");
-  EXPECT_TRUE(has_oom(pipe({{"MULTI"}, set_numbers("a", 45'000), set_numbers("b", 45'000), {"EXEC"}})));
+  EXPECT_TRUE(has_oom(pipe({set_numbers("a", 45'000), set_numbers("b", 45'000)})));
   EXPECT_EQ(pipe({{"JSON.NUMMULTBY", "k", "$[0]", "1e15"}}),
             "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
   EXPECT_LE(peak_, 2 * kMegabyte);
@@ -117,23 +128,76 @@ TEST_F(MaxmemoryTest, WritesInFlightShareTheMargin) {
   expect_equal_nodes();
 }
 
-TEST_F(MaxmemoryTest, ATransactionOfOrdinaryWritesIsRefusedAsAWhole) {
+TEST_F(MaxmemoryTest, ATransactionThatAddsLittleRunsWholeAndEvictsNothing) {
+  begin(3);
+  for (const std::string policy : {"noeviction", "allkeys-lru"}) {
+    limit_to(kMegabyte, policy);
+    pipe({{"FLUSHALL"}, {"SETRANGE", "source", "500000", "x"}});
+    std::vector<Command> commands;
+    for (int i = 0; i < 150; ++i) {
+      commands.insert(commands.end(), {{"LPUSH", "log", std::string(20 * kKilobyte, 'v')},
+                                       {"LTRIM", "log", "0", "1"},
+                                       {"COPY", "source", "copy"},
+                                       {"DEL", "copy"}});
+    }
+    EXPECT_FALSE(has_oom(pipe(transaction(commands)))) << policy;
+    EXPECT_EQ(pipe({{"EXISTS", "source", "log"}}), ":2\r\n");
+  }
+  expect_equal_nodes();
+}
+
+TEST_F(MaxmemoryTest, ATransactionHasAnExtraMarginAndNoMore) {
+  begin(1);
+  limit_to(kMegabyte, "noeviction");
+  const std::string replies = pipe(transaction(setranges(3, 30 * kMegabyte)));
+  EXPECT_TRUE(replies.ends_with(":31457280\r\n:31457280\r\n-" + std::string(kWouldExceed) + "\r\n")) << replies;
+  EXPECT_TRUE(pipe(transaction(sets(1, 1))).ends_with("because of previous errors.\r\n"));
+}
+
+TEST_F(MaxmemoryTest, AScriptMovesEveryJobOfAQueueThatFillsMemory) {
+  begin(3);
+  limit_to(4 * kMegabyte, "noeviction");
+  pipe(std::vector<Command>(280, {"RPUSH", "todo", std::string(10 * kKilobyte, 'j')}));
+  const std::string move = "for i = 1, 280 do redis.call('rpush', 'done', redis.call('lpop', 'todo')) end";
+  EXPECT_EQ(pipe({{"EVAL", move, "0"}, {"LLEN", "done"}}), "$-1\r\n:280\r\n");
+  limit_to(kKilobyte, "noeviction");
+  const std::string back = "for i = 1, 280 do redis.call('rpush', 'todo', redis.call('lpop', 'done')) end";
+  EXPECT_EQ(pipe({{"EVAL", back, "0"}, {"LLEN", "todo"}}), "$-1\r\n:280\r\n");
+  expect_equal_nodes();
+}
+
+TEST_F(MaxmemoryTest, WritesAfterAnOverdraftAreRefusedBeforeTheyHaveAnyEffect) {
   begin(3);
   limit_to(kMegabyte, "noeviction");
-  const auto transaction = [](std::vector<Command> commands) {
-    commands.insert(commands.begin(), Command{"MULTI"});
-    commands.push_back({"EXEC"});
-    return commands;
-  };
-  const std::string too_long = pipe(transaction(sets(30, 100 * kKilobyte)));
-  EXPECT_TRUE(has_oom(too_long) && too_long.ends_with("because of previous errors.\r\n")) << too_long;
-  EXPECT_EQ(pipe(sets(1, 900 * kKilobyte, "first")), "+OK\r\n");
-  EXPECT_TRUE(pipe(transaction(sets(15, 100 * kKilobyte)))
-                  .ends_with("-EXECABORT Transaction discarded because of: " + std::string(kWouldExceed) + "\r\n"));
-  EXPECT_EQ(pipe({{"DBSIZE"}}), ":1\r\n");
-  EXPECT_TRUE(pipe(transaction({{"COPY", "first0", "a"}, {"COPY", "first0", "b"}, {"INCR", "n"}}))
-                  .ends_with("*3\r\n:1\r\n-" + std::string(kWouldExceed) + "\r\n:1\r\n"));
+  teach_small_scripts();
+  std::vector<Command> commands{{"EVAL", kGrow, "1", "first", "3000000"}, {"EVAL", kGrow, "1", "second", "1"}};
+  for (Command& command : transaction({{"DEL", "small"}, {"SETBIT", "third", "1", "1"}})) commands.push_back(command);
+  const std::string replies = pipe(commands);
+  EXPECT_TRUE(replies.starts_with("$-1\r\n-OOM ")) << replies;
+  EXPECT_NE(replies.find("-EXECABORT "), std::string::npos) << replies;
+  EXPECT_EQ(pipe({{"EXISTS", "first", "small"}, {"EXISTS", "second", "third"}}), ":2\r\n:0\r\n");
   expect_equal_nodes();
+}
+
+TEST_F(MaxmemoryTest, ABurstOfUnexpectedlyLargeWritesEvictsInsteadOfFailing) {
+  Plan plan = plan_of(3);
+  plan.snapshot_entries = 7;
+  plan.tail_entries = 2;
+  begin(plan);
+  for (const std::string policy : {"allkeys-lru", "volatile-lru"}) {
+    limit_to(kMegabyte, policy);
+    pipe({{"FLUSHALL"}, {"SET", "lasting", "v"}});
+    Node& away = world_->node(follower());
+    away.kill();
+    teach_small_scripts();
+    std::vector<Command> burst;
+    for (int i = 0; i < 100; ++i) burst.push_back({"EVAL", kGrow, "1", "k" + std::to_string(i), "300000"});
+    EXPECT_FALSE(has_oom(pipe(burst))) << policy;
+    EXPECT_LE(peak_, 4 * kMegabyte);
+    away.start();
+    expect_equal_nodes();
+  }
+  EXPECT_EQ(pipe({{"EXISTS", "lasting"}}), ":1\r\n");
 }
 
 TEST_F(MaxmemoryTest, ATransactionsReplyIsBounded) {
@@ -164,11 +228,14 @@ TEST_F(MaxmemoryTest, ScriptsStopAtTheSameWriteAfterSnapshotsRestartsAndFailover
     await_leader();
     world_->run_for(500'000);
     for (int i = 0; i < 2 + 2 * round; ++i) EXPECT_FALSE(has_oom(pipe({{"EVAL", fill, "0", "few", "2"}})));
-    EXPECT_TRUE(pipe({{"EVAL", fill, "0", "many", "1000"}}).starts_with("-" + std::string(kWouldExceed)));
+    // The script gives up its extra margin again, so that the snapshots stay small.
+    const std::string overfill = "redis.call('setrange', 'margin', 2^26, 'x') local _, why = pcall(function() " + fill +
+                                 " end) redis.call('del', 'margin') return why";
+    EXPECT_NE(pipe({{"EVAL", overfill, "0", "many", "1000"}}).find(kWouldExceed), std::string::npos);
     away.start();
     expect_equal_nodes();
   }
-  EXPECT_LE(peak_, 2 * kMegabyte + 100 * kKilobyte);
+  EXPECT_LE(peak_, commands::MemoryLimit::kExtraMargin + 2 * kMegabyte + 200 * kKilobyte);
 }
 
 TEST_F(MaxmemoryTest, EvictionKeepsUpWithAPipeline) {

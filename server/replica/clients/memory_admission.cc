@@ -10,6 +10,17 @@ using commands::Command;
 using commands::CommandId;
 using commands::MemoryDemand;
 
+namespace {
+
+// Returns the bytes for which a write needs space in advance. A transaction may free most of what it adds, as with
+// LPUSH and LTRIM, so only the amount beyond its extra margin counts.
+std::uint64_t bytes_needed(const MemoryDemand& demand, bool is_transaction) {
+  const std::uint64_t bytes = demand.bytes + demand.stored_bytes;
+  return is_transaction ? bytes - std::min(bytes, commands::MemoryLimit::kExtraMargin) : bytes;
+}
+
+}  // namespace
+
 MemoryAdmission::MemoryAdmission(const ClientServices& services, Refusals& refusals, Proposer& proposer)
     : host_(services.host),
       group_(services.group),
@@ -33,9 +44,10 @@ bool MemoryAdmission::out_of_memory(const Session& session, const Command& comma
   return group_.lacks_memory();
 }
 
-std::string_view MemoryAdmission::size_error(const MemoryDemand& demand, std::size_t encoded_bytes) const {
+std::string_view MemoryAdmission::size_error(const MemoryDemand& demand, std::size_t encoded_bytes,
+                                             bool is_transaction) const {
   const commands::MemoryLimit& limit = group_.memory_limit();
-  if (demand.bytes + demand.stored_bytes > limit.with_margin()) return commands::kOverBudget;
+  if (bytes_needed(demand, is_transaction) > limit.with_margin()) return commands::kOverBudget;
   // A large request is in memory several times over on its way through the log, whether or not it stores anything.
   if (encoded_bytes > limit.transient_max()) {
     return "OOM the request is larger than both 64 MB and half of 'maxmemory'.";
@@ -45,7 +57,8 @@ std::string_view MemoryAdmission::size_error(const MemoryDemand& demand, std::si
 
 Group::Admission MemoryAdmission::admit(Session& session, const Command& command, Arguments arguments,
                                         const MemoryDemand& demand) {
-  if (const std::string_view error = size_error(demand, encoded_size({}, arguments)); !error.empty()) {
+  const bool is_transaction = command.id == CommandId::kExec;
+  if (const std::string_view error = size_error(demand, encoded_size({}, arguments), is_transaction); !error.empty()) {
     refusals_.refuse(session, &command, error);
     return Group::Admission::kRefuse;
   }
@@ -56,7 +69,7 @@ Group::Admission MemoryAdmission::admit(Session& session, const Command& command
     const std::uint64_t unproposed = proposer_.unproposed_bytes();
     if (group_.has_memory_for(demand, unproposed)) return Group::Admission::kPropose;
     const std::uint64_t freed = commands::overwritten_bytes(*state_.store(), session.db, command, arguments);
-    const std::uint64_t added = demand.bytes + demand.stored_bytes;
+    const std::uint64_t added = bytes_needed(demand, is_transaction);
     admission = group_.admit(added - std::min(added, freed), unproposed);
   }
   if (admission == Group::Admission::kRefuse) refusals_.refuse(session, &command, commands::kOverBudget);

@@ -25,7 +25,8 @@ class MemoryAdmission {
   // Returns true if the command must be refused with -OOM because nothing more can be evicted.
   [[nodiscard]] bool out_of_memory(const Session& session, const commands::Command& command);
   // Returns the error for a write that no amount of eviction would make fit, and otherwise an empty string.
-  [[nodiscard]] std::string_view size_error(const commands::MemoryDemand& demand, std::size_t encoded_bytes) const;
+  [[nodiscard]] std::string_view size_error(const commands::MemoryDemand& demand, std::size_t encoded_bytes,
+                                            bool is_transaction) const;
   // Decides whether the write is proposed, has to wait or is refused. Holds the session if the write has to wait, and
   // sends the error reply if it is refused.
   [[nodiscard]] Group::Admission admit(Session& session, const commands::Command& command, Arguments arguments,

@@ -94,7 +94,7 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
   transaction.demand.add(commands::memory_demand(command, arguments));
   if (group_.limits_memory()) {
     const std::size_t queued_bytes = transaction.commands.size() + encoded_size({}, arguments);
-    const std::string_view error = memory_.size_error(transaction.demand, queued_bytes);
+    const std::string_view error = memory_.size_error(transaction.demand, queued_bytes, true);
     if (!error.empty()) return refusals_.refuse(session, &command, error);
   }
   CommandId id = command.id;

@@ -75,7 +75,10 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
     demand = id == CommandId::kTransaction ? session.transaction.demand : commands::memory_demand(command, arguments);
     const Group::Admission admission = memory_.admit(session, command, arguments, demand);
     if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
-    if (demand.open_ended != 0) group_.grant_memory(demand.bytes);
+    if (demand.open_ended != 0) {
+      if (commit.empty() && group_.feature_level() >= commands::kFourthLevel) demand.count_all_as_open_ended();
+      group_.grant_memory(demand.bytes);
+    }
   }
   output_.count(session, command);
   Pending pending{

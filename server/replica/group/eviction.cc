@@ -30,14 +30,14 @@ void Eviction::adopt(const store::Store& store, std::uint32_t samples) {
 
 std::uint64_t Eviction::evictable_bytes(const store::Store& store) const {
   if (!evicts()) return 0;
-  if (!with_deadline_) return store.used_memory();
   store::DatabaseCounts all;
   for (std::uint32_t db = 0; db < store.database_count(); ++db) {
     const store::DatabaseCounts counts = store.counts(db);
     all.keys += counts.keys;
     all.expires += counts.expires;
   }
-  return all.keys == 0 ? 0 : store.used_memory() / all.keys * all.expires;
+  if (all.keys == 0) return 0;
+  return with_deadline_ ? store.used_memory() / all.keys * all.expires : store.used_memory();
 }
 
 // xorshift64*: only the leader's choice depends on it.

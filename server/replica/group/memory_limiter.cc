@@ -32,7 +32,7 @@ void MemoryLimiter::adopt_settings() {
 
 void MemoryLimiter::reset_budget() {
   reservations_.reset(slack_of(eviction_.limit()) / 4);
-  granted_ceiling_.reset();
+  granted_.reset();
 }
 
 // Proposes evictions until the data and `wanted` more bytes will fit the limit. Deleted values that are not freed yet
@@ -58,15 +58,16 @@ void MemoryLimiter::make_room(std::uint64_t wanted) {
   } while (!slice.over());
 }
 
-// Returns true if memory is full. Whether a script needs memory is not known in advance, so while memory is full each
-// script is first tried as a read, and its first write is refused if that write needs memory. A script whose first
-// write needs none is logged, and then only the memory budget bounds it. For scripts in a transaction, the
-// transaction's entry carries a flag that memory is full.
+// Returns true if memory is full and no key can be evicted. Whether a script needs memory is not known in advance, so
+// while memory is full each script is first tried as a read, and its first write is refused if that write needs memory.
+// A script whose first write needs none is logged, and then only the memory budget bounds it. For scripts in a
+// transaction, the transaction's entry carries a flag that memory is full.
 bool MemoryLimiter::lacks_memory() const {
   const store::Store& store = *state_.store();
   if (!eviction_.limits() || !group_.leading() || store.garbage() != 0 || eviction_.under_way()) return false;
   if (writes_paused_ || (eviction_.evicts() && eviction_is_suspended())) return false;
-  return eviction_.over(store) || (store.used_memory() < kEmptyBytes && eviction_.limit().bytes < kEmptyBytes);
+  if (store.used_memory() < kEmptyBytes && eviction_.limit().bytes < kEmptyBytes) return true;
+  return eviction_.over(store) && eviction_.evictable_bytes(store) == 0;
 }
 
 bool MemoryLimiter::has_memory_for(const commands::MemoryDemand& demand, std::uint64_t unproposed) const {
@@ -93,14 +94,21 @@ void MemoryLimiter::grant(std::uint64_t uncharged) {
   const store::Store& store = *state_.store();
   const commands::MemoryLimit& limit = eviction_.limit();
   const std::uint64_t kept = store.used_memory() - eviction_.evictable_bytes(store);
-  std::uint64_t bytes = std::max(limit.headroom(store.used_memory()), limit.bytes - std::min(kept, limit.bytes));
-  bytes -= std::min(bytes, reservations_.uncharged_bytes() + uncharged);
+  const std::uint64_t available =
+      std::max(limit.headroom(store.used_memory()), limit.bytes - std::min(kept, limit.bytes));
+  const std::uint64_t bytes = available - std::min(available, reservations_.uncharged_bytes() + uncharged);
   const std::int64_t ceiling = state_.memory_budget().ceiling_for(bytes);
   const auto tolerance = static_cast<std::int64_t>(limit.margin() / 16);
-  if (granted_ceiling_ && *granted_ceiling_ <= ceiling && *granted_ceiling_ >= ceiling - tolerance) return;
-  granted_ceiling_ = ceiling - tolerance / 2;
-  group_.log(commands::CommandId::kGrantMemory,
-             {"grant", std::to_string(limit.bytes), std::to_string(*granted_ceiling_)});
+  const bool evicts = eviction_.evicts() && group_.feature_level() >= commands::kFourthLevel;
+  const auto per_write = static_cast<std::int64_t>(evicts ? available : 0);
+  const auto is_close = [&](std::int64_t granted, std::int64_t wanted) {
+    return granted <= wanted && granted >= wanted - tolerance;
+  };
+  if (granted_ && is_close(granted_->ceiling, ceiling) && is_close(granted_->per_write, per_write)) return;
+  granted_ = Grant{.ceiling = ceiling - tolerance / 2, .per_write = evicts ? per_write - tolerance / 2 : 0};
+  std::vector<std::string> words{"grant", std::to_string(limit.bytes), std::to_string(granted_->ceiling)};
+  if (evicts) words.push_back(std::to_string(granted_->per_write));
+  group_.log(commands::CommandId::kGrantMemory, words);
 }
 
 bool MemoryLimiter::eviction_is_suspended() const {

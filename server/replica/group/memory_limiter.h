@@ -68,6 +68,11 @@ class MemoryLimiter {
   void reset_budget();
 
  private:
+  struct Grant {  // the arguments of commands::MemoryBudget::grant
+    std::int64_t ceiling = 0;
+    std::int64_t per_write = 0;
+  };
+
   [[nodiscard]] bool eviction_is_suspended() const;
 
   Host& host_;
@@ -76,7 +81,7 @@ class MemoryLimiter {
   Owner& group_;
   Eviction eviction_;
   Reservations reservations_;
-  std::optional<std::int64_t> granted_ceiling_;  // the last ceiling of the memory budget that this leader logged
+  std::optional<Grant> granted_;  // the last grant that this leader logged
   bool writes_paused_ = false;
 };
 

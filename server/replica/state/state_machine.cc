@@ -241,6 +241,9 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
         ran.refused = true;
         break;
       }
+      if (memory_budget_.overdrawn()) [[unlikely]] {
+        return run_overdrawn(context, command.header.id, ran);
+      }
       run_unchecked(context, command.header.id, ran);
   }
 }

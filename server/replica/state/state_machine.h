@@ -145,6 +145,7 @@ class StateMachine {
   [[nodiscard]] store::IdempotencyTable::Policy id_policy() const;
   void execute_once(const Applied& command, resp::Writer& reply, Ran& ran);
   void execute_for_client(commands::Context& context, commands::CommandId id, Ran& ran);
+  void run_overdrawn(commands::Context& context, commands::CommandId id, Ran& ran);
   void run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);
   void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments);
   void run_change_for_all(commands::Context& context, const commands::Command& command, Arguments arguments);

@@ -3,6 +3,9 @@
 #include "base/check.h"
 #include "base/planted.h"
 #include "resp/number.h"
+#include "server/commands/charged_execution.h"
+#include "server/commands/evict.h"
+#include "server/commands/memory_claims.h"
 #include "server/commands/replicated.h"
 #include "server/commands/search/access.h"
 #include "server/commands/transient_memory.h"
@@ -64,7 +67,47 @@ std::optional<SourceBatch> batch_of(std::string_view queued) {
                      static_cast<std::uint32_t>(resp::parse_uint64(arguments[4]).value_or(0))};
 }
 
+struct MemoryUse {
+  bool open_ended = false;    // a command can add an amount that the leader did not know (commands::MemoryDemand)
+  bool needs_memory = false;  // a command is refused when memory is full
+};
+MemoryUse memory_use_of(std::string_view queued, store::Breather& breather) {
+  MemoryUse use;
+  CommandReader reader(queued);
+  std::vector<std::string_view> arguments;
+  store::Steps steps(breather);
+  for (CommandHeader header; reader.next(header, arguments); steps.step()) {
+    const Command* const command = commands::find_command(header.id);
+    ensure(command != nullptr, "a queued command is in the table of every node that applies it");
+    use.open_ended = use.open_ended || commands::memory_demand(*command, arguments).open_ended != 0;
+    use.needs_memory = use.needs_memory || command->is(commands::kDenyOom);
+  }
+  return use;
+}
+
 }  // namespace
+
+// Runs a client's command or transaction after the writes before it have overdrawn the memory budget. An open-ended
+// write evicts keys first. If none can be evicted, memory counts as full, and what Redis refuses then is refused before
+// it has any effect.
+void StateMachine::run_overdrawn(commands::Context& context, CommandId id, Ran& ran) {
+  MemoryUse use;
+  if (commands::net_growth_budget(context) == nullptr) return run_unchecked(context, id, ran);
+  if (id == CommandId::kTransaction) {
+    use = memory_use_of(context.arguments[2], breather_);
+  } else if (const Command* const command = commands::find_command(id)) {
+    use.open_ended = commands::memory_demand(*command, context.arguments).open_ended != 0;
+  }
+  if (use.open_ended && memory_budget_.evicts()) effects_.evicted_keys += commands::evict_overdraft(context);
+  const bool is_full = use.open_ended && memory_budget_.overdrawn();
+  if (is_full && use.needs_memory) {
+    ran.refused = true;
+    return context.reply.error("EXECABORT Transaction discarded because of: " + std::string(commands::kOverBudget));
+  }
+  scripts_.set_entry_lacks_memory(is_full);
+  run_unchecked(context, id, ran);
+  scripts_.set_entry_lacks_memory(false);
+}
 
 bool StateMachine::watched_changed(std::string_view seen) const {
   CommandReader reader(seen);
@@ -101,7 +144,11 @@ void StateMachine::run_transaction(commands::Context& context) {
   }
   replicating_ = batch.has_value();
   context.from_source = replicating_ && context.level >= commands::kThirdLevel;
-  run_queued_commands(context, batch ? batch->db : context.db, lacks_memory);
+  commands::MemoryBudget* const budget = commands::net_growth_budget(context);
+  const bool is_charged = budget != nullptr && memory_use_of(context.arguments[2], breather_).open_ended;
+  const commands::MemoryBudget::ExtraMargin margin(is_charged ? budget : nullptr);
+  run_queued_commands(context, batch ? batch->db : context.db,
+                      lacks_memory || (context.applying && scripts_.lacks_memory(true)));
   replicating_ = false;
 }
 
@@ -166,7 +213,7 @@ void StateMachine::run_queued(commands::Context& context, const Command& command
   context.arguments = arguments;
   context.may_block = false;
   const std::size_t begin = context.reply.out().size();
-  commands::execute(context);
+  memory_budget_.has_extra_margin() ? commands::execute_charged(context) : commands::execute(context);
   if (context.from_source && std::string_view(context.reply.out()).substr(begin).starts_with('-')) {
     commands::count_left_out(*store_);
   }

@@ -38,7 +38,7 @@ class Bounds(unittest.TestCase):
             self.assertEqual(client.call("DEBUG", "POPULATE", 3, "k", 500 * MB).raw, OVER_BUDGET + b"\r\n")
             reply = client.call("EVAL", FILL % "redis.call('set', i, v)", 0, 1000)
             self.assertTrue(reply.raw.startswith(OVER_BUDGET), reply.raw)
-            self.assertLess(data_set(client), 127 * MB)
+            self.assertLess(data_set(client), (127 + 64) * MB)
             digest = cluster.wait_equal()
 
             # The node replays all of that, and refuses the same writes.

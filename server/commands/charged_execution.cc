@@ -1,0 +1,132 @@
+#include "server/commands/charged_execution.h"
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "server/commands/memory_claims.h"
+
+namespace redraft::commands {
+namespace {
+
+using KeyNames = std::vector<std::string_view>;
+
+// Returns true if the budget has room for the most that an ordinary write can add. Otherwise replies with -OOM.
+bool demand_fits(Context& context, std::uint64_t bytes) {
+  const bool is_tight = bytes > static_cast<std::uint64_t>(context.budget->remaining());
+  return fits_budget(context, bytes,
+                     is_tight ? overwritten_bytes(context.store, context.db, *context.command, context.arguments) : 0);
+}
+
+std::int64_t size_of_keys(Context& context, const KeyNames& names) {
+  std::uint64_t bytes = 0;
+  Breaths breaths(context);
+  for (const std::string_view name : names) {
+    breaths.step();
+    bytes += nominal_size(context, {context.db, name});
+  }
+  return static_cast<std::int64_t>(bytes);
+}
+
+// ---- Feature level 3, which refunds the contents of elements only when their whole key is deleted
+
+struct Outline {
+  std::int64_t bytes = 0;
+  bool has_collection = false;
+};
+
+Outline outline_of(Context& context, const KeyNames& names) {
+  Outline outline;
+  Breaths breaths(context);
+  for (const std::string_view name : names) {
+    breaths.step();
+    const store::Key* const key = peek_key(context.store, context.db, name);
+    if (key == nullptr) continue;
+    const std::uint64_t value = key->object() == nullptr ? key->size() : nominal_outline(context, *key->object());
+    outline.bytes += static_cast<std::int64_t>(kNominalKeyBytes + name.size() + value);
+    outline.has_collection = outline.has_collection || !is_sized_in_bytes(key->type());
+  }
+  return outline;
+}
+
+void execute_at_third_level(Context& context) {
+  const Command& command = *context.command;
+  MemoryDemand demand = memory_demand(command, context.arguments);
+  if (demand.open_ended != 0) return execute(context);
+  if (command.id == CommandId::kXreadgroup) demand.bytes = kNominalPendingBytes;
+  const KeyNames names = distinct_keys(command, context.arguments);
+  if (command.name == "del" || command.name == "unlink") {
+    const std::int64_t freed = size_of_keys(context, names);
+    execute(context);
+    return context.budget->charge(-freed);
+  }
+  if (demand.any() && !demand_fits(context, demand.bytes)) return;
+  const Outline before = outline_of(context, names);
+  execute(context);
+  const Outline after = outline_of(context, names);
+  std::int64_t bytes = after.bytes - before.bytes;
+  if (demand.any() && after.has_collection) {
+    for (const std::string_view argument : context.arguments.subspan(2)) {
+      bytes += static_cast<std::int64_t>(argument.size());
+    }
+  }
+  context.budget->charge(bytes);
+}
+
+// ---- Feature level 4
+
+// Redis allows these writes when memory is full, but in a loop they can add any number of pending entries, consumers or
+// long key names.
+bool grows_although_allowed(const Command& command) {
+  return command.name == "xreadgroup" || command.name == "xclaim" || command.name == "xautoclaim" ||
+         command.name == "rename" || command.name == "renamenx";
+}
+
+std::int64_t size_of_databases(Context& context, std::uint32_t first, std::uint32_t end) {
+  std::uint64_t bytes = 0;
+  for (std::uint32_t db = first; db < end; ++db) {
+    context.store.for_each_key(db, context.breather,
+                               [&](const store::Key& key) { bytes += nominal_size(context, key); });
+  }
+  return static_cast<std::int64_t>(bytes);
+}
+
+// Runs the command, and charges the change in `measure()` in place of whatever the command's handler has claimed.
+template <class Measure>
+void execute_measured(Context& context, Measure measure) {
+  const std::int64_t offset = context.budget->charged() - measure();
+  execute(context);
+  context.budget->charge(offset + measure() - context.budget->charged());
+}
+
+void execute_at_fourth_level(Context& context) {
+  const Command& command = *context.command;
+  if (context.from_script) {
+    const std::uint64_t bytes =
+        grows_although_allowed(command) ? kNominalPendingBytes : memory_demand(command, context.arguments).bytes;
+    if (bytes != 0 && !demand_fits(context, bytes)) return;
+  }
+  // These two can write to another database. COPY claims its exact growth itself, and MOVE has none.
+  if (command.name == "copy" || command.name == "move") return execute(context);
+  if (command.name == "flushdb") {
+    return execute_measured(context, [&] { return size_of_databases(context, context.db, context.db + 1); });
+  }
+  if (command.name == "flushall") {
+    return execute_measured(context, [&] { return size_of_databases(context, 0, context.store.database_count()); });
+  }
+  const KeyNames names = distinct_keys(command, context.arguments);
+  execute_measured(context, [&] { return size_of_keys(context, names); });
+}
+
+}  // namespace
+
+MemoryBudget* net_growth_budget(const Context& context) {
+  return is_charged(context) && context.level >= kFourthLevel ? context.budget : nullptr;
+}
+
+void execute_charged(Context& context) {
+  if (!context.command->is(kWrite) || !is_charged(context)) return execute(context);
+  context.level >= kFourthLevel ? execute_at_fourth_level(context) : execute_at_third_level(context);
+}
+
+}  // namespace redraft::commands

@@ -1,0 +1,17 @@
+#pragma once
+
+#include "server/commands/context.h"
+#include "server/commands/memory_budget.h"
+
+namespace redraft::commands {
+
+// Returns the budget to which a script or transaction is charged its net growth, or nullptr if there is none or the
+// entry's feature level is below 4.
+[[nodiscard]] MemoryBudget* net_growth_budget(const Context& context);
+
+// Like `execute`, for a command in a script or in a transaction with open-ended writes. Charges the memory budget what
+// the command adds, and refunds what it pops, trims, overwrites or deletes. A script's command gets -OOM if it may not
+// fit, because the leader could not check it before logging the script.
+void execute_charged(Context& context);
+
+}  // namespace redraft::commands
