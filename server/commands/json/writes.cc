@@ -1,5 +1,6 @@
 // The JSON commands that change or delete existing values.
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 #include <utility>
 
@@ -84,17 +85,50 @@ class JsonWrite {
 
 using JsonOutcome = Result<JsonWrite::Outcome>;
 
-// Integers stay integers. A double is the result of one IEEE operation, which is the same on every processor.
-Result<std::string> json_arithmetic(const json::Value& a, const json::Value& b, bool multiplies) {
+Error json_overflow() {
+  return {ErrorCode::kInvalid, "numeric overflow"};
+}
+
+bool is_json_integer_text(std::string_view number) {
+  return number.find_first_of(".eE") == std::string_view::npos;
+}
+
+// Computes with two integers from -2^63 to 2^64 - 1. The result must lie in that range too.
+Result<std::string> wide_json_arithmetic(std::string_view a, std::string_view b, bool multiplies) {
+  const auto magnitude_of = [](std::string_view digits) {
+    std::uint64_t magnitude = 0;
+    std::from_chars(digits.data() + (digits.starts_with('-') ? 1 : 0), digits.data() + digits.size(), magnitude);
+    return magnitude;
+  };
+  const std::uint64_t x = magnitude_of(a);
+  const std::uint64_t y = magnitude_of(b);
+  const bool signs_differ = a.starts_with('-') != b.starts_with('-');
+  const bool is_negative = multiplies ? signs_differ : (x >= y ? a : b).starts_with('-');
+  std::uint64_t result = 0;
+  if (!multiplies && signs_differ) {
+    result = std::max(x, y) - std::min(x, y);
+  } else if (multiplies ? __builtin_mul_overflow(x, y, &result) : __builtin_add_overflow(x, y, &result)) {
+    return json_overflow();
+  }
+  if (is_negative && result > std::uint64_t{1} << 63) return json_overflow();
+  return std::string(is_negative && result != 0 ? "-" : "").append(std::to_string(result));
+}
+
+// Integers stay integers. A double is the result of one IEEE operation, which is the same on every processor. Without
+// `exact_unsigned`, an integer above 2^63 - 1 counts as a double.
+Result<std::string> json_arithmetic(const json::Value& a, const json::Value& b, bool multiplies, bool exact_unsigned) {
   std::string text;
   if (a.kind() == json::Kind::kInteger && b.kind() == json::Kind::kInteger) {
     std::int64_t result = 0;
     if (multiplies ? __builtin_mul_overflow(a.integer(), b.integer(), &result)
                    : __builtin_add_overflow(a.integer(), b.integer(), &result)) {
-      return Error{ErrorCode::kInvalid, "numeric overflow"};
+      return json_overflow();
     }
     json::print_integer(result, text);
     return text;
+  }
+  if (exact_unsigned && is_json_integer_text(a.token()) && is_json_integer_text(b.token())) {
+    return wide_json_arithmetic(a.token(), b.token(), multiplies);
   }
   const double result = multiplies ? a.number() * b.number() : a.number() + b.number();
   if (!std::isfinite(result)) return Error{ErrorCode::kInvalid, "result is not a number"};
@@ -108,14 +142,25 @@ void change_json_numbers(Context& context, bool multiplies) {
   if (!parsed) return;
   const json::Value operand(parsed->text);
   if (!operand.is_number()) return context.reply.error("ERR bad input number");
+  const bool is_exact = context.level >= kFourthLevel;
+  // The parser turns an integer beyond 64 bits into a double.
+  const bool is_rounded =
+      is_json_integer_text(context.argument(3)) && !is_json_integer_text(parsed->text) && operand.number() != 0;
+  bool uses_unsigned = false;
+  const auto is_unsigned = [](const json::Value& number) {
+    return number.kind() == json::Kind::kDouble && is_json_integer_text(number.token());
+  };
   const auto change = [&](const json::Value& number) -> JsonOutcome {
-    Result<std::string> result = json_arithmetic(number, operand, multiplies);
+    if (is_exact && is_rounded && is_json_integer_text(number.token())) return json_overflow();
+    Result<std::string> result = json_arithmetic(number, operand, multiplies, is_exact);
     if (!result) return result.error();
+    uses_unsigned = uses_unsigned || is_unsigned(number) || is_unsigned(operand);
     const std::string_view text = write.edits->keep(std::move(*result));
     write.edits->replace(number, text);
     return JsonWrite::Outcome{.text = text};
   };
   if (!write.open(2) || !write.change_all(&json::Value::is_number, " or does not contains a number", change)) return;
+  if (uses_unsigned) write.call.send_value(context.argument(1));  // a Redis replica might round
   if (context.reply.resp3()) {
     context.reply.array(write.outcomes.size());
     for (const JsonWrite::Outcome& outcome : write.outcomes) {
@@ -125,8 +170,13 @@ void change_json_numbers(Context& context, bool multiplies) {
         continue;
       }
       const json::Value number(outcome.text);
-      number.kind() == json::Kind::kInteger ? context.reply.integer(number.integer())
-                                            : context.reply.number(number.number());
+      if (is_unsigned(number)) {
+        context.reply.big_number(outcome.text);
+      } else if (number.kind() == json::Kind::kInteger) {
+        context.reply.integer(number.integer());
+      } else {
+        context.reply.number(number.number());
+      }
     }
     return;
   }
