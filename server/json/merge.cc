@@ -1,53 +1,14 @@
 #include "server/json/merge.h"
 
 #include <algorithm>
-#include <map>
 #include <span>
 #include <utility>
 
+#include "server/json/child_finder.h"
 #include "server/json/long_text.h"
-#include "server/json/path.h"
 
 namespace redraft::json {
 namespace {
-
-// Looks up many members of one object. It scans for each name until that has cost as much as an index of all names.
-class MemberFinder {
- public:
-  MemberFinder(const Value& object, Budget& budget, std::uint64_t memory_max)
-      : object_(object),
-        budget_(budget),
-        spent_before_(budget.spent()),
-        index_size_max_(std::min<std::uint64_t>(Path::kMatchesMax, memory_max / kNominalIndexEntryBytes)) {}
-
-  std::optional<Value> find(std::string_view name) {
-    constexpr std::size_t kLookupsWithoutIndex = 64;
-    constexpr std::uint64_t kStepsPerMember = 32;
-    if (++lookups_ == kLookupsWithoutIndex) size_ = object_.size(&budget_);
-    if (index_.empty() && size_ != 0 && size_ <= index_size_max_ &&
-        budget_.spent() - spent_before_ > size_ * kStepsPerMember) {
-      for (auto member = object_.first(&budget_); member; member = member->next(&budget_)) {
-        budget_.spend(kStepsPerMember);
-        index_.emplace(member->escaped_name(), *member);
-      }
-    }
-    if (index_.empty()) return object_.find_escaped(name, &budget_);
-    budget_.spend(kStepsPerMember);
-    const auto found = index_.find(name);
-    return found == index_.end() ? std::nullopt : std::optional(found->second);
-  }
-
- private:
-  static constexpr std::uint64_t kNominalIndexEntryBytes = 96;
-
-  Value object_;
-  Budget& budget_;
-  std::uint64_t spent_before_;
-  std::uint64_t index_size_max_;
-  std::size_t lookups_ = 0;
-  std::size_t size_ = 0;
-  std::map<std::string_view, Value> index_;
-};
 
 void append_member_name(const Value& member, std::string& to, const Budget& budget) {
   append_long(to, {member.begin_with_name().at, member.begin().at}, &budget);
@@ -64,7 +25,7 @@ void merge_one(const Value& target, const Value& patch, Edits& edits) {
     append_merged(patch, added, budget);
     return edits.replace(target, edits.keep(std::move(added)));
   }
-  MemberFinder finder(target, budget, edits.memory_left());
+  ChildFinder finder(target, budget, edits.memory_left());
   std::size_t removed = 0;
   for (auto member = patch.first(&budget); member && !edits.failed(); member = member->next(&budget)) {
     budget.spend_on_text(member->escaped_name().size());

@@ -224,11 +224,18 @@ Result<Path> Path::parse(std::string_view text, Budget* budget) {
 }
 
 bool Path::is_static() const {
-  return is_root() || std::ranges::all_of(syntax_->segments, [](const Segment& segment) {
-           const Selector::Type type = segment.selectors.front().type;
-           return !segment.descends && segment.selectors.size() == 1 &&
-                  (type == Selector::Type::kName || type == Selector::Type::kIndex);
-         });
+  return std::ranges::all_of(segments(), &Segment::is_static);
+}
+
+std::span<const Segment> Path::segments() const {
+  return is_root() ? std::span<const Segment>() : syntax_->segments;
+}
+
+Path Path::without_first(std::size_t count) const {
+  const std::span<const Segment> rest = segments().subspan(count);
+  Path path = *this;
+  path.syntax_ = std::make_shared<const PathSyntax>(PathSyntax{{rest.begin(), rest.end()}});
+  return path;
 }
 
 Status Path::select(const Value& root, std::vector<Value>& matches, Budget& budget, std::uint64_t memory_max) const {

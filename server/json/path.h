@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,6 +16,7 @@
 namespace redraft::json {
 
 struct PathSyntax;
+struct Segment;
 
 // A parsed path in either language: JSONPath, which begins with `$`, or the legacy form such as `.a.b[0]`. It is
 // immutable and cheap to copy. Error messages have no error code.
@@ -31,6 +33,9 @@ class Path {
   [[nodiscard]] bool is_root() const { return syntax_ == nullptr; }
   // Returns true if the path has only single names and indexes, so that it matches at most one value.
   [[nodiscard]] bool is_static() const;
+  [[nodiscard]] std::span<const Segment> segments() const;
+  // Returns the path that follows the first `count` segments. Requires that there are more than `count`.
+  [[nodiscard]] Path without_first(std::size_t count) const;
 
   // Appends the matches. Fails if the budget is exhausted, there are more than kMatchesMax, or the lists of values need
   // more than `memory_max` bytes.

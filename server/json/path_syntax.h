@@ -30,6 +30,12 @@ struct Selector {
 struct Segment {
   bool descends = false;  // `..`: the selectors apply to the value and to all values in it
   std::vector<Selector> selectors;
+
+  // Returns true for a single name or index.
+  [[nodiscard]] bool is_static() const {
+    const Selector::Type type = selectors.front().type;
+    return !descends && selectors.size() == 1 && (type == Selector::Type::kName || type == Selector::Type::kIndex);
+  }
 };
 
 struct PathSyntax {

@@ -30,6 +30,7 @@ class TestNode final : public commands::Surroundings, public store::Breather {
     context.arguments = arguments;
     context.applying = true;
     context.budget = budget;
+    context.level = level;
     store->begin_entry(store->index() + 1, 1000);
     commands::execute(context);
     return out;
@@ -42,6 +43,7 @@ class TestNode final : public commands::Surroundings, public store::Breather {
 
   std::unique_ptr<store::Store> store = std::make_unique<store::Store>(store::Options{.databases = 1, .hash_seed = 1});
   commands::MemoryBudget* budget = nullptr;
+  std::uint8_t level = commands::kNewestLevel;
   std::uint64_t yields = 0;
 };
 

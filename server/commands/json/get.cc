@@ -6,6 +6,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/json/call.h"
 #include "server/commands/table/json.h"
+#include "server/json/draft.h"
 #include "server/json/print.h"
 #include "server/store/store.h"
 
@@ -110,9 +111,15 @@ void json_get(Context& context) {
   const bool legacy = std::ranges::all_of(paths, &JsonPath::legacy);
   const std::size_t level = paths.size() > 1 ? 1 : 0;
   JsonText text(call, format);
+  // Without the draft, each of many paths would search a wide container again.
+  constexpr std::size_t kSeparatePathsMax = 64;
+  std::optional<json::Draft> draft;
+  if (paths.size() > kSeparatePathsMax && context.level >= kFourthLevel) {
+    draft.emplace(document->root(), call.budget, call.memory_max());
+  }
   for (const JsonPath& path : paths) {
     std::vector<json::Value> matches;
-    if (!call.select(path, *document, matches)) return;
+    if (!(draft ? call.check(draft->select(path, matches)) : call.select(path, *document, matches))) return;
     if (legacy && matches.empty()) return context.reply.error(path.missing());
     if (level == 1 && !text.add_name(path.text)) return;
     if (!(legacy ? text.add_value(matches.front(), level) : text.add_array(matches, level))) return;

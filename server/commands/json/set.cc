@@ -7,6 +7,7 @@
 #include "server/commands/memory_claims.h"
 #include "server/commands/table/json.h"
 #include "server/commands/transient_memory.h"
+#include "server/json/draft.h"
 #include "server/json/long_text.h"
 #include "server/json/merge.h"
 
@@ -16,9 +17,9 @@ namespace {
 // Adds the edit that creates the member which a path without matches names. Returns false if there is no object for it.
 Result<bool> add_json_member(const json::Value& root, const JsonPath& path, const json::Parsed& value,
                              json::Edits& edits) {
-  if (!path.is_static()) return Error{ErrorCode::kInvalid, "wrong static path"};
+  if (!path.is_static()) return Error{ErrorCode::kInvalid, std::string(json::kNotStatic)};
   const std::optional<std::string_view> name = path.last_name();
-  if (!name) return Error{ErrorCode::kInvalid, "array index out of range"};
+  if (!name) return Error{ErrorCode::kInvalid, std::string(json::kNoSuchElement)};
   std::vector<json::Value> parents;
   if (Status selected = path.select_parent(root, parents, edits.budget()); !selected) return selected.error();
   if (parents.empty() || !parents.front().is_object()) return false;
@@ -70,6 +71,7 @@ class JsonKeyPlan {
   // Returns false after an error reply.
   [[nodiscard]] bool prepare() {
     if (!call_.find_for_change(key_, document_)) return false;
+    if (assignments_.size() > 1 && call_.context.level >= kFourthLevel) return prepare_draft();
     if (document_ && assignments_.size() > 1 && prepare_independent()) return true;
     edits_.reset();
     for (const Assignment& assignment : assignments_) {
@@ -90,7 +92,33 @@ class JsonKeyPlan {
   }
 
  private:
-  // Tries the common case of paths that name separate existing values, which needs no copy of the document.
+  [[nodiscard]] bool prepare_draft() {
+    json::Draft draft(document_ ? document_->root() : json::Value(), call_.budget, call_.memory_max());
+    for (const auto& [argument, value] : assignments_) {
+      const std::optional<JsonPath> path = call_.path(argument);
+      if (!path) return false;
+      if (!document_ && !draft.replaces_root() && !path->is_root())
+        return call_.context.reply.error(kOnlyAtRoot), false;
+      const Result<bool> is_set = draft.set(*path, value);
+      if (!is_set) return call_.check(is_set.error());
+      if (!*is_set) return call_.context.reply.error(path->missing()), false;
+      depends_on_order_ = depends_on_order_ || !path->is_static();
+    }
+    if (draft.replaces_root()) {
+      const Result<std::string_view> text = draft.text(copy_);
+      if (!text) return call_.check(text.error());
+      whole_ = *text;
+      depends_on_order_ = true;
+      return true;
+    }
+    edits_.emplace(document_->root(), call_.budget, call_.memory_max());
+    if (!call_.check(draft.add_to(*edits_)) || !call_.check(edits_->finish())) return false;
+    depends_on_order_ = depends_on_order_ || edits_->count() != assignments_.size();
+    return true;
+  }
+
+  // Below the fourth feature level, each assignment copies the document, unless this function succeeds. It tries the
+  // common case of paths that name separate existing values.
   [[nodiscard]] bool prepare_independent() {
     edits_.emplace(document_->root(), call_.budget, call_.memory_max());
     for (const auto& [argument, value] : assignments_) {
