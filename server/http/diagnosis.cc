@@ -99,6 +99,10 @@ class Diagnosis {
       add(Severity::kNote, fmt::format("This node is loading its data: {} %.", info_.text("loading_loaded_perc")),
           "No action is needed. The node serves clients when it has finished loading.");
     }
+    if (info_.number("search_rebuilding") != 0) {
+      add(Severity::kNote, "This node is rebuilding its search indexes.",
+          "No action is needed. Its searches wait until their index is complete.");
+    }
     const std::string_view role = info_.text("raft_role");
     if (role == "removed") {
       add(Severity::kSevere, "This node was removed from its cluster and serves no clients.",

@@ -36,6 +36,14 @@ Check check_writes(const Info& info) {
   return check;
 }
 
+// All nodes build a new index at the same time, and an index may be suspended on all of them. Clients must still reach
+// the cluster then, so only a rebuild that concerns this node alone fails the check.
+Check check_search(const Info& info) {
+  Check check = unlisted("search", info.number("search_rebuilding") != 0, "this node is rebuilding its search indexes");
+  if (info.number("search_incomplete_indexes") != 0) check.warning = "a search index is being built or is suspended";
+  return check;
+}
+
 }  // namespace
 
 std::vector<Check> liveness(std::chrono::milliseconds time_since_reply) {
@@ -61,6 +69,7 @@ std::vector<Check> readiness(const Info& info, std::string read_error) {
       unlisted("apply", info.number("raft_halted") != 0,
                fmt::format("halted before log index {}, which crashes this node", info.text("raft_halted_index"))),
       check_writes(info),
+      check_search(info),
       unlisted("disk", info.number("raft_disk_stalled") != 0, "a sync of the Raft log is overdue"),
       unlisted("clients", reached_maxclients(info), "maxclients is reached"),
       unlisted("tls", info.number("tls_accepts_clients") != 0 && !certificate.empty(),

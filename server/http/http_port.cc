@@ -188,11 +188,12 @@ void HttpPort::Thread::answer_metrics(std::uint64_t number) {
 // Answers /readyz from a fresh INFO reply, or from the last sampled one if the node does not provide a fresh one.
 void HttpPort::Thread::answer_readiness(const Request& request) {
   std::vector<Words> commands = readiness_read();
-  commands.insert(commands.begin(), Words{"INFO", "DEFAULT", "TLS"});
+  // INFO comes last, because the node may apply entries for the read that make it rebuild an index.
+  commands.push_back({"INFO", "DEFAULT", "TLS", "SEARCH"});
   read_link_.ask(commands, now_ + kReadTimeout, [this, request](const std::vector<Reply>& replies) {
-    const bool has_info = !replies.empty() && !is_error(replies.front().get());
-    const Info info = has_info ? Info(text_of(replies.front().get())) : history_.info();
-    const std::string read_error = read_error_of(replies.empty() ? nullptr : replies.back().get());
+    const bool has_info = !replies.empty() && !is_error(replies.back().get());
+    const Info info = has_info ? Info(text_of(replies.back().get())) : history_.info();
+    const std::string read_error = read_error_of(replies.empty() ? nullptr : replies[replies.size() - 2].get());
     history_.add_read(read_error);
     server_.answer(request.number, report("readyz", readiness(info, read_error), request));
   });

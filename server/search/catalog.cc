@@ -203,6 +203,16 @@ bool drops_documents(Arguments command) {
   return is_catalog_word(command[0], "FT.DROPINDEX") && is_catalog_word(option, "DD");
 }
 
+Status check_documents_known(const store::Store& store, Arguments command) {
+  const std::optional<std::string> name = drops_documents(command) ? resolve_index(store, command[1]) : std::nullopt;
+  if (!name) return Done{};
+  const Result<Definition> definition = load_definition(store, *name);
+  if (!definition || !definition->skip_initial_scan) return Done{};
+  return catalog_error(
+      "ERR The documents of an index with SKIPINITIALSCAN cannot be told from older keys. Drop the index without its "
+      "documents, and delete the keys separately");
+}
+
 Status check_change(const store::Store& store, Arguments command) {
   const Result<CatalogEdits> edits = plan_change(store, command);
   if (!edits) return edits.error();

@@ -40,6 +40,10 @@ void for_each_index(const store::Store& store,
 // Returns true for FT.DROPINDEX with DD, and for FT.DROP without KEEPDOCS.
 [[nodiscard]] bool drops_documents(std::span<const std::string_view> command);
 
+// Fails for a command that would delete the documents of an index with SKIPINITIALSCAN. Redis keeps the keys that have
+// not changed since such an index was created, and the store does not know which those are.
+[[nodiscard]] Status check_documents_known(const store::Store& store, std::span<const std::string_view> command);
+
 // `command` is a whole FT.CREATE, FT.ALTER, FT.DROP, FT.DROPINDEX, FT.CONFIG SET or a command for aliases.
 // `check_change` returns what `change_catalog` would. A failed change changes nothing. Neither deletes any key.
 [[nodiscard]] Status check_change(const store::Store& store, std::span<const std::string_view> command);

@@ -113,7 +113,7 @@ void FieldIndexes::read_hash(const store::Hash& hash) {
 // Paths can select one value millions of times, so a small key could otherwise take minutes and gigabytes. The limits
 // depend only on the text and the definition, so a key fails on all nodes or on none.
 void FieldIndexes::limit_json_work(std::size_t text_size) {
-  json_steps_left_ = 10'000 + (text_size + 16) * (256 + 8 * fields_.size());
+  json_steps_left_ = json_steps_for_key(text_size, fields_.size());
   json_bytes_left_ = 1024 + text_size * kUsesOfValueMax;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string_view>
 
@@ -16,6 +17,11 @@ namespace redraft::search {
   Result<json::Path> path = json::Path::parse(text, &budget);
   if (budget.exhausted()) return Error{ErrorCode::kInvalid, "the path or its regular expressions are too large"};
   return path;
+}
+
+// Returns the steps that the paths of a schema may take together on one document.
+[[nodiscard]] constexpr std::uint64_t json_steps_for_key(std::size_t text_size, std::size_t fields) {
+  return 10'000 + (text_size + 16) * (256 + 8 * fields);
 }
 
 }  // namespace redraft::search

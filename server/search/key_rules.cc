@@ -70,7 +70,7 @@ Status KeyRules::compile_filter(const Definition& definition) {
   return Done{};
 }
 
-KeyRules::Verdict KeyRules::test(const store::Key& key, store::Breather& breather) const {
+KeyRules::Verdict KeyRules::test(const store::Key& key, store::Breather& breather, bool also_in_redis) const {
   if (!filter_) return Verdict::kPasses;
   aggregate::Budget budget({}, 0);
   LoadWork work = work_for(key, breather);
@@ -83,10 +83,14 @@ KeyRules::Verdict KeyRules::test(const store::Key& key, store::Breather& breathe
     const std::optional<double> number = text && property.is_numeric ? parse_number(*text) : std::nullopt;
     row.push_back(number ? Value(*number) : text ? Value(*std::move(text)) : Value());
   }
-  const Value result = filter_->evaluate(row, budget);
+  bool passes = aggregate::is_true(filter_->evaluate(row, budget));
+  if (passes && also_in_redis && budget.ok()) {
+    budget.begin_row();
+    passes = filter_->holds_in_redis(row, budget);
+  }
   store::Steps(breather).step(64 * budget.steps());
   if (!budget.ok()) return Verdict::kTooCostly;
-  return aggregate::is_true(result) ? Verdict::kPasses : Verdict::kFails;
+  return passes ? Verdict::kPasses : Verdict::kFails;
 }
 
 std::optional<double> KeyRules::score(const store::Key& key, store::Breather& breather) const {

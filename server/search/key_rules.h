@@ -23,8 +23,9 @@ class KeyRules {
 
   [[nodiscard]] static Result<KeyRules> make(const Definition& definition);
 
-  // Both functions require a key of the definition's type. Every key passes if there is no filter.
-  [[nodiscard]] Verdict test(const store::Key& key, store::Breather& breather) const;
+  // Both functions require a key of the definition's type. Every key passes if there is no filter. With
+  // `also_in_redis`, the key must pass by Redis's stricter rules for missing values too.
+  [[nodiscard]] Verdict test(const store::Key& key, store::Breather& breather, bool also_in_redis = false) const;
   // Returns nothing if there is no SCORE_FIELD, and the definition's score if the key has no valid one.
   [[nodiscard]] std::optional<double> score(const store::Key& key, store::Breather& breather) const;
 

@@ -25,7 +25,7 @@ class PathSelection {
       : work_(work), budget_(path_steps_of(work), [work] {
           if (work != nullptr && work->breather != nullptr) work->breather->breathe();
         }) {
-    const Status status = path.select(store::JsonView(key).root(), matches_, budget_);
+    const Status status = path.select(store::JsonView(key).root(), matches_, budget_, bytes_max());
     if (!status) give_up(status.error());
   }
   ~PathSelection() {
@@ -54,6 +54,7 @@ class PathSelection {
     for (const json::Value& match : matches_) {
       text.push_back(text.empty() ? '[' : ',');
       match.append_text(text, &budget_);
+      if (text.size() > bytes_max()) return give_up(json::too_much_memory()), std::nullopt;
       if (text.size() > json::kTextMax) {
         give_up(invalid_input("the matches of a path are larger than the largest document"));
         return std::nullopt;
@@ -77,9 +78,13 @@ class PathSelection {
     return std::string(bytes);
   }
 
+  [[nodiscard]] std::size_t bytes_max() const { return work_ == nullptr ? SIZE_MAX : work_->memory_max.bytes; }
+
   void give_up(const Error& error) {
     matches_.clear();
-    if (work_ != nullptr) work_->error = invalid_input("ERR " + error.message);
+    if (work_ == nullptr) return;
+    work_->error =
+        error.code == ErrorCode::kNoSpace ? work_->memory_max.error() : invalid_input("ERR " + error.message);
   }
 
   LoadWork* work_;

@@ -25,6 +25,7 @@ namespace redraft::search {
 struct LoadWork {
   store::Breather* breather = nullptr;        // long loads yield to it
   std::uint64_t path_steps_max = UINT64_MAX;  // for each load, if it is below the limit for all paths
+  MemoryMax memory_max = {};                  // for the matches of a path, and for their text
   std::size_t steps = 0;
   std::optional<Error> error = {};  // set if a path has exceeded its limits, in which case the load returns nothing
 };

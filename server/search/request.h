@@ -26,6 +26,14 @@ class Index;
 
 enum class Progress : bool { kMore, kDone };
 
+// A limit on the bytes that a scan or a merge builds, in addition to their fixed limits.
+struct MemoryMax {
+  std::size_t bytes = SIZE_MAX;
+  std::string_view message = {};  // a static error line
+
+  [[nodiscard]] Error error() const { return {ErrorCode::kNoSpace, std::string(message)}; }
+};
+
 // The first phase. Keys may change between two slices. The result describes the keys as they are during the last slice.
 class Scan {
  public:
@@ -61,6 +69,8 @@ class Request {
   };
 
   virtual ~Request() = default;
+  // Call it before any scan or merge begins.
+  virtual void limit_memory(MemoryMax /*max*/) {}
   [[nodiscard]] virtual std::unique_ptr<Scan> begin_scan() const = 0;
   // As `begin_scan`, if the merge will get no other partial result. The scan can then skip the rows before the page.
   [[nodiscard]] virtual std::unique_ptr<Scan> begin_sole_scan() const { return begin_scan(); }

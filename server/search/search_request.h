@@ -29,6 +29,7 @@ struct SearchCommand {
   Query query;
   int dialect = 1;
   std::uint64_t timeout_ms = 0;
+  MemoryMax memory_max;
   std::size_t offset = 0;
   std::size_t limit = 10;
 

@@ -28,6 +28,7 @@ class SearchScan final : public Scan, private HitSink {
       // The merge finds the k nearest of all shards before it sorts, so it needs all of this shard's.
       count_ = command.query.nearest ? command.query.nearest->count : command.offset + command.limit;
     }
+    work_.memory_max = command.memory_max;
     spare_ = 16 + (offset_ + count_) / 4;
     restart();
   }
@@ -127,7 +128,9 @@ class SearchScan final : public Scan, private HitSink {
   }
 
   void check_size(std::size_t more) {
-    if (best_->text_bytes() + more > kResultBytesMax) work_.error = over_limit("the result", kResultBytesMax, "bytes");
+    const std::size_t bytes = best_->text_bytes() + more;
+    if (bytes > kResultBytesMax) work_.error = over_limit("the result", kResultBytesMax, "bytes");
+    if (bytes > command_.memory_max.bytes) work_.error = command_.memory_max.error();
   }
 
   void load_rows(std::size_t steps) {

@@ -14,7 +14,7 @@ namespace {
 // Copies a field's tags in order, and corrects the copy with the index's change log.
 class TagValuesScan final : public Scan {
  public:
-  explicit TagValuesScan(std::size_t field) : field_(field) {}
+  TagValuesScan(std::size_t field, MemoryMax memory_max) : field_(field), memory_max_(memory_max) {}
 
   Result<Progress> advance(Index& index, const store::Store& store, std::size_t steps) override {
     IndexData& data = index.data();
@@ -39,11 +39,13 @@ class TagValuesScan final : public Scan {
     }
     const SortedTerms& terms = dictionary.sorted();
     auto at = last_copied_ ? terms.upper_bound(std::string_view(*last_copied_)) : terms.begin();
-    for (; at != terms.end() && (steps > 0 || prepaid > 0) && bytes_ <= kResultBytesMax; ++at) {
+    const std::size_t bytes_max = std::min(kResultBytesMax, memory_max_.bytes);
+    for (; at != terms.end() && (steps > 0 || prepaid > 0) && bytes_ <= bytes_max; ++at) {
       charge_steps(prepaid > 0 ? prepaid : steps, prepaid > 0 ? 1 : 4 + (*at)->size / 256);
       last_copied_ = (*at)->text();
       add(*last_copied_);
     }
+    if (bytes_ > memory_max_.bytes) return memory_max_.error();
     if (bytes_ > kResultBytesMax) return over_limit("the result", kResultBytesMax, "bytes");
     if (at != terms.end()) return Progress::kMore;
     for (; !tags_.empty(); tags_.erase(tags_.begin())) {
@@ -64,6 +66,7 @@ class TagValuesScan final : public Scan {
   }
 
   std::size_t field_;
+  MemoryMax memory_max_;
   DocumentId seen_id_ = 0;
   std::shared_ptr<ChangeLog> log_;
   std::optional<std::string> last_copied_;
@@ -119,13 +122,17 @@ class TagValuesMerge final : public Merge {
 class TagValuesRequest final : public Request {
  public:
   explicit TagValuesRequest(std::size_t field) : field_(field) {}
-  [[nodiscard]] std::unique_ptr<Scan> begin_scan() const override { return std::make_unique<TagValuesScan>(field_); }
+  void limit_memory(MemoryMax max) override { memory_max_ = max; }
+  [[nodiscard]] std::unique_ptr<Scan> begin_scan() const override {
+    return std::make_unique<TagValuesScan>(field_, memory_max_);
+  }
   [[nodiscard]] std::unique_ptr<Merge> begin_merge(std::vector<std::string> results) const override {
     return std::make_unique<TagValuesMerge>(std::move(results));
   }
 
  private:
   std::size_t field_;
+  MemoryMax memory_max_;
 };
 
 }  // namespace

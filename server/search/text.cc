@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <numeric>
 
-#include "base/check.h"
 #include "server/search/syntax.h"
 
 namespace redraft::search {
@@ -234,7 +233,8 @@ std::string_view Stemmer::stem(std::string_view word) {
   }
   const sb_symbol* stem =
       sb_stemmer_stem(stemmer_.get(), reinterpret_cast<const sb_symbol*>(word.data()), static_cast<int>(word.size()));
-  ensure(stem != nullptr, "the stemmer has memory for one word");
+  // Snowball documents null as a lack of memory, but also returns it when a rule fails, as for some Greek words.
+  if (stem == nullptr) return word;
   const auto size = static_cast<std::size_t>(sb_stemmer_length(stemmer_.get()));
   return size == 0 ? word : std::string_view(reinterpret_cast<const char*>(stem), size);
 }

@@ -143,6 +143,7 @@ TEST(Health, ProbeMetricsAndPageAgreeOnEveryState) {
       {"raft_writes_refused:no-commits", "writes", "no quorum"},
       {"raft_writes_refused:diverged\r\nraft_audit_state:disputed", "writes", "data have diverged"},
       {"raft_writes_refused:min-replicas", "writes", "min-replicas-to-write"},
+      {"search_rebuilding:1", "search", "rebuilding its search indexes"},
       {"raft_disk_stalled:1", "disk", "disk is stalled"},
       {"maxclients:5\r\nconnected_clients:5", "clients", "maxclients is reached"},
       {certificate + "tls_server_cert_expires_in_seconds:0", "tls", "has expired"},

@@ -12,6 +12,7 @@
 #include "server/search/catalog.h"
 #include "server/search/definition.h"
 #include "server/search/key_rules.h"
+#include "server/search/schema_check.h"
 
 namespace redraft::commands {
 namespace {
@@ -22,19 +23,27 @@ Status check_search_database(std::uint32_t db, const Command& command) {
   return Error{ErrorCode::kInvalid, std::string(creates ? "Cannot create index on db != 0" : kSearchDatabaseError)};
 }
 
-// Deletes the keys of the index's type and prefixes that pass its filter, in the same order on every node.
+constexpr std::size_t kScannedKeysPerBreath = 256;
+
+// Deletes the keys that the index holds, in the same order on every node. Below the fourth feature level, those are all
+// keys of its type and prefixes that pass its filter.
 void delete_covered_keys(Context& context, const search::Definition& definition, const search::KeyRules& rules) {
-  constexpr std::size_t kKeysPerBreath = 256;
+  const bool as_in_redis = context.level >= kFourthLevel;
+  const search::SchemaCheck schema(definition);
+  store::Steps steps(context.breather);
   std::vector<std::string> names;
   std::uint64_t cursor = 0;
   do {
     names.clear();
-    cursor = context.store.scan_sorted(0, cursor, kKeysPerBreath, context.breather, [&](const store::Key& key) {
+    cursor = context.store.scan_sorted(0, cursor, kScannedKeysPerBreath, context.breather, [&](const store::Key& key) {
       if (definition.covers(key.name(), key.type())) names.emplace_back(key.name());
     });
     for (const std::string& name : names) {
       const store::Key* const key = context.store.peek(0, name);
-      if (key != nullptr && rules.test(*key, context.breather) == search::KeyRules::Verdict::kPasses) {
+      if (key == nullptr) continue;
+      steps.step(256 * definition.fields.size() + (definition.is_json() ? key->size() : 0));
+      if (rules.test(*key, context.breather, as_in_redis) == search::KeyRules::Verdict::kPasses &&
+          (!as_in_redis || schema.fits(*key, context.breather))) {
         delete_key(context, name);
       }
       if (definition.filter) context.breather.breathe();
@@ -43,10 +52,40 @@ void delete_covered_keys(Context& context, const search::Definition& definition,
   } while (cursor != 0);
 }
 
+// Returns true if the index would cover none of the present keys. Whoever skips the initial scan does not want to wait
+// for one, so the answer for a large database is false.
+bool covers_no_key(Context& context, const search::Definition& definition) {
+  constexpr std::size_t kCheckedKeysMax = 100'000;
+  std::size_t checked = 0;
+  bool covers = false;
+  std::uint64_t cursor = 0;
+  do {
+    cursor = context.store.scan_sorted(0, cursor, kScannedKeysPerBreath, context.breather, [&](const store::Key& key) {
+      ++checked;
+      covers = covers || definition.covers(key.name(), key.type());
+    });
+    if (covers || checked > kCheckedKeysMax) return false;
+    context.breather.breathe();
+  } while (cursor != 0);
+  return true;
+}
+
+// Returns the FT.CREATE that is being applied without its SKIPINITIALSCAN, if there is nothing to skip. The index can
+// then be dropped with its documents. Shards keep the option, because all of them must store the same definition.
+std::optional<std::vector<std::string>> create_without_skip(Context& context) {
+  if (context.command->id != CommandId::kFtCreate || context.level < kFourthLevel || context.store.shards().active()) {
+    return std::nullopt;
+  }
+  Result<search::Definition> definition = search::parse_create(context.arguments);
+  if (!definition || !definition->skip_initial_scan || !covers_no_key(context, *definition)) return std::nullopt;
+  definition->skip_initial_scan = false;
+  return search::create_arguments(*definition);
+}
+
 // Changes the catalog and replies. Returns false if the reply is an error.
-bool apply_index_change(Context& context) {
+bool apply_index_change(Context& context, search::Arguments command) {
   Status status = check_search_database(context.db, *context.command);
-  if (status) status = search::change_catalog(context.store, context.arguments);
+  if (status) status = search::change_catalog(context.store, command);
   if (!status) {
     context.reply.error(status.error().message);
     return false;
@@ -60,8 +99,9 @@ bool apply_index_change(Context& context) {
 
 Status check_index_change(const store::Store& store, std::uint32_t db, const Command& command,
                           std::span<const std::string_view> arguments) {
-  const Status status = check_search_database(db, command);
-  return status ? search::check_change(store, arguments) : status;
+  Status status = check_search_database(db, command);
+  if (status) status = search::check_change(store, arguments);
+  return status ? search::check_documents_known(store, arguments) : status;
 }
 
 void drop_search_indexes(Context& context) {
@@ -69,17 +109,27 @@ void drop_search_indexes(Context& context) {
 }
 
 void ft_change(Context& context) {
-  apply_index_change(context);
+  const std::optional<std::vector<std::string>> words = create_without_skip(context);
+  if (words) {
+    apply_index_change(context, std::vector<std::string_view>(words->begin(), words->end()));
+  } else {
+    apply_index_change(context, context.arguments);
+  }
 }
 
 void ft_dropindex(Context& context) {
   const std::optional<std::string> name = search::resolve_index(context.store, context.argument(1));
   if (!name || !search::drops_documents(context.arguments)) return ft_change(context);
+  if (context.level >= kFourthLevel) {
+    const Status known = search::check_documents_known(context.store, context.arguments);
+    // The source of REPLICAOF also sends a deletion for each key that it has deleted.
+    if (!known) return context.from_source ? ft_change(context) : context.reply.error(known.error().message);
+  }
   const Result<search::Definition> definition = search::load_definition(context.store, *name);
   if (!definition) return context.reply.error(definition.error().message);
   const Result<search::KeyRules> rules = search::KeyRules::make(*definition);
   if (!rules) return context.reply.error(rules.error().message);
-  if (apply_index_change(context)) delete_covered_keys(context, *definition, *rules);
+  if (apply_index_change(context, context.arguments)) delete_covered_keys(context, *definition, *rules);
 }
 
 }  // namespace redraft::commands

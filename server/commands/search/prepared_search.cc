@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "server/commands/transient_memory.h"
 #include "server/search/catalog.h"
 #include "server/search/explain.h"
 #include "server/search/options.h"
@@ -48,7 +49,7 @@ std::vector<std::string_view> resolved_search(const store::Store& store, Command
 }
 
 Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes& indexes, CommandId id,
-                                      search::Arguments arguments) {
+                                      search::Arguments arguments, std::uint64_t bytes_max) {
   std::optional<std::string> name = search::resolve_index(store, arguments[1]);
   if (!name) return missing_index_error(id, arguments[1]);
   indexes.catch_up();
@@ -58,6 +59,7 @@ Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes
   Result<std::unique_ptr<search::Request>> request =
       parse_scan(id, view->index->definition(), resolved_search(store, id, *name, arguments, storage));
   if (!request) return request.error();
+  (*request)->limit_memory({bytes_max, kOverTransientMax});
   return PreparedSearch{*std::move(name), view->definition_id, *std::move(request)};
 }
 

@@ -36,9 +36,9 @@ struct PreparedSearch {
                                                             std::vector<std::string>& storage);
 
 // Brings `indexes` up to date, finds the command's index and parses the command. The error is kNotFound if there is no
-// such index.
+// such index. `bytes_max` is the limit of transient_memory.h, at which the search is refused while it builds its reply.
 [[nodiscard]] Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes& indexes, CommandId id,
-                                                    search::Arguments arguments);
+                                                    search::Arguments arguments, std::uint64_t bytes_max);
 
 // Returns the text of FT.EXPLAIN, which needs only the definition of the index.
 [[nodiscard]] Result<std::string> explain_query(const store::Store& store, search::Arguments arguments);

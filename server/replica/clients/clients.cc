@@ -82,7 +82,7 @@ void Clients::reach_other_shards(OtherShards& shards) {
 void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) {
   events_.attach_store();
   searches_.indexes().use_record(state_.record().indexing());
-  searches_.indexes().attach(*state_.store());
+  searches_.scans().attach(*state_.store());
   config_sync_.start(user_changes, has_cluster);
   // Adopt the cluster's `databases` setting from the unapplied log now, so that SELECT does not accept a database that
   // exists only in this node's configuration.
@@ -246,7 +246,7 @@ void Clients::caught_up() {
 
 void Clients::state_replaced() {
   events_.attach_store();
-  searches_.indexes().attach(*state_.store());
+  searches_.scans().attach(*state_.store());
   watched_keys_.state_replaced();
   redis_replicas_.state_replaced();
   users_.adopt();

@@ -78,7 +78,8 @@ bool Searches::answer(Session& session, Pending& head, Arguments arguments, std:
 }
 
 Status Searches::begin(const Session& session, commands::CommandId id, Arguments arguments) {
-  Result<commands::PreparedSearch> search = commands::prepare_search(*state_.store(), indexes(), id, arguments);
+  Result<commands::PreparedSearch> search =
+      commands::prepare_search(*state_.store(), indexes(), id, arguments, scans_.bytes_max());
   if (!search) return search.error();
   Running& running = running_[session.id()];
   running.outcome.reset();

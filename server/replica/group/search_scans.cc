@@ -14,8 +14,43 @@ namespace {
 // limited too, because the simulator's clock does not advance within one.
 constexpr std::size_t kSearchSliceSteps = 4000;
 constexpr std::size_t kSearchSlicesPerTurn = 32;
+// A node that has had no leader for this long may be cut off from a cluster that continues without it.
+constexpr std::uint64_t kLeaderlessUntilBehind_us = 5'000'000;
 
 }  // namespace
+
+void SearchScans::attach(store::Store& store) {
+  indexes_.attach(store);
+  behind_since_round_ = group_.reads().passed();
+}
+
+// Entries that a node applies late may create indexes which the other nodes have long built.
+bool SearchScans::has_caught_up() const {
+  if (settings_.values().read_mode != ReadMode::kStale) return group_.reads().passed() > *behind_since_round_;
+  const raft::Raft* const raft = group_.raft();
+  return raft != nullptr && barriers_can_pass() &&
+         group_.state().applied() >=
+             std::max(raft->commit_index(), std::min(group_.state().log_end(), raft->last_index()));
+}
+
+void SearchScans::track_lag() {
+  if (barriers_can_pass()) {
+    leaderless_since_us_.reset();
+  } else if (!leaderless_since_us_) {
+    leaderless_since_us_ = now_.monotonic_us;
+  }
+  if (indexes_.building()) return;
+  if (leaderless_since_us_ && now_.monotonic_us >= *leaderless_since_us_ + kLeaderlessUntilBehind_us) {
+    behind_since_round_ = group_.reads().passed();
+  } else if (behind_since_round_ && has_caught_up()) {
+    behind_since_round_.reset();
+  }
+}
+
+std::uint64_t SearchScans::bytes_max() const {
+  const commands::MemoryLimit& limit = group_.memory_limit();
+  return limit.bytes == 0 ? commands::kNoTransientMax : limit.transient_max();
+}
 
 SearchScans::Id SearchScans::start(std::vector<std::string> command, Done done) {
   Job& job = jobs_[++last_id_];
@@ -97,6 +132,7 @@ void SearchScans::turn() {
   indexes_.catch_up();
   if (indexes_.work_is_left()) build();
   if (!indexes_.building()) group_.state().record().note_indexes_complete();
+  track_lag();
   if (jobs_.empty()) return;
   check_memory();
   const Slice slice(host_);
@@ -165,10 +201,7 @@ Result<search::Progress> SearchScans::run_slice(Job& job, std::string& result) {
   }
   if (!progress || *progress == search::Progress::kMore) return progress;
   result = job.scan->take_result();
-  const commands::MemoryLimit& limit = group_.memory_limit();
-  if (limit.bytes != 0 && result.size() > limit.transient_max()) {
-    return Error{ErrorCode::kNoSpace, std::string(commands::kOverTransientMax)};
-  }
+  if (result.size() > bytes_max()) return Error{ErrorCode::kNoSpace, std::string(commands::kOverTransientMax)};
   if (job.done) return progress;
   std::vector<std::string> results;
   results.push_back(std::move(result));
@@ -183,7 +216,7 @@ Status SearchScans::prepare(Job& job) {
     return Error{ErrorCode::kInvalid, "ERR The command does not scan an index"};
   }
   Result<commands::PreparedSearch> search =
-      commands::prepare_search(*group_.state().store(), indexes_, command->id, arguments);
+      commands::prepare_search(*group_.state().store(), indexes_, command->id, arguments, bytes_max());
   if (!search) return search.error();
   job.scan.emplace(group_, indexes_, now_, *std::move(search), false);
   return redraft::Done{};

@@ -38,6 +38,13 @@ class SearchScans {
         }) {}
 
   [[nodiscard]] search::Indexes& indexes() { return indexes_; }
+  // Rebuilds all indexes from the store, at the start and after a snapshot was installed.
+  void attach(store::Store& store);
+  // Returns true while the node builds indexes because of `attach`, or for entries that it applies late. The
+  // build after an FT.CREATE that all nodes apply at the same time does not count.
+  [[nodiscard]] bool rebuilding() const { return behind_since_round_ && indexes_.building(); }
+  // Returns how much memory one search may use under maxmemory.
+  [[nodiscard]] std::uint64_t bytes_max() const;
 
   // Waits for a read barrier and for the index to be complete, scans, and calls `done` once, never from inside `start`.
   // `command` is a whole FT.SEARCH, FT.AGGREGATE, FT.TAGVALS or FT.INFO. Permissions are not checked.
@@ -77,6 +84,8 @@ class SearchScans {
   };
   using Jobs = std::map<Id, Job>;
 
+  [[nodiscard]] bool has_caught_up() const;
+  void track_lag();
   [[nodiscard]] bool can_advance(const Job& job) const;
   void advance(Jobs::iterator at);
   [[nodiscard]] Result<search::Progress> run_slice(Job& job, std::string& result);
@@ -91,6 +100,10 @@ class SearchScans {
   Group& group_;
   const Time& now_;
   search::Indexes indexes_;
+  // The newest ReadIndex round that had passed when the node fell behind, which it does at `attach` and when it has no
+  // leader for long. It is reset once the node has caught up and built all indexes.
+  std::optional<std::uint64_t> behind_since_round_;
+  std::optional<std::uint64_t> leaderless_since_us_;
 
   Jobs jobs_;
   Id last_id_ = 0;

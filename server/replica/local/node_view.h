@@ -71,6 +71,7 @@ struct SearchView {
   std::uint64_t index_memory = 0;
   std::uint64_t cursors = 0;
   std::uint64_t cursor_memory = 0;
+  bool rebuilding = false;
 };
 
 // The comparison of all nodes' data.

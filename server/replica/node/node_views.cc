@@ -238,7 +238,7 @@ void NodeViews::view_data(local::NodeView& view) const {
   view.log_memory = node_.group().raft() == nullptr ? 0 : node_.group().raft()->log().cached_bytes();
   Searches& searches = node_.clients().searches();
   view.search = {searches.indexes().count(), searches.indexes().incomplete_count(), searches.indexes().memory(),
-                 searches.cursors().count(), searches.cursors().memory()};
+                 searches.cursors().count(), searches.cursors().memory(),           searches.scans().rebuilding()};
   view.used_memory = view.dataset_memory + view.clients.memory + view.log_memory + view.search.index_memory +
                      view.search.cursor_memory;
   view.waiting_keys = node_.group().state().store()->waiters().key_count() + node_.clients().read_waits().key_count();

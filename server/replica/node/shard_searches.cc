@@ -20,9 +20,9 @@ void ShardSearches::gather(SessionId session, std::span<const std::string_view> 
   store::Encoder id;
   id.number(store.shards().self).number(node_.self().node).number(node_.self().boot).number(++last_search_);
   const std::uint64_t definition = definition_digest(store, command[1]);
-  searches_[session] = {
-      std::string(command[1]), definition,
-      std::make_unique<ShardScans>(node_.shard_network(), node_.now(), id.take(), command, definition)};
+  searches_[session] = {std::string(command[1]), definition,
+                        std::make_unique<ShardScans>(node_.shard_network(), node_.now(), id.take(), command, definition,
+                                                     node_.clients().searches().scans().bytes_max())};
 }
 
 void ShardSearches::abandon(SessionId session) {

@@ -96,15 +96,15 @@ std::optional<AdminReply> IndexChanges::advance(Change& change) {
   return begin_attempt(change);
 }
 
-// A drop is not checked here, so that it also removes an index that only other shards have.
+// A drop needs no index here, so that it also removes an index that only other shards have.
 std::optional<AdminReply> IndexChanges::begin_attempt(Change& change) {
   if (!first_awaited_shard(requests_.shard()).empty()) return AdminReply::error(std::string(kAwaitedShardError));
   const std::vector<std::string_view> words = views_of_command(change.command);
   const commands::CommandId id = commands::find_command(words)->id;
-  if (id != commands::CommandId::kFtDropindex && id != commands::CommandId::kFtDrop) {
-    const Status valid = search::check_change(*requests_.group().state().store(), words);
-    if (!valid) return AdminReply::error(valid.error().message);
-  }
+  const store::Store& store = *requests_.group().state().store();
+  const bool drops = id == commands::CommandId::kFtDropindex || id == commands::CommandId::kFtDrop;
+  const Status valid = drops ? search::check_documents_known(store, words) : search::check_change(store, words);
+  if (!valid) return AdminReply::error(valid.error().message);
   change.attempt = protocol_.attempts().begin(kNoSession, whole_shard_locks(requests_.network().shards(), true));
   return std::nullopt;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/commands/transient_memory.h"
 #include "server/replica/shards/whole_shards.h"
 
 namespace redraft::replica {
@@ -30,9 +31,10 @@ Error scan_error(std::string_view line) {
 }  // namespace
 
 ShardScans::ShardScans(ShardNetwork& network, const Time& now, std::string id,
-                       std::span<const std::string_view> arguments, std::uint64_t definition)
+                       std::span<const std::string_view> arguments, std::uint64_t definition, std::uint64_t bytes_max)
     : network_(network),
       now_(now),
+      bytes_max_(bytes_max),
       request_{.search = std::move(id), .definition = definition, .arguments = {arguments.begin(), arguments.end()}} {
   begin_attempt(0);
 }
@@ -106,8 +108,10 @@ Status ShardScans::receive(Part& part, const std::optional<std::string>& bytes) 
 
 Status ShardScans::add_piece(Part& part, const ScanResponse& piece) {
   std::uint64_t others = 0;
-  for (const auto& [shard, other] : parts_) others += &other == &part ? 0 : other.result.size();
+  for (const auto& [shard, other] : parts_) others += &other == &part ? 0 : other.size;
   if (piece.size > kResultBytesMax || others + piece.size > kResultBytesMax) return scan_error(kScanSizeError);
+  if (others + piece.size > bytes_max_) return scan_error(commands::kOverTransientMax);
+  part.size = piece.size;
   part.term = piece.term;
   part.serial = piece.serial;
   part.slots = piece.slots;

@@ -25,9 +25,9 @@ class ShardScans {
   static constexpr std::uint64_t kResultBytesMax = std::uint64_t{1} << 30;  // of all shards together
 
   // `network` and `now` must outlive this object. `id` must be unique in the cluster, and `definition` is the digest of
-  // the definition with which `arguments` were parsed.
+  // the definition with which `arguments` were parsed. `bytes_max` is the limit that maxmemory sets for the results.
   ShardScans(ShardNetwork& network, const Time& now, std::string id, std::span<const std::string_view> arguments,
-             std::uint64_t definition);
+             std::uint64_t definition, std::uint64_t bytes_max);
   ShardScans(const ShardScans&) = delete;
   ShardScans& operator=(const ShardScans&) = delete;
 
@@ -52,6 +52,7 @@ class ShardScans {
     std::uint64_t heard_us = 0;  // when the shard's leader last made progress
     std::uint64_t term = 0;
     std::uint64_t serial = 0;
+    std::uint64_t size = 0;  // of the whole result
     store::SlotSet slots = {};
     std::string result = {};
 
@@ -74,6 +75,7 @@ class ShardScans {
 
   ShardNetwork& network_;
   const Time& now_;
+  std::uint64_t bytes_max_;
   ScanRequest request_;  // for the beginning of a result
   std::map<ShardId, Part> parts_;
   // The callbacks of the network may run after this object is gone.

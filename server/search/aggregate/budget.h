@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/result.h"
+#include "server/search/request.h"
 #include "server/search/syntax.h"
 
 namespace redraft::search::aggregate {
@@ -24,6 +25,7 @@ struct Limits {
   std::size_t row_bytes = std::size_t{64} << 20;
   std::size_t load_steps = std::size_t{1} << 24;  // for loading the fields of one row, which yields to Raft
   std::size_t row_steps = std::size_t{1} << 20;   // for the expressions and array expansions of one row
+  MemoryMax memory = {};  // for each phase, not counting the partial results that the merge receives
 };
 
 // Returns `before`, the client's `text` in backquotes and cut to a readable length, and `after`.
@@ -51,13 +53,23 @@ class Budget {
     return ok();
   }
   bool check_row_size(std::size_t bytes) {
+    if (bytes > limits_.memory.bytes) fail(limits_.memory.message);
     if (bytes > limits_.row_bytes) fail_above("ERR A row of the aggregation is larger than ", limits_.row_bytes);
     return ok();
   }
 
   void hold(std::size_t bytes) {
     memory_ += bytes;
+    if (memory_ > input_bytes_ && memory_ - input_bytes_ > limits_.memory.bytes) fail(limits_.memory.message);
     if (memory_ > memory_max_) fail_above("ERR The aggregation needs more memory than ", memory_max_);
+  }
+  void hold_input(std::size_t bytes) {
+    input_bytes_ += bytes;
+    hold(bytes);
+  }
+  void release_input(std::size_t bytes) {
+    input_bytes_ -= bytes;
+    release(bytes);
   }
   void release(std::size_t bytes) { memory_ -= bytes; }
   [[nodiscard]] std::size_t memory() const { return memory_; }
@@ -77,6 +89,7 @@ class Budget {
   Limits limits_;
   std::size_t memory_max_;
   std::size_t memory_ = 0;
+  std::size_t input_bytes_ = 0;  // the part of `memory_` that partial results take
   std::size_t steps_ = 0;
   std::size_t row_steps_ = 0;
   std::optional<Error> error_;

@@ -229,4 +229,41 @@ Value Expression::evaluate(const Row& row, Budget& budget) const {
   return std::move(stack.back());
 }
 
+bool Expression::holds_in_redis(const Row& row, Budget& budget) const {
+  constexpr auto kComparisons = std::to_array<std::string_view>({"==", "!=", "<", "<=", ">", ">="});
+  Row stack;
+  std::vector<bool> has_failed;  // for each value of the stack
+  for (const auto& instruction : program_) {
+    const Call* const call = std::get_if<Call>(&instruction);
+    if (call == nullptr) {
+      const Property* const property = std::get_if<Property>(&instruction);
+      stack.push_back(property != nullptr ? row.at(property->slot) : std::get<Value>(instruction));
+      has_failed.push_back(false);
+      continue;
+    }
+    const std::size_t first = stack.size() - call->operands;
+    const Operands operands = Operands(stack).subspan(first);
+    const std::string_view name = call->function->name;
+    const bool lacks_operand = std::ranges::any_of(operands, &Value::is_null);
+    Value result = call->function->call(operands, budget);
+    bool fails = false;
+    for (std::size_t i = first; i < stack.size(); ++i) fails = fails || has_failed[i];
+    if (name == "&&" || name == "||") {
+      if (is_true(operands[0]) == (name == "||")) fails = has_failed[first];
+    } else if (name == "case") {
+      fails = has_failed[first] || has_failed[first + (is_true(operands[0]) ? 1 : 2)];
+    } else if (std::ranges::find(kComparisons, name) != kComparisons.end()) {
+      if (lacks_operand) result = Value(0.0);
+    } else if (name != "exists") {
+      fails = fails || lacks_operand || result.is_null();
+    }
+    stack.resize(first);
+    stack.push_back(std::move(result));
+    has_failed.resize(first);
+    has_failed.push_back(fails);
+    if (!budget.charge_row(1, stack.back().memory())) return false;
+  }
+  return !has_failed.back() && is_true(stack.back());
+}
+
 }  // namespace redraft::search::aggregate

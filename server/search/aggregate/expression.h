@@ -24,6 +24,10 @@ class Expression {
   // `row` must have every position that the resolver returned. The result is meaningless if the budget has failed.
   [[nodiscard]] Value evaluate(const Row& row, Budget& budget) const;
 
+  // Returns true if the expression is true by the rules of Redis. There, a comparison with a missing value is false,
+  // and a missing or unsuitable operand of any other function fails the whole expression, unless it is never evaluated.
+  [[nodiscard]] bool holds_in_redis(const Row& row, Budget& budget) const;
+
   // `name` is that of a function or an operator.
   [[nodiscard]] bool calls(std::string_view name) const;
   // Makes the expression call `function`, which must outlive it, in place of the function with the same name.

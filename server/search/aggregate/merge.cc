@@ -20,7 +20,7 @@ class RowMerge final : public Merge {
         results_(std::move(results)),
         input_(budget_),
         output_(plan.layout, budget_) {
-    for (const std::string& result : results_) budget_.hold(result.size());
+    for (const std::string& result : results_) budget_.hold_input(result.size());
     for (auto step = plan.merge_steps.rbegin(); step != plan.merge_steps.rend(); ++step) {
       stages_.push_back(make_stage(*step, first_stage(), budget_, total_));
     }
@@ -63,7 +63,7 @@ class RowMerge final : public Merge {
     const std::optional<Sorter::Record> record = input_.next();
     if (!record) {
       input_.clear();
-      budget_.release(results_.back().size());
+      budget_.release_input(results_.back().size());
       results_.pop_back();
       --results_read_;
       return true;

@@ -50,46 +50,61 @@ class Statistics final : public Reducer {
   Totals totals_;
 };
 
+// Replaces a value that a reducer keeps. Each of many reducers may keep a copy of the same long string.
+Value replace_kept(Value& kept, Value value, Budget& budget) {
+  budget.release(kept.memory() - sizeof(Value));
+  budget.hold(value.memory() - sizeof(Value));
+  return std::exchange(kept, std::move(value));
+}
+
 // MIN and MAX of the numbers, or of the other values if there is no number.
 class Extreme final : public Reducer {
  public:
-  explicit Extreme(bool smallest) : smallest_(smallest) {}
+  Extreme(bool smallest, Budget& budget) : smallest_(smallest), budget_(budget) {}
 
   void add(const Value& value, const Value&) override {
     const std::optional<double> number = value.to_number();
     if (!number) {
-      if (compare_for_sort(value, other_, smallest_) < 0) other_ = value;
+      if (compare_for_sort(value, other_, smallest_) < 0) replace_kept(other_, value, budget_);
     } else if (!std::isnan(*number) && compare_for_sort(Value(*number), number_, smallest_) < 0) {
       number_ = Value(*number);
     }
   }
 
   std::optional<Value> finish() override {
-    if (!number_.is_null()) other_ = std::exchange(number_, {});
-    return std::exchange(other_, {});
+    Value other = replace_kept(other_, {}, budget_);
+    return number_.is_null() ? std::move(other) : std::exchange(number_, {});
   }
 
  private:
   bool smallest_;
+  Budget& budget_;
   Value number_;
   Value other_;
 };
 
 class FirstValue final : public Reducer {
  public:
-  explicit FirstValue(bool ascending) : ascending_(ascending) {}
+  FirstValue(bool ascending, Budget& budget) : ascending_(ascending), budget_(budget) {}
 
   void add(const Value& value, const Value& by) override {
-    if (first_ && compare_for_sort(by, by_, ascending_) >= 0) return;
-    first_ = value;
-    by_ = by;
+    if (has_first_ && compare_for_sort(by, by_, ascending_) >= 0) return;
+    has_first_ = true;
+    replace_kept(first_, value, budget_);
+    replace_kept(by_, by, budget_);
   }
 
-  std::optional<Value> finish() override { return std::exchange(first_, std::nullopt).value_or(Value()); }
+  std::optional<Value> finish() override {
+    has_first_ = false;
+    replace_kept(by_, {}, budget_);
+    return replace_kept(first_, {}, budget_);
+  }
 
  private:
   bool ascending_;
-  std::optional<Value> first_;
+  Budget& budget_;
+  bool has_first_ = false;
+  Value first_;
   Value by_;
 };
 
@@ -174,9 +189,9 @@ std::unique_ptr<Reducer> make_reducer(const Reduce& reduce, Budget& budget) {
       return std::make_unique<Statistics>(reduce.kind);
     case Kind::kMin:
     case Kind::kMax:
-      return std::make_unique<Extreme>(reduce.kind == Kind::kMin);
+      return std::make_unique<Extreme>(reduce.kind == Kind::kMin, budget);
     case Kind::kFirstValue:
-      return std::make_unique<FirstValue>(reduce.ascending);
+      return std::make_unique<FirstValue>(reduce.ascending, budget);
     case Kind::kCountDistinct:
     case Kind::kQuantile:
     case Kind::kToList:

@@ -84,7 +84,7 @@ class RowScan final : public Scan, private HitSink {
     Row row(plan_.scan_width);
     const store::Key* key = nullptr;
     std::size_t bytes = 0;
-    LoadWork work{.breather = breather_};
+    LoadWork work{.breather = breather_, .memory_max = plan_.limits.memory};
     store::Steps steps(breather_);
     for (const Source& source : plan_.sources) {
       if (key == nullptr && source.needs_key()) {
