@@ -15,7 +15,7 @@ pkg_check_modules(hiredis REQUIRED IMPORTED_TARGET hiredis)
 # Its _FILE_OFFSET_BITS changes nothing on 64 bits, and no precompiled header would fit.
 set_property(TARGET PkgConfig::hiredis PROPERTY INTERFACE_COMPILE_OPTIONS "")
 pkg_check_modules(libmicrohttpd REQUIRED IMPORTED_TARGET libmicrohttpd)
-pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)
+pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash>=0.8.0)  # earlier versions compute another XXH3
 pkg_check_modules(lz4 REQUIRED IMPORTED_TARGET liblz4)
 find_library(ISAL_LIBRARY isal REQUIRED)
 find_library(RE2_LIBRARY re2 REQUIRED)

@@ -10,6 +10,7 @@
 #include <system_error>
 
 #include "resp/extended.h"
+#include "resp/subnormal.h"
 
 namespace redraft::resp {
 
@@ -69,12 +70,17 @@ std::optional<std::uint64_t> parse_uint64(std::string_view text) {
 }
 
 std::optional<double> parse_double(std::string_view text) {
-  return parse_float<double>(text, [](const char* copy, char** end) { return std::strtod(copy, end); });
+  return parse_float<double>(text, read_double);
 }
 
 std::optional<long double> parse_long_double(std::string_view text) {
   if (text.size() >= kLongDoubleTextMax) return std::nullopt;
-  return parse_float<long double>(text, read_extended);
+  const std::optional<long double> value = parse_float<long double>(text, read_extended);
+  // Only hexadecimal text of this length can be a number that strtold may round wrongly (subnormal.h).
+  const bool is_tiny = value && *value != 0 && std::fabs(*value) < std::numeric_limits<long double>::min();
+  if (is_tiny && text.find_first_of("xX") != std::string_view::npos && !UncorrectedSubnormals::active())
+    return std::nullopt;
+  return value;
 }
 
 std::size_t format_int64(std::int64_t value, char* out) {

@@ -1,3 +1,4 @@
+#include "resp/subnormal.h"
 #include "server/commands/context.h"
 #include "server/commands/effects.h"
 #include "server/commands/waiters.h"
@@ -33,6 +34,11 @@ bool may_change_without_touch(const Command& command) {
          command.id != CommandId::kXreadgroup;
 }
 
+[[gnu::noinline]] void run_at_earlier_level(Context& context) {
+  const resp::UncorrectedSubnormals as_released;
+  context.command->handler(context);
+}
+
 }  // namespace
 
 // Runs the command's handler and, if its effects are being replicated to a Redis, reports the command to Effects.
@@ -40,7 +46,7 @@ void run_alone(Context& context) {
   Effects* const effects = context.applying ? context.surroundings.effects() : nullptr;
   const std::size_t reply_begin = effects == nullptr ? 0 : context.reply.out().size();
   const std::uint64_t changes_before = context.store.change_count();
-  context.command->handler(context);
+  context.level >= kFourthLevel ? context.command->handler(context) : run_at_earlier_level(context);
   if (may_change_without_touch(*context.command) && context.store.change_count() == changes_before) {
     context.store.count_change();
   }

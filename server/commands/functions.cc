@@ -79,7 +79,8 @@ class Loading {
     if (functions.empty()) return refuse(error = "No functions registered");
     store::Library library{.engine = "LUA", .code = std::string(code), .functions = {}};
     for (scripting::FunctionInfo& function : functions) {
-      if (environment == scripting::Environment::kRedis8) function.flags |= scripting::kLoadedAsRedis8;
+      if (environment >= scripting::Environment::kRedis8) function.flags |= scripting::kLoadedAsRedis8;
+      if (environment >= scripting::Environment::kRedis8OwnMath) function.flags |= scripting::kLoadedWithOwnMath;
       library.functions.push_back(
           {std::move(function.name), std::move(function.description), function.described, function.flags});
     }

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "resp/number.h"
+#include "resp/subnormal.h"
 #include "server/commands/arguments.h"
 
 namespace redraft::commands {
@@ -38,7 +39,7 @@ std::optional<ScoreRange::Bound> ScoreRange::parse_bound(std::string_view text, 
     // A bound beyond the range of a double counts as infinite or as zero.
     const std::string terminated(text);
     char* end = nullptr;
-    bound.score = std::strtod(terminated.c_str(), &end);
+    bound.score = resp::read_double(terminated.c_str(), &end);
     return *end == '\0' && !std::isnan(bound.score) ? std::optional(bound) : std::nullopt;
   }
   const std::optional<long double> wide = resp::parse_long_double(text);

@@ -168,8 +168,10 @@ bool ScriptHost::loads_in_time(std::string_view code, scripting::Environment env
 const scripting::Image& ScriptHost::prepare_library(std::string_view name, const store::Library& library,
                                                     store::Breather& breather) {
   const auto found = libraries_.find(name);
-  const bool redis8 = !library.functions.empty() && (library.functions.front().flags & scripting::kLoadedAsRedis8) != 0;
-  const auto environment = redis8 ? scripting::Environment::kRedis8 : scripting::Environment::kRedis7;
+  const std::uint32_t flags = library.functions.empty() ? 0 : library.functions.front().flags;
+  const auto environment = (flags & scripting::kLoadedWithOwnMath) != 0 ? scripting::Environment::kRedis8OwnMath
+                           : (flags & scripting::kLoadedAsRedis8) != 0  ? scripting::Environment::kRedis8
+                                                                        : scripting::Environment::kRedis7;
   if (found != libraries_.end() && found->second.environment == environment && found->second.code == library.code) {
     return found->second.image;
   }

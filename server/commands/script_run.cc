@@ -75,7 +75,7 @@ bool run_script(Context& context, const ScriptRun& run) {
                                          .budget = script_budget(context),
                                          .seed = context.random.next(),
                                          .shortest_numbers = context.level >= kSecondLevel,
-                                         .portable_numbers = context.level >= kThirdLevel};
+                                         .numbers = script_numbers(context.level)};
   scripting::Machine& machine = host.machine();
   const scripting::Ending ending = run.function ? machine.run_function(run.image, invocation, outside, context.reply)
                                                 : machine.run_script(run.image, invocation, outside, context.reply);

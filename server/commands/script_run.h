@@ -47,7 +47,12 @@ class WatchedRun {
 // goes into the log at once: it writes, as far as is known, and comes to that before long.
 bool run_script(Context& context, const ScriptRun& run);
 [[nodiscard]] scripting::Budget script_budget(const Context& context);
+[[nodiscard]] inline scripting::Numbers script_numbers(std::uint8_t level) {
+  if (level >= kFourthLevel) return scripting::Numbers::kOwnMath;
+  return level >= kThirdLevel ? scripting::Numbers::kPortable : scripting::Numbers::kNative;
+}
 [[nodiscard]] inline scripting::Environment script_environment(std::uint8_t level) {
+  if (level >= kFourthLevel) return scripting::Environment::kRedis8OwnMath;
   return level >= kThirdLevel ? scripting::Environment::kRedis8 : scripting::Environment::kRedis7;
 }
 [[nodiscard]] inline scripting::ShebangWords shebang_words(const Context& context) {

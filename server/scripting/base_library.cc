@@ -1,3 +1,4 @@
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -10,6 +11,7 @@
 #include "base/hex.h"
 #include "server/scripting/libraries.h"
 #include "server/scripting/machine.h"
+#include "server/scripting/portable.h"
 
 // Lua's base library and coroutines, in parts replaced: what would show an address, go around the protection of tables,
 // load byte code (which Lua 5.1 does not check) or catch the end of a script.
@@ -141,6 +143,19 @@ int unpack(lua_State* lua) {
   }
   for (std::int64_t i = first; i <= last; ++i) lua_rawgeti(lua, 1, static_cast<int>(i));
   return static_cast<int>(count);
+}
+
+// Lua's own `tonumber` calls strtoul, which accepts "0b" before binary digits if Lua was built with glibc 2.38 or
+// later.
+std::atomic<lua_CFunction> library_to_number = nullptr;
+int to_number(lua_State* lua) {
+  const bool is_binary = lua_gettop(lua) >= 2 && static_cast<int>(lua_tointeger(lua, 2)) == 2;
+  if (is_binary && PortableNumbers::uses_own_math() && lua_type(lua, 1) == LUA_TSTRING &&
+      std::strpbrk(lua_tostring(lua, 1), "bB") != nullptr) {
+    lua_pushnil(lua);
+    return 1;
+  }
+  return library_to_number.load(std::memory_order_relaxed)(lua);
 }
 
 // `next` of what a stand-in stands for.
@@ -285,7 +300,8 @@ int coroutine_wrap(lua_State* lua) {
 
 // Makes the existing closure of a global run `replacement`. A new closure would move later objects in the heap, and
 // their addresses decide the order of `pairs`, so old log entries would give other results. Lua has no call for this.
-void replace_in_place(lua_State* lua, const char* name, lua_CFunction replacement) {
+// Returns the original function.
+lua_CFunction replace_in_place(lua_State* lua, const char* name, lua_CFunction replacement) {
   constexpr std::size_t kFunctionOffset = 4 * sizeof(void*);  // of `f` in Lua 5.1's CClosure
   lua_getglobal(lua, name);
   const lua_CFunction original = lua_tocfunction(lua, -1);
@@ -294,6 +310,7 @@ void replace_in_place(lua_State* lua, const char* name, lua_CFunction replacemen
   ensure(std::memcmp(slot, &original, sizeof original) == 0, "a C closure has the layout of Lua 5.1");
   std::memcpy(slot, &replacement, sizeof replacement);
   lua_pop(lua, 1);
+  return original;
 }
 
 void wrap_field(lua_State* lua, const char* name, lua_CFunction function) {
@@ -328,6 +345,7 @@ void open_base(lua_State* lua) {
     lua_setglobal(lua, entry.name);
   }
   replace_in_place(lua, "unpack", unpack);
+  library_to_number = replace_in_place(lua, "tonumber", to_number);
   lua_getglobal(lua, "next");
   lua_pushcclosure(lua, pairs, 1);
   lua_setglobal(lua, "pairs");

@@ -381,7 +381,7 @@ int json_new(lua_State* lua) {
 }  // namespace
 
 void open_json(lua_State* lua, Environment environment) {
-  const bool has_array_marks = environment == Environment::kRedis8;
+  const bool has_array_marks = environment >= Environment::kRedis8;
   push_module(lua, has_array_marks);
   lua_setglobal(lua, "cjson");
   if (!has_array_marks) return;

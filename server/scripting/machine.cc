@@ -139,7 +139,7 @@ int Machine::build(lua_State* lua) {
   open_json(lua, environment);
   open_msgpack(lua);
   open_redis(lua, environment);
-  if (environment == Environment::kRedis8) {
+  if (environment >= Environment::kRedis8) {
     open_os(lua);
     lua_getglobal(lua, "__redis__err__handler");
     lua_setglobal(lua, "__server__err__handler");
@@ -308,6 +308,7 @@ int Machine::compile_main(lua_State* lua) {
 
 bool Machine::compile_script(std::string_view body, Image* image, std::string& error, Environment environment) {
   begin(pristine(environment), {}, nullptr, 0);
+  const PortableNumbers portable(environment);
   code_ = body;
   code_is_kept_ = image != nullptr;
   const int status = call_protected(&Machine::compile_main, this);
@@ -351,6 +352,7 @@ bool Machine::load_library(std::string_view code, const Budget& budget, Outside&
   // Its image is kept and copied at each call, so it stays well below what a call may use.
   begin(pristine(environment), {std::min(budget.memory_bytes, kLibraryMemoryMax), budget.steps, budget.strict},
         &outside, 0);
+  const PortableNumbers portable(environment);
   code_ = code;
   registered_ = &functions;
   steps_ = code.size() * kStepsPerSourceByte;
@@ -416,7 +418,7 @@ Ending Machine::run(const Image& image, const Invocation& invocation, Outside& o
                     resp::Writer& reply) {
   begin(image, invocation.budget, &outside, invocation.seed);
   invocation_ = &invocation;
-  const PortableNumbers portable(invocation.portable_numbers);
+  const PortableNumbers portable(invocation.numbers);
   Run run{this, &invocation, &outside, function, &reply};
   const auto start = reply.defer();
   if (call_protected(&Machine::call_main, &run) != 0) {

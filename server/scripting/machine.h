@@ -71,7 +71,7 @@ struct Invocation {
   std::uint64_t seed = 0;  // of math.random
   // How numbers become arguments of commands: 19.99, or 19.989999999999998.
   bool shortest_numbers = true;
-  bool portable_numbers = true;  // see portable.h
+  Numbers numbers = Numbers::kOwnMath;
 };
 
 // How a run ended, besides its reply.
@@ -154,7 +154,7 @@ class Machine {
   static int build(lua_State* lua);
   [[nodiscard]] Image build_image(Environment environment);
   [[nodiscard]] const Image& pristine(Environment environment) const {
-    return environment == Environment::kRedis8 ? pristine_redis8_ : pristine_redis7_;
+    return environment >= Environment::kRedis8 ? pristine_redis8_ : pristine_redis7_;
   }
   void begin(const Image& image, const Budget& budget, Outside* outside, std::uint64_t seed);
   void end_run();

@@ -13,6 +13,8 @@
 
 #include <lua5.1/lua.hpp>
 
+#include "resp/subnormal.h"
+
 namespace redraft::scripting {
 namespace {
 
@@ -118,7 +120,8 @@ double __wrap_pow(double base, double exponent) {
 // tonumber, cjson.decode, and strings in arithmetic.
 double __real_strtod(const char* text, char** end);
 double __wrap_strtod(const char* text, char** end) {
-  const double number = __real_strtod(text, end);
+  double number = __real_strtod(text, end);
+  if (redraft::scripting::PortableNumbers::uses_own_math()) number = redraft::resp::correct_subnormal(number, text);
   if (!std::isnan(number) || !redraft::scripting::PortableNumbers::enabled()) return number;
   return std::bit_cast<double>(std::bit_cast<std::uint64_t>(number) | redraft::scripting::kParsed);
 }

@@ -1,23 +1,28 @@
 #pragma once
 
+#include "server/scripting/environment.h"
+
 struct lua_State;
 
 // Makes the numbers in scripts independent of the processor, so that x86-64 and arm64 nodes store the same
 // (docs/internals/decisions/0024-processors.md).
 namespace redraft::scripting {
 
-// While an object with `enabled` exists, the functions below give portable results on its thread. Otherwise they give
-// what releases before feature level 3 gave on x86-64.
+// While an object exists, it selects the results of the functions below on its thread. Otherwise they are kNative.
 class PortableNumbers {
  public:
-  explicit PortableNumbers(bool enabled) { enabled_ = enabled; }
-  ~PortableNumbers() { enabled_ = false; }
+  explicit PortableNumbers(Numbers numbers) { numbers_ = numbers; }
+  // For compiling and loading code.
+  explicit PortableNumbers(Environment environment)
+      : PortableNumbers(environment >= Environment::kRedis8OwnMath ? Numbers::kOwnMath : Numbers::kNative) {}
+  ~PortableNumbers() { numbers_ = Numbers::kNative; }
   PortableNumbers(const PortableNumbers&) = delete;
   PortableNumbers& operator=(const PortableNumbers&) = delete;
 
+  [[nodiscard]] static bool uses_own_math() { return numbers_ == Numbers::kOwnMath; }
 #if defined(__x86_64__)
   [[nodiscard]] static bool enabled() {
-    return enabled_;
+    return numbers_ != Numbers::kNative;
   }
 #else
   // Other processors have no earlier results to keep, and the portable ones are the closest to those of x86-64.
@@ -27,7 +32,7 @@ class PortableNumbers {
 #endif
 
  private:
-  static inline thread_local bool enabled_ = false;
+  static inline thread_local Numbers numbers_ = Numbers::kNative;
 };
 
 // Returns `number`, but for a computed NaN the one that x86-64 gives for 0/0. Call it wherever a NaN's sign would show.

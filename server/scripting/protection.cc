@@ -77,7 +77,7 @@ void show_globals(lua_State* lua, const char* key) {
 }
 
 void protect_globals(lua_State* lua, Environment environment) {
-  const bool redis8 = environment == Environment::kRedis8;
+  const bool redis8 = environment >= Environment::kRedis8;
   for (const char* name : {"redis", "string", "table", "math", "bit", "cjson", "cmsgpack", "struct", "coroutine"}) {
     lua_getglobal(lua, name);
     protect_table(lua);

@@ -259,7 +259,7 @@ void set_text(lua_State* lua, const char* name, const char* text) {
 
 // What a library has too while it is loaded.
 void set_common_fields(lua_State* lua, Environment environment) {
-  const bool redis8 = environment == Environment::kRedis8;
+  const bool redis8 = environment >= Environment::kRedis8;
   set_function(lua, "log", redis8 ? redis_log<Environment::kRedis8> : redis_log<Environment::kRedis7>);
   set_number(lua, "LOG_DEBUG", kLogDebug);
   set_number(lua, "LOG_VERBOSE", kLogVerbose);
@@ -277,7 +277,7 @@ void set_common_fields(lua_State* lua, Environment environment) {
 }  // namespace
 
 void open_redis(lua_State* lua, Environment environment) {
-  const lua_CFunction check_command = environment == Environment::kRedis8 ? redis_acl_check_cmd<Environment::kRedis8>
+  const lua_CFunction check_command = environment >= Environment::kRedis8 ? redis_acl_check_cmd<Environment::kRedis8>
                                                                           : redis_acl_check_cmd<Environment::kRedis7>;
   lua_newtable(lua);
   set_common_fields(lua, environment);
@@ -305,7 +305,7 @@ void open_redis(lua_State* lua, Environment environment) {
   set_common_fields(lua, environment);
   set_function(lua, "register_function", register_function);
   lua_setfield(lua, -2, "redis");
-  if (environment == Environment::kRedis8) {
+  if (environment >= Environment::kRedis8) {
     lua_newtable(lua);
     set_common_fields(lua, environment);
     lua_pushboolean(lua, 1);  // tells register_function to use Valkey's error texts

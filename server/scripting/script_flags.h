@@ -14,8 +14,10 @@ enum ScriptFlag : std::uint32_t {
   kNoCluster = 1u << 3,
   kAllowCrossSlotKeys = 1u << 4,
   kCompatible = 1u << 5,  // an EVAL without shebang: no flag is meant
-  // The function's library was loaded in Environment::kRedis8. This flag is stored, but has no name.
+  // The function's library was loaded in Environment::kRedis8 or a later one. These two flags are stored, but have no
+  // names.
   kLoadedAsRedis8 = 1u << 6,
+  kLoadedWithOwnMath = 1u << 7,  // in Environment::kRedis8OwnMath
 };
 
 struct ScriptFlagName {

@@ -55,10 +55,10 @@ TEST_P(Script, IsAnsweredAsWritten) {
 INSTANTIATE_TEST_SUITE_P(Families, Script,
                          testing::Values("bitmaps", "scripting", "script_environment", "hyperloglog", "serialization",
                                          "strings", "keys", "lists", "sets", "hashes", "sorted_sets", "geo", "sort",
-                                         "blocking", "blocking_sorted_sets", "resp3", "events", "event_details",
-                                         "json", "streams", "redis72", "time", "conditional_strings", "increx",
+                                         "blocking", "blocking_sorted_sets", "resp3", "events", "event_details", "json",
+                                         "streams", "redis72", "time", "conditional_strings", "increx",
                                          "stream_deletion", "clusterscan", "claiming", "producers", "hash_deadlines",
-                                         "arrays"),
+                                         "arrays", "libraries"),
                          [](const auto& script) { return std::string(script.param); });
 
 }  // namespace

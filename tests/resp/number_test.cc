@@ -1,5 +1,5 @@
-#include "resp/extended.h"
 #include "resp/number.h"
+#include "resp/extended.h"
 
 #include <gtest/gtest.h>
 
@@ -7,6 +7,7 @@
 #include <bit>
 #include <cmath>
 #include <cstdint>
+#include <cstdio>
 #include <limits>
 #include <optional>
 #include <random>
@@ -162,6 +163,21 @@ TEST(Number, LongDoublesAreWrittenForHumans) {
   for (const auto& [value, text] : cases) EXPECT_EQ(format_human_long_double(value), text);
   EXPECT_EQ(format_human_long_double(kLargestExtended).size(), 4933u);
   EXPECT_EQ(format_human_long_double(-std::numeric_limits<long double>::infinity()), "-inf");
+}
+
+// Some versions of strtod lose the last of 54 bits when the result is subnormal.
+TEST(Number, SubnormalDoublesAreRoundedCorrectly) {
+  std::mt19937_64 random(1);
+  for (int i = 0; i < 5000; ++i) {
+    const int dropped = 1 + static_cast<int>(random() % 53);
+    const std::uint64_t kept = (random() >> 10 | std::uint64_t{1} << 53) >> dropped << dropped;
+    const std::uint64_t digits = kept | (random() % 2) << (dropped - 1) | random() % 2;
+    std::array<char, 40> text{};
+    std::snprintf(text.data(), text.size(), "0x%llxp%d", static_cast<unsigned long long>(digits), -1074 - dropped);
+    ASSERT_EQ(parse_double(text.data()),
+              static_cast<double>(std::ldexp(static_cast<long double>(digits), -1074 - dropped)))
+        << text.data();
+  }
 }
 
 }  // namespace
