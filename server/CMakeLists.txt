@@ -1,3 +1,4 @@
+add_subdirectory(regex)
 add_subdirectory(json)
 add_subdirectory(store)
 add_subdirectory(search)

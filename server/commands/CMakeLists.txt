@@ -27,8 +27,7 @@ add_library(commands
   longest_common_subsequence.cc object.cc replicated.cc scan.cc set_algebra.cc sets.cc sort.cc string_ranges.cc
   strings.cc waiters.cc
   rdb/compact_hash.cc debug_protocol.cc value_parts.cc)
-target_link_libraries(commands PUBLIC store scripting resp PRIVATE ${ISAL_LIBRARY} ${RE2_LIBRARY})
-set_source_files_properties(regex.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)  # the only file with the headers of RE2
+target_link_libraries(commands PUBLIC store scripting resp PRIVATE ${ISAL_LIBRARY})
 set_target_properties(commands PROPERTIES UNITY_BUILD_BATCH_SIZE 20)  # families have names in common
 
 add_library(json_commands OBJECT json/call.cc json/get.cc json/reads.cc json/set.cc json/writes.cc)

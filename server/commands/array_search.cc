@@ -13,12 +13,48 @@
 #include "server/commands/glob.h"
 #include "server/commands/regex.h"
 #include "server/commands/table/arrays.h"
+#include "server/store/breather.h"
 
 namespace redraft::commands {
 namespace {
 
 constexpr std::size_t kPredicatesMax = 250;
 constexpr std::size_t kRegexBytesMax = 2048;
+
+// Limits the work of one command by counting steps of about 10 ns, so that every node stops at the same point, and
+// yields. Each element has an allowance, and a reserve covers those that need more, so the limit stops expensive
+// predicates and not large arrays. Log entries depend on the counting, so a change needs a new feature level.
+class GrepBudget {
+ public:
+  explicit GrepBudget(Context& context)
+      : breather_(context.breather), is_limited_(regex_engine(context) != regex::Engine::kLegacy) {}
+
+  void add_element(std::size_t bytes) {
+    const std::uint64_t allowance = 256 + 4 * bytes + 64 * std::min<std::size_t>(bytes, 1 << 20);
+    steps_max_ = std::min(steps_max_, spent_ + kReserve) + allowance;
+    spend(1);
+  }
+  // Returns false once the budget is exhausted.
+  bool spend(std::uint64_t steps) {
+    spent_ += steps;
+    if (spent_ >= next_yield_) {
+      next_yield_ = spent_ + kStepsBetweenYields;
+      breather_.breathe();
+    }
+    return !exhausted();
+  }
+  [[nodiscard]] bool exhausted() const { return is_limited_ && spent_ > steps_max_; }
+
+ private:
+  static constexpr std::uint64_t kReserve = 50'000'000;
+  static constexpr std::uint64_t kStepsBetweenYields = 1 << 16;
+
+  store::Breather& breather_;
+  bool is_limited_;
+  std::uint64_t steps_max_ = kReserve;
+  std::uint64_t spent_ = 0;
+  std::uint64_t next_yield_ = kStepsBetweenYields;
+};
 
 struct GrepPredicate {
   enum class Kind : std::uint8_t { kExact, kSubstring, kGlob, kRegex };
@@ -89,53 +125,73 @@ bool parse_grep_options(Context& context, GrepOptions& options) {
 }
 
 // Returns false after replying with an error.
-bool compile_grep_regexes(Context& context, GrepOptions& options) {
-  std::size_t size_left = 1'000'000;  // bounds the memory of all the command's expressions together
+bool compile_grep_regexes(Context& context, GrepOptions& options, GrepBudget& budget) {
+  // These two sizes bound the memory of all the command's expressions together.
+  Regex::Options shared{.engine = regex_engine(context),
+                        .ignore_case = options.ignore_case,
+                        .size_max = 1'000'000,
+                        .cache_bytes = (std::size_t{16} << 20) / options.predicates.size()};
   for (GrepPredicate& predicate : options.predicates) {
     if (predicate.kind != GrepPredicate::Kind::kRegex) continue;
-    Result<Regex> regex = Regex::compile(predicate.pattern, options.ignore_case, size_left);
+    Result<Regex> regex =
+        Regex::compile(predicate.pattern, shared, [&budget](std::uint64_t steps) { return budget.spend(steps); });
     if (!regex) {
       context.reply.error("ERR " + regex.error().message);
       return false;
     }
-    size_left -= regex->size();
+    shared.size_max -= regex->size();
     predicate.regex = std::move(*regex);
     context.breather.breathe();
   }
   return true;
 }
 
-bool equal_without_case(std::string_view a, std::string_view b) {
-  return std::ranges::equal(a, b, {}, to_lower, to_lower);
+constexpr std::size_t kGrepSliceBytes = 64 << 10;
+
+bool equals_text(std::string_view text, std::string_view wanted, bool ignore_case, GrepBudget& budget) {
+  if (!budget.spend(1) || text.size() != wanted.size()) return false;
+  for (std::size_t at = 0; at < text.size(); at += kGrepSliceBytes) {
+    const std::string_view a = text.substr(at, kGrepSliceBytes);
+    const std::string_view b = wanted.substr(at, kGrepSliceBytes);
+    if (!budget.spend(a.size() / 16)) return false;
+    if (ignore_case ? !std::ranges::equal(a, b, {}, to_lower, to_lower) : a != b) return false;
+  }
+  return true;
 }
 
-bool has_substring(std::string_view text, std::string_view wanted, bool ignore_case, store::Steps& steps) {
+// Searches overlapping windows with memmem, whose time is linear.
+bool has_substring(std::string_view text, std::string_view wanted, bool ignore_case, GrepBudget& budget) {
+  if (!budget.spend(1) || wanted.size() > text.size()) return false;
   if (wanted.empty()) return true;
-  if (!ignore_case) return memmem(text.data(), text.size(), wanted.data(), wanted.size()) != nullptr;
-  for (; text.size() >= wanted.size(); text.remove_prefix(1)) {
-    if (equal_without_case(text.substr(0, wanted.size()), wanted)) return true;
-    if (text.size() % 16 == 0) steps.step(wanted.size() * 16);
+  std::string folded_wanted;
+  std::string folded_window;
+  if (ignore_case) wanted = folded_wanted = lowercase(wanted);
+  const std::size_t stride = std::max(kGrepSliceBytes, wanted.size());
+  for (std::size_t at = 0; at + wanted.size() <= text.size(); at += stride) {
+    std::string_view window = text.substr(at, stride + wanted.size() - 1);
+    if (!budget.spend(window.size() / 16)) return false;
+    if (ignore_case) window = folded_window = lowercase(window);
+    if (memmem(window.data(), window.size(), wanted.data(), wanted.size()) != nullptr) return true;
   }
   return false;
 }
 
-bool satisfies_predicate(std::string_view text, const GrepPredicate& predicate, bool ignore_case, store::Steps& steps) {
-  steps.step(text.size());
-  if (predicate.regex) {
-    steps.step(text.size() * predicate.regex->size());
-    return predicate.regex->occurs_in(text);
+bool satisfies_predicate(std::string_view text, GrepPredicate& predicate, bool ignore_case, GrepBudget& budget) {
+  if (budget.exhausted()) return false;
+  if (predicate.regex) return predicate.regex->occurs_in(text);
+  if (predicate.kind == GrepPredicate::Kind::kGlob) {
+    const auto spend = [&budget](std::size_t bytes) { return budget.spend(1 + bytes / 4); };
+    return glob_matches(predicate.pattern, text, spend, ignore_case);
   }
-  if (predicate.kind == GrepPredicate::Kind::kGlob) return glob_matches(predicate.pattern, text, steps, ignore_case);
   if (predicate.kind == GrepPredicate::Kind::kSubstring) {
-    return has_substring(text, predicate.pattern, ignore_case, steps);
+    return has_substring(text, predicate.pattern, ignore_case, budget);
   }
-  return ignore_case ? equal_without_case(text, predicate.pattern) : text == predicate.pattern;
+  return equals_text(text, predicate.pattern, ignore_case, budget);
 }
 
-bool satisfies_grep(std::string_view text, const GrepOptions& options, store::Steps& steps) {
-  const auto holds = [&](const GrepPredicate& one) {
-    return satisfies_predicate(text, one, options.ignore_case, steps);
-  };
+bool satisfies_grep(std::string_view text, GrepOptions& options, GrepBudget& budget) {
+  budget.add_element(text.size());
+  const auto holds = [&](GrepPredicate& one) { return satisfies_predicate(text, one, options.ignore_case, budget); };
   return options.needs_all ? std::ranges::all_of(options.predicates, holds)
                            : std::ranges::any_of(options.predicates, holds);
 }
@@ -146,8 +202,9 @@ void argrep(Context& context) {
   const std::optional<std::uint64_t> from = grep_bound_argument(context, 2);
   if (!from) return;
   const std::optional<std::uint64_t> to = grep_bound_argument(context, 3);
+  GrepBudget budget(context);
   GrepOptions options;
-  if (!to || !parse_grep_options(context, options) || !compile_grep_regexes(context, options)) return;
+  if (!to || !parse_grep_options(context, options) || !compile_grep_regexes(context, options, budget)) return;
   const store::Array* array = nullptr;
   if (!find_array(context, array)) return;
   if (array == nullptr) return context.reply.array(0);
@@ -155,9 +212,13 @@ void argrep(Context& context) {
   const auto resolve = [&](std::uint64_t bound) { return bound == kLastIndexBound ? array->length() - 1 : bound; };
   const resp::Writer::Deferred start = context.reply.defer();
   std::uint64_t count = 0;
-  store::Steps steps(context.breather);
   for (store::Array::Cursor at(*array, resolve(*from), resolve(*to)); count < options.limit && at.next();) {
-    if (!satisfies_grep(at.value(), options, steps)) continue;
+    const bool is_match = satisfies_grep(at.value(), options, budget);
+    if (budget.exhausted()) {
+      context.reply.rollback(start);
+      return context.reply.error("ERR the predicates need too many steps on this array");
+    }
+    if (!is_match) continue;
     if (options.with_values) context.reply.array(2);
     answer_unsigned(context, at.index());
     if (options.with_values) context.reply.bulk(at.value());

@@ -54,11 +54,11 @@ bool element_matches(std::string_view pattern, std::size_t& at, char c, bool ign
   return as_number(literal, ignore_case) == as_number(c, ignore_case);
 }
 
-}  // namespace
-
-bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps, bool ignore_case) {
-  constexpr std::size_t kReadPerStep = 4096;  // bytes of the pattern
-  steps.step();
+// `read` counts the bytes of the pattern that `spend` has not been given yet.
+template <class Spend>
+bool match_glob(std::string_view pattern, std::string_view text, bool ignore_case, std::size_t& read,
+                const Spend& spend) {
+  constexpr std::size_t kReadPerStep = 4096;
   if (text.empty()) return pattern.empty();
   constexpr std::size_t kNone = std::string_view::npos;
   std::size_t at = 0;
@@ -67,16 +67,16 @@ bool glob_matches(std::string_view pattern, std::string_view text, store::Steps&
   // earlier one could only give the later ones less to choose from.
   std::size_t behind_star = kNone;
   std::size_t uncovered = 0;
-  std::size_t read = 0;
-  while (byte < text.size()) {
-    if (read >= kReadPerStep) steps.step(std::exchange(read, 0));
+  while (true) {
+    if (read >= kReadPerStep && !spend(std::exchange(read, 0))) return false;
     if (at < pattern.size() && pattern[at] == '*') {
-      while (at < pattern.size() && pattern[at] == '*') ++at;
-      if (at == pattern.size()) return true;
+      ++read;
+      if (++at == pattern.size()) return true;
       behind_star = at;
       uncovered = byte;
       continue;
     }
+    if (byte == text.size()) return at == pattern.size();
     const std::size_t element = at;
     const bool fits = at < pattern.size() && element_matches(pattern, at, text[byte], ignore_case);
     read += at - element;
@@ -88,8 +88,21 @@ bool glob_matches(std::string_view pattern, std::string_view text, store::Steps&
     at = behind_star;
     byte = ++uncovered;
   }
-  while (at < pattern.size() && pattern[at] == '*') ++at;
-  return at == pattern.size();
+}
+
+}  // namespace
+
+bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps, bool ignore_case) {
+  steps.step();
+  std::size_t read = 0;
+  return match_glob(pattern, text, ignore_case, read, [&steps](std::size_t bytes) { return steps.step(bytes), true; });
+}
+
+bool glob_matches(std::string_view pattern, std::string_view text, const std::function<bool(std::size_t)>& spend,
+                  bool ignore_case) {
+  std::size_t read = 0;
+  const bool matches = match_glob(pattern, text, ignore_case, read, spend);
+  return spend(read) && matches;
 }
 
 bool glob_has_too_many_stars(std::string_view pattern, store::Steps& steps) {

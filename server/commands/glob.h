@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstddef>
+#include <functional>
 #include <string_view>
 
 #include "server/store/breather.h"
@@ -13,6 +15,11 @@ namespace redraft::commands {
 // Clients choose both, so that time can be seconds: it is counted in `steps`.
 [[nodiscard]] bool glob_matches(std::string_view pattern, std::string_view text, store::Steps& steps,
                                 bool ignore_case = false);
+
+// As above, but `spend` gets the number of bytes read from the pattern, after every few thousand and at the end. If it
+// returns false, the match stops and the result is false.
+[[nodiscard]] bool glob_matches(std::string_view pattern, std::string_view text,
+                                const std::function<bool(std::size_t)>& spend, bool ignore_case);
 
 // Returns true if more than 1000 runs of stars are followed by something else. In Redis such a pattern matches nothing.
 [[nodiscard]] bool glob_has_too_many_stars(std::string_view pattern, store::Steps& steps);

@@ -1,33 +1,39 @@
 #include "server/commands/regex.h"
 
-#include <re2/re2.h>
-
 #include <algorithm>
-#include <cstdint>
+#include <optional>
+#include <utility>
 
 #include "server/commands/regex_syntax.h"
 
 namespace redraft::commands {
 
-// Whether an expression is accepted must be the same on all nodes, because scripts can call ARGREP. So the translation
-// alone decides that, and RE2 gets more memory than an expression of this size can need.
-Result<Regex> Regex::compile(std::string_view pattern, bool ignore_case, std::size_t size_max) {
+// The translation alone decides whether an expression is accepted. Both engines have room for all that it accepts.
+Result<Regex> Regex::compile(std::string_view pattern, const Options& options, regex::Matcher::Spend spend) {
   constexpr std::size_t kSizeMax = 100'000;
-  const Result<TranslatedRegex> translated = translate_regex(pattern, ignore_case, std::min(size_max, kSizeMax));
+  const Result<TranslatedRegex> translated =
+      translate_regex(pattern, options.ignore_case, std::min(options.size_max, kSizeMax), options.engine);
   if (!translated) return translated.error();
-  re2::RE2::Options options;
-  options.set_encoding(re2::RE2::Options::EncodingLatin1);
-  options.set_log_errors(false);
-  options.set_max_mem(static_cast<std::int64_t>((512 << 10) + translated->size * 128));
-  Regex regex;
-  regex.compiled_ = std::make_shared<const re2::RE2>(translated->pattern, options);
-  regex.size_ = translated->size;
-  if (!regex.compiled_->ok()) return Error{ErrorCode::kInvalid, "invalid regular expression: Out of memory"};
-  return regex;
+  Regex compiled;
+  compiled.size_ = translated->size;
+  if (options.engine == regex::Engine::kLegacy) {
+    const std::size_t memory_max = (512 << 10) + translated->size * 128;
+    compiled.legacy_ = regex::LegacyRegex::compile(translated->pattern, regex::Dialect::kBytes, memory_max);
+    compiled.spend_ = std::move(spend);
+  } else if (std::optional<regex::Program> program =
+                 regex::Program::compile(translated->pattern, regex::Dialect::kBytes)) {
+    compiled.program_ = std::make_unique<const regex::Program>(std::move(*program));
+    compiled.matcher_ = std::make_unique<regex::Matcher>(*compiled.program_, options.cache_bytes, std::move(spend));
+  }
+  if (!compiled.legacy_ && !compiled.matcher_) {
+    return Error{ErrorCode::kInvalid, "invalid regular expression: Out of memory"};
+  }
+  return compiled;
 }
 
-bool Regex::occurs_in(std::string_view text) const {
-  return re2::RE2::PartialMatch({text.data(), text.size()}, *compiled_);
+bool Regex::occurs_in(std::string_view text) {
+  if (matcher_) return matcher_->occurs_in(text);
+  return spend_(text.size() * size_ / 4) && legacy_->occurs_in(text);
 }
 
 }  // namespace redraft::commands

@@ -1,7 +1,6 @@
 #include "server/commands/regex_syntax.h"
 
 #include <algorithm>
-#include <array>
 #include <bitset>
 #include <optional>
 #include <utility>
@@ -9,6 +8,7 @@
 
 #include "base/hex.h"
 #include "server/commands/letter_case.h"
+#include "server/regex/code_set.h"
 
 namespace redraft::commands {
 namespace {
@@ -26,31 +26,18 @@ ByteSet byte_ranges(std::string_view bounds) {
 }
 
 std::optional<ByteSet> named_byte_class(std::string_view name) {
-  constexpr auto kClasses = std::to_array<std::pair<std::string_view, std::string_view>>({
-      {"alnum", "09AZaz"},
-      {"alpha", "AZaz"},
-      {"blank", "\t\t  "},
-      {"cntrl", {"\0\x1f\x7f\x7f", 4}},
-      {"digit", "09"},
-      {"graph", "!~"},
-      {"lower", "az"},
-      {"print", " ~"},
-      {"punct", "!/:@[`{~"},
-      {"space", "\t\r  "},
-      {"upper", "AZ"},
-      {"xdigit", "09AFaf"},
-  });
-  for (const auto& [known, bounds] : kClasses) {
-    if (name == known) return byte_ranges(bounds);
-  }
-  return std::nullopt;
+  const std::optional<regex::CodeSet> codes = regex::CodeSet::named(name);
+  if (!codes || name == "ascii" || name == "word") return std::nullopt;  // POSIX lacks these two
+  ByteSet set;
+  for (std::uint32_t byte = 0; byte < 0x80; ++byte) set[byte] = codes->contains(byte);
+  return set;
 }
 
 // Reads the expression once from left to right, with a stack of the open groups.
 class RegexTranslator {
  public:
-  RegexTranslator(std::string_view pattern, bool ignore_case, std::size_t size_max)
-      : rest_(pattern), size_max_(size_max) {
+  RegexTranslator(std::string_view pattern, bool ignore_case, std::size_t size_max, regex::Engine engine)
+      : rest_(pattern), size_max_(size_max), engine_(engine) {
     groups_.emplace_back().ignore_case = ignore_case;
   }
 
@@ -82,7 +69,7 @@ class RegexTranslator {
     Piece before{"", 0, false};
     std::optional<Piece> last;  // the operand of a following repetition
     bool ignore_case = false;
-    bool excludes_newline = false;  // from "." and negated brackets
+    bool excludes_newline = false;  // from ".", and for the legacy engine also from negated sets
     bool is_implicit = false;       // opened by flags such as (?i); ends with the enclosing group
   };
 
@@ -124,7 +111,7 @@ class RegexTranslator {
       case '[':
         return read_bracket();
       case '.':
-        return add_set({}, true);
+        return add_set(ByteSet().set('\n', groups_.back().excludes_newline), true);
       case '^':
         return add({"(?:^)"});
       case '$':
@@ -228,7 +215,7 @@ class RegexTranslator {
     repeated_size_ += repeated.size - operand.size;
     if (repeated_size_ > size_max_) return fail("Out of memory");
     if (operand.has_count) {
-      // RE2 refuses nested counts whose product exceeds 1000, so the outer ones are written out.
+      // The engines refuse nested counts whose product exceeds 1000, so the outer ones are written out.
       for (std::size_t i = 0; i < copies && high > 0; ++i) {
         const bool loops = high == kUnbounded && i + 1 == copies;
         repeated.text += operand.text;
@@ -251,7 +238,7 @@ class RegexTranslator {
       const std::size_t lower = upper + ('a' - 'A');
       if (set[upper] || set[lower]) set.set(upper).set(lower);
     }
-    if (negated && groups_.back().excludes_newline) set.set('\n');
+    if (negated && groups_.back().excludes_newline && engine_ == regex::Engine::kLegacy) set.set('\n');
     if (negated) set.flip();
     if (set.none()) return add({"[^\\x00-\\xff]"});
     Piece piece{"[", 0, false};
@@ -312,7 +299,7 @@ class RegexTranslator {
     if (to_lower(c) == 's') return add_set(byte_ranges("\t\r  "), c == 'S');
     if (to_lower(c) == 'w') return add_set(byte_ranges("09AZaz__"), c == 'W');
     if (c == 'b') return add({"(?:\\b|^|$)", 5});  // TRE counts both ends of the text as word boundaries
-    if (c == '<' || c == '>') return add({"(?:\\b)"});
+    if (c == '<' || c == '>') return add({{'(', '?', ':', '\\', engine_ == regex::Engine::kLegacy ? 'b' : c, ')'}});
     if (c == 'B') return add({"(?:\\B)"});
     if (c == 'x') return read_hex_escape();
     if (c == 'Q') {
@@ -344,6 +331,7 @@ class RegexTranslator {
 
   std::string_view rest_;
   std::size_t size_max_;
+  regex::Engine engine_;
   std::size_t repeated_size_ = 0;  // the size that all repetitions so far have added
   std::vector<Group> groups_;      // the first is the whole expression
   std::string_view error_;         // the first error
@@ -353,9 +341,10 @@ class RegexTranslator {
 
 }  // namespace
 
-Result<TranslatedRegex> translate_regex(std::string_view pattern, bool ignore_case, std::size_t size_max) {
+Result<TranslatedRegex> translate_regex(std::string_view pattern, bool ignore_case, std::size_t size_max,
+                                        regex::Engine engine) {
   if (pattern.empty()) return Error{ErrorCode::kInvalid, "regular expression is empty"};
-  return RegexTranslator(pattern, ignore_case, size_max).translate();
+  return RegexTranslator(pattern, ignore_case, size_max, engine).translate();
 }
 
 }  // namespace redraft::commands

@@ -1,6 +1,7 @@
 #include "server/json/path.h"
 
 #include <algorithm>
+#include <map>
 #include <span>
 #include <utility>
 
@@ -12,11 +13,12 @@ namespace {
 // Applies segments to values. Its recursion is bounded by the nesting of the path's filters.
 class Evaluator {
  public:
-  Evaluator(const Value& root, Budget& budget, std::uint64_t memory_max = kNoMemoryMax)
-      : root_(root), budget_(budget), held_max_(std::min(kHeldMax, memory_max / kNominalValueBytes)) {}
+  Evaluator(const Value& root, Budget& budget, regex::Engine engine, std::uint64_t memory_max = kNoMemoryMax)
+      : root_(root), budget_(budget), engine_(engine), held_max_(std::min(kHeldMax, memory_max / kNominalValueBytes)) {}
 
   Status run(std::span<const Segment> segments, std::vector<Value>& matches) {
     std::vector<Value> found = select(segments, root_);
+    if (pattern_error_) return *pattern_error_;
     if (too_many_ && held_max_ < kHeldMax) return too_much_memory();
     if (too_many_ || found.size() > Path::kMatchesMax) {
       return Error{ErrorCode::kInvalid, "the path matches more than 4000000 values"};
@@ -34,7 +36,7 @@ class Evaluator {
   static constexpr std::uint64_t kHeldMax = 2 * Path::kMatchesMax;
   static constexpr std::uint64_t kNominalValueBytes = 64;
 
-  [[nodiscard]] bool stopped() const { return too_many_ || budget_.exhausted(); }
+  [[nodiscard]] bool stopped() const { return too_many_ || budget_.exhausted() || pattern_error_.has_value(); }
 
   void add(const std::optional<Value>& value, std::vector<Value>& to) {
     if (!value) return;
@@ -155,15 +157,25 @@ class Evaluator {
   bool matches_pattern(const Condition& condition, const Value& text, const Value& pattern) {
     if (!text.is_string() || !pattern.is_string()) return false;
     std::string scratch;
-    if (condition.pattern) return condition.pattern->occurs_in(string_of(text, scratch), budget_);
-    // A pattern from the document is data, so an invalid one matches nothing.
-    if (const std::string_view source = string_of(pattern, scratch); source != last_source_) {
-      if (source.size() > Pattern::kWeightMax) return false;
-      last_source_ = source;
-      Result<Pattern> compiled = Pattern::compile(source, budget_);
-      last_pattern_ = compiled ? std::optional(std::move(*compiled)) : std::nullopt;
+    if (condition.pattern) {
+      PatternSearch& search = searches_.try_emplace(&condition, *condition.pattern, budget_).first->second;
+      return search.occurs_in(string_of(text, scratch));
     }
-    return last_pattern_ && last_pattern_->occurs_in(string_of(text, scratch), budget_);
+    // A pattern from the document is data, so a malformed one matches nothing. One that is only unsupported might
+    // match, so it fails the command.
+    const bool is_strict = engine_ == regex::Engine::kMatcher;
+    if (const std::string_view source = string_of(pattern, scratch); source != last_source_) {
+      if (source.size() > Pattern::kWeightMax && !is_strict) return false;
+      last_source_ = source.substr(0, Pattern::kWeightMax + 1);
+      last_search_.reset();
+      Result<Pattern> compiled = Pattern::compile(source, budget_, engine_);
+      if (compiled) {
+        last_search_.emplace(std::move(*compiled), budget_);
+      } else if (is_strict && compiled.error().code == ErrorCode::kUnsupported) {
+        pattern_error_ = Error{ErrorCode::kInvalid, compiled.error().message};
+      }
+    }
+    return last_search_ && last_search_->occurs_in(string_of(text, scratch));
   }
 
   bool holds(const Condition& condition, const Value& current) {
@@ -200,24 +212,28 @@ class Evaluator {
 
   Value root_;
   Budget& budget_;
+  regex::Engine engine_;
   std::uint64_t held_max_;
   std::size_t held_ = 0;  // the values in all lists under construction, including those of enclosing filters
   bool too_many_ = false;
-  std::optional<std::string> last_source_;
-  std::optional<Pattern> last_pattern_;
+  std::map<const Condition*, PatternSearch> searches_;  // for the patterns in the path
+  std::optional<std::string> last_source_;              // the last pattern from the document
+  std::optional<PatternSearch> last_search_;
+  std::optional<Error> pattern_error_;
 };
 
 }  // namespace
 
-Result<Path> Path::parse(std::string_view text, Budget* budget) {
+Result<Path> Path::parse(std::string_view text, Budget* budget, regex::Engine engine) {
   Path path;
+  path.engine_ = engine;
   path.legacy_ = text != "$" && !text.starts_with("$.") && !text.starts_with("$[");
   if (text == "$" || text == ".") return path;
   if (text.size() > kLengthMax) return Error{ErrorCode::kInvalid, "the path is longer than 65536 bytes"};
   Budget own;
   if (budget != nullptr && !budget->spend(50 + 4 * text.size())) return too_many_steps();
   Result<PathSyntax> syntax =
-      parse_path_syntax(text.substr(path.legacy_ ? 0 : 1), path.legacy_, budget == nullptr ? own : *budget);
+      parse_path_syntax(text.substr(path.legacy_ ? 0 : 1), path.legacy_, budget == nullptr ? own : *budget, engine);
   if (!syntax) return syntax.error();
   path.syntax_ = std::make_shared<const PathSyntax>(std::move(*syntax));
   return path;
@@ -239,7 +255,7 @@ Path Path::without_first(std::size_t count) const {
 }
 
 Status Path::select(const Value& root, std::vector<Value>& matches, Budget& budget, std::uint64_t memory_max) const {
-  if (!is_root()) return Evaluator(root, budget, memory_max).run(syntax_->segments, matches);
+  if (!is_root()) return Evaluator(root, budget, engine_, memory_max).run(syntax_->segments, matches);
   matches.push_back(root);
   return Done{};
 }
@@ -250,7 +266,8 @@ std::optional<std::string_view> Path::last_name() const {
 }
 
 Status Path::select_parent(const Value& root, std::vector<Value>& matches, Budget& budget) const {
-  return Evaluator(root, budget).run(std::span(syntax_->segments).first(syntax_->segments.size() - 1), matches);
+  return Evaluator(root, budget, engine_)
+      .run(std::span(syntax_->segments).first(syntax_->segments.size() - 1), matches);
 }
 
 }  // namespace redraft::json

@@ -12,6 +12,7 @@
 #include "base/result.h"
 #include "server/json/budget.h"
 #include "server/json/value.h"
+#include "server/regex/legacy.h"
 
 namespace redraft::json {
 
@@ -27,7 +28,8 @@ class Path {
   static constexpr std::uint64_t kStepsMax = 200'000'000;  // the budget of one command
 
   Path() = default;  // `$`
-  [[nodiscard]] static Result<Path> parse(std::string_view text, Budget* budget = nullptr);
+  [[nodiscard]] static Result<Path> parse(std::string_view text, Budget* budget = nullptr,
+                                          regex::Engine engine = regex::Engine::kMatcher);
 
   [[nodiscard]] bool legacy() const { return legacy_; }
   [[nodiscard]] bool is_root() const { return syntax_ == nullptr; }
@@ -50,6 +52,7 @@ class Path {
  private:
   std::shared_ptr<const PathSyntax> syntax_;
   bool legacy_ = false;
+  regex::Engine engine_ = regex::Engine::kMatcher;
 };
 
 }  // namespace redraft::json

@@ -15,7 +15,8 @@ namespace {
 // loops.
 class PathParser {
  public:
-  PathParser(std::string_view text, Budget& budget) : text_(text), rest_(text), budget_(budget) {}
+  PathParser(std::string_view text, Budget& budget, regex::Engine engine)
+      : text_(text), rest_(text), budget_(budget), engine_(engine) {}
 
   Result<PathSyntax> run(bool legacy) {
     PathSyntax path;
@@ -189,7 +190,7 @@ class PathParser {
     if (condition.type != Type::kMatches || !last.literal.starts_with('"') || !error_.empty()) return;
     if (++patterns_ > kPatternsMax) return fail("too many regular expressions");
     std::string scratch;
-    Result<Pattern> pattern = Pattern::compile(Value(last.literal).string(scratch), budget_);
+    Result<Pattern> pattern = Pattern::compile(Value(last.literal).string(scratch), budget_, engine_);
     if (!pattern) return fail(pattern.error().message);
     condition.pattern = std::move(*pattern);
   }
@@ -212,6 +213,7 @@ class PathParser {
   std::string_view text_;
   std::string_view rest_;
   Budget& budget_;
+  regex::Engine engine_;
   std::size_t nesting_ = 0;
   std::size_t patterns_ = 0;
   std::string error_;
@@ -220,8 +222,8 @@ class PathParser {
 
 }  // namespace
 
-Result<PathSyntax> parse_path_syntax(std::string_view text, bool legacy, Budget& budget) {
-  return PathParser(text, budget).run(legacy);
+Result<PathSyntax> parse_path_syntax(std::string_view text, bool legacy, Budget& budget, regex::Engine engine) {
+  return PathParser(text, budget, engine).run(legacy);
 }
 
 }  // namespace redraft::json

@@ -70,6 +70,7 @@ struct Condition {
 };
 
 // Parses the text after a path's `$`. A legacy path may omit its first dot.
-[[nodiscard]] Result<PathSyntax> parse_path_syntax(std::string_view text, bool legacy, Budget& budget);
+[[nodiscard]] Result<PathSyntax> parse_path_syntax(std::string_view text, bool legacy, Budget& budget,
+                                                   regex::Engine engine);
 
 }  // namespace redraft::json

@@ -1,7 +1,5 @@
 #include "server/json/pattern.h"
 
-#include <re2/re2.h>
-
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -12,8 +10,8 @@
 namespace redraft::json {
 namespace {
 
-Error invalid(std::string_view why) {
-  return {ErrorCode::kInvalid, std::string("invalid regular expression: ").append(why)};
+Error unsupported_pattern(std::string_view why) {
+  return {ErrorCode::kUnsupported, std::string("invalid regular expression: ").append(why)};
 }
 
 // Returns the number of the range of code points with stable case pairs that has `code`, or -1.
@@ -30,10 +28,8 @@ bool has_stable_case(std::string_view text) {
   if (text.find("\\x{") != std::string_view::npos) return false;
   int previous = 0;
   bool after_hyphen = false;
-  for (std::size_t i = 0; i < text.size();) {
-    std::uint32_t code = static_cast<unsigned char>(text[i++]);
-    if (code >= 0x80) code &= code < 0xe0 ? 0x1fu : code < 0xf0 ? 0x0fu : 0x07u;
-    for (; i < text.size() && (text[i] & 0xc0) == 0x80; ++i) code = code << 6 | (text[i] & 0x3fu);
+  while (!text.empty()) {
+    const std::uint32_t code = regex::take_utf8(text);
     const int range = stable_range(code);
     if (range < 0 || (after_hyphen && range > previous)) return false;
     after_hyphen = code == '-';
@@ -63,11 +59,11 @@ std::pair<std::size_t, std::size_t> repetition(std::string_view text) {
   return {std::clamp<std::size_t>(std::max(low, high), 1, Pattern::kWeightMax), close + 1};
 }
 
-// Bounds the size of the compiled program from the text alone, because RE2's own figure differs between versions.
+// Bounds the size of the compiled program from the text alone, so that it is the same for both engines.
 Result<std::size_t> weigh(std::string_view text) {
   for (std::size_t at = text.find('\\'); at < text.size() - 1; at = text.find('\\', at + 2)) {
     if (std::string_view("pPCQ").find(text[at + 1]) != std::string_view::npos) {
-      return invalid(std::string(text.substr(at, 2)).append(" is not supported"));
+      return unsupported_pattern(std::string(text.substr(at, 2)).append(" is not supported"));
     }
   }
   std::vector<std::size_t> starts;  // the total weight where each open group began
@@ -87,10 +83,10 @@ Result<std::size_t> weigh(std::string_view text) {
     while (length < rest.size() && (rest[length] & 0xc0) == 0x80) ++length;
     if (rest.starts_with("(?")) {
       if (rest.substr(2).starts_with('<') || rest.substr(2).starts_with('P'))
-        return invalid("groups cannot have names");
+        return unsupported_pattern("groups cannot have names");
       const std::string_view flags = rest.substr(2, rest.find_first_of(":)") - 2);
       if (flags.find('i') != std::string_view::npos && !has_stable_case(text)) {
-        return invalid("(?i) supports only common Latin, Greek and Cyrillic letters");
+        return unsupported_pattern("(?i) supports only common Latin, Greek and Cyrillic letters");
       }
       if (rest.substr(2 + flags.size()).starts_with(')')) {  // a repetition after it applies to what came before
         at += flags.size() + 3;
@@ -106,36 +102,43 @@ Result<std::size_t> weigh(std::string_view text) {
     }
     at += length;
   }
-  if (total > Pattern::kWeightMax) return invalid("the pattern is too large");
+  if (total > Pattern::kWeightMax) return unsupported_pattern("the pattern is too large");
   return total + 1;
 }
 
 }  // namespace
 
-Result<Pattern> Pattern::compile(std::string_view text, Budget& budget) {
-  if (text.size() > kWeightMax) return invalid("the pattern is too large");
+Result<Pattern> Pattern::compile(std::string_view text, Budget& budget, regex::Engine engine) {
+  if (text.size() > kWeightMax) return unsupported_pattern("the pattern is too large");
   budget.spend(1000 + text.size() * (1 + text.size() / 8));
   const Result<std::size_t> weight = weigh(text);
   if (!weight) return weight.error();
   if (!budget.spend(*weight * 100)) return too_many_steps();
-  // RE2 gets more memory than a pattern of this weight can need, so that only the checks above refuse a valid one.
-  re2::RE2::Options options;
-  options.set_log_errors(false);
-  options.set_never_capture(true);
-  options.set_max_mem(static_cast<std::int64_t>((1 << 20) + *weight * 1024));
   Pattern pattern;
-  pattern.compiled_ = std::make_shared<const re2::RE2>(std::string(text), options);
   pattern.weight_ = *weight;
-  if (!pattern.compiled_->ok()) return invalid("syntax error");
-  return pattern;
+  if (engine == regex::Engine::kLegacy) {
+    // RE2 gets more memory than a pattern of this weight can need, so that only the checks above refuse a valid one.
+    pattern.legacy_ = regex::LegacyRegex::compile(text, regex::Dialect::kUtf8, (1 << 20) + *weight * 1024);
+  } else if (std::optional<regex::Program> program = regex::Program::compile(text, regex::Dialect::kUtf8)) {
+    pattern.program_ = std::make_shared<const regex::Program>(std::move(*program));
+  }
+  if (pattern.legacy_ || pattern.program_) return pattern;
+  return Error{ErrorCode::kInvalid, "invalid regular expression: syntax error"};
 }
 
-bool Pattern::occurs_in(std::string_view text, Budget& budget) const {
+PatternSearch::PatternSearch(Pattern pattern, Budget& budget) : pattern_(std::move(pattern)), budget_(budget) {
+  constexpr std::size_t kCacheBytes = 1 << 20;
+  if (!pattern_.program_) return;
+  matcher_.emplace(*pattern_.program_, kCacheBytes, [&budget](std::uint64_t steps) { return budget.spend(steps); });
+}
+
+bool PatternSearch::occurs_in(std::string_view text) {
+  if (matcher_) return matcher_->occurs_in(text);
   // The charge is for RE2's worst case. One match cannot yield, so it has a limit of its own, which is about a second.
   constexpr std::uint64_t kMatchStepsMax = 32'000'000;
-  const std::uint64_t steps = 10 + text.size() * weight_ / 4;
-  if (steps > kMatchStepsMax) return budget.exhaust(), false;
-  return budget.spend(steps) && re2::RE2::PartialMatch({text.data(), text.size()}, *compiled_);
+  const std::uint64_t steps = 10 + text.size() * pattern_.weight_ / 4;
+  if (steps > kMatchStepsMax) return budget_.exhaust(), false;
+  return budget_.spend(steps) && pattern_.legacy_->occurs_in(text);
 }
 
 }  // namespace redraft::json

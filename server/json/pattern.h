@@ -2,30 +2,47 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "base/result.h"
 #include "server/json/budget.h"
-
-namespace re2 {
-class RE2;
-}
+#include "server/regex/legacy.h"
+#include "server/regex/matcher.h"
 
 namespace redraft::json {
 
-// A regular expression of the `=~` operator, in RE2's syntax. A write may depend on it, so it refuses what versions of
-// RE2 treat differently: Unicode classes, and ignoring the case of letters whose case pairs Unicode may extend.
+// A regular expression of the `=~` operator, in RE2's syntax. A write may depend on it, so it refuses what would need
+// the tables of some version of Unicode: Unicode classes, and ignoring the case of uncommon letters. Both engines
+// accept the same patterns for the same steps. It is immutable and cheap to copy.
 class Pattern {
  public:
   static constexpr std::size_t kWeightMax = 10'000;  // characters and operators, with counted repetitions written out
 
-  [[nodiscard]] static Result<Pattern> compile(std::string_view text, Budget& budget);
-  // Returns whether the pattern occurs in the text. It exhausts the budget instead if the match could take too long.
-  [[nodiscard]] bool occurs_in(std::string_view text, Budget& budget) const;
+  // The error has the code kUnsupported if the pattern is refused although it may be well-formed.
+  [[nodiscard]] static Result<Pattern> compile(std::string_view text, Budget& budget,
+                                               regex::Engine engine = regex::Engine::kMatcher);
 
  private:
-  std::shared_ptr<const re2::RE2> compiled_;
+  friend class PatternSearch;
+
+  std::shared_ptr<const regex::Program> program_;
+  std::shared_ptr<const regex::LegacyRegex> legacy_;  // instead of the program
   std::size_t weight_ = 0;
+};
+
+// Searches the strings of one evaluation of a path for a pattern. `budget` must outlive it.
+class PatternSearch {
+ public:
+  PatternSearch(Pattern pattern, Budget& budget);
+
+  // The result is false if the budget is exhausted.
+  [[nodiscard]] bool occurs_in(std::string_view text);
+
+ private:
+  Pattern pattern_;
+  Budget& budget_;
+  std::optional<regex::Matcher> matcher_;
 };
 
 }  // namespace redraft::json

@@ -24,11 +24,13 @@ const std::map<std::string, std::set<std::string>> kArrows = {
     {"raft", {"base"}},
     {"wal", {"base"}},
     {"snapshot", {"base"}},
-    {"server/json", {"base", "resp"}},
+    {"server/regex", {"base"}},
+    {"server/json", {"base", "resp", "server/regex"}},
     {"server/store", {"base", "resp", "server/json"}},
     {"server/search", {"base", "resp", "server/json", "server/store"}},
     {"server/scripting", {"base", "resp"}},
-    {"server/commands", {"base", "resp", "server/json", "server/store", "server/search", "server/scripting"}},
+    {"server/commands",
+     {"base", "resp", "server/regex", "server/json", "server/store", "server/search", "server/scripting"}},
     {"server/replica", {"base", "resp", "server/store", "server/search", "server/commands"}},
     {"server/replica/metrics", {"base", "server/commands", "server/replica", "server/store"}},
     {"server/replica/state",
@@ -81,6 +83,7 @@ const std::map<std::string, std::set<std::string>> kArrows = {
 // What only some modules may know of the world.
 const std::map<std::string, std::set<std::string>> kExternal = {
     {"uv.h", {"server/net", "server/proxy"}},
+    {"re2/", {"server/regex"}},
     {"microhttpd.h", {"server/http"}},
     {"thread", {"server/net", "server/http", "server/proxy", "server/redis_link", "server/tools", "server/admin"}},
     {"mutex", {"server/net", "server/proxy", "server/redis_link"}},

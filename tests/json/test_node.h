@@ -28,7 +28,7 @@ class TestNode final : public commands::Surroundings, public store::Breather {
     ensure(context.command != nullptr && commands::arity_fits(*context.command, words.size()),
            "a test's command exists");
     context.arguments = arguments;
-    context.applying = true;
+    context.applying = applying;
     context.budget = budget;
     context.level = level;
     store->begin_entry(store->index() + 1, 1000);
@@ -43,6 +43,7 @@ class TestNode final : public commands::Surroundings, public store::Breather {
 
   std::unique_ptr<store::Store> store = std::make_unique<store::Store>(store::Options{.databases = 1, .hash_seed = 1});
   commands::MemoryBudget* budget = nullptr;
+  bool applying = true;
   std::uint8_t level = commands::kNewestLevel;
   std::uint64_t yields = 0;
 };

@@ -185,9 +185,13 @@ TEST(Amplification, PathsCannotHaveLargeRegularExpressions) {
 
 TEST(Amplification, TheColumnsOfARowShareOneLimitForWork) {
   Rig rig("ON JSON SCHEMA $.a TAG");
-  rig.set_json("k", std::string("[\"").append(500'000, 'b').append("\"]"));
+  // Irregular text keeps the matcher from reusing its states.
+  Random random(1);
+  std::string text(135'000, 'a');
+  for (char& c : text) c = random.below(8) == 0 ? 'b' : 'a';
+  rig.set_json("k", std::string("[\"").append(text).append("\"]"));
   Words columns;
-  for (std::size_t i = 0; i < 6; ++i) columns = joined(columns, {"$[?(@=~'a{180}')]", "AS", numbered("c", i)});
+  for (std::size_t i = 0; i < 6; ++i) columns = joined(columns, {"$[?(@=~'a.{170}c')]", "AS", numbered("c", i)});
   EXPECT_EQ(rig.search("*", "RETURN 3", {columns[0], columns[1], columns[2]}), "[1 k []]");
   EXPECT_THAT(rig.search("*", "RETURN 18", columns), ::testing::HasSubstr("too many steps for a single row"));
 }

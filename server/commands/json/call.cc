@@ -7,6 +7,7 @@
 #include "server/commands/effects.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory_claims.h"
+#include "server/commands/regex.h"
 #include "server/commands/transient_memory.h"
 #include "server/json/long_text.h"
 
@@ -58,7 +59,7 @@ bool JsonCall::has_at_most(std::size_t count) {
 
 std::optional<JsonPath> JsonCall::path(std::size_t i) {
   const std::string_view text = i < context.argument_count() ? context.argument(i) : ".";
-  Result<json::Path> parsed = json::Path::parse(text, &budget);
+  Result<json::Path> parsed = json::Path::parse(text, &budget, regex_engine(context));
   if (!parsed && !check(parsed.error())) return std::nullopt;
   return JsonPath{std::move(*parsed), text};
 }

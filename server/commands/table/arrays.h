@@ -98,9 +98,9 @@ inline constexpr Record kArrayCommands[] = {
                   "string:string} match:block{match:pure-token=MATCH string:string} glob:block{glob:pure-token=GLOB "
                   "pattern:string} re:block{re:pure-token=RE pattern:string}} options?*:oneof{and:pure-token=AND "
                   "or:pure-token=OR limit:integer=LIMIT withvalues:pure-token=WITHVALUES nocase:pure-token=NOCASE}",
-     .differs = "In regular expressions, the escapes for the start and the end of a word both match at either, and "
-                "approximate matching is refused. An expression is refused if its counted repetitions expand to "
-                "more than 100,000 items.",
+     .differs = "In regular expressions, approximate matching is refused. An expression is refused if its counted "
+                "repetitions expand to more than 100,000 items. The command fails if its predicates need too many "
+                "steps.",
      .level = kThirdLevel},
     {.id = CommandId{549},
      .name = "arinfo",
