@@ -11,10 +11,11 @@ namespace redraft::search {
 
 // Parses a path of a definition or a query. One command can have thousands of paths, and parsing does not yield, so
 // each gets a small budget: about 6,000 bytes, or a regular expression of 200 characters with repetitions written out.
-[[nodiscard]] inline Result<json::Path> parse_field_path(std::string_view text) {
+[[nodiscard]] inline Result<json::Path> parse_field_path(std::string_view text,
+                                                         regex::Engine engine = regex::Engine::kMatcher) {
   constexpr std::uint64_t kParseStepsMax = 25'000;
   json::Budget budget(kParseStepsMax);
-  Result<json::Path> path = json::Path::parse(text, &budget);
+  Result<json::Path> path = json::Path::parse(text, &budget, engine);
   if (budget.exhausted()) return Error{ErrorCode::kInvalid, "the path or its regular expressions are too large"};
   return path;
 }

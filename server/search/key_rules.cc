@@ -31,7 +31,7 @@ LoadWork work_for(const store::Key& key, store::Breather& breather) {
 
 }  // namespace
 
-Result<KeyRules> KeyRules::make(const Definition& definition) {
+Result<KeyRules> KeyRules::make(const Definition& definition, regex::Engine engine) {
   KeyRules rules;
   rules.default_score_ = definition.score;
   if (definition.score_field) {
@@ -39,11 +39,11 @@ Result<KeyRules> KeyRules::make(const Definition& definition) {
     if (!loader) return loader.error();
     rules.score_loader_ = *std::move(loader);
   }
-  if (Status status = rules.compile_filter(definition); !status) return status.error();
+  if (Status status = rules.compile_filter(definition, engine); !status) return status.error();
   return rules;
 }
 
-Status KeyRules::compile_filter(const Definition& definition) {
+Status KeyRules::compile_filter(const Definition& definition, regex::Engine engine) {
   if (!definition.filter) return Done{};
   if (definition.filter->size() > kFilterBytesMax) return over_limit("FILTER", kFilterBytesMax, "bytes");
   std::vector<std::string> names;
@@ -54,7 +54,7 @@ Status KeyRules::compile_filter(const Definition& definition) {
     names.emplace_back(name);
     Property& property = properties_.emplace_back();
     if (name == "__key") return slot;
-    Result<Loader> loader = Loader::make(definition, name, 2);
+    Result<Loader> loader = Loader::make(definition, name, 2, engine);
     if (!loader) return loader.error();
     const std::optional<std::size_t> field = loader->field();
     property = {*std::move(loader), field && definition.fields[*field].kind == FieldKind::kNumeric};

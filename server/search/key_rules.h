@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "server/regex/legacy.h"
 #include "server/search/aggregate/expression.h"
 #include "server/search/definition.h"
 #include "server/search/loader.h"
@@ -21,7 +22,9 @@ class KeyRules {
  public:
   enum class Verdict : std::uint8_t { kPasses, kFails, kTooCostly };
 
-  [[nodiscard]] static Result<KeyRules> make(const Definition& definition);
+  // `engine` runs the regular expressions in the paths that the filter reads.
+  [[nodiscard]] static Result<KeyRules> make(const Definition& definition,
+                                             regex::Engine engine = regex::Engine::kMatcher);
 
   // Both functions require a key of the definition's type. Every key passes if there is no filter. With
   // `also_in_redis`, the key must pass by Redis's stricter rules for missing values too.
@@ -35,7 +38,7 @@ class KeyRules {
     bool is_numeric = false;
   };
 
-  [[nodiscard]] Status compile_filter(const Definition& definition);
+  [[nodiscard]] Status compile_filter(const Definition& definition, regex::Engine engine);
 
   std::optional<aggregate::Expression> filter_;
   std::vector<Property> properties_;  // in the order of the filter's slots

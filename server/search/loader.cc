@@ -94,7 +94,7 @@ class PathSelection {
 
 }  // namespace
 
-Result<Loader> Loader::make(const Definition& definition, std::string_view name, int dialect) {
+Result<Loader> Loader::make(const Definition& definition, std::string_view name, int dialect, regex::Engine engine) {
   Loader loader;
   loader.field_ = definition.find_field(name);
   for (std::size_t i = 0; i < definition.fields.size() && !loader.field_; ++i) {
@@ -103,7 +103,7 @@ Result<Loader> Loader::make(const Definition& definition, std::string_view name,
   loader.identifier_ = loader.field_ ? definition.fields[*loader.field_].identifier : name;
   loader.all_matches_ = dialect >= 3;
   if (definition.is_json() && (loader.field_ || name.starts_with('$'))) {
-    Result<json::Path> path = parse_field_path(loader.identifier_);
+    Result<json::Path> path = parse_field_path(loader.identifier_, engine);
     if (!path) return invalid_input("Invalid JSONPath " + quoted_excerpt(name) + ": " + path.error().message);
     loader.path_ = std::make_shared<const json::Path>(*std::move(path));
   }

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "server/regex/legacy.h"
 #include "server/search/definition.h"
 
 namespace redraft::store {
@@ -35,7 +36,8 @@ class Loader {
  public:
   // `name` has no leading `@`. It is an attribute of the schema, or else a hash field or a JSON path. The function
   // fails for a malformed path.
-  [[nodiscard]] static Result<Loader> make(const Definition& definition, std::string_view name, int dialect);
+  [[nodiscard]] static Result<Loader> make(const Definition& definition, std::string_view name, int dialect,
+                                           regex::Engine engine = regex::Engine::kMatcher);
 
   // Returns the position in the schema, if the name is an attribute or the identifier of one.
   [[nodiscard]] std::optional<std::size_t> field() const { return field_; }

@@ -27,7 +27,7 @@ const std::map<std::string, std::set<std::string>> kArrows = {
     {"server/regex", {"base"}},
     {"server/json", {"base", "resp", "server/regex"}},
     {"server/store", {"base", "resp", "server/json"}},
-    {"server/search", {"base", "resp", "server/json", "server/store"}},
+    {"server/search", {"base", "resp", "server/regex", "server/json", "server/store"}},
     {"server/scripting", {"base", "resp"}},
     {"server/commands",
      {"base", "resp", "server/regex", "server/json", "server/store", "server/search", "server/scripting"}},

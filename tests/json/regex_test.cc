@@ -291,6 +291,19 @@ TEST(Regex, OnlyOldEntriesUseRe2) {
   EXPECT_EQ(replies(), right);
 }
 
+TEST(Regex, AnOldDropOfAnIndexUsesRe2) {
+  for (const std::uint8_t level : {commands::kThirdLevel, commands::kFourthLevel}) {
+    TestNode node;
+    node.level = level;
+    node.run({"JSON.SET", "j", "$", R"(["aéb"])"});
+    ASSERT_EQ(node.run({"FT.CREATE", "i", "ON", "JSON", "FILTER", "exists(@f)", "SCHEMA", json_filter("\\B"), "AS", "f",
+                        "TAG"}),
+              "+OK\r\n");
+    ASSERT_EQ(node.run({"FT.DROPINDEX", "i", "DD"}), "+OK\r\n");
+    EXPECT_EQ(node.run({"EXISTS", "j"}), integer(level == commands::kThirdLevel ? 0 : 1));
+  }
+}
+
 TEST(Regex, AnUnsupportedPatternInTheDocumentFailsTheCommand) {
   TestNode node;
   const std::string document = R"([{"s":"a","p":"("},{"s":"a","p":"\\pL"}])";

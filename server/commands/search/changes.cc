@@ -1,6 +1,7 @@
 // The FT.* commands that change the catalog. They run on every node, and do not use the derived indexes.
 
 #include "server/commands/search/changes.h"
+#include "server/commands/regex.h"
 
 #include <optional>
 #include <string>
@@ -127,7 +128,7 @@ void ft_dropindex(Context& context) {
   }
   const Result<search::Definition> definition = search::load_definition(context.store, *name);
   if (!definition) return context.reply.error(definition.error().message);
-  const Result<search::KeyRules> rules = search::KeyRules::make(*definition);
+  const Result<search::KeyRules> rules = search::KeyRules::make(*definition, regex_engine(context));
   if (!rules) return context.reply.error(rules.error().message);
   if (apply_index_change(context, context.arguments)) delete_covered_keys(context, *definition, *rules);
 }
