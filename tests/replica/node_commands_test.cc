@@ -108,12 +108,13 @@ TEST_F(NodeCommandsTest, InfoDescribesKeysAndBlockedClients) {
   EXPECT_TRUE(
       shows(client, {"INFO", "keysizes"}, "db0_distrib_strings_sizes:0=1,4K=1\r\ndb0_distrib_hashes_items:2=1\r\n"));
   EXPECT_FALSE(shows(client, {"INFO", "everything"}, "Keysizes"));
-  EXPECT_TRUE(shows(client, {"INFO"}, "subexpiry=1,keys_with_volatile_items=1\r\n"));
+  EXPECT_TRUE(shows(client, {"INFO"}, "avg_ttl=0,subexpiry=1\r\n"));
+  EXPECT_TRUE(shows(client, {"INFO", "stats"}, "\nkeys_with_volatile_items:1\r\n"));
   ASSERT_EQ(client.ask({"CONFIG", "SET", "redis-version", "7.2.5"}), "+OK\r\n");
   EXPECT_TRUE(shows(client, {"INFO"}, "avg_ttl=0\r\n"));
   ASSERT_EQ(client.ask({"CONFIG", "SET", "redis-version", "8.2.0"}), "+OK\r\n");
   static_cast<void>(client.ask({"HPERSIST", "h", "FIELDS", "2", "a", "b"}));
-  EXPECT_TRUE(shows(client, {"INFO"}, "subexpiry=0,keys_with_volatile_items=0\r\n"));
+  EXPECT_TRUE(shows(client, {"INFO"}, "avg_ttl=0,subexpiry=0\r\n"));
 
   Talker reader(*world_, 1);
   Talker popper(*world_, 1);

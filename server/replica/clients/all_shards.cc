@@ -76,7 +76,7 @@ std::string with_keyspace_of(std::span<const ShardReply> counts, std::string inf
   std::string section(kHeading);
   for (const auto& [db, sum] : sums) {
     section += fmt::format("db{}:keys={},expires={},avg_ttl=0", db, sum[0], sum[1]);
-    if (shows_fields) section += fmt::format(",subexpiry={0},keys_with_volatile_items={0}", sum[2]);
+    if (shows_fields) section += fmt::format(",subexpiry={}", sum[2]);
     section += "\r\n";
   }
   return info.replace(begin, next == std::string::npos ? next : next - begin, section);

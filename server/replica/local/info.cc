@@ -266,6 +266,9 @@ void Info::stats() {
   zeros({"sync_full", "sync_partial_ok", "sync_partial_err"});
   number("expired_keys", statistics_.expired_keys);
   number("expired_subkeys", statistics_.expired_fields);
+  std::uint64_t volatile_hashes = 0;
+  for (const DatabaseView& db : view_.databases) volatile_hashes += db.keys_with_expiring_fields;
+  number("keys_with_volatile_items", volatile_hashes);
   number("expired_fields", statistics_.expired_fields);
   number("expired_keys_active", statistics_.expired_keys_active);
   number("expired_subkeys_active", statistics_.expired_fields_active);
@@ -489,15 +492,15 @@ void Info::cluster() {
 
 void Info::keyspace() {
   section("Keyspace");
-  // Some exporters drop a line that has more fields than Redis 7.2's, so the newer ones appear only where they matter.
+  // Some exporters drop a line that has more fields than Redis 7.2's, so subexpiry appears only where it matters.
+  // redis_exporter drops a line with a fifth field, so Valkey's keys_with_volatile_items is in the section Stats.
   const bool has_newer_fields = strverscmp(context_.actions.settings().find("redis-version")->c_str(), "7.4") >= 0;
   for (const DatabaseView& db : view_.databases) {
     std::string line = "keys=" + std::to_string(db.keys) + ",expires=" + std::to_string(db.expires) +
                        ",avg_ttl=" + std::to_string(db.average_ttl_ms);
     if (db.keys_with_expiring_fields != 0) context_.actions.statistics().info_has_shown_field_ttls = true;
     if (has_newer_fields && statistics_.info_has_shown_field_ttls) {
-      const std::string hashes = std::to_string(db.keys_with_expiring_fields);
-      line += ",subexpiry=" + hashes + ",keys_with_volatile_items=" + hashes;
+      line += ",subexpiry=" + std::to_string(db.keys_with_expiring_fields);
     }
     field("db" + std::to_string(db.db), line);
   }
