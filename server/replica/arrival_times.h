@@ -14,7 +14,7 @@ class ArrivalTimes {
  public:
   // Records that the input starting at position `begin` has just arrived. `unparsed` earlier bytes are still buffered.
   void received(std::uint64_t begin, std::size_t unparsed, std::uint64_t now_us) {
-    if (now_us < backlog_until_us_) return;
+    if (unparsed == 0 && now_us >= refused_us_ + kPause_us) refuses_pipeline_ = false;
     if (unparsed == 0) marks_.clear();
     if (marks_.empty() || now_us > marks_.back().time_us) marks_.push_back({begin, now_us + kResolution_us});
   }
@@ -29,23 +29,32 @@ class ArrivalTimes {
   }
 
   // Call this when a request is refused because no leader appeared within leaderless-wait. `unparsed` is the size of
-  // the connection's buffered input. If that is large, the host has stopped reading the socket, so the rest of a long
-  // pipeline is older than it will look. Input that follows without a pause then keeps the last recorded arrival time.
-  void refused(std::size_t unparsed, std::uint64_t now_us) {
-    if (unparsed >= kBacklogBytes || now_us < backlog_until_us_) backlog_until_us_ = now_us + kPause_us;
+  // the connection's buffered input, and `consumed` that of the request. If much follows the request, the client is
+  // sending a long pipeline, whose rest is held up by this node and is older than it will look.
+  void refused(std::size_t unparsed, std::size_t consumed, std::uint64_t now_us) {
+    refuses_pipeline_ = refuses_pipeline_ || unparsed - consumed >= kLongPipelineBytes;
+    refused_us_ = now_us;
+  }
+  // Returns true if the next request belongs to a long pipeline that has already waited in vain. Such a pipeline ends
+  // when all its requests are answered and the client then pauses.
+  [[nodiscard]] bool refuses_pipeline() const { return refuses_pipeline_; }
+  // Call this with the time at which the leader was lost. A wait for an earlier leader does not count.
+  void forget_refusals_before(std::uint64_t time_us) {
+    refuses_pipeline_ = refuses_pipeline_ && refused_us_ >= time_us;
   }
 
  private:
   static constexpr std::uint64_t kResolution_us = 5000;  // arrival times are rounded up, so no timeout is early
-  static constexpr std::size_t kBacklogBytes = std::size_t{512} << 10;
-  static constexpr std::uint64_t kPause_us = 250'000;
+  static constexpr std::size_t kLongPipelineBytes = std::size_t{8} << 10;
+  static constexpr std::uint64_t kPause_us = 2'000'000;
 
   struct Mark {
     std::uint64_t begin;
     std::uint64_t time_us;
   };
-  std::vector<Mark> marks_;  // in the order of the input
-  std::uint64_t backlog_until_us_ = 0;
+  std::vector<Mark> marks_;       // in the order of the input
+  std::uint64_t refused_us_ = 0;  // when the last request was refused
+  bool refuses_pipeline_ = false;
 };
 
 }  // namespace redraft::replica

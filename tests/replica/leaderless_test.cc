@@ -57,6 +57,33 @@ TEST_F(LeaderlessTest, APipelineIsRefusedAfterOneWait) {
   }
 }
 
+TEST_F(LeaderlessTest, TheRestOfALongPipelineIsRefusedAtOnceUntilThereIsALeader) {
+  const std::uint64_t node = cut_off_a_follower();
+  Talker client(*world_, node);
+  const std::vector<Command> writes(20, {"SET", "k", std::string(800, 'v')});
+  const std::vector<Command> reads(5, {"GET", "k"});
+  for (int outage = 0; outage < 2; ++outage) {
+    std::uint64_t sent_us = now_us();
+    client.say(writes);
+    static_cast<void>(client.hear(writes.size()));
+    EXPECT_GE(now_us() - sent_us, kWait_us);
+    for (std::uint64_t buffer = 0; buffer < 6; ++buffer) {
+      world_->run_for(buffer * 150'000);  // the client is slow to print the errors
+      const std::vector<Command>& commands = buffer % 2 == 0 ? reads : writes;
+      sent_us = now_us();
+      client.say(commands);
+      EXPECT_TRUE(client.hear(commands.size()).starts_with("-CLUSTERDOWN"));
+      EXPECT_LT(now_us() - sent_us, 100'000U);
+    }
+    world_->network().heal_all();
+    EXPECT_TRUE(
+        world_->run_until(10'000'000, [&] { return world_->node(node).replica().raft()->leader().value != 0; }));
+    EXPECT_TRUE(client.ask({"GET", "k"}).starts_with("-MOVED"));
+    isolate(node, 3);
+    world_->run_for(3'000'000);
+  }
+}
+
 TEST_F(LeaderlessTest, ALaterCommandGetsItsOwnFullWait) {
   const std::uint64_t node = cut_off_a_follower();
   Talker client(*world_, node);
@@ -88,16 +115,18 @@ TEST(ArrivalTimes, ARequestArrivesWithItsLastByte) {
   EXPECT_EQ(arrivals.of_request(151) / 100'000, 20U);
 }
 
-TEST(ArrivalTimes, InputThatTheHostHeldBackHasWaitedAlready) {
-  constexpr std::size_t kRead = std::size_t{1} << 20;
+TEST(ArrivalTimes, ALongPipelineIsRefusedUntilItEndsAndTheClientPauses) {
   replica::ArrivalTimes arrivals;
-  arrivals.received(0, 0, 1'000'000);
-  arrivals.refused(kRead, 2'000'000);
-  arrivals.received(kRead, 0, 2'010'000);
-  EXPECT_EQ(arrivals.of_request(kRead + 10) / 100'000, 10U);
-  arrivals.refused(10, 2'010'000);
-  arrivals.received(kRead + 10, 0, 3'000'000);
-  EXPECT_EQ(arrivals.of_request(kRead + 20) / 100'000, 30U) << "it follows a pause";
+  arrivals.refused(100, 30, 1'000'000);
+  EXPECT_FALSE(arrivals.refuses_pipeline()) << "each request of a short pipeline has its own arrival time";
+  arrivals.refused(16'000, 30, 2'000'000);
+  arrivals.received(16'000, 0, 2'500'000);
+  EXPECT_TRUE(arrivals.refuses_pipeline());
+  arrivals.refused(30, 30, 2'500'000);
+  arrivals.received(32'000, 10, 60'000'000);
+  EXPECT_TRUE(arrivals.refuses_pipeline()) << "a request was incomplete during the pause";
+  arrivals.received(48'000, 0, 61'000'000);
+  EXPECT_FALSE(arrivals.refuses_pipeline());
 }
 
 }  // namespace

@@ -14,8 +14,9 @@ bool LeaderWait::hold(Session& session) {
   const std::uint64_t lost_us = leader_lost_us_.value_or(now_.monotonic_us);
   const std::uint64_t since_us = std::max(session.arrivals.of_request(end), lost_us);
   const std::uint64_t until_us = since_us + std::uint64_t{settings_.values().leaderless_wait_ms} * 1000;
-  if (now_.monotonic_us >= until_us) {
-    session.arrivals.refused(session.input.size(), now_.monotonic_us);
+  session.arrivals.forget_refusals_before(lost_us);
+  if (now_.monotonic_us >= until_us || session.arrivals.refuses_pipeline()) {
+    session.arrivals.refused(session.input.size(), session.parser.consumed(), now_.monotonic_us);
     return false;
   }
   session.hold(Hold::kNoLeader);
