@@ -35,6 +35,7 @@
 #include "server/replica/group/replicated_log.h"
 #include "server/replica/settings.h"
 #include "server/replica/state/own_users.h"
+#include "server/replica/state/password_hash.h"
 #include "server/replica/version.h"
 #include "server/tools/backup_tool.h"
 #include "server/tools/exporter.h"
@@ -156,6 +157,7 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
   auto node = server.listen_to_proxy();
   if (!node.ok()) return node.error();
   options.node = std::move(node).value();
+  options.token = redraft::replica::local::proxy_token(settings.values().cluster_secret);
   auto opened = redraft::proxy::ProxyPort::open(options, server.shared_settings());
   if (!opened.ok()) return opened;
   redraft::proxy::ProxyPort* const proxy = opened->get();

@@ -22,13 +22,22 @@ std::string Handshake::begin(std::optional<InterruptedWait> wait) {
   const std::string id = std::to_string(client_id_);
   const std::string waited = std::to_string(wait ? wait->waited_ms : 0);
   const std::string rank = std::to_string(wait ? wait->rank : 0);
-  std::vector<std::string_view> words{"CLIENT", "PROXIED", local_ ? "LOCAL" : "REMOTE", id, waited, rank};
-  if (by_tls_) words.emplace_back("1");
+  std::vector<std::string_view> words{"CLIENT", "PROXIED", origin_.local ? "LOCAL" : "REMOTE", id, waited, rank};
+  if (origin_.by_tls) words.emplace_back("1");
   return resp::encode_request(words);
 }
 
 std::string Handshake::basic_request() const {
-  return resp::encode_request({"CLIENT", "PROXIED", local_ ? "LOCAL" : "REMOTE"});
+  return resp::encode_request({"CLIENT", "PROXIED", origin_.local ? "LOCAL" : "REMOTE"});
+}
+
+std::string Handshake::address_request() const {
+  if (!sends_address_) return {};
+  return resp::encode_request({"CLIENT", "PROXIED", "ADDRESS", origin_.token, origin_.peer, origin_.local_address});
+}
+
+std::string Handshake::shared_request() const {
+  return sends_address_ ? resp::encode_request({"CLIENT", "PROXIED", "SHARED", origin_.token}) : std::string();
 }
 
 Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionState& state, bool still_waits) {
@@ -44,16 +53,17 @@ Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionS
   return accept(reply, state) && state.can_rebuild() ? Outcome::kAccepted : Outcome::kClose;
 }
 
-// The reply is "+term id authenticated wall-ms", or ":term" or an error from earlier releases. Returns false if the
-// client's connection cannot continue at this leader.
+// The reply is "+term id authenticated wall-ms takes-address". Earlier releases omit the last number, or answer ":term"
+// or an error. Returns false if the client's connection cannot continue at this leader.
 bool Handshake::accept(std::string_view reply, const ConnectionState& state) {
-  std::array<std::uint64_t, 4> numbers{};
+  std::array<std::uint64_t, 5> numbers{};
   std::string_view rest = reply.substr(1);
   for (std::uint64_t& number : numbers) number = take_number(rest);
-  const auto [term, client_id, authenticated, wall_ms] = numbers;
+  const auto [term, client_id, authenticated, wall_ms, takes_address] = numbers;
   const bool kept_id = sends_notes_ && reply.front() == '+';
   is_first_release_ = reply.front() == '-';
   sends_notes_ = reply.front() == '+';
+  sends_address_ = sends_notes_ && takes_address != 0 && !origin_.peer.empty();
   const bool closed_on_purpose = std::exchange(closed_by_leader_, false) && !is_first_release_ && term == term_;
   term_ = term;
   wall_ms_ = wall_ms;

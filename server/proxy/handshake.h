@@ -4,10 +4,20 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "server/proxy/connection_state.h"
 
 namespace redraft::proxy {
+
+// What the proxy tells each leader about a client's own connection.
+struct ClientOrigin {
+  bool local = false;              // the client is on this machine, which matters for protected-mode
+  bool by_tls = false;             // the client's own connection uses TLS
+  std::string peer = {};           // the client's address, as CLIENT LIST shows it; empty if it is not known
+  std::string local_address = {};  // the address to which the client has connected
+  std::string_view token = {};     // proves to a leader that the proxy belongs to a node; must outlive the connection
+};
 
 // Performs the CLIENT PROXIED handshake with each successive leader of one client, and remembers the results: the
 // client's id, the leader's term and the leader's release (docs/internals/decisions/0018-proxy-connections.md).
@@ -26,15 +36,17 @@ class Handshake {
     kClose,       // the client's connection cannot continue at this leader
   };
 
-  // `local` says that the client is on this machine, which matters for protected-mode. `by_tls` says that the client's
-  // own connection uses TLS.
-  Handshake(bool local, bool by_tls) : local_(local), by_tls_(by_tls) {}
+  explicit Handshake(ClientOrigin origin) : origin_(std::move(origin)) {}
 
   // Returns the first request of a new connection.
   [[nodiscard]] std::string begin(std::optional<InterruptedWait> wait);
   // Returns the short form of the handshake, which every release with a proxy port understands. It does not ask the
   // node for notes (push messages to the proxy).
   [[nodiscard]] std::string basic_request() const;
+  // These return the request that follows an accepted handshake, on the client's own connection and on one for shared
+  // reads. It is empty if the node runs a release that does not know it.
+  [[nodiscard]] std::string address_request() const;
+  [[nodiscard]] std::string shared_request() const;
   // Handles the node's reply to the handshake. `still_waits` is true if the client's interrupted blocking command is
   // still unanswered.
   [[nodiscard]] Outcome on_reply(std::string_view reply, const ConnectionState& state, bool still_waits);
@@ -46,6 +58,8 @@ class Handshake {
   void closed_by_leader() { closed_by_leader_ = true; }
 
   [[nodiscard]] bool pending() const { return pending_; }
+  [[nodiscard]] std::uint64_t client_id() const { return client_id_; }
+  [[nodiscard]] bool sends_address() const { return sends_address_; }
   // These describe the node that last accepted a handshake. The term and the time are 0 if they are not known.
   [[nodiscard]] std::uint64_t term() const { return term_; }
   [[nodiscard]] std::uint64_t wall_ms() const { return wall_ms_; }
@@ -57,12 +71,12 @@ class Handshake {
  private:
   [[nodiscard]] bool accept(std::string_view reply, const ConnectionState& state);
 
-  bool local_;
-  bool by_tls_;
+  ClientOrigin origin_;
   bool pending_ = false;
   bool sent_wait_ = false;
   bool closed_by_leader_ = false;
   bool sends_notes_ = false;
+  bool sends_address_ = false;
   bool is_first_release_ = false;
   bool needs_no_password_ = false;
   std::uint32_t id_conflicts_ = 0;

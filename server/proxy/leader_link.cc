@@ -20,8 +20,8 @@ constexpr std::uint32_t kRedirectsMax = 3;  // nodes may redirect to each other 
 
 }  // namespace
 
-LeaderLink::LeaderLink(ShardId shard, bool local, bool by_tls, Client& client, Upstream& upstream, ReadPool& pool)
-    : shard_(shard), client_(client), upstream_(upstream), pool_(pool), proxied_(local, by_tls) {
+LeaderLink::LeaderLink(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream, ReadPool& pool)
+    : shard_(shard), client_(client), upstream_(upstream), pool_(pool), proxied_(origin) {
   now_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
 }
 
@@ -115,6 +115,9 @@ void LeaderLink::advance(std::uint64_t now_ms) {
   }
   if (proxied_.open()) leaderless_ms_ = now_ms;
   if (now_ms <= leaderless_ms_ + kLeaderlessMax_ms) return;
+  // A leader may have been elected since the last attempt, so a new attempt gets one tick to find it.
+  awaits_attempt_ = attempt_ms_ == now_ms && !awaits_attempt_;
+  if (awaits_attempt_) return;
   proxied_.give_up(shard_ == kOwnShard ? "The cluster has no leader" : "The shard of the key has no leader");
 }
 

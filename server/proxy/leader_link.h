@@ -26,7 +26,7 @@ class LeaderLink final : public Stream::Owner {
     [[nodiscard]] virtual bool unread() const = 0;
   };
 
-  LeaderLink(ShardId shard, bool local, bool by_tls, Client& client, Upstream& upstream, ReadPool& pool);
+  LeaderLink(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream, ReadPool& pool);
 
   [[nodiscard]] ProxiedConnection& proxied() { return proxied_; }
   [[nodiscard]] const ProxiedConnection& proxied() const { return proxied_; }
@@ -64,6 +64,7 @@ class LeaderLink final : public Stream::Owner {
   std::uint64_t trusted_ms_ = 0;     // when the connected node last sent data, or was last believed to be the leader
   std::uint32_t redirects_ = 0;      // consecutive redirects
   bool reads_returned_ = false;      // the read pool has answered or returned this client's reads
+  bool awaits_attempt_ = false;      // the last tick began a connection attempt instead of refusing requests
   bool leader_gone_ = false;
 };
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "resp/writer.h"
 #include "server/commands/scripts.h"
 #include "server/proxy/node_protocol.h"
 #include "server/proxy/request_kinds.h"
@@ -330,7 +331,7 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
   switch (handshake_.on_reply(reply, answered_, oldest_.interrupted)) {
     case Handshake::Outcome::kAccepted:
       open_ = true;
-      searching_ = false;
+      searching_ = has_refused_ = false;
       accepted_ms_ = now_ms_;
       return rebuild();
     case Handshake::Outcome::kSendBasic:
@@ -355,6 +356,13 @@ void ProxiedConnection::rebuild() {
   ConnectionState::Move move{.keeps_watches = handshake_.sends_notes() && !lost_, .gap_ms = {}};
   if (handshake_.sends_notes() && gap_began_ms_) move.gap_ms = now_ms_ - *gap_began_ms_;
   if (routed_ && doubts_ > 0 && authenticated()) move.resent = std::string_view(requests_).substr(done_);
+  if (handshake_.sends_address()) {
+    to_leader_ += handshake_.address_request();
+    // A leader with another cluster-secret refuses the address, and still serves the client.
+    steps_.push_back({.request = {}, .kind = Step::Kind::kMayFail});
+  }
+  // The login of shared reads depends on the leader's release.
+  login_.request.clear();
   for (Step& step : answered_.rebuild(move)) {
     to_leader_ += std::exchange(step.request, {});
     steps_.push_back(std::move(step));
@@ -550,8 +558,13 @@ void ProxiedConnection::give_up(std::string_view why) {
   const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
   auto parser = resp::RequestParser::without_limits();
   while (!over_ && parser.parse(std::string_view(requests_).substr(done_)) == resp::RequestParser::Outcome::kRequest) {
-    queue_.push_back(describe(parser.arguments(), parser.consumed()));
-    answer_unsent(refusal);
+    const Request& request = queue_.emplace_back(describe(parser.arguments(), parser.consumed()));
+    // redis-cli --pipe ends its pipeline with an ECHO, and waits until it gets the echoed text.
+    const bool echoes = has_refused_ && request.command->name == "echo" && !answered_.subscribed();
+    has_refused_ = true;
+    std::string echo;
+    if (echoes) resp::Writer(echo, resp::Writer::Protocol::kResp2).bulk(parser.arguments()[1]);
+    answer_unsent(echoes ? echo : refusal);
   }
   parsed_ = done_;
   drop_answered();

@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "resp/parser.h"
@@ -40,8 +41,7 @@ class ProxiedConnection {
   // A client that disconnects within this time of its last request is assumed not to have waited for a reply.
   static constexpr std::uint64_t kImmediateClose_ms = 20;
 
-  // `local` says that the client is on this machine, which matters for protected-mode.
-  explicit ProxiedConnection(bool local, bool by_tls = false) : handshake_(local, by_tls) {}
+  explicit ProxiedConnection(ClientOrigin origin) : handshake_(std::move(origin)) {}
   ~ProxiedConnection() { leave_shared_reads(); }
   ProxiedConnection(const ProxiedConnection&) = delete;
   ProxiedConnection& operator=(const ProxiedConnection&) = delete;
@@ -98,10 +98,12 @@ class ProxiedConnection {
   [[nodiscard]] bool can_move() const;
   // Returns true if the client is a Redis replica or a backup tool that is reading a stream from the node.
   [[nodiscard]] bool streams() const { return streams_; }
-  // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found.
+  // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found. An ECHO after a refused request
+  // is answered normally.
   void give_up(std::string_view why);
 
   // ---- Reads over a shared connection
+  static constexpr std::size_t kSharedReadsMax = 64;  // of one client at a time
   static constexpr std::size_t kShortReplyMax = std::size_t{4} << 10;
   // Returns true if a shared connection may serve the unanswered requests: they are all short reads, there are only a
   // few, and none has left `to_leader` yet.
@@ -109,6 +111,8 @@ class ProxiedConnection {
   // Returns the requests that give a shared connection this client's user, protocol and database. Valid only after
   // `may_share_reads` has returned true.
   [[nodiscard]] const ConnectionState::Step& login_step() const { return login_; }
+  // Returns the id by which a shared connection names this client to the leader, or 0 if the leader takes no ids.
+  [[nodiscard]] std::uint64_t reader_id() const { return handshake_.sends_address() ? handshake_.client_id() : 0; }
   // Hands the reads to `shared_reads` and returns their number. Call `answer_shared_read` for each, or `unshare_reads`
   // for the rest, and then `send_requests`.
   [[nodiscard]] std::size_t share_reads(ReadCarrier& shared_reads);
@@ -240,8 +244,9 @@ class ProxiedConnection {
 
   // The search for the next leader.
   bool wants_another_ = false;
-  bool searching_ = false;  // the last leader has refused or failed, and no other has accepted the handshake yet
-  bool planned_ = false;    // the last leader was left after it had announced a transfer
+  bool searching_ = false;    // the last leader has refused or failed, and no other has accepted the handshake yet
+  bool planned_ = false;      // the last leader was left after it had announced a transfer
+  bool has_refused_ = false;  // `give_up` has answered a request since the last accepted handshake
   std::string leader_;
   bool lost_ = false;  // the connection to the last leader broke or timed out, instead of being left by the proxy
   std::optional<std::uint64_t> gap_began_ms_;  // the time since which published messages could not reach the client

@@ -10,7 +10,6 @@
 namespace redraft::proxy {
 namespace {
 
-constexpr std::size_t kSharedReadsMax = 64;
 constexpr std::size_t kSharedBytesMax = std::size_t{8} << 10;
 
 }  // namespace
@@ -24,8 +23,8 @@ void ProxiedConnection::note_own_reply(const Request& request, std::string_view 
       reply.front() != '-' && reply.front() != '|' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
   if (!may_share_ || !login_.request.empty()) return;
   login_ = answered_.login();
-  login_.request.insert(0, handshake_.basic_request());
-  ++login_.replies;
+  login_.request.insert(0, handshake_.basic_request() + handshake_.shared_request());
+  login_.replies += handshake_.sends_address() ? 2U : 1U;
 }
 
 bool ProxiedConnection::may_share_reads() const {

@@ -17,7 +17,7 @@ namespace redraft::proxy {
 // the only link. Once there are several, a ShardRouter stands in between.
 class ProxyClient final : public Stream::Owner, private LeaderLink::Client, private ShardConnections::Sockets {
  public:
-  ProxyClient(net::UniqueStream socket, bool local, Upstream& upstream, ReadPool& pool,
+  ProxyClient(net::UniqueStream socket, ClientOrigin origin, Upstream& upstream, ReadPool& pool,
               std::unique_ptr<net::tls::Codec> codec = nullptr);
   ~ProxyClient() override { upstream_.held -= held_; }
   ProxyClient(const ProxyClient&) = delete;
@@ -58,8 +58,7 @@ class ProxyClient final : public Stream::Owner, private LeaderLink::Client, priv
 
   Upstream& upstream_;
   ReadPool& pool_;
-  const bool local_;
-  const bool by_tls_;
+  const ClientOrigin origin_;
   Stream client_;
   LeaderLink own_;
   std::map<ShardId, std::unique_ptr<LeaderLink>> others_;

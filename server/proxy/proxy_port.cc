@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <atomic>
 #include <mutex>
+#include <optional>
 #include <system_error>
 #include <thread>
 #include <unordered_map>
@@ -24,6 +25,20 @@ namespace {
 constexpr std::size_t kScratchBytes = std::size_t{256} << 10;
 constexpr std::uint64_t kTick_ms = 100;
 constexpr std::uint64_t kDescriptorsPerClient = 3;  // the client's socket, and both ends of a connection to this node
+
+// Returns the addresses of a TCP connection, or nothing if the client has already reset it.
+std::optional<ClientOrigin> origin_of(int fd) {
+  sockaddr_storage peer{};
+  sockaddr_storage own{};
+  socklen_t peer_size = sizeof(peer);
+  socklen_t own_size = sizeof(own);
+  if (getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &peer_size) != 0 ||
+      getsockname(fd, reinterpret_cast<sockaddr*>(&own), &own_size) != 0) {
+    return std::nullopt;
+  }
+  return ClientOrigin{
+      .local = net::is_loopback(peer), .peer = net::format_address(peer), .local_address = net::format_address(own)};
+}
 
 }  // namespace
 
@@ -46,11 +61,13 @@ class ProxyPort::Thread {
   void accept_passed();
   [[nodiscard]] bool full(const net::UniqueStream& socket, bool by_tls) const;
   [[nodiscard]] bool at_limit() const;
-  ProxyClient& add(net::UniqueStream socket, bool local, std::unique_ptr<net::tls::Codec> codec);
+  ProxyClient& add(net::UniqueStream socket, ClientOrigin origin, std::unique_ptr<net::tls::Codec> codec);
   void tick();
   void process();
   void process_clients();
 
+  const std::string token_;
+  const std::string unix_address_;  // the address of every client of proxy-unixsocket, in the form that Redis uses
   std::vector<char> scratch_bytes_;
   net::Loop loop_;
   Upstream upstream_;
@@ -72,7 +89,9 @@ class ProxyPort::Thread {
 };
 
 ProxyPort::Thread::Thread(const Options& options, const net::SharedSettings& settings)
-    : scratch_bytes_(kScratchBytes),
+    : token_(options.token),
+      unix_address_(options.unix_socket + ":0"),
+      scratch_bytes_(kScratchBytes),
       upstream_{
           .loop = loop_.get(), .scratch = scratch_bytes_, .node = options.node, .leader = {}, .settings = settings},
       probes_leader_(options.probes_leader),
@@ -143,15 +162,16 @@ bool ProxyPort::Thread::full(const net::UniqueStream& socket, bool by_tls) const
 }
 
 void ProxyPort::Thread::accept_here(net::UniqueStream socket) {
-  if (!full(socket, false)) add(std::move(socket), true, nullptr);
+  if (full(socket, false)) return;
+  add(std::move(socket), {.local = true, .peer = unix_address_, .local_address = unix_address_}, nullptr);
 }
 
 void ProxyPort::Thread::accept(net::UniqueStream socket, bool by_tls) {
   if (full(socket, by_tls)) return;
   uv_os_fd_t fd = -1;
-  sockaddr_storage peer{};
-  socklen_t size = sizeof(peer);
-  if (uv_fileno(&socket->handle, &fd) != 0 || getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &size) != 0) return;
+  if (uv_fileno(&socket->handle, &fd) != 0) return;
+  std::optional<ClientOrigin> origin = origin_of(fd);
+  if (!origin) return;
   const net::ConnectionSettings settings = upstream_.settings.get();
   net::tune_tcp(fd, settings.tcp_keepalive_s);
   std::unique_ptr<net::tls::Codec> codec;
@@ -160,7 +180,7 @@ void ProxyPort::Thread::accept(net::UniqueStream socket, bool by_tls) {
     if (ssl == nullptr) return;
     codec = std::make_unique<net::tls::Codec>(std::move(ssl));
   }
-  add(std::move(socket), net::is_loopback(peer), std::move(codec));
+  add(std::move(socket), *std::move(origin), std::move(codec));
 }
 
 void ProxyPort::Thread::take(std::unique_ptr<net::PassedClient> client) {
@@ -176,14 +196,18 @@ void ProxyPort::Thread::accept_passed() {
   for (const auto& client : passed) {
     net::UniqueStream socket = net::make_stream(loop_.get(), false);
     if (!client->fd.valid() || uv_tcp_open(&socket->tcp, client->fd.get()) != 0) continue;
+    ClientOrigin origin = origin_of(client->fd.get()).value_or(ClientOrigin{.local = client->local});
     client->fd.release();  // libuv owns it now
     if (full(socket, client->tls != nullptr)) continue;
-    add(std::move(socket), client->local, std::move(client->tls)).begin_with(client->input, client->half_closed);
+    add(std::move(socket), std::move(origin), std::move(client->tls)).begin_with(client->input, client->half_closed);
   }
 }
 
-ProxyClient& ProxyPort::Thread::add(net::UniqueStream socket, bool local, std::unique_ptr<net::tls::Codec> codec) {
-  auto owned = std::make_unique<ProxyClient>(std::move(socket), local, upstream_, pool_, std::move(codec));
+ProxyClient& ProxyPort::Thread::add(net::UniqueStream socket, ClientOrigin origin,
+                                    std::unique_ptr<net::tls::Codec> codec) {
+  origin.by_tls = codec != nullptr;
+  origin.token = token_;
+  auto owned = std::make_unique<ProxyClient>(std::move(socket), std::move(origin), upstream_, pool_, std::move(codec));
   ProxyClient& client = *owned;
   clients_.emplace(&client, std::move(owned));
   return client;

@@ -35,7 +35,11 @@ class ReadPool::Connection final : public Stream::Owner {
   void flush() {
     if (reads_.over()) stream_.reset();
     if (stream_ == nullptr) return;
-    stream_->write(reads_.to_leader());
+    try {
+      stream_->write(reads_.to_leader());
+    } catch (const std::exception&) {  // out of memory; each client retries on its own connection
+      return reads_.end();
+    }
     stream_->read(true);
   }
 

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/little_endian.h"
+#include "resp/request.h"
 #include "server/proxy/node_protocol.h"
 
 namespace redraft::proxy {
@@ -12,11 +14,23 @@ SharedReads::SharedReads(const ProxiedConnection& first)
 
 void SharedReads::add(ProxiedConnection& proxied, std::function<void()> done) {
   ensure(has_room(), "a shared connection takes reads only after its login has succeeded");
-  to_leader_.reserve(to_leader_.size() + proxied.to_leader().size());
+  new_reads_.reserve(new_reads_.size() + proxied.to_leader().size());
+  new_readers_.reserve(new_readers_.size() + ProxiedConnection::kSharedReadsMax * sizeof(std::uint64_t));
   Batch& batch = batches_.emplace_back(Batch{&proxied, 0, std::move(done)});
-  // Nothing can throw from here on, so `to_leader_` and `batches_` stay consistent.
-  to_leader_.append(proxied.to_leader());
+  // Nothing can throw from here on, so `new_reads_` and `batches_` stay consistent.
+  new_reads_.append(proxied.to_leader());
   batch.replies = proxied.share_reads(*this);
+  for (std::size_t i = 0; proxied.reader_id() != 0 && i < batch.replies; ++i) {
+    append_little(new_readers_, proxied.reader_id());
+  }
+}
+
+std::string& SharedReads::to_leader() {
+  if (!new_readers_.empty()) to_leader_ += resp::encode_request({"CLIENT", "PROXIED", "FOR", new_readers_});
+  to_leader_ += new_reads_;
+  new_readers_.clear();
+  new_reads_.clear();
+  return to_leader_;
 }
 
 void SharedReads::forget(const ProxiedConnection& proxied) {

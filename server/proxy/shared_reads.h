@@ -31,7 +31,8 @@ class SharedReads final : public ReadCarrier {
   void forget(const ProxiedConnection& proxied) override;
 
   void from_leader(std::string_view bytes);
-  [[nodiscard]] std::string& to_leader() { return to_leader_; }
+  // Returns the bytes to send. The reads that were added since the last call follow a request that names their clients.
+  [[nodiscard]] std::string& to_leader();
   [[nodiscard]] bool busy() const { return !batches_.empty(); }
 
   // Ends the connection and returns the unanswered reads to their proxied connections.
@@ -54,6 +55,8 @@ class SharedReads final : public ReadCarrier {
   ReplyScanner scanner_;
   std::string partial_;
   std::string to_leader_;
+  std::string new_reads_;    // added since the last call of `to_leader`
+  std::string new_readers_;  // the client id of each of these reads; empty if the leader takes no ids
   bool over_ = false;
 };
 

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -10,6 +12,8 @@ namespace redraft::replica {
 
 // The protocol between a proxy port and a node is in docs/internals/decisions/0018-proxy-connections.md.
 
+// The address of a connection from this process's proxy port, until the proxy has named its client's address.
+inline constexpr std::string_view kProxySocketAddress = "proxy:0";
 // The error by which a node tells the proxy that it closes a client on purpose, so that the proxy does not reconnect.
 inline constexpr std::string_view kDismissed = "CLOSED by the server";
 // An empty RESP3 attribute that a node sends before redirecting a script. It lets the proxy distinguish the redirect
@@ -44,6 +48,16 @@ struct ProxyLink {
 
   // The CLIENT ONCE ids of the requests that the proxy resends on this connection, in pipeline order.
   std::vector<store::IdempotencyTable::Id> resent_ids = {};
+};
+
+// Says which client each request of a connection that multiplexes reads comes from (CLIENT PROXIED FOR).
+struct SharedReaders {
+  static constexpr std::size_t kIdSize = sizeof(std::uint64_t);
+  struct Run {
+    std::uint64_t first_request = 0;  // the request's number on the connection
+    std::string client_ids;           // one little-endian id for each request from `first_request` on
+  };
+  std::deque<Run> runs;
 };
 
 }  // namespace redraft::replica

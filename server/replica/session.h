@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <set>
 #include <span>
@@ -102,6 +103,13 @@ struct Transaction {
   redraft::commands::MemoryDemand demand;  // of all queued commands
 };
 
+// A queued node-local command that has a password among its arguments. The transaction, which may be logged, holds a
+// marker in place of each secret, and only the client's own node knows the real arguments.
+struct WithheldCommand {
+  commands::CommandId id = commands::CommandId::kNone;
+  std::vector<std::string> arguments;
+};
+
 // Returns true for the commands that begin, end or guard a transaction.
 [[nodiscard]] constexpr bool controls_transaction(commands::CommandId id) {
   using commands::CommandId;
@@ -153,13 +161,23 @@ class Session {
   [[nodiscard]] SessionId id() const { return id_; }
   // The id that clients see. It differs from `id` for proxied clients, which keep theirs when the leader changes.
   [[nodiscard]] std::uint64_t client_id() const { return proxy.link != nullptr ? proxy.link->client_id : id_; }
-  // Whether the client is to be told TLS ports. For a proxied client, `address` describes the proxy's connection.
+  // Whether the client is to be told TLS ports. For a proxied client, `address().tls` is that of the proxy's link.
   [[nodiscard]] bool client_uses_tls() const {
     return proxy.link != nullptr ? proxy.link->client_uses_tls : address().tls;
   }
   [[nodiscard]] const ClientAddress& address() const { return address_; }
+  // Returns false for this process's own connections, including the one on which its proxy port asks for the leader.
+  [[nodiscard]] bool is_client() const {
+    return !address_.own_process && (proxy.active || address_.peer != kProxySocketAddress);
+  }
   // Records that the client came through a proxy port from another machine.
   void mark_remote() { address_.loopback = address_.unix_socket = false; }
+  // Replaces the addresses of the proxy's connection with those of the client's own. It never makes a client local.
+  void set_client_address(std::string_view peer, std::string_view local) {
+    address_.peer = peer;
+    address_.local = local;
+    address_.unix_socket = address_.unix_socket && peer.ends_with(":0");
+  }
   // A proxied client cannot send READONLY, so only SYNC and PSYNC set that flag.
   [[nodiscard]] bool is_proxied_replica() const { return proxy.active && options.readonly; }
 
@@ -223,6 +241,8 @@ class Session {
   Traffic traffic;
   IdempotencyKey idempotency_key;
   Transaction transaction;
+  std::map<std::string, WithheldCommand, std::less<>> withheld;  // by marker; kept until the command has run
+  std::size_t withheld_bytes = 0;                                // the size of the arguments in `withheld`
   std::vector<Watched> watched;
 
   // ---- Blocking commands
@@ -269,7 +289,7 @@ class Session {
     constexpr std::size_t kPerPrefix = sizeof(std::string_view) + sizeof(SessionId);
     const std::size_t prefixes = tracking != nullptr ? tracking->prefixes.size() : 0;
     return sizeof(Session) + input.capacity() + arena.capacity() + output_.capacity() + output_at_host +
-           transaction.commands.capacity() + pending.size() * sizeof(Pending) + names * kPerName +
+           transaction.commands.capacity() + withheld_bytes + pending.size() * sizeof(Pending) + names * kPerName +
            prefixes * kPerPrefix;
   }
 

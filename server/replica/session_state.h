@@ -51,6 +51,7 @@ struct ProxyState {
   // The client may be active on other shards, so the proxy applies the idle timeout instead of this node.
   bool sharded = false;
   std::unique_ptr<ProxyLink> link;
+  std::unique_ptr<SharedReaders> readers;  // only for a connection that multiplexes the reads of several clients
 };
 
 // The session's writes on their way through the log. The code that adds or removes pending requests maintains it.

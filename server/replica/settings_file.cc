@@ -49,6 +49,12 @@ std::string_view trimmed(std::string_view line) {
 
 Error fatal_error(std::string_view message, std::size_t line = 0, std::string_view text = {}) {
   std::string report = "\n*** FATAL CONFIG FILE ERROR (Redis " + std::string(kRedisVersion) + ") ***\n";
+  const std::string_view name = text.substr(0, text.find_first_of(kSpace));
+  const Directive* const directive = find_directive(name);
+  const bool has_password = (directive != nullptr && directive->is(Directive::kSensitive)) ||
+                            (name == "user" && text.find('>') != std::string_view::npos);
+  const std::string redacted = std::string(name) + " (redacted)";
+  if (has_password) text = redacted;
   if (line != 0) {
     report += "Reading the configuration file, at line " + std::to_string(line) + "\n>>> '" +
               std::string(text.substr(0, kShownLineMax)) + (text.size() > kShownLineMax ? "...'\n" : "'\n");

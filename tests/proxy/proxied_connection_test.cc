@@ -106,7 +106,7 @@ class ProxiedConnectionTest : public ::testing::Test {
   }
   void restart() {
     std::destroy_at(&proxied_);
-    std::construct_at(&proxied_, true);
+    std::construct_at(&proxied_, ClientOrigin{.local = true});
     shared_.reset();
   }
   static std::string some_of(std::string& bytes, Random& random) {
@@ -164,7 +164,7 @@ class ProxiedConnectionTest : public ::testing::Test {
   int batches_ = 0;
   std::unique_ptr<Node> shared_node_;
   std::unique_ptr<SharedReads> shared_;
-  ProxiedConnection proxied_{true};
+  ProxiedConnection proxied_{{.local = true}};
   std::unique_ptr<Node> node_;
   std::vector<std::string> asked_;
 };

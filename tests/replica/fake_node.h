@@ -112,6 +112,8 @@ class FakeNode final : public Actions {
   void start_monitor(Session& session) override { session.monitor = true; }
   const commands::AclUsers& users() const override { return users_value; }
   AclLog& acl_log() override { return acl_log_value; }
+  void password_requested(std::string_view) override {}
+  void password_accepted(std::string_view) override {}
   void log_in(Session& session, std::string_view user) override {
     session.user = user;
     session.authenticated = true;

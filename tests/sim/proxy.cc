@@ -18,7 +18,7 @@ Proxy::Proxy(ClientEnd& client, std::uint64_t client_id, std::uint64_t seed, Sch
 
 void Proxy::client_connects(std::uint64_t token) {
   client_token_ = token;
-  proxied_.emplace(true);
+  proxied_.emplace(proxy::ClientOrigin{.local = true});
   target_ = random_.below(nodes_.size());
   connect_later();
   watch_later();

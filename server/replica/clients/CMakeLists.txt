@@ -6,7 +6,7 @@ add_library(clients
   forwarded_changes.cc idempotency.cc inner_runs.cc key_router.cc leader_wait.cc local_commands.cc lost_writes.cc
   memory_admission.cc migrations.cc min_replicas.cc prefetching.cc proposer.cc proxied_clients.cc read_runner.cc
   read_waits.cc reads.cc redirects.cc redis_replicas.cc refusals.cc relay.cc reply_order.cc request_encoding.cc
-  search_cursors.cc search_dispatch.cc searches.cc
+  search_cursors.cc search_dispatch.cc searches.cc snapshot_barrier.cc
   scripts.cc shard_gate.cc split_plan.cc startup_wait.cc transactions.cc unblocking.cc users.cc watched_keys.cc
   watches.cc writes.cc)
 target_link_libraries(clients PUBLIC group commit_protocol subscribers local PRIVATE fmt::fmt)

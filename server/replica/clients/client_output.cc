@@ -81,7 +81,7 @@ std::uint64_t ClientOutput::executed(const Session& session, const Command& comm
   const bool shown = session.blocked_command == &command;
   if (monitors_.any() && !shown) {
     const std::size_t count = cost.request_bytes > kShownMax ? 1 : arguments.size();
-    show(&session, self_.node, session.db, command, arguments.first(count));
+    show(&sessions_.sender_of_oldest(session), self_.node, session.db, command, arguments.first(count));
   }
   Statistics::PerCommand& one = statistics_.per_command[static_cast<std::size_t>(command.id)];
   const bool failed = reply.starts_with('-');
@@ -93,7 +93,11 @@ std::uint64_t ClientOutput::executed(const Session& session, const Command& comm
   one.nanoseconds += taken_ns;
   one.microseconds = one.nanoseconds / 1000;
   if (failed) ++one.failed;
-  timings_.command(session, command, arguments, cost, now_.wall_ms);
+  if (timings_.is_costly(command, cost)) {
+    timings_.command(sessions_.sender_of_oldest(session), command, arguments, cost, now_.wall_ms);
+  } else {
+    timings_.command(command, cost.taken_us, now_.wall_ms);
+  }
   timings_.hot_keys().ran(command, arguments, taken_ns, cost.request_bytes + cost.reply_bytes, now_.wall_ms);
   return taken_ns;
 }

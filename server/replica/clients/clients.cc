@@ -137,7 +137,7 @@ void Clients::push_events() {
 }
 
 std::uint64_t Clients::next_step_us() const {
-  const bool polls = redis_replicas_.busy() || memory_.any_waiting();
+  const bool polls = redis_replicas_.busy() || dump_file_.polls() || memory_.any_waiting();
   std::uint64_t next_us = std::min(leader_wait_.next_step_us(), proxied_.next_step_us());
   if (state_.store() != nullptr && state_.store()->shards().active() && !group_.diverged()) {
     const std::uint64_t shards_us = std::min(commit_protocol_.next_step_us(), cross_shard_.next_step_us());
@@ -255,15 +255,9 @@ void Clients::state_replaced() {
   end_blocked_in_doubt();
 }
 
-bool Clients::snapshot_taken(const std::optional<Error>& error) {
+void Clients::snapshot_over(const std::optional<Error>& error) {
   redis_replicas_.snapshot_done(error.has_value());
-  return !error && dump_file_.begin();
-}
-
-void Clients::saved(const std::optional<Error>& error) {
-  for (const std::uint64_t session : std::exchange(waiting_for_snapshot_, {})) {
-    answer_later(session, [&](resp::Writer& reply) { error ? reply.error("ERR " + error->message) : reply.ok(); });
-  }
+  dump_file_.snapshot_over(error);
 }
 
 void Clients::dumped(const BulkDone& done) {

@@ -122,14 +122,11 @@ class Clients final : public GroupClients {
            cross_shard_.waits().unblock(session, with_error);
   }
   void reset(Session& session);
-  // Answers the session when the snapshot that is being taken is saved.
-  void save(Session& session) { waiting_for_snapshot_.push_back(session.id()); }
-  [[nodiscard]] bool awaits_snapshot() const {
-    return !waiting_for_snapshot_.empty() || redis_replicas_.awaits_snapshot();
-  }
+  [[nodiscard]] bool awaits_snapshot() const { return dump_file_.has_clients() || redis_replicas_.awaits_snapshot(); }
 
   [[nodiscard]] Sessions& sessions() { return sessions_; }
   [[nodiscard]] Users& users() { return users_; }
+  [[nodiscard]] DumpFile& dump_file() { return dump_file_; }
   [[nodiscard]] ConfigSync& config_sync() { return config_sync_; }
   [[nodiscard]] PubSub& pubsub() { return pubsub_; }
   [[nodiscard]] Pushes& pushes() { return pushes_; }
@@ -157,8 +154,7 @@ class Clients final : public GroupClients {
   void settings_changed() override;
   void caught_up() override;
   void state_replaced() override;
-  bool snapshot_taken(const std::optional<Error>& error) override;
-  void saved(const std::optional<Error>& error) override;
+  void snapshot_over(const std::optional<Error>& error) override;
   void dumped(const BulkDone& done) override;
 
   // Replies
@@ -300,7 +296,6 @@ class Clients final : public GroupClients {
                          transactions_, scripts_, key_router_,  search_dispatch_};
   ClientInput input_{services_, closer_, ready_, leader_wait_, backpressure_, memory_, scripts_, dispatcher_};
 
-  std::vector<SessionId> waiting_for_snapshot_;
   bool slots_have_left_ = false;  // since the blocked reads were last run
   // The number of databases that SELECT has allowed so far.
   std::uint32_t databases_ = settings_.values().databases;

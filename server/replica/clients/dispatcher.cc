@@ -47,10 +47,9 @@ bool speaks_http(std::string_view first_word) {
   return commands::equals_ignoring_case(first_word, "post") || commands::equals_ignoring_case(first_word, "host:");
 }
 
-bool is_proxy_handshake(const commands::Command& command, Dispatcher::Arguments arguments) {
-  return command.id == commands::CommandId::kClientProxied && arguments.size() > 2 &&
-         (commands::equals_ignoring_case(arguments[2], "local") ||
-          commands::equals_ignoring_case(arguments[2], "remote"));
+bool is_proxy_handshake(Dispatcher::Arguments arguments) {
+  return arguments.size() > 2 && (commands::equals_ignoring_case(arguments[2], "local") ||
+                                  commands::equals_ignoring_case(arguments[2], "remote"));
 }
 
 bool asks_whether_loading(const commands::Command& command, Dispatcher::Arguments arguments) {
@@ -130,9 +129,12 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
     drop_http(session);
     return true;
   }
-  if (command != nullptr && is_proxy_handshake(*command, arguments)) {
-    session.proxy.active = true;
-    session.may_move_to_proxy = false;
+  if (command != nullptr && command->id == CommandId::kClientProxied) {
+    if (ProxiedClients::note_readers(session, arguments)) return true;
+    if (is_proxy_handshake(arguments)) {
+      session.proxy.active = true;
+      session.may_move_to_proxy = false;
+    }
   }
   if (session.may_move_to_proxy) {
     session.hold(Hold::kMovingToProxy);

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "base/check.h"
 #include "server/replica/group/group.h"
 
 namespace redraft::replica {
@@ -20,17 +21,90 @@ Error save_cancelled_error() {
 
 }  // namespace
 
-void DumpFile::turn() {
-  if (statistics_.save_cancelled) group_.snapshots().cancel(save_cancelled_error());
-  if (statistics_.save_in_progress || group_.raft() == nullptr) return;
-  if (statistics_.save_scheduled && group_.snapshots().begin(now_)) {
-    statistics_.save_scheduled = false;
-    statistics_.save_in_progress = true;
+void DumpFile::save_in_background() {
+  ensure(stage_ == Stage::kNone, "BGSAVE is refused while a save is in progress");
+  if (has_clients()) {  // `turn` has yet to answer the last save, or to begin the next
+    statistics_.save_scheduled = true;
     return;
   }
-  if (!due()) return;
-  tried_s_ = now_.wall_ms / 1000;
-  if (group_.snapshots().begin(now_)) statistics_.save_in_progress = true;
+  begin_save(writes_rdb());
+}
+
+void DumpFile::save(Saved saved) {
+  next_clients_.push_back(std::move(saved));
+}
+
+bool DumpFile::polls() const {
+  return stage_ == Stage::kCatchingUp || stage_ == Stage::kWaiting || (stage_ == Stage::kNone && has_clients());
+}
+
+void DumpFile::turn() {
+  if (group_.raft() == nullptr) return;
+  // No entry is applied between this call and the beginning of an automatic snapshot.
+  if (!group_.snapshots().taking()) snapshot_changes_ = all_changes();
+  if (stage_ == Stage::kNone) {
+    for (const Saved& saved : std::exchange(clients_, {})) saved(outcome_);
+    if (std::exchange(statistics_.save_scheduled, false) || !next_clients_.empty()) {
+      clients_ = std::exchange(next_clients_, {});
+      begin_save(writes_rdb());
+    } else if (!converting_ && !group_.snapshots().taking() && due()) {
+      tried_s_ = now_.wall_ms / 1000;
+      begin_save(false);
+    }
+  }
+  if (stage_ != Stage::kNone) advance_save();
+}
+
+void DumpFile::begin_save(bool catches_up) {
+  stage_ = catches_up ? Stage::kCatchingUp : Stage::kWaiting;
+  barrier_ = SnapshotBarrier(now_.monotonic_us);
+  statistics_.save_in_progress = true;
+  statistics_.save_has_clients = !clients_.empty();
+}
+
+void DumpFile::advance_save() {
+  if (statistics_.save_cancelled && stage_ < Stage::kSnapshot) return end_save(save_cancelled_error());
+  if (statistics_.save_cancelled && stage_ == Stage::kSnapshot)
+    return group_.snapshots().cancel(save_cancelled_error());
+  if (stage_ == Stage::kCatchingUp) {
+    const SnapshotBarrier::Outcome outcome = barrier_.advance(group_, settings_, now_.monotonic_us);
+    if (outcome == SnapshotBarrier::Outcome::kCaughtUp) stage_ = Stage::kWaiting;
+    if (outcome == SnapshotBarrier::Outcome::kFailed) {
+      const Error error{ErrorCode::kInvalid,
+                        "Cannot save: this node cannot confirm with a leader that it has all acknowledged writes"};
+      host_.log(LogLevel::kWarning, error.message);
+      note_outcome({}, error);
+      return end_save(error);
+    }
+  }
+  if (stage_ != Stage::kWaiting || group_.snapshots().taking()) return;
+  stage_ = Stage::kSnapshot;
+  ensure(group_.snapshots().begin(now_).ok(), "a snapshot can begin when none is being taken");
+}
+
+void DumpFile::end_save(const std::optional<Error>& error) {
+  stage_ = Stage::kNone;
+  outcome_ = error;
+  statistics_.save_in_progress = statistics_.save_has_clients = statistics_.save_cancelled = false;
+}
+
+// Updates LASTSAVE and the fields of INFO. A client that has sent BGSAVE takes a change of LASTSAVE for the end of its
+// save, so an earlier snapshot that is completed meanwhile does not count.
+void DumpFile::note_outcome(const Source& source, const std::optional<Error>& error) {
+  // A save that was cancelled has not failed.
+  if (error && !statistics_.save_cancelled) {
+    statistics_.last_save_ok = false;
+    ++statistics_.consecutive_save_failures;
+  } else if (!error && (source.ends_save || stage_ == Stage::kNone)) {
+    statistics_.last_save_ok = true;
+    statistics_.consecutive_save_failures = 0;
+    ++statistics_.saves;
+    statistics_.last_save_s = now_.wall_ms / 1000;
+    const std::uint64_t all = all_changes();
+    saved_changes_ = std::max(saved_changes_, source.changes);
+    statistics_.changes_since_save = all - saved_changes_;
+  }
+  if (source.ends_save) end_save(error);
 }
 
 bool DumpFile::due() const {
@@ -41,29 +115,23 @@ bool DumpFile::due() const {
   });
 }
 
-bool DumpFile::begin() {
-  if (settings_.values().save_points.empty()) return false;
-  next_ = group_.snapshots().index().value;
-  if (snapshot_ == 0) write_next_piece();
-  return true;
+void DumpFile::snapshot_over(const std::optional<Error>& error) {
+  Source source{group_.snapshots().index().value, snapshot_changes_, stage_ == Stage::kSnapshot};
+  if (error || !writes_rdb()) return note_outcome(source, error);
+  if (source.ends_save) stage_ = Stage::kConverting;
+  // A later snapshot has all the writes of the one that it replaces in the queue.
+  source.ends_save = source.ends_save || (next_ && next_->ends_save);
+  next_ = source;
+  if (!converting_) write_next_piece();
 }
 
 void DumpFile::write_next_piece() {
-  if (snapshot_ == 0) snapshot_ = std::exchange(next_, 0);
+  if (!converting_) converting_ = std::exchange(next_, std::nullopt);
   BulkRequest next{.kind = BulkRequest::Kind::kDumpFile};
-  next.index = snapshot_;
+  next.index = converting_->index;
   next.size = kDumpPieceSize;
   next.bytes = SharedBytes::copy_of(path());
   host_.submit(std::move(next));
-}
-
-// Deletes the partial file. The previous RDB file stays.
-void DumpFile::abandon() {
-  snapshot_ = next_ = 0;
-  BulkRequest end{.kind = BulkRequest::Kind::kDumpNoMore};
-  end.bytes = SharedBytes::copy_of(path());
-  host_.submit(std::move(end));
-  group_.saved(save_cancelled_error());
 }
 
 std::string DumpFile::path() const {
@@ -71,13 +139,26 @@ std::string DumpFile::path() const {
 }
 
 void DumpFile::written(const BulkDone& done) {
-  if (!done.error && !done.last) return statistics_.save_cancelled ? abandon() : write_next_piece();
-  snapshot_ = 0;
-  if (next_ != 0) return write_next_piece();
-  if (done.error)
+  std::optional<Error> error = done.error;
+  if (!error && !done.last) {
+    if (!statistics_.save_cancelled || !converting_->ends_save) return write_next_piece();
+    // Delete the partial file. The previous RDB file stays.
+    BulkRequest end{.kind = BulkRequest::Kind::kDumpNoMore};
+    end.bytes = SharedBytes::copy_of(path());
+    host_.submit(std::move(end));
+    error = save_cancelled_error();
+  }
+  const Source source = *std::exchange(converting_, std::nullopt);
+  if (done.error && next_) {  // the newer snapshot may have replaced the file of this one
+    next_->ends_save = next_->ends_save || source.ends_save;
+    return write_next_piece();
+  }
+  if (done.error) {
     host_.log(LogLevel::kWarning,
               fmt::format("Cannot write the RDB file for the 'save' directive: {}", done.error->message));
-  group_.saved(done.error);
+  }
+  note_outcome(source, error);
+  if (next_) write_next_piece();
 }
 
 }  // namespace redraft::replica

@@ -1,8 +1,13 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <optional>
 #include <string>
+#include <vector>
 
+#include "base/result.h"
+#include "server/replica/clients/snapshot_barrier.h"
 #include "server/replica/host.h"
 #include "server/replica/settings.h"
 #include "server/replica/statistics.h"
@@ -12,25 +17,56 @@ namespace redraft::replica {
 class Group;
 struct BulkDone;
 
-// Writes the RDB file that Redis's `save` directive asks for. If that directive is set, each snapshot is converted to
-// `dbfilename` in `dir`. The file is for other programs; this node never reads it.
+// Runs saves: SAVE, BGSAVE and the save points of Redis's `save` directive. Each save takes a snapshot of its own,
+// which begins after the request. If the directive is set, a requested save first waits until this node has all
+// acknowledged writes, and snapshots are converted to `dbfilename` in `dir`. That file is for other programs; this node
+// never reads it.
 class DumpFile {
  public:
+  using Saved = std::function<void(const std::optional<Error>&)>;
+
   // All arguments must outlive this object.
   DumpFile(Group& group, Host& host, const Settings& settings, Statistics& statistics, const Time& now)
       : group_(group), host_(host), settings_(settings), statistics_(statistics), now_(now) {}
 
-  // Takes a snapshot when a save point is due or BGSAVE has scheduled one, and cancels it for BGSAVE CANCEL.
+  // Begins a save in the background. Requires that none is in progress.
+  void save_in_background();
+  // Begins a save, after the one in progress if there is one. `saved` is called from `turn` when the save has ended.
+  void save(Saved saved);
+  // Advances the save in progress, and begins one that is requested, scheduled or due.
   void turn();
-  // Starts converting the snapshot that has just been completed to an RDB file, and calls `Group::saved` when that is
-  // done. Returns false and does nothing if the `save` directive is not set.
-  [[nodiscard]] bool begin();
+  // Called when any snapshot has ended.
+  void snapshot_over(const std::optional<Error>& error);
   void written(const BulkDone& done);
 
+  [[nodiscard]] bool has_clients() const { return !clients_.empty() || !next_clients_.empty(); }
+  // Returns true if `turn` must be called again soon, although no event may come.
+  [[nodiscard]] bool polls() const;
+
  private:
+  // The progress of the save in progress.
+  enum class Stage : std::uint8_t {
+    kNone,
+    kCatchingUp,
+    kWaiting,  // for the end of a snapshot that began too early
+    kSnapshot,
+    kConverting,
+  };
+  // A complete snapshot that is to become the RDB file.
+  struct Source {
+    std::uint64_t index = 0;
+    std::uint64_t changes = 0;  // the value of `all_changes` when the snapshot began
+    bool ends_save = false;
+  };
+
+  void begin_save(bool catches_up);
+  void advance_save();
+  void end_save(const std::optional<Error>& error);
+  void note_outcome(const Source& source, const std::optional<Error>& error);
   [[nodiscard]] bool due() const;
+  [[nodiscard]] bool writes_rdb() const { return !settings_.values().save_points.empty(); }
+  [[nodiscard]] std::uint64_t all_changes() const { return saved_changes_ + statistics_.changes_since_save; }
   void write_next_piece();
-  void abandon();
   [[nodiscard]] std::string path() const;
 
   Group& group_;
@@ -38,9 +74,18 @@ class DumpFile {
   const Settings& settings_;
   Statistics& statistics_;
   const Time& now_;
-  std::uint64_t snapshot_ = 0;  // index of the snapshot being converted; 0 if none
-  std::uint64_t next_ = 0;      // index of a snapshot that was taken during the conversion
-  std::uint64_t tried_s_ = 0;
+
+  Stage stage_ = Stage::kNone;
+  SnapshotBarrier barrier_;
+  std::vector<Saved> clients_;       // wait for the save in progress, or in Stage::kNone for `outcome_`
+  std::vector<Saved> next_clients_;  // wait for the next save
+  std::optional<Error> outcome_;     // of the last save
+  std::uint64_t tried_s_ = 0;        // when a save point last began a save
+
+  std::optional<Source> converting_;
+  std::optional<Source> next_;          // a snapshot that was completed during the conversion
+  std::uint64_t saved_changes_ = 0;     // the changes since this node's start that the last saved snapshot includes
+  std::uint64_t snapshot_changes_ = 0;  // the same for the snapshot in progress
 };
 
 }  // namespace redraft::replica

@@ -32,6 +32,17 @@ bool changes_other_users(const Session& session, const commands::Command& comman
          none(arguments.subspan(2), [&](auto name) { return name == session.user; });
 }
 
+// Returns the real arguments of a queued command, or nothing if no secret was withheld from it.
+std::vector<std::string> take_withheld(Session& session, const Command& command, LocalCommands::Arguments arguments) {
+  for (std::size_t i = 0; i < arguments.size() && !session.withheld.empty(); ++i) {
+    const auto found = session.withheld.find(arguments[i]);
+    if (found == session.withheld.end() || found->second.id != command.id) continue;
+    for (const std::string& argument : found->second.arguments) session.withheld_bytes -= argument.size();
+    return std::move(session.withheld.extract(found).mapped().arguments);
+  }
+  return {};
+}
+
 }  // namespace
 
 LocalCommands::LocalCommands(const ClientServices& services, local::Actions& actions, Pushes& pushes, Closer& closer)
@@ -92,7 +103,9 @@ void LocalCommands::call_handler(Session& session, const Command& command, Argum
 void LocalCommands::run_queued(Session* session, const Command& command, Arguments arguments, resp::Writer& reply) {
   if (session == nullptr) return reply.null();  // the reply is discarded on this node
   if (command.id == CommandId::kUnwatch) return reply.ok();
-  call_handler(*session, command, arguments, reply, true);
+  const std::vector<std::string> withheld = take_withheld(*session, command, arguments);
+  const std::vector<std::string_view> restored(withheld.begin(), withheld.end());
+  call_handler(*session, command, restored.empty() ? arguments : Arguments(restored), reply, true);
   host_.pump();  // node-local commands do not yield to Raft themselves, and some scan every client
 }
 

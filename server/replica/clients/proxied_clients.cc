@@ -10,6 +10,7 @@
 #include "resp/number.h"
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
+#include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
 namespace {
@@ -67,6 +68,9 @@ ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwor
 // ---- CLIENT PROXIED
 
 void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& reply) {
+  const bool introduces = (commands::equals_ignoring_case(arguments[2], "address") && arguments.size() == 6) ||
+                          (commands::equals_ignoring_case(arguments[2], "shared") && arguments.size() == 4);
+  if (introduces) return introduce(session, arguments, reply);
   std::vector<std::uint64_t> numbers;
   for (const std::string_view text : arguments.subspan(3)) {
     const std::optional<std::uint64_t> number = resp::parse_uint64(text);
@@ -78,7 +82,7 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   };
   if (is("leader", 0)) return name_leader(session, reply);
   if (session.proxy.link == nullptr) {
-    if (is("shards", 0) && session.address().peer == "proxy:0") return describe_shards(session, reply);
+    if (is("shards", 0) && session.address().peer == kProxySocketAddress) return describe_shards(session, reply);
     const bool is_handshake = is("local", 3) || is("remote", 3) || is("local", 4) || is("remote", 4);
     if (is_handshake && group_.leading()) return handshake(session, numbers, reply);
   } else if (is("resume", 0)) {
@@ -99,7 +103,7 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
 
 // Handles the handshake CLIENT PROXIED LOCAL or REMOTE. `numbers` holds the client's id, the milliseconds for which it
 // has been blocked, and its rank among the blocked clients; each is 0 if it does not apply. An optional fourth number
-// is 1 if the client uses TLS.
+// is 1 if the client uses TLS. The last number of the reply says that this release has ADDRESS, SHARED and FOR.
 void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
   const std::uint64_t term = group_.raft()->term().value;
   ProxyLink link{.client_id = numbers[0], .handshake_us = now_.monotonic_us};
@@ -117,8 +121,48 @@ void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> 
   sessions_.link(session, link);
   const store::Store* const store = group_.state().store();
   const std::int64_t wall_ms = store == nullptr ? 0 : store->to_wall_ms(group_.clock_ms());
-  reply.simple(fmt::format("{} {} {} {}", term, link.client_id, session.authenticated ? 1 : 0, wall_ms));
+  reply.simple(fmt::format("{} {} {} {} 1", term, link.client_id, session.authenticated ? 1 : 0, wall_ms));
   if (transferring_) note(session, {"transfer"});
+}
+
+// Handles CLIENT PROXIED ADDRESS token peer local, and CLIENT PROXIED SHARED token. Any client can send the handshake,
+// so the token proves that the sender is a node. Only the request right after the handshake counts, because a proxy
+// forwards its client's requests after that one.
+void ProxiedClients::introduce(Session& session, Arguments arguments, resp::Writer& reply) const {
+  // Comparing digests takes no longer for a token that is partly right.
+  const bool is_node =
+      local::password_hash(arguments[3]) == local::password_hash(local::proxy_token(settings_.values().cluster_secret));
+  if (!is_node || !may_be_node(session) || !session.proxy.active || session.command_number != 2) {
+    return reply.error("ERR Only the proxy port of a node may name a client's address");
+  }
+  if (arguments.size() == 4) {
+    session.proxy.readers = std::make_unique<SharedReaders>();
+  } else {
+    session.set_client_address(arguments[4], arguments[5]);
+  }
+  reply.ok();
+}
+
+// Without a cluster-secret anyone can compute the token. All other nodes are then on this machine, if there are any.
+bool ProxiedClients::may_be_node(const Session& session) const {
+  const std::string& peer = session.address().peer;
+  if (!settings_.values().cluster_secret.empty() || peer == kProxySocketAddress) return true;
+  const store::Store* const store = group_.state().store();
+  const bool has_peers = (group_.raft() != nullptr && group_.raft()->configuration().members().size() > 1) ||
+                         (store != nullptr && store->shards().several);
+  return has_peers && (peer.starts_with("127.") || peer.starts_with("[::1]:"));
+}
+
+bool ProxiedClients::note_readers(Session& session, Arguments arguments) {
+  if (session.proxy.readers == nullptr || arguments.size() != 4 || arguments[2] != "FOR") return false;
+  std::deque<SharedReaders::Run>& runs = session.proxy.readers->runs;
+  const std::uint64_t oldest = session.pending.empty() ? session.command_number : session.pending.front().number;
+  const auto is_answered = [oldest](const SharedReaders::Run& run) {
+    return run.first_request + run.client_ids.size() / SharedReaders::kIdSize <= oldest;
+  };
+  while (!runs.empty() && is_answered(runs.front())) runs.pop_front();
+  runs.push_back({session.command_number + 1, std::string(arguments[3])});
+  return true;
 }
 
 std::uint64_t ProxiedClients::new_client_id() {

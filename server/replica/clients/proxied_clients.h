@@ -31,6 +31,9 @@ class ProxiedClients {
 
   // Runs the forms of CLIENT PROXIED that have to do with shards or a change of leader.
   void serve(Session& session, Arguments arguments, resp::Writer& reply);
+  // Handles CLIENT PROXIED FOR, which has no reply and does not wait for earlier requests. Returns false for any other
+  // form, and on a connection that does not multiplex reads.
+  [[nodiscard]] static bool note_readers(Session& session, Arguments arguments);
   // Holds the session and returns true if its next command must wait until the other proxied connections have moved to
   // this new leader.
   [[nodiscard]] bool hold(Session& session, const commands::Command& command, Arguments arguments);
@@ -52,6 +55,8 @@ class ProxiedClients {
 
  private:
   void handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply);
+  void introduce(Session& session, Arguments arguments, resp::Writer& reply) const;
+  [[nodiscard]] bool may_be_node(const Session& session) const;
   [[nodiscard]] std::uint64_t new_client_id();
   void describe_shards(const Session& session, resp::Writer& reply) const;
   void name_leader(const Session& session, resp::Writer& reply) const;

@@ -20,8 +20,6 @@ namespace {
 // Pause the stream to a replica while this many bytes are unsent.
 constexpr std::size_t kReplicaUnsentMax = std::size_t{512} << 10;
 constexpr std::size_t kPieceOfDump = std::size_t{256} << 10;
-constexpr std::uint64_t kRejoinRound_us = 100'000;
-constexpr std::uint64_t kConfirmWaitMin_us = 5'000'000;
 constexpr std::uint64_t kSecond_us = 1'000'000;
 
 }  // namespace
@@ -115,8 +113,7 @@ void RedisReplicas::sync(Session& session, std::optional<local::StreamPosition> 
                          backlog_.has(has->next - 1) && !replica.dump_only;
   if (!continues) {
     replica.stage = replica.accepts_stale || replica.lock_index != 0 ? Stage::kWaiting : Stage::kConfirming;
-    replica.round = replica.joined_us = 0;
-    replica.progress_us = now_.monotonic_us;
+    replica.barrier = SnapshotBarrier(now_.monotonic_us);
     return;
   }
   replica.stage = Stage::kOnline;
@@ -136,27 +133,11 @@ void RedisReplicas::closed(const Session& session) {
 
 // ---- The RDB file
 
-// Waits for a read barrier before a full resync. The RDB file replaces a backup or all data of a replica, so it must be
-// a linearizable read in every read-mode. The request waits as long as this node is catching up, and is refused when
-// the node stops making progress.
+// Waits for a read barrier before a full resync, because the RDB file replaces a backup or all data of a replica.
 void RedisReplicas::confirm(Replica& replica) {
-  // A ReadIndex round that a leader change has cancelled never passes, but any later round is an equally good barrier.
-  if (replica.round != 0 && group_.reads().passed() >= replica.round) {
-    replica.stage = Stage::kWaiting;
-    return;
-  }
-  const std::uint64_t now_us = now_.monotonic_us;
-  if ((group_.leading() || group_.leader_known()) && now_us >= replica.joined_us + kRejoinRound_us) {
-    const std::uint64_t round = group_.reads().join(replica.session->id());
-    if (replica.round == 0) replica.round = round;
-    replica.joined_us = now_us;
-  }
-  const std::uint64_t applied = group_.state().applied().value;
-  if (std::exchange(replica.applied_index, applied) != applied || group_.snapshots().receiving()) {
-    replica.progress_us = now_us;
-  }
-  const std::uint64_t elections_us = std::uint64_t{settings_.values().election_timeout_ms} * 3000;
-  if (now_us < replica.progress_us + std::max(kConfirmWaitMin_us, elections_us)) return;
+  const SnapshotBarrier::Outcome outcome = replica.barrier.advance(group_, settings_, now_.monotonic_us);
+  if (outcome == SnapshotBarrier::Outcome::kCaughtUp) replica.stage = Stage::kWaiting;
+  if (outcome != SnapshotBarrier::Outcome::kFailed) return;
   replica.stage = Stage::kHandshake;
   write(
       replica,

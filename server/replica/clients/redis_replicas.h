@@ -14,6 +14,7 @@
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/replication_backlog.h"
+#include "server/replica/clients/snapshot_barrier.h"
 #include "server/replica/host.h"
 #include "server/replica/local/actions.h"
 #include "server/replica/session.h"
@@ -83,14 +84,8 @@ class RedisReplicas {
     std::uint64_t snapshot = 0;
     std::uint64_t size = 0;
     std::string mark;
-    bool asked = false;  // the next piece of the RDB file has been requested
-    // These fields are used in Stage::kConfirming. `round` is the first ReadIndex round after the sync request, and
-    // `joined_us` is when a round was last joined. `applied_index` is this node's applied index at the last check, and
-    // `progress_us` is when this node last made progress.
-    std::uint64_t round = 0;
-    std::uint64_t joined_us = 0;
-    std::uint64_t applied_index = 0;
-    std::uint64_t progress_us = 0;
+    bool asked = false;       // the next piece of the RDB file has been requested
+    SnapshotBarrier barrier;  // in Stage::kConfirming
   };
 
   [[nodiscard]] std::uint64_t number(std::string_view setting) const;

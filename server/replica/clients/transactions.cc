@@ -1,5 +1,6 @@
 #include "server/replica/clients/transactions.h"
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <string>
@@ -10,12 +11,29 @@
 #include "server/commands/scripts.h"
 #include "server/replica/clients/administration.h"
 #include "server/replica/clients/request_encoding.h"
+#include "server/replica/metrics/secrets.h"
 #include "server/replica/state/queued_changes.h"
 
 namespace redraft::replica {
 
 using commands::Command;
 using commands::CommandId;
+
+namespace {
+
+// Queues a command without its passwords, because the transaction may be logged. A node-local command gets them back
+// when it runs. MIGRATE needs none, because it always fails in a transaction.
+void queue_without_secrets(Host& host, Session& session, const Command& command,
+                           std::span<const std::string_view> arguments) {
+  const std::string marker = "(redacted " + std::to_string(session.command_number) + ")";
+  const std::vector<std::string_view> logged = without_secrets(command, arguments, marker);
+  append_in_pieces(host, session.transaction.commands, {.id = command.id}, logged);
+  if (command.where != commands::Where::kLocal || std::ranges::equal(logged, arguments)) return;
+  session.withheld[marker] = {command.id, {arguments.begin(), arguments.end()}};
+  for (const std::string_view argument : arguments) session.withheld_bytes += argument.size();
+}
+
+}  // namespace
 
 Transactions::Transactions(const ClientServices& services, Redirects& redirects, MinReplicas& min_replicas,
                            WatchedKeys& watched_keys, Refusals& refusals, MemoryAdmission& memory, Writes& writes,
@@ -49,6 +67,10 @@ bool Transactions::dispatch(Session& session, const Command& command, Arguments 
       if (transaction.open) return say("ERR MULTI calls can not be nested");
       done();
       transaction.open = true;
+      if (session.pending.empty()) {  // forget the secrets of transactions that did not run
+        session.withheld.clear();
+        session.withheld_bytes = 0;
+      }
       return say("");
     case CommandId::kDiscard:
       if (!transaction.open) return say("ERR DISCARD without MULTI");
@@ -101,7 +123,9 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
   std::vector<std::string_view> replaced;
   const bool script = commands::is_script_call(command) && state_.store() != nullptr;
   const Arguments logged = script ? script_for_log(state_, command, arguments, id, replaced) : arguments;
-  if (change.empty()) {
+  if (change.empty() && may_have_secrets(command)) {
+    queue_without_secrets(host_, session, command, arguments);
+  } else if (change.empty()) {
     append_in_pieces(host_, transaction.commands, {.id = id}, logged);
   } else {
     log_administration(host_, session, command, arguments);

@@ -83,7 +83,8 @@ std::string Users::check(const Session& session, const Command& command, Argumen
 void Users::note_denial(const Session* session, const Command& command, Arguments arguments,
                         commands::AclDatabases databases, const store::Store* store, std::string_view context,
                         Time now) {
-  if (session == nullptr) return;
+  // The proxy repeats a denied read of a shared connection on the client's own connection, where it is noted.
+  if (session == nullptr || session->proxy.readers != nullptr) return;
   const std::uint32_t user = session->login.user_id;
   AclVerdict verdict = verdict_of(present(), user, command, arguments, databases, breather_);
   if (verdict.ok() && store != nullptr &&

@@ -1,8 +1,10 @@
 #include "server/replica/group/changed_defaults.h"
 
+#include <algorithm>
 #include <array>
 
 #include "server/commands/feature_level.h"
+#include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
 namespace {
@@ -21,8 +23,11 @@ constexpr auto kChangedDefaults = std::to_array<ChangedDefault>({
 
 std::vector<std::string> updated_defaults(const store::Store& store, std::uint8_t level) {
   const std::uint64_t present = store.setting_number(kDefaultsLevel, commands::kFirstLevel);
-  if (level <= present) return {};
-  std::vector<std::string> words{"0", std::string(kDefaultsLevel), std::to_string(level)};
+  const std::string password = store.setting("requirepass").value_or("");
+  const bool must_hash = level >= commands::kFourthLevel && password != local::hashed_requirepass(password);
+  if (level <= present && !must_hash) return {};
+  std::vector<std::string> words{"0", std::string(kDefaultsLevel),
+                                 std::to_string(std::max<std::uint64_t>(level, present))};
   for (const ChangedDefault& one : kChangedDefaults) {
     if (one.level <= present || one.level > level || store.setting(one.name) != one.before) continue;
     words.emplace_back(one.name);

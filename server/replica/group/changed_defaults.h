@@ -16,7 +16,8 @@ namespace redraft::replica {
 inline constexpr std::string_view kDefaultsLevel = "defaults-level";
 
 // Returns the arguments of the kSetSetting entry to log when all members support `level`, or nothing if no entry is
-// needed.
+// needed. From level 4 on, an entry is also needed while the state holds a plain requirepass, which any such entry
+// replaces with its hash.
 [[nodiscard]] std::vector<std::string> updated_defaults(const store::Store& store, std::uint8_t level);
 
 }  // namespace redraft::replica

@@ -13,6 +13,8 @@
 #include "server/replica/group/distance.h"
 #include "server/replica/state/map_changes.h"
 #include "server/replica/state/own_users.h"
+#include "server/replica/state/password_hash.h"
+#include "server/replica/state/user_changes.h"
 #include "server/replica/version.h"
 
 namespace redraft::replica {
@@ -206,22 +208,7 @@ void Group::bulk_frame(std::uint64_t from, const SharedBytes& frame) {
 }
 
 void Group::snapshot_over(const std::optional<Error>& error) {
-  if (!clients_.snapshot_taken(error)) saved(error);
-}
-
-void Group::saved(const std::optional<Error>& error) {
-  statistics_.save_in_progress = false;
-  // A save that was cancelled has not failed.
-  if (!std::exchange(statistics_.save_cancelled, false) || !error) {
-    statistics_.last_save_ok = !error;
-    statistics_.consecutive_save_failures = error ? statistics_.consecutive_save_failures + 1 : 0;
-  }
-  if (!error) {
-    ++statistics_.saves;
-    statistics_.last_save_s = now_.wall_ms / 1000;
-    statistics_.changes_since_save = 0;
-  }
-  clients_.saved(error);
+  clients_.snapshot_over(error);
 }
 
 // ---- Leadership
@@ -270,6 +257,7 @@ void Group::seed_if_bootstrapping() {
   }
   std::map<std::string, std::string> all;
   settings_.match("*", all);
+  const std::string password = all["requirepass"] = local::hashed_requirepass(settings_.values().require_pass);
   std::vector<std::string_view> arguments{"0"};
   for (const auto& [name, text] : all) {
     if (settings_.scope(name) != Settings::Scope::kCluster) continue;
@@ -279,6 +267,13 @@ void Group::seed_if_bootstrapping() {
   const std::string level = std::to_string(commands::kNewestLevel);
   arguments.insert(arguments.end(), {kDefaultsLevel, level});
   log({.id = commands::CommandId::kSetSetting}, arguments);
+  // The entry has a lower level until all members have connected. The hashed form then counts as the password itself,
+  // so the same entry sets the real one.
+  if (!password.empty()) {
+    std::vector<std::string> change = default_password_change(password, commands::kFourthLevel);
+    change.insert(change.begin(), "0");
+    log(commands::CommandId::kChangeUsers, change);
+  }
   seed_users();
 }
 

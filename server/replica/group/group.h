@@ -54,10 +54,7 @@ class GroupClients : public Replies {
   virtual void caught_up() = 0;
   // A snapshot has replaced the state. No replies or events were produced for the entries that it covers.
   virtual void state_replaced() = 0;
-  // Called when a snapshot has ended. Returns true if an RDB file must be saved too; `Group::saved` is then called
-  // later.
-  [[nodiscard]] virtual bool snapshot_taken(const std::optional<Error>& error) = 0;
-  virtual void saved(const std::optional<Error>& error) = 0;
+  virtual void snapshot_over(const std::optional<Error>& error) = 0;
   // A piece of an RDB file is ready.
   virtual void dumped(const BulkDone& done) = 0;
 };
@@ -88,8 +85,6 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void disk_done(DiskDone done);
   void bulk_done(BulkDone done);
   void bulk_frame(std::uint64_t from, const SharedBytes& frame);
-  // Reports that everything SAVE has to write is on disk, or that saving failed.
-  void saved(const std::optional<Error>& error);
   void receive(raft::Envelope envelope);
   // Frees expired keys and detached values, one slice per call.
   void expire();
@@ -254,6 +249,8 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] bool may_fetch(raft::LogIndex index, raft::Term term) const override;
 
  private:
+  std::uint64_t log_settings(const CommandHeader& header, Arguments arguments, SessionId writer);
+  std::uint64_t log_unchanged(const CommandHeader& header, Arguments arguments, SessionId writer);
   void handle_output(const raft::Output& output);
   void send(const raft::Envelope& envelope);
   void loaded(DiskDone done);

@@ -2,10 +2,12 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "server/commands/feature_level.h"
 #include "server/replica/group/group.h"
 #include "server/replica/group/pieces.h"
 #include "server/replica/slice.h"
 #include "server/replica/state/connection_id.h"
+#include "server/replica/state/password_hash.h"
 
 // Turns commands into entries. Every command that a node wants to log passes through `log`, joins the open batch, and
 // is proposed when that batch is closed.
@@ -18,6 +20,20 @@ constexpr std::size_t kCopyOnWriteMax = std::size_t{64} << 20;
 }  // namespace
 
 std::uint64_t Group::log(const CommandHeader& header, Arguments arguments, SessionId writer) {
+  if (header.id == commands::CommandId::kSetSetting) return log_settings(header, arguments, writer);
+  return log_unchanged(header, arguments, writer);
+}
+
+// Keeps the password of requirepass out of the log. Only the leader can do that, because only it knows the level.
+std::uint64_t Group::log_settings(const CommandHeader& header, Arguments arguments, SessionId writer) {
+  std::vector<std::string> words(arguments.begin(), arguments.end());
+  for (std::size_t i = 1; i + 1 < words.size() && feature_level() >= commands::kFourthLevel; i += 2) {
+    if (words[i] == "requirepass") words[i + 1] = local::hashed_requirepass(words[i + 1]);
+  }
+  return log_unchanged(header, std::vector<std::string_view>(words.begin(), words.end()), writer);
+}
+
+std::uint64_t Group::log_unchanged(const CommandHeader& header, Arguments arguments, SessionId writer) {
   if (writer != kNoSession || Pipeline::fits(encoded_size(header, arguments))) {
     return pipeline_.add(writer, header, arguments);
   }

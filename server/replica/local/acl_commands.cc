@@ -64,7 +64,7 @@ void keep_requirepass(LocalContext& context, std::span<const AclLine> lines, std
   if (password.empty() || context.actions.settings().values().require_pass.empty()) return;
   const auto line = std::ranges::find(lines, "default", &AclLine::name);
   const std::string rules = line == lines.end() ? std::string(kBuiltInDefaultRules) : line->rules;
-  if (ends_with_nopass(rules)) load.insert(load.end(), {"default", rules + " #" + password_hash(password)});
+  if (ends_with_nopass(rules)) load.insert(load.end(), {"default", rules + " #" + requirepass_hash(password)});
 }
 
 void list_category(const Command& command, std::uint32_t mask, std::vector<std::string_view>& names) {

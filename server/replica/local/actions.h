@@ -135,6 +135,10 @@ class Actions {
   [[nodiscard]] virtual const commands::AclUsers& users() const = 0;
   [[nodiscard]] virtual AclLog& acl_log() = 0;
   virtual void log_in(Session& session, std::string_view user) = 0;
+  // The state holds only the hash of requirepass. These report the passwords of CONFIG SET requirepass and of the
+  // default user's logins, so that `cluster_setting` can return the password itself if this node has seen it.
+  virtual void password_requested(std::string_view password) = 0;
+  virtual void password_accepted(std::string_view password) = 0;
   // For passwords, from the operating system.
   virtual void random_bytes(std::span<char> into) = 0;
 

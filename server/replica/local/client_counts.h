@@ -23,7 +23,7 @@ struct ClientCounts {
 
   void add(const Session& session) {
     memory += session.memory();
-    if (session.address().own_process) return;
+    if (!session.is_client()) return;
     ++connected;
     blocked += session.held(Hold::kBlocked) || session.held(Hold::kPaused) ? 1U : 0U;
     timed += session.blocking.until_us != 0 ? 1U : 0U;

@@ -9,6 +9,7 @@
 #include "server/replica/metrics/latency_monitor.h"
 #include "server/replica/settings_file.h"
 #include "server/replica/settings_table.h"
+#include "server/replica/state/password_hash.h"
 
 namespace redraft::replica::local {
 
@@ -58,6 +59,10 @@ std::string_view why_unusable(LocalContext& context, std::string_view name, std:
   if (name == "maxmemory-policy" && value.ends_with("-lrm") &&
       std::max(context.actions.view().applied_level, context.actions.view().proposed_level) < commands::kThirdLevel) {
     return "this policy needs feature level 3";
+  }
+  if (name == "requirepass" && is_hashed_requirepass(value) &&
+      context.actions.view().applied_level < commands::kFourthLevel) {
+    return "a hashed password needs feature level 4";
   }
   if (name == "cluster-follower-slots" && value == "yes" && has_several_shards(context.actions)) {
     return "it cannot be used with several shards";
@@ -120,8 +125,14 @@ void config_set(LocalContext& context) {
     }
     if (directives[n]->is(Directive::kCluster)) replicated.emplace_back(directives[n]->name, *text);
   }
+  const auto password = std::ranges::find(replicated, "requirepass", &std::pair<std::string, std::string>::first);
+  if (password != replicated.end()) context.actions.password_requested(password->second);
   if (context.change != nullptr) {
     if (replicated.size() != directives.size()) return;
+    // Only the leader queues such a change, so this node knows the level of the transaction's entry.
+    if (password != replicated.end() && context.actions.view().proposed_level >= commands::kFourthLevel) {
+      password->second = hashed_requirepass(password->second);
+    }
     *context.change = {"config", "set"};
     for (const auto& [name, text] : replicated) context.change->insert(context.change->end(), {name, text});
     return;
@@ -221,7 +232,8 @@ void config_rewrite(LocalContext& context) {
     } else if (directive->is(Directive::kCluster)) {
       const Result<std::string> before = canonical_text(*directive, std::span(*words).subspan(1), {});
       const std::optional<std::string> after = context.actions.cluster_setting(directive->name);
-      const bool stays = !before || !after || *before == *after;
+      const bool stays = !before || !after || *before == *after ||
+                         (directive->name == "requirepass" && hashed_requirepass(*before) == *after);
       text += (stays ? line : file_line(*directive, *after)) + "\n";
       if (!stays) replaced.push_back({directive->name, *before, *after});
     } else if (written.insert(directive).second) {

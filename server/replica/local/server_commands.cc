@@ -102,7 +102,8 @@ void lastsave(LocalContext& context) {
 
 void save(LocalContext& context) {
   if (context.in_transaction) return context.reply.error(kNotInTransaction);
-  if (context.actions.statistics().save_in_progress) {
+  // Redis runs the SAVEs of several clients one after the other, and refuses SAVE only during a background save.
+  if (context.actions.statistics().save_in_progress && !context.actions.statistics().save_has_clients) {
     return context.reply.error("ERR Background save already in progress");
   }
   context.actions.snapshot_and_answer(context.session);

@@ -29,11 +29,11 @@ bool may_have_secrets(const commands::Command& command) {
 }
 
 std::vector<std::string_view> without_secrets(const commands::Command& command,
-                                              std::span<const std::string_view> arguments) {
+                                              std::span<const std::string_view> arguments, std::string_view marker) {
   std::vector<std::string_view> shown(arguments.begin(), arguments.end());
   if (!may_have_secrets(command)) return shown;
   for (std::size_t i = 1; i < shown.size(); ++i) {
-    if (is_secret(command, arguments, i)) shown[i] = "(redacted)";
+    if (is_secret(command, arguments, i)) shown[i] = marker;
   }
   return shown;
 }

@@ -12,6 +12,7 @@ namespace redraft::replica {
 // A command's arguments for others to read (MONITOR, SLOWLOG), with "(redacted)" in the place of passwords. Views into
 // the arguments.
 [[nodiscard]] std::vector<std::string_view> without_secrets(const commands::Command& command,
-                                                            std::span<const std::string_view> arguments);
+                                                            std::span<const std::string_view> arguments,
+                                                            std::string_view marker = "(redacted)");
 
 }  // namespace redraft::replica

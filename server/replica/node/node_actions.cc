@@ -7,6 +7,7 @@
 #include "server/commands/search/access.h"
 #include "server/replica/node/node.h"
 #include "server/replica/peer_port.h"
+#include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
 
@@ -14,6 +15,8 @@ using commands::Command;
 using commands::CommandId;
 
 namespace {
+
+constexpr std::string_view kNoClusterToSave = "ERR This node has not bootstrapped or joined a cluster yet";
 
 raft::MemberChangeKind raft_change_kind(local::MemberChange change) {
   return change == local::MemberChange::kForget    ? raft::MemberChangeKind::kRemove
@@ -49,7 +52,23 @@ local::HotKeys& NodeActions::hot_keys() {
 
 std::optional<std::string> NodeActions::cluster_setting(std::string_view name) const {
   if (node_.group().state().store() == nullptr) return std::nullopt;
-  return node_.group().state().store()->setting(name);
+  std::optional<std::string> value = node_.group().state().store()->setting(name);
+  if (name != "requirepass" || !value || !local::is_hashed_requirepass(*value)) return value;
+  const std::array<const std::string*, 3> known{&accepted_password_, &requested_password_,
+                                                &node_.settings().values().require_pass};
+  for (const std::string* password : known) {
+    if (!local::is_hashed_requirepass(*password) && local::hashed_requirepass(*password) == *value) return *password;
+  }
+  return value;
+}
+
+void NodeActions::password_accepted(std::string_view password) {
+  const store::Store* const store = node_.group().state().store();
+  if (store == nullptr || password == accepted_password_) return;
+  const std::string required = store->setting("requirepass").value_or("");
+  if (!required.empty() && local::requirepass_hash(required) == local::password_hash(password)) {
+    accepted_password_ = password;
+  }
 }
 
 local::ShardCommands* NodeActions::shard_commands() {
@@ -88,7 +107,7 @@ store::Breather& NodeActions::breather() {
 
 void NodeActions::each_session(const std::function<void(Session&)>& visit) {
   node_.clients().sessions().for_each([&](Session& session) {
-    if (!session.address().own_process) visit(session);
+    if (session.is_client()) visit(session);
   });
 }
 
@@ -308,24 +327,16 @@ void NodeActions::reset_removed_node(Session& session) {
 // ---- The node
 
 void NodeActions::snapshot_and_answer(Session& session) {
-  if (!node_.group().snapshots().taking()) {
-    if (Status started = start_snapshot(); !started) {
-      session.writer().error(started.error().message);
-      node_.clients().output().report(session);
-      return;
-    }
-  }
-  session.hold(Hold::kBlocked);
-  node_.clients().save(session);
+  if (node_.group().raft() == nullptr) return session.writer().error(kNoClusterToSave);
+  node_.clients().dump_file().save([answer = block(session)](const std::optional<Error>& error) {
+    answer(!error ? std::string() : error->message.starts_with("ERR ") ? error->message : "ERR " + error->message);
+  });
 }
 
 Status NodeActions::start_snapshot() {
-  if (node_.group().raft() == nullptr) {
-    return Error{ErrorCode::kInvalid, "ERR This node has not bootstrapped or joined a cluster yet"};
-  }
-  Status begun = node_.group().snapshots().begin(node_.now());
-  if (begun) node_.statistics().save_in_progress = true;
-  return begun;
+  if (node_.group().raft() == nullptr) return Error{ErrorCode::kInvalid, std::string(kNoClusterToSave)};
+  node_.clients().dump_file().save_in_background();
+  return Done{};
 }
 
 Status NodeActions::start_audit() {
@@ -387,7 +398,19 @@ Status NodeActions::shutdown(Session& session, const local::ShutdownOptions& opt
     node_.host().stop(0);
     return Done{};
   }
-  node_.shut_down(session, options.now);
+  const bool saves = options.save == local::ShutdownOptions::Save::kSave && node_.group().raft() != nullptr &&
+                     !node_.settings().values().save_points.empty();
+  if (!saves) {
+    node_.shut_down(session, options.now);
+    return Done{};
+  }
+  // As in Redis, the node keeps running if the RDB file cannot be written, unless FORCE is given.
+  node_.clients().dump_file().save(
+      [this, options, id = session.id(), answer = block(session)](const std::optional<Error>& error) {
+        if (error && !options.force) return answer("ERR Errors trying to SHUTDOWN. Check logs.");
+        Session* const client = node_.clients().sessions().find(id);
+        client != nullptr ? node_.shut_down(*client, options.now) : node_.terminate(0);
+      });
   return Done{};
 }
 

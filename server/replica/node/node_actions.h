@@ -59,6 +59,8 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] const commands::AclUsers& users() const override;
   [[nodiscard]] local::AclLog& acl_log() override;
   void log_in(Session& session, std::string_view user) override;
+  void password_requested(std::string_view password) override { requested_password_ = password; }
+  void password_accepted(std::string_view password) override;
   void random_bytes(std::span<char> into) override;
   void change_users(Session& session, std::span<const std::string_view> change) override;
   void set_cluster_settings(Session& session, std::span<const std::pair<std::string, std::string>> settings) override;
@@ -124,6 +126,9 @@ class NodeActions final : public local::Actions {
   Node& node_;
   NodeViews views_{node_};
   std::deque<ReplicaWait> replica_waits_;
+  // Passwords that may be the one of requirepass. They exist only in this node's memory.
+  std::string requested_password_;
+  std::string accepted_password_;
   SwitchMaster switch_master_;
 };
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "server/replica/settings_table.h"
+#include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
 namespace {
@@ -48,6 +49,10 @@ bool is_valid_catalog_change(const UserChange& change) {
       return false;
   }
   return true;
+}
+
+bool has_hashed_password(const UserChange& change) {
+  return change.settings && std::ranges::any_of(change.words, local::is_hashed_requirepass);
 }
 
 std::optional<std::vector<UserChange>> decode_catalog_changes(store::Decoder& from) {
@@ -134,7 +139,12 @@ void CatalogService::serve(std::string_view request, const Finish& finish) {
   if (kind == CatalogRequest::kChange) {
     const std::optional<std::vector<UserChange>> changes = decode_catalog_changes(from);
     if (!changes) return finish(AdminReply::error("ERR The home shard does not accept this change"));
-    return requests_.leads_home() ? log_changes(*changes, finish) : finish({AdminReply::Kind::kNotRun});
+    if (!requests_.leads_home()) return finish({AdminReply::Kind::kNotRun});
+    if (requests_.group().feature_level() < commands::kFourthLevel &&
+        std::ranges::any_of(*changes, has_hashed_password)) {
+      return finish(AdminReply::error("ERR A hashed requirepass needs feature level 4 in the home shard"));
+    }
+    return log_changes(*changes, finish);
   }
   const ShardId sender = from.number32();
   const std::string_view catalog = from.bytes();

@@ -120,7 +120,7 @@ class ConfigPlanner {
       }
       return false;
     }
-    const std::string hash = local::password_hash(password_);
+    const std::string hash = local::requirepass_hash(password_);
     const bool accepted = !user.no_password && user.has_password(hash);
     if (!wanted_.default_user().has_password(hash)) {
       if (accepted) return false;
@@ -128,11 +128,15 @@ class ConfigPlanner {
            "To apply it, change that line or run CONFIG SET requirepass <password>");
       return false;
     }
-    const bool exact =
-        accepted && store_.setting(kPasswordLine) == password_ && (has_line || user.passwords.size() == 1);
+    const bool exact = accepted && local::requirepass_hash(store_.setting(kPasswordLine).value_or("")) == hash &&
+                       (has_line || user.passwords.size() == 1);
     if (locks_ || (changed(kPasswordLine) && !exact)) {
       if (!locks_) explain(kPasswordLine, "setting it");
-      set(kPasswordLine, password_);
+      if (local::is_hashed_requirepass(password_) && store_.feature_level() < commands::kFourthLevel) {
+        change_user(default_password_change(password_, commands::kFourthLevel));
+      } else {
+        set(kPasswordLine, password_);
+      }
       plan_.changes_users = true;
       return true;
     }

@@ -69,7 +69,7 @@ bool ends_with_nopass(std::string_view rules) {
 std::vector<std::string> user_definition(const std::string& name, std::string_view rules, std::string_view password) {
   std::vector<std::string> change = rule_words(rules);
   change.insert(change.begin(), {"setuser", name, "reset"});
-  if (!password.empty() && ends_with_nopass(rules)) change.push_back("#" + local::password_hash(password));
+  if (!password.empty() && ends_with_nopass(rules)) change.push_back("#" + local::requirepass_hash(password));
   return change;
 }
 

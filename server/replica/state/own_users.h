@@ -21,7 +21,7 @@ inline constexpr std::string_view kBuiltInDefaultRules = "on nopass ~* &* +@all"
 [[nodiscard]] Status read_own_users(Values& values);
 
 // Returns the ACL change that resets the user to exactly `rules`. If the rules would admit the user without a password
-// and `password` is not empty, the change also sets `password`.
+// and `password`, a value of requirepass, is not empty, the change also sets that password.
 [[nodiscard]] std::vector<std::string> user_definition(const std::string& name, std::string_view rules,
                                                        std::string_view password);
 // Whether `rules` include `nopass`, and no later rule takes it back.

@@ -18,4 +18,23 @@ std::string password_hash(std::string_view password) {
   return to_hex(std::span(digest.data(), size));
 }
 
+bool is_hashed_requirepass(std::string_view value) {
+  constexpr std::size_t kHashDigits = 64;
+  return value.starts_with(kHashedRequirepassPrefix) && value.size() == kHashedRequirepassPrefix.size() + kHashDigits &&
+         value.find_first_not_of("0123456789abcdef", kHashedRequirepassPrefix.size()) == std::string_view::npos;
+}
+
+std::string requirepass_hash(std::string_view value) {
+  return is_hashed_requirepass(value) ? std::string(value.substr(kHashedRequirepassPrefix.size()))
+                                      : password_hash(value);
+}
+
+std::string hashed_requirepass(std::string_view value) {
+  return value.empty() ? std::string() : std::string(kHashedRequirepassPrefix) + requirepass_hash(value);
+}
+
+std::string proxy_token(std::string_view cluster_secret) {
+  return password_hash("redraft proxy port " + password_hash(cluster_secret));
+}
+
 }  // namespace redraft::replica::local

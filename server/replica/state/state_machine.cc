@@ -22,6 +22,7 @@
 #include "server/replica/state/map_changes.h"
 #include "server/replica/state/move_jobs.h"
 #include "server/replica/state/once.h"
+#include "server/replica/state/password_hash.h"
 #include "server/replica/state/search_changes.h"
 #include "server/replica/state/split_replies.h"
 #include "server/replica/state/user_changes.h"
@@ -378,6 +379,10 @@ void StateMachine::change_settings(commands::Context& context) {
     if (context.arguments[i] == "requirepass") set_default_password(context.arguments[i + 1]);
     if (context.arguments[i] == "databases") store_->adopt_database_count(applied_level() >= commands::kThirdLevel);
   }
+  // An entry of a lower level, or a catalog from a shard at such a level, may have stored the password itself.
+  if (const auto password = store_->setting("requirepass"); password && applied_level() >= commands::kFourthLevel) {
+    store_->set_setting("requirepass", local::hashed_requirepass(*password));
+  }
   if (applied_level() >= commands::kThirdLevel) store_->pause_expiry(store_->setting("import-mode") == "yes");
   adopt_dispute();
   memory_budget_.save(*store_);
@@ -390,7 +395,7 @@ void StateMachine::change_settings(commands::Context& context) {
 
 // requirepass is the password of "default" (redis.io/docs/management/security/acl).
 void StateMachine::set_default_password(std::string_view password) {
-  const std::vector<std::string> words = default_password_change(password);
+  const std::vector<std::string> words = default_password_change(password, applied_level());
   const std::vector<std::string_view> change(words.begin(), words.end());
   ensure(users_.change(change, *store_).ok(), "a password's hash is a valid rule");
   replies_.user_changed("default");

@@ -106,8 +106,10 @@ std::vector<UserChange> user_changes(std::span<const raft::Entry> entries) {
   return changes;
 }
 
-std::vector<std::string> default_password_change(std::string_view password) {
-  return {"setuser", "default", "resetpass", password.empty() ? "nopass" : "#" + local::password_hash(password)};
+std::vector<std::string> default_password_change(std::string_view value, std::uint8_t level) {
+  const std::string hash =
+      level >= commands::kFourthLevel ? local::requirepass_hash(value) : local::password_hash(value);
+  return {"setuser", "default", "resetpass", value.empty() ? "nopass" : "#" + hash};
 }
 
 commands::AclUsers users_after(const store::Store& store, std::span<const UserChange> changes) {
@@ -123,7 +125,7 @@ commands::AclUsers users_after(const store::Store& store, std::span<const UserCh
     for (std::size_t i = 0; i + 1 < change.words.size(); i += 2) {
       copy.set_setting(change.words[i], change.words[i + 1]);
       if (change.words[i] == "requirepass")
-        apply(default_password_change(change.words[i + 1]), change.level, users, copy);
+        apply(default_password_change(change.words[i + 1], change.level), change.level, users, copy);
     }
   }
   return users;

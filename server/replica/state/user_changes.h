@@ -32,7 +32,8 @@ struct UserChange {
 // Returns the users of `store` after these changes, with the ids that they will get. Does not modify the store.
 [[nodiscard]] commands::AclUsers users_after(const store::Store& store, std::span<const UserChange> changes);
 
-// Returns the change that implements requirepass, which is the password of "default".
-[[nodiscard]] std::vector<std::string> default_password_change(std::string_view password);
+// Returns the change that implements requirepass, which is the password of "default". Below feature level 4, a value in
+// the hashed form is a password like any other.
+[[nodiscard]] std::vector<std::string> default_password_change(std::string_view value, std::uint8_t level);
 
 }  // namespace redraft::replica

@@ -1,5 +1,6 @@
 """Without a leader, a pipeline is refused after one leaderless-wait, and not after one for each command."""
 
+import subprocess
 import threading
 import unittest
 
@@ -26,3 +27,19 @@ class Leaderless(unittest.TestCase):
                 sender.join()
                 wait_for(lambda: replies.append(proxied.read().raw[:12]) or len(replies) == 2100, "proxy reply", 30, 0)
             self.assertEqual(set(replies), {b"-CLUSTERDOWN"})
+
+    def test_redis_cli_pipe_finishes_and_a_connection_works_again_with_a_leader(self):
+        pipeline = (command("SET", "k", "v") + command("GET", "k")) * 20_000
+        with Proxied(3, short_timeout=True) as cluster:
+            survivor = cluster.wait_leader()
+            others = cluster.followers()
+            with Connection(survivor.proxy_port, timeout=60) as proxied:
+                for node in others:
+                    node.kill()
+                for port in (survivor.port, survivor.proxy_port):
+                    result = subprocess.run(["redis-cli", "-p", str(port), "--pipe"], input=pipeline,
+                                            capture_output=True, timeout=120)
+                    self.assertIn(b"Last reply received from server.\nerrors: 40000, replies: 40000", result.stdout)
+                self.assertTrue(proxied.call("SET", "k", "v").is_error)
+                cluster.start()
+                wait_for(lambda: not proxied.call("SET", "k", "v").is_error, "a write on the same connection")

@@ -1,6 +1,7 @@
 """With `redirect-mode proxy`, the plain and TLS main ports act as proxy ports. The unix socket still reaches the node
 itself."""
 
+import os
 import shutil
 import socket
 import subprocess
@@ -18,6 +19,13 @@ from resp import command  # noqa: E402
 def own_role(node):
     return subprocess.run(["redis-cli", "-s", node.directory / "own.sock", "-a", "secret", "ROLE"],
                           capture_output=True, text=True, timeout=30).stdout.split("\n")[0]
+
+
+def local_port(node, descriptor):
+    """Returns the local port of one of the node's TCP sockets."""
+    inode = os.readlink(f"/proc/{node.pid}/fd/{descriptor}").removeprefix("socket:[").removesuffix("]")
+    with open(f"/proc/{node.pid}/net/tcp") as table:
+        return next(int(row[1].split(":")[1], 16) for row in map(str.split, table) if row[9] == inode)
 
 
 class RedirectMode(unittest.TestCase):
@@ -47,8 +55,10 @@ class RedirectMode(unittest.TestCase):
             client.ask("AUTH", "secret")
             self.assertEqual(client.ask("INCR", "n"), count)
             self.assertEqual(client.info("cluster")["cluster_enabled"], "0")
+            fields = dict(word.split("=", 1) for word in client.ask("CLIENT", "INFO").decode().split())
+            self.assertEqual(fields["addr"], "%s:%d" % client.socket.getsockname())
             if clients[client] is not leader:
-                self.assertIn(b" laddr=127.0.0.1:%d " % leader.tls_port, client.ask("CLIENT", "INFO"))
+                self.assertEqual(local_port(leader, fields["fd"]), leader.tls_port)
         leader.kill()
         for client, node in clients.items():
             if node is not leader:

@@ -47,6 +47,7 @@ class Proxy(unittest.TestCase):
         clients = [self.connect(node) for node in self.cluster.nodes]
         for client in clients:
             wait_for(lambda: self.count(client), "a leader that this node knows")
+            self.assertIn(b" addr=127.0.0.1:%d " % client.socket.getsockname()[1], client.ask("CLIENT", "INFO"))
         first = self.count(clients[0])
         self.assertEqual([self.count(client) for client in clients], [first + 1, first + 2, first + 3])
         for client in clients:

@@ -1,0 +1,143 @@
+"""A client of a proxy port is known by its own address, and no client can choose another."""
+
+import hashlib
+import re
+import signal
+import unittest
+
+from cluster import Proxied, wait_for
+from resp import Connection, command
+from shards.routing import Movable
+
+
+def address(connection):
+    return "%s:%d" % connection.socket.getsockname()
+
+
+def field(line, name):
+    return re.search(rf"\b{name}=(\S*)", line.decode()).group(1)
+
+
+def token(secret):
+    return hashlib.sha256(b"redraft proxy port " + hashlib.sha256(secret).hexdigest().encode()).hexdigest()
+
+
+def claim(client, secret):
+    """Claims another address, and returns the one that the client has afterwards."""
+    client.call("CLIENT", "PROXIED", "ADDRESS", token(secret), "192.0.2.1:1", "192.0.2.2:2")
+    return field(client.ask("CLIENT", "INFO"), "addr")
+
+
+class OneNode(unittest.TestCase):
+    def test_without_a_secret_only_the_own_proxy_names_addresses(self):
+        with Proxied(1) as cluster, cluster.connect() as main, Connection(cluster.nodes[0].proxy_port) as proxied:
+            main.ask("CLIENT", "PROXIED", "LOCAL", 0, 0, 0)
+            self.assertEqual([claim(main, b""), claim(proxied, b"")], [address(main), address(proxied)])
+
+
+class OneGroup(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Proxied(options=["--cluster-secret", "of-the-nodes"]))
+
+    def setUp(self):
+        self.admin = self.enterContext(self.cluster.connect())
+        self.nodes = [self.cluster.wait_leader(), self.cluster.followers()[0]]
+
+    def connect(self, node):
+        client = self.enterContext(Connection(node.proxy_port, timeout=30))
+        client.ask("PING")
+        return client
+
+    def test_list_info_and_every_form_of_kill(self):
+        for node in self.nodes:
+            clients = [self.connect(node) for _ in range(5)]
+            listed = self.admin.ask("CLIENT", "LIST")
+            self.assertNotIn(b"proxy:0", listed)
+            self.assertLessEqual({address(one) for one in clients}, {field(one, "addr") for one in listed.splitlines()})
+            line, laddr = clients[0].ask("CLIENT", "INFO"), f"127.0.0.1:{node.proxy_port}"
+            self.assertEqual([field(line, name) for name in ("addr", "laddr", "flags")],
+                             [address(clients[0]), laddr, "N"])
+            self.assertEqual(clients[4].ask("CLIENT", "KILL", "ADDR", address(clients[0])), 1)
+            self.assertEqual(self.admin.ask("CLIENT", "KILL", address(clients[1])), b"OK")
+            self.assertEqual(self.admin.ask("CLIENT", "KILL", "ID", clients[2].ask("CLIENT", "ID")), 1)
+            self.assertTrue(all(one.at_end() for one in clients[:3]))
+            self.assertEqual([one.ask("PING") for one in clients[3:]], [b"PONG"] * 2)
+            self.assertEqual(self.admin.ask("CLIENT", "KILL", "LADDR", laddr), 2)
+
+    def test_the_address_stays_after_a_change_of_leader(self):
+        clients = [self.connect(node) for node in self.cluster.nodes]
+        self.cluster.hand_over()
+        for client in clients:
+            self.assertEqual(field(client.ask("CLIENT", "INFO"), "addr"), address(client))
+
+    def test_acl_log(self):
+        self.admin.ask("ACL", "SETUSER", "ada", "on", "nopass", "+@all", "~ada:*")
+        for node in self.nodes:
+            client = self.connect(node)
+            client.ask("AUTH", "ada", "any")
+            self.assertTrue(client.call("GET", "other").is_error)
+            entry = self.admin.ask("ACL", "LOG", 1)[0]
+            self.assertEqual(field(entry[entry.index(b"client-info") + 1], "addr"), address(client))
+
+    def test_monitor_and_the_slow_log_name_the_client_of_a_multiplexed_read(self):
+        self.admin.ask("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 1000)
+        self.addCleanup(self.admin.ask, "CONFIG", "SET", "slowlog-log-slower-than", 10000)
+        for node in self.nodes:
+            clients = [self.connect(node) for _ in range(24)]
+            monitor = self.enterContext(self.cluster.connect())
+            monitor.ask("MONITOR")
+
+            def read_and_check():
+                """Each client reads the key that is named like its address, once or several times."""
+                self.admin.ask("SLOWLOG", "RESET")
+                counts = [1 + number % 3 for number in range(len(clients))]
+                node.signal(signal.SIGSTOP)
+                for client, count in zip(clients, counts):
+                    client.send_raw(command("GET", address(client)) * count)
+                node.signal(signal.SIGCONT)
+                for client, count in zip(clients, counts):
+                    for _ in range(count):
+                        client.read()
+                for _ in range(sum(counts)):
+                    self.assertRegex(monitor.read().value, rb'\[0 (\S+)\] "GET" "\1"$')
+                reads = [entry for entry in self.admin.ask("SLOWLOG", "GET", -1) if entry[3][0] == b"GET"]
+                self.assertEqual(len(reads), sum(counts))
+                self.assertEqual([entry[4] for entry in reads], [entry[3][1] for entry in reads])
+                own = {address(client) for client in clients}
+                return any(field(line, "cmd") == "get" and field(line, "addr") not in own
+                           for line in self.admin.ask("CLIENT", "LIST").splitlines())
+            wait_for(read_and_check, "shared connection", 60, step=0)
+            self.admin.ask("CLIENT", "KILL", "TYPE", "normal")
+
+    def test_a_client_cannot_forge_its_address(self):
+        for secret in (b"", b"guessed", b"of-the-nodes"):
+            with self.cluster.connect() as client:
+                client.ask("CLIENT", "PROXIED", "LOCAL", 0, 0, 0)
+                self.assertEqual(claim(client, secret), "192.0.2.1:1" if secret == b"of-the-nodes" else address(client))
+            for node in self.nodes:
+                with Connection(node.proxy_port) as client:
+                    self.assertEqual(claim(client, secret), address(client))
+        with self.cluster.connect() as client:
+            client.ask("CLIENT", "PROXIED", "LOCAL")
+            self.assertTrue(client.call("CLIENT", "PROXIED", "SHARED", token(b"")).is_error)
+            self.assertTrue(client.call("CLIENT", "PROXIED", "FOR", "12345678").is_error)
+
+
+class Shards(unittest.TestCase):
+    def test_every_shard_knows_the_address(self):
+        with Movable(2, 1, proxy=True) as cluster:
+            victim, other = [self.enterContext(Connection(cluster.nodes[0].proxy_port)) for _ in range(2)]
+            keys = [cluster.new_key(position) for position in range(2)]
+            for client in (victim, other):
+                for key in keys:
+                    client.ask("SET", key, "v")
+            for node in cluster.nodes:
+                with node.connect() as connection:
+                    self.assertIn(f" addr={address(victim)} ".encode(), connection.ask("CLIENT", "LIST"))
+            with Connection(cluster.nodes[1].proxy_port) as admin:
+                self.assertEqual(admin.ask("CLIENT", "KILL", "ADDR", address(victim)), 1)
+                self.assertTrue(victim.at_end())
+                self.assertEqual([other.ask("GET", key) for key in keys], [b"v", b"v"])
+                self.assertEqual(admin.ask("CLIENT", "KILL", address(other)), b"OK")
+                self.assertTrue(other.at_end())
