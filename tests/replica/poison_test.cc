@@ -4,6 +4,7 @@
 
 #include <gmock/gmock.h>
 
+#include "server/commands/feature_level.h"
 #include "server/replica/apply_record.h"
 #include "server/replica/group/halt_report.h"
 #include "tests/replica/story.h"
@@ -144,6 +145,25 @@ TEST(SkippedCommands, RefusesTheSameCommandForAnHour) {
   EXPECT_NE(skipped.refusal(header, Words{"eval", "ab", "c"}, 3'600'999), nullptr);
   EXPECT_EQ(skipped.refusal(header, Words{"eval", "a", "bc"}, 1000), nullptr);
   EXPECT_EQ(skipped.refusal(header, Words{"eval", "ab", "c"}, 3'601'000), nullptr);
+}
+
+TEST(SkippedCommands, FromLevelFourNoRefusedCommandIsForgotten) {
+  for (const std::uint8_t level : {commands::kThirdLevel, commands::kFourthLevel}) {
+    store::Store store({.databases = 1});
+    store.set_feature_level(level);
+    replica::SkippedCommands skipped;
+    const replica::CommandHeader header{.id = commands::CommandId::kEval};
+    const auto skip = [&](std::uint64_t index, std::uint64_t clock_ms) {
+      const std::string script = std::to_string(index);
+      store.begin_entry(index, clock_ms);
+      skipped.add(store, {{index, 0}, false}, header, std::vector<std::string_view>{"EVAL", script});
+      skipped.confirm(store, {index, 0}, clock_ms);
+    };
+    for (std::uint64_t index = 1; index <= 100; ++index) skip(index, 1000);
+    EXPECT_EQ(skipped.count_refused(1000), level == commands::kThirdLevel ? 64U : 100U);
+    skip(101, 4'000'000);
+    EXPECT_EQ(skipped.recent().size(), 64U);
+  }
 }
 
 TEST_F(Poison, ACommandLargerThanAnEntryIsSkippedAndKeptWhole) {

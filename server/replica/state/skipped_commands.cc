@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/little_endian.h"
 #include "resp/number.h"
+#include "server/commands/feature_level.h"
 
 namespace redraft::replica {
 namespace {
@@ -104,7 +105,13 @@ void SkippedCommands::add(store::Store& store, const SkipDecision& decision, con
   ++total_;
   recent_.push_back({decision, header.id, fingerprint_of(header, arguments)});
   // A skipped command stays in the list until its decision's entry is applied, because `contains` must find it then.
-  while (recent_.size() > kSkippedKept && recent_.front().decided_ms != 0) recent_.erase(recent_.begin());
+  // From level 4 it also stays while it is refused, or a client that retries many commands in turn would crash the
+  // nodes forever. The list remains short, because each of its commands has caused an outage within the last hour.
+  const auto may_forget = [&](const Skipped& oldest) {
+    const bool is_refused = store.clock_ms() < refused_until_ms(oldest);
+    return oldest.decided_ms != 0 && !(is_refused && store.feature_level() >= commands::kFourthLevel);
+  };
+  while (recent_.size() > kSkippedKept && may_forget(recent_.front())) recent_.erase(recent_.begin());
   save(store);
 }
 
