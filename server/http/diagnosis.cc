@@ -147,7 +147,10 @@ class Diagnosis {
   }
 
   void check_halt() {
-    if (info_.number("raft_halted") != 0) {
+    if (info_.text("raft_halted_command") == "(diverged)") {
+      add(Severity::kSevere, "This node is halted and serves no data: its data had diverged from the majority's.",
+          "No action is needed while another member is up: the node fetches that member's snapshot.");
+    } else if (info_.number("raft_halted") != 0) {
       add(Severity::kSevere,
           fmt::format("This node is halted and serves no data: the command '{}' at log index {} crashes it.",
                       info_.text("raft_halted_command"), info_.text("raft_halted_index")),
@@ -156,6 +159,10 @@ class Diagnosis {
   }
 
   void check_skipped_commands() {
+    if (info_.number("raft_refused_reads") > 0) {
+      add(Severity::kWarning, "A read has crashed a node, and the cluster refuses the same read for an hour.",
+          "Please report the bug, with the server log of that node.");
+    }
     if (info_.number("raft_refused_commands") > 0) {
       add(Severity::kWarning,
           fmt::format("The cluster has skipped a command that crashes nodes, at log index {}, and refuses the same "

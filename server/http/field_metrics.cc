@@ -201,6 +201,8 @@ constexpr auto kRaftFields = std::to_array<FieldMetric>({
      "Commands that the cluster has skipped because they crash nodes."},
     {"raft_refused_commands", "redraft_refused_commands", "gauge",
      "Commands that were skipped within the last hour and are still refused."},
+    {"raft_refused_reads", "redraft_refused_reads", "gauge",
+     "Reads that have crashed a node within the last hour and are still refused."},
 });
 
 constexpr auto kArchiveFields = std::to_array<FieldMetric>({

@@ -13,10 +13,13 @@
 #include <cstdlib>
 #include <exception>
 #include <initializer_list>
+#include <optional>
 #include <string_view>
 
 #include "base/check.h"
+#include "server/net/keepalive_thread.h"
 #include "server/net/signal_stack.h"
+#include "server/replica/group/poison_reads.h"
 #include "server/replica/state/logged_command.h"
 #include "server/replica/version.h"
 
@@ -80,10 +83,20 @@ void write_report(std::string_view signal_name) {
     write_line(fd, {"No command from the Raft log was being applied"});
   }
   if (reported_record->record().indexing().running()) write_line(fd, {"Updating a search index"});
+  const commands::CommandId read = reported_record->record().reads().running.read.command;
+  if (read != commands::CommandId::kNone) write_line(fd, {"Running the read '", replica::logged_name(read), "'"});
   write_line(fd, {"Stack trace:"});
   std::array<void*, 64> frames{};
   backtrace_symbols_fd(frames.data(), backtrace(frames.data(), static_cast<int>(frames.size())), fd);
   write_line(fd, {"=== REDRAFT BUG REPORT END ==="});
+}
+
+// Tells the next process and the peers to refuse the read that is running on this thread, if there is one.
+void blame_running_read() {
+  static std::optional<replica::RunningRead::Frame> frame;
+  if (reported_record->record().indexing().running()) return;
+  frame = replica::RunningRead::blame();
+  if (frame) KeepaliveThread::send_last_frame({frame->data(), frame->size()});
 }
 
 void on_fatal_signal(int number, siginfo_t* info, void* /*context*/) {
@@ -92,7 +105,11 @@ void on_fatal_signal(int number, siginfo_t* info, void* /*context*/) {
   const FatalSignal& fatal = *std::ranges::find(fatal_signals, number, &FatalSignal::number);
   constexpr unsigned kReportTimeout_s = 10;
   alarm(kReportTimeout_s);  // SIGALRM ends a process whose report hangs
-  if (!reporting.test_and_set()) write_report(fatal.name);
+  if (!reporting.test_and_set()) {
+    // A signal from another process, such as a watchdog, says no more about the running read than SIGKILL does.
+    if (is_fault || info->si_pid == getpid()) blame_running_read();
+    write_report(fatal.name);
+  }
   // Restore the previous signal action, which ends the process with the usual status and core dump. After a fault, the
   // faulting instruction raises the signal again when this handler returns.
   sigaction(number, &fatal.previous, nullptr);

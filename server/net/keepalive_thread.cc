@@ -18,6 +18,13 @@ namespace {
 // heartbeats are hardly late.
 constexpr std::uint64_t kSamplePeriodMax_us = 25'000;
 
+// A crashing process waits this long for its last frame to be sent.
+constexpr int kLastFrameWait_ms = 250;
+
+std::atomic<int> keepalive_threads{0};
+std::string_view last_frame;
+std::atomic<bool> last_frame_is_due{false};
+
 clockid_t cpu_clock_of_this_thread() {
   clockid_t clock = 0;
   ensure(pthread_getcpuclockid(pthread_self(), &clock) == 0, "a running thread has a CPU-time clock");
@@ -31,7 +38,11 @@ void KeepaliveThread::set_keepalives(std::vector<replica::Keepalive> keepalives)
   keepalives_ = std::move(keepalives);
   if (thread_.joinable() || stopped_ || keepalives_.empty() || options_.limit_us == 0) return;
   watch_this_thread();
-  thread_ = std::thread([this] { run(); });
+  thread_ = std::thread([this] {
+    ++keepalive_threads;
+    run();
+    --keepalive_threads;
+  });
   pthread_setname_np(thread_.native_handle(), "keepalive");
 }
 
@@ -57,6 +68,23 @@ StallDetector::Sample KeepaliveThread::sample() const {
           .cpu_ns = static_cast<std::uint64_t>(cpu.tv_sec) * 1'000'000'000 + static_cast<std::uint64_t>(cpu.tv_nsec)};
 }
 
+void KeepaliveThread::send_last_frame(std::string_view frame) {
+  last_frame = frame;
+  last_frame_is_due = true;
+  const timespec millisecond{.tv_sec = 0, .tv_nsec = 1'000'000};
+  for (int waited_ms = 0; waited_ms < kLastFrameWait_ms && last_frame_is_due && keepalive_threads != 0; ++waited_ms) {
+    nanosleep(&millisecond, nullptr);
+  }
+}
+
+void KeepaliveThread::serve_last_frame() {
+  std::vector<replica::Keepalive> frames;
+  for (const replica::Keepalive& keepalive : keepalives_) {
+    if (keepalive.takes_poison_reads) frames.push_back({keepalive.link, std::string(last_frame)});
+  }
+  if (network_.try_send_keepalives(frames)) last_frame_is_due = false;
+}
+
 void KeepaliveThread::run() {
   using State = StallDetector::State;
   const std::chrono::microseconds period(std::min(options_.interval_us / 2, kSamplePeriodMax_us));
@@ -66,6 +94,7 @@ void KeepaliveThread::run() {
 
   std::unique_lock lock(mutex_);
   while (!wake_.wait_for(lock, period, [this] { return stopped_; })) {
+    if (last_frame_is_due) serve_last_frame();
     const std::uint64_t stalled_us = detector.stalled_us();
     const StallDetector::Sample now = sample();
     const State state = detector.observe(now);

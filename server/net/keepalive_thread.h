@@ -6,6 +6,7 @@
 #include <condition_variable>
 #include <cstdint>
 #include <mutex>
+#include <string_view>
 #include <thread>
 #include <vector>
 
@@ -43,8 +44,13 @@ class KeepaliveThread {
   // Records that the event loop has just handled its peers' messages.
   void note_progress() { progress_.store(progress_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed); }
 
+  // Has the keepalive thread, if there is one, send `frame` to the peers that take it, and waits briefly for that. For
+  // the handler of a fatal signal, on any thread. `frame` must stay valid until the process ends.
+  static void send_last_frame(std::string_view frame);
+
  private:
   void run();
+  void serve_last_frame();
   [[nodiscard]] StallDetector::Sample sample() const;
 
   PeerNetwork& network_;

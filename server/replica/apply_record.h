@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "server/commands/command_id.h"
+#include "server/replica/read_record.h"
 #include "server/search/indexing_record.h"
 
 namespace redraft::replica {
@@ -41,7 +42,11 @@ class ApplyRecord {
     furthest_step_ = std::max(furthest_step_, step);
     // A search in a transaction indexes the keys that it finds changed. A crash there is not the transaction's fault.
     const bool was_indexing = indexing_.begin_process(stopped_cleanly_ != 0);
-    if (is_running(step) && !was_indexing) {
+    // A read runs in the middle of an entry if the next command of its connection is applied. A crash is then not that
+    // command's fault, and a crash in the indexer is not the fault of the search that has waited for it.
+    if (was_indexing) reads_.running = {};
+    const bool was_reading = reads_.begin_process();
+    if (is_running(step) && !was_indexing && !was_reading) {
       crashes_ = step == crash_step_ ? crashes_ + 1 : 1;
       crash_step_ = step;
       crash_command_ = command_;
@@ -49,6 +54,7 @@ class ApplyRecord {
       // After a clean shutdown, the crashing command gets one more try: the operator may have installed a fix or added
       // memory.
       crashes_ = std::min(crashes_, kCrashesMax - 1);
+      needs_snapshot_ = 0;  // the way out if no member is left that could send one
     }
     step_ = 0;
     stopped_cleanly_ = 0;
@@ -102,6 +108,16 @@ class ApplyRecord {
     return untracked || std::max(furthest_step_, step) > (place.index << kStepBits | (2 * place.position + 1));
   }
 
+  // ---- Divergence
+
+  // True from the start that has discarded a diverged state until a peer's snapshot has replaced that state.
+  [[nodiscard]] bool needs_snapshot() const { return needs_snapshot_ != 0; }
+  void set_needs_snapshot(bool needs) { needs_snapshot_ = needs ? 1 : 0; }
+
+  // ---- Reads
+
+  [[nodiscard]] ReadRecord& reads() { return reads_; }
+
   // ---- Search indexes
 
   [[nodiscard]] search::IndexingRecord& indexing() { return indexing_; }
@@ -125,7 +141,7 @@ class ApplyRecord {
   }
 
  private:
-  static constexpr std::uint64_t kVersion = 2;
+  static constexpr std::uint64_t kVersion = 3;
   static constexpr std::uint64_t kUnknown = ~std::uint64_t{0};
   static constexpr std::uint64_t kNodeSlots = 64;
   // A step is a position in applying the log, packed into one word so that a kill cannot tear it. The high bits hold
@@ -160,7 +176,9 @@ class ApplyRecord {
   std::uint64_t untracked_term_ = kUnknown;
   std::uint64_t untracked_index_ = kUnknown;
   std::array<std::uint64_t, kNodeSlots> sent_index_{};
+  std::uint64_t needs_snapshot_ = 0;
   search::IndexingRecord indexing_;
+  ReadRecord reads_;
 };
 
 }  // namespace redraft::replica

@@ -53,6 +53,7 @@ struct LinkId {
 struct Keepalive {
   LinkId link;
   std::string header;
+  bool takes_poison_reads = false;  // the peer's release knows the frame of RunningRead::blame
 };
 
 struct PeerAddress {
@@ -125,7 +126,7 @@ class Host {
 
   // The record of this process, in memory that outlives it; null if this host has none. Asked once, at the start.
   [[nodiscard]] virtual ApplyRecord* apply_record() { return nullptr; }
-  // DEBUG POISON is being applied. Returns only if this host lets the process survive.
+  // DEBUG POISON is being applied, or a read has met its word. Returns only if this host lets the process survive.
   virtual void crash(CrashKind /*kind*/) {}
 
   // Serves peers, disk completions and timers without applying anything: called about every millisecond by long work.

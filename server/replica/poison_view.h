@@ -32,6 +32,7 @@ struct PoisonView {
   std::uint64_t skipped = 0;        // commands that the cluster has ever skipped
   std::uint64_t last_skipped_index = 0;
   std::uint64_t refused = 0;  // skipped commands that are still refused when a client sends them again
+  std::uint64_t refused_reads = 0;
 };
 
 }  // namespace redraft::replica::local

@@ -89,17 +89,18 @@ void Indexes::begin_index(Entry& entry, Definition definition) {
   if (entry.index != nullptr) garbage_.push_back(std::move(entry.index));
   entry.index = std::make_unique<Index>(std::move(definition), breather_);
   entry.index_id = ++last_id_;
-  entry.abandoned = false;
+  entry.abandoned = all_suspended_;
   entry.poison_key.reset();
   entry.in_pass = entry.wanted = {};
   counted_bytes_ += entry.index->memory();
-  if (store_->counts(0).keys == 0) return;
+  if (all_suspended_ || store_->counts(0).keys == 0) return;
   entry.wanted.add({0, store::kSlotCount - 1});
   pass_is_wanted_ = true;
 }
 
 void Indexes::rebuild_all() {
   all_keys_changed_ = false;
+  all_suspended_ = record_->suspends_all();
   forget_changes();
   departed_.clear();
   pass_slots_.clear();
@@ -241,7 +242,7 @@ void Indexes::catch_up() {
   // A failed allocation would leave an index that silently lacks a key.
   const OnOutOfMemory no_recovery(OnOutOfMemory::kAbort);
   if (catalog_changes_ != store_->search_record_changes()) adopt_catalog();
-  if (all_keys_changed_) rebuild_all();
+  if (all_keys_changed_ || (all_suspended_ && !record_->has_crashes())) rebuild_all();
   if (!changed_.empty()) {
     for (const std::string* const name : change_order_) update(*name);
     forget_changes();
@@ -321,6 +322,11 @@ Result<Indexes::View> Indexes::find(std::string_view name) const {
   if (found == entries_.end()) return Error{ErrorCode::kNotFound, std::string(kUnknownIndexError)};
   const Entry& entry = found->second;
   if (entry.index == nullptr) return decode_definition(entry.stored).error();
+  if (all_suspended_) {
+    return Error{ErrorCode::kInvalid,
+                 "POISON All indexes are suspended, because indexing has crashed this node repeatedly. Remove the "
+                 "cause, and run CLUSTER POISON ALLOW"};
+  }
   if (entry.poison_key) {
     return Error{ErrorCode::kInvalid, "POISON The index is suspended, because indexing the key " +
                                           quoted_excerpt(*entry.poison_key) +
@@ -336,6 +342,11 @@ Result<Indexes::View> Indexes::find(std::string_view name) const {
 std::size_t Indexes::incomplete_count() const {
   return static_cast<std::size_t>(std::ranges::count_if(
       entries_, [this](const auto& entry) { return entry.second.abandoned || !is_complete(entry.second); }));
+}
+
+std::size_t Indexes::suspended_count() const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      entries_, [this](const auto& entry) { return all_suspended_ || entry.second.poison_key.has_value(); }));
 }
 
 std::size_t Indexes::memory() const {

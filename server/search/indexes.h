@@ -59,10 +59,11 @@ class Indexes final : private store::KeyObserver {
   void complete(std::string_view name);
 
   // `name` is no alias. Fails if there is no such index, if this release cannot read its definition, if the index did
-  // not fit into this node's memory, or if it covers a poison value.
+  // not fit into this node's memory, or if it is suspended after crashes of the indexer.
   [[nodiscard]] Result<View> find(std::string_view name) const;
   [[nodiscard]] std::size_t count() const { return entries_.size(); }
   [[nodiscard]] std::size_t incomplete_count() const;
+  [[nodiscard]] std::size_t suspended_count() const;
   // Returns an estimate in bytes, which includes the indexes that are being freed.
   [[nodiscard]] std::size_t memory() const;
 
@@ -72,7 +73,7 @@ class Indexes final : private store::KeyObserver {
     std::unique_ptr<Index> index;  // null if the definition is unreadable
     std::uint64_t definition_id = 0;
     std::uint64_t index_id = 0;
-    bool abandoned = false;  // it did not fit or covers a poison value, and stays empty until it is rebuilt
+    bool abandoned = false;  // it did not fit or is suspended, and stays empty until it is rebuilt
     std::optional<std::string> poison_key;
     store::SlotSet in_pass;  // the slots whose keys the current pass adds to this index
     store::SlotSet wanted;   // the same for the next pass
@@ -114,6 +115,7 @@ class Indexes final : private store::KeyObserver {
   IndexingRecord unshared_record_;  // used until `use_record` is called
   IndexingRecord* record_ = &unshared_record_;
   bool has_suspended_ = false;  // an entry may have a poison key
+  bool all_suspended_ = false;  // IndexingRecord::suspends_all, as of the last `rebuild_all`
   store::Store* store_ = nullptr;
   std::map<std::string, Entry, std::less<>> entries_;
   std::map<std::string, std::vector<Entry*>, std::less<>> by_prefix_;

@@ -15,3 +15,6 @@ set_target_properties(failing_calls PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_
 add_library(crashing_stemmer SHARED crashing_stemmer.c)
 target_link_libraries(crashing_stemmer PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(crashing_stemmer PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+add_library(wrong_strtod SHARED wrong_strtod.c)
+target_link_libraries(wrong_strtod PRIVATE ${CMAKE_DL_LIBS})
+set_target_properties(wrong_strtod PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

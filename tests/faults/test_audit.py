@@ -84,6 +84,18 @@ class Audit(unittest.TestCase):
             self.put_right(cluster, victim)
             self.assertEqual(cluster.term_and_leader(), before, "nobody else was disturbed")
 
+    def test_a_replay_of_the_log_diverges_again(self):
+        with Cluster(3, environments=[{}, {}, {"LD_PRELOAD": str(BUILD / "libwrong_strtod.so")}]) as cluster:
+            victim = cluster.nodes[2]
+            with cluster.connect() as connection:
+                connection.ask("EVAL", "redis.call('SET', KEYS[1], tonumber(ARGV[1]) * 2)", 1, "twice", "1234.5")
+            wait_for(lambda: stale(victim, "twice") == b"2471", "the wrong value")
+            audit(cluster)
+            wait_for(lambda: said(victim, "no longer halted"), "a peer's snapshot")
+            cluster.wait_equal()
+            self.assertEqual(stale(victim, "twice"), b"2469")
+            self.assertEqual(victim.log.read_text().count("this node's data has diverged"), 1)
+
     def test_the_leader_differs(self):
         with Cluster() as cluster:
             fill(cluster)

@@ -5,6 +5,7 @@ import unittest
 
 from cluster import BUILD, Cluster, wait_for
 from damage import said
+from resp import Closed
 from test_poison import RECOVERY_BOUND, Supervisor, raft_info, send_poison
 
 BUGGY = {"LD_PRELOAD": str(BUILD / "libcrashing_stemmer.so")}
@@ -32,6 +33,10 @@ class PoisonValues(unittest.TestCase):
     def ask(self, *words):
         with self.cluster.connect() as connection:
             return connection.ask(*words)
+
+    def call(self, *words):
+        with self.cluster.connect() as connection:
+            return connection.call(*words)
 
     def wait_suspended(self):
         wait_for(lambda: all(is_suspended(node) for node in self.cluster.nodes), "suspended index", RECOVERY_BOUND)
@@ -73,6 +78,42 @@ class PoisonValues(unittest.TestCase):
             node.environment = {}
         self.cluster.start()
         self.wait_found([*keys, b"good"])
+
+    def test_many_poison_values_suspend_all_indexes(self):
+        names = [f"index{number}" for number in range(40)]
+        for name in names:
+            self.ask("HSET", f"{name}:key", "body", "poisonous")
+        creations = [("FT.CREATE", name, "PREFIX", 1, f"{name}:", "SCHEMA", "body", "TEXT") for name in names]
+
+        def all_suspended(node):
+            with node.connect(timeout=2) as connection:
+                return connection.info("search").get("search_suspended_indexes") == "41"
+
+        with Supervisor(self.cluster.nodes) as supervisor:
+            send_poison(self.cluster, *creations)
+            for creation in creations:  # again, because a crash may have closed the connection
+                wait_for(lambda creation=creation: b"exists" in self.call(*creation).value, "index", RECOVERY_BOUND)
+            wait_for(lambda: all(map(all_suspended, self.cluster.nodes)), "suspended indexes", RECOVERY_BOUND)
+        self.assertEqual(supervisor.statuses, {-signal.SIGABRT: 18})
+        self.cluster.wait_leader()
+        self.assertRegex(self.call("FT.SEARCH", "tags", "*").value, b"^POISON All indexes are suspended")
+        self.assertTrue(all(said(node, "all indexes are suspended") for node in self.cluster.nodes))
+
+        self.assertEqual(self.ask("DEL", *(f"{name}:key" for name in names)), 40)
+        self.cluster.wait_equal()
+        self.ask("CLUSTER", "POISON", "ALLOW")
+        self.wait_found([b"good"], "tags")
+
+    def test_a_search_that_crashes_a_node_is_refused_by_the_others(self):
+        self.ask(*CREATE)
+        self.wait_found([b"good"])
+        victim, other = self.cluster.followers()
+        self.assertRaises(Closed, victim.connect().call, "FT.SEARCH", "words", "poisonous")
+        for node in (self.cluster.wait_leader(), other):
+            wait_for(lambda node=node: raft_info(node)["raft_refused_reads"] == "1", "the refusal")
+            with node.connect() as connection:
+                self.assertRegex(connection.call("FT.SEARCH", "words", "poisonous").value, b"^POISON The same read")
+            self.assertEqual(search(node).plain(), [1, b"good"])
 
     def test_a_transaction_that_searches_is_not_skipped(self):
         self.ask(*CREATE)

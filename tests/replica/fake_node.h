@@ -193,6 +193,7 @@ class FakeNode final : public Actions {
   std::string populated;
   void log_poison(Session&, std::span<const std::string_view> arguments) override { poisoned = arguments[2]; }
   std::string poisoned;
+  void allow_poison_reads() override {}
   void skip_halting_command(Session&, std::uint64_t index) override { skipped_index = index; }
   std::uint64_t skipped_index = 0;
   Result<std::string> describe_halt() const override {

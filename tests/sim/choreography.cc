@@ -163,7 +163,19 @@ void World::rot_memory() {
   }
   node->replica().store()->set_string(0, std::string(kCanary), "rotten", 0);
   memory_rotten_ = true;
+  if (plan_.seed % 2 == 0 && node->replica().raft() != nullptr) {
+    replayed_rot_ = {node->id(), node->replica().raft()->applied_index().value + 1};
+  }
   trace_.note(schedule_.now_us(), "memory", node->id());
+}
+
+// The wrong value comes from a bug in applying one entry, so only a snapshot that includes the entry is free of it.
+void World::rot_memory_again(Node& node) {
+  const raft::Raft* const raft = node.replica().raft();
+  if (node.id() != replayed_rot_.node || raft == nullptr) return;
+  if (raft->snapshot_index().value < replayed_rot_.index && raft->applied_index().value >= replayed_rot_.index) {
+    node.replica().store()->set_string(0, std::string(kCanary), "rotten", 0);
+  }
 }
 
 // Audits find it and put it right, whoever had it: all nodes have the value that was written.

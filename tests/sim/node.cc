@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "raft/raft.h"
+#include "server/replica/group/poison_reads.h"
 #include "server/replica/peers/peer_frames.h"
 #include "server/replica/peers/peer_status.h"
 
@@ -18,7 +19,9 @@ constexpr std::size_t kLogLinesKept = 40;
 constexpr std::size_t kReadMax = 65536;
 
 // Thrown through the replica, which is destroyed without another call.
-struct Crash {};
+struct Crash {
+  replica::ApplyRecord record;  // as the process left it, because unwinding the stack changes it
+};
 
 // A status whose sender knows the logical clock.
 bool tells_clock(std::string_view frame) {
@@ -290,11 +293,12 @@ void Node::finish_turn() {
   const std::uint64_t life = life_;
   for (replica::Session* session : std::exchange(gone_, {})) replica_->client_closed(*session);
   for (Action& action : std::exchange(turn_actions_, {})) action();
-  serve_clients();
   try {
+    serve_clients();
     replica_->end_turn();
-  } catch (const Crash&) {
+  } catch (const Crash& crash) {
     end_process(false);
+    apply_record_ = crash.record;
     return watcher_.ended(*this, "poisoned");
   }
   flush_clients();
@@ -347,8 +351,12 @@ void Node::serve_peers_and_disk() {
   }
 }
 
-void Node::crash(replica::CrashKind /*kind*/) {
-  if (watcher_.dies_of_poison(*this)) throw Crash();
+void Node::crash(replica::CrashKind kind) {
+  const bool in_read = apply_record_.reads().running.read.command != commands::CommandId::kNone;
+  if (!in_read && !watcher_.dies_of_poison(*this)) return;
+  // The frame for the peers is always lost here, which is the worst case.
+  if (kind != replica::CrashKind::kKill) replica::RunningRead::blame();
+  throw Crash{apply_record_};
 }
 
 void Node::pump() {

@@ -143,6 +143,7 @@ void World::started(Node& node, const replica::Recovered& recovered) {
 void World::turn_over(Node& node) {
   // It did not need the damaged bytes, or its peers have repaired it.
   if (damage_.node == node.id() && node.replica().raft() != nullptr && node.replica().raft()->may_vote()) damage_ = {};
+  rot_memory_again(node);
   if (Verdict broken = observer.turn_over(node)) break_off(*broken);
   if (Verdict broken = progress_.turn_over(node, schedule_.now_us())) break_off(*broken);
   if (!observer.was_elected) return;

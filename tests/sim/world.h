@@ -228,6 +228,8 @@ class World final : public Node::Watcher {
   [[nodiscard]] const Verdict& broken() const { return broken_; }
   void break_off(const std::string& what);
   Observer observer;
+  // Without a Poisoner: called when a node applies DEBUG POISON, and returns whether that node dies.
+  std::function<bool(Node&)> on_poison = [](Node&) { return true; };
 
   // Node::Watcher
   void started(Node& node, const replica::Recovered& recovered) override;
@@ -242,7 +244,7 @@ class World final : public Node::Watcher {
   void client_known(Node& node, std::uint64_t number, std::uint64_t log_connection) override;
   void read_ran(Node& node, std::uint64_t number, std::uint64_t request, const replica::ReadPlace& place) override;
   void lost_process(Node& node) override { observer.lost_process(node); }
-  bool dies_of_poison(Node& node) override { return poisoner_ == nullptr || poisoner_->kills(node); }
+  bool dies_of_poison(Node& node) override { return poisoner_ != nullptr ? poisoner_->kills(node) : on_poison(node); }
 
  private:
   [[nodiscard]] replica::Settings settings_of(std::uint64_t node) const;
@@ -299,6 +301,7 @@ class World final : public Node::Watcher {
   void deafen(Node& node);
   void forget_everything();
   void rot_memory();
+  void rot_memory_again(Node& node);
   void await_right_memory();
   void restore_old_copy();
   void throw_away_copy(Node& node);
@@ -362,10 +365,14 @@ class World final : public Node::Watcher {
   bool copied_ = false;
   std::uint64_t on_a_copy_ = 0;  // the machine that runs on an old copy: its boot number was another process's
   bool memory_rotten_ = false;
+  struct {
+    std::uint64_t node = 0;   // 0: a replay of the log does not reproduce the wrong value
+    std::uint64_t index = 0;  // the entry that gives this node the wrong value
+  } replayed_rot_;
   std::vector<bool> enrolled_;         // by machine: its process is to run
   std::set<std::uint64_t> to_forget_;  // members whose directory is gone
   std::unique_ptr<Client> operator_;
-  std::unique_ptr<Poisoner> poisoner_;  // null: every node dies of DEBUG POISON
+  std::unique_ptr<Poisoner> poisoner_;  // null: `on_poison` decides
   std::uint64_t changes_asked_ = 0;
   std::uint64_t change_open_until_us_ = 0;  // what was asked for may yet be proposed
   std::uint64_t changes_made_ = 0;

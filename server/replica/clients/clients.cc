@@ -304,6 +304,7 @@ void Clients::slots_left(const store::SlotSet& slots) {
 void Clients::poisoned(Arguments arguments) {
   const std::optional<DebugPoison> poison = DebugPoison::parse(arguments);
   if (!poison || poison->spared_node == self_.node || (poison->on_replay && !state_.replaying())) return;
+  if (poison->read_word) return group_.poison().reads().set_trap(*poison->read_word, poison->kind);
   host_.crash(poison->kind);
 }
 

@@ -409,7 +409,8 @@ bool CrossShardCommands::run_read(Session& session, Request& request, Arguments 
     }
     store.begin_read(context.clock_ms);
     try {
-      commands::execute(context);
+      const RunningRead read(group_.poison().reads(), request.command->id, session.db, arguments);
+      read.refused() ? writer.error(PoisonReads::kError) : commands::execute(context);
     } catch (const std::exception& error) {  // a read has changed nothing except this reply
       reply.clear();
       writer.error(std::string("ERR ") + error.what());

@@ -67,6 +67,18 @@ void repeat_select(Session& session, const StateMachine& state) {
   }
 }
 
+// Returns the error if the command's function libraries must not be logged. The trial runs their code like a read.
+std::string_view try_loading_libraries(Group& group, const Session& session, const Command& command,
+                                       Dispatcher::Arguments arguments) {
+  if (command.id != CommandId::kFunctionLoad && command.id != CommandId::kFunctionRestore) return {};
+  const RunningRead trial(group.poison().reads(), command.id, session.db, arguments);
+  if (trial.refused()) return PoisonReads::kError;
+  StateMachine& state = group.state();
+  const bool in_time =
+      commands::libraries_load_in_time(command, arguments, state.scripts(), group.feature_level(), state.breather());
+  return in_time ? std::string_view() : commands::kLoadTimeout;
+}
+
 bool is_id_of_proxy(const Session& session, std::span<const std::string_view> client_once) {
   return session.proxy.link != nullptr && !session.transaction.open && client_once.size() == 3 &&
          client_once[2].find(kProxyIdTag) != std::string_view::npos && IdempotencyTable::read(client_once[2]);
@@ -174,10 +186,9 @@ bool Dispatcher::route(Session& session, Arguments arguments) {
     return refusals_.refuse(session, command, MinReplicas::kError);
   }
   // Loading a function library has a time limit. As in Redis, libraries from the source of REPLICAOF are exempt.
-  if ((command->categories & commands::kScripting) != 0 && group_.leading() && !by_own_name &&
-      !commands::libraries_load_in_time(*command, arguments, state_.scripts(), group_.feature_level(),
-                                        state_.breather())) {
-    return refusals_.refuse(session, command, commands::kLoadTimeout);
+  if ((command->categories & commands::kScripting) != 0 && group_.leading() && !by_own_name) {
+    const std::string_view why = try_loading_libraries(group_, session, *command, arguments);
+    if (!why.empty()) return refusals_.refuse(session, command, why);
   }
   if (command->id == CommandId::kClientOnce) return dispatch_client_once(session, *command, arguments);
   if (!session.idempotency_key.empty()) {

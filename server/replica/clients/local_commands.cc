@@ -83,7 +83,12 @@ void LocalCommands::run(Session& session, const Command& command, Arguments argu
   const Pushes::Running running(pushes_);
   const std::size_t begin = session.output().size();
   const std::uint64_t begin_ns = host_.measure_ns();
-  call_handler(session, command, arguments, reply, false);
+  if (command.is(commands::kAdmin) || command.is(commands::kNoAuth)) {
+    call_handler(session, command, arguments, reply, false);  // an operator must always be able to log in and to act
+  } else {
+    const RunningRead read(group_.poison().reads(), command.id, session.db, arguments);
+    read.refused() ? reply.error(PoisonReads::kError) : call_handler(session, command, arguments, reply, false);
+  }
   const std::uint64_t took_ns = output_.executed(session, command, arguments, begin_ns, session.output_from(begin));
   output_.count_errors(session, begin);
   if (session.silent) session.output().resize(begin);

@@ -191,7 +191,10 @@ bool ReadRunner::execute(Session& session, Pending& head, Arguments arguments, c
   try {
     // A failed allocation throws and fails only this read, even if the read runs between two commands of an entry.
     const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);
-    if (head.command->id == commands::CommandId::kExec) {
+    const RunningRead read(group_.poison().reads(), head.command->id, head.db, arguments);
+    if (read.refused()) [[unlikely]] {
+      session.writer().error(PoisonReads::kError);
+    } else if (head.command->id == commands::CommandId::kExec) {
       state_.run_transaction(context);
       if (!state_.scripts().wants_log()) session.db = context.db;
     } else if (!refuse_if_denied(session, head, arguments)) {

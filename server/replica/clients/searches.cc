@@ -33,7 +33,17 @@ bool Searches::run(Session& session, Pending& head, Arguments arguments) {
   std::uint64_t earlier_ns = 0;
   try {
     const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);
-    if (!answer(session, head, arguments, earlier_ns)) return false;
+    PoisonReads& poison_reads = group_.poison().reads();
+    const PoisonReads::SlicedRead read = poison_reads.identify(head.command->id, head.db, arguments);
+    // DEBUG POISON ends the node in a slice of the scan, which is the harder case to recover from.
+    const PoisonReads::SlicedRead here{read.id, read.trapped && !commands::scans_index(head.command->id)};
+    const RunningRead slice(poison_reads, here);
+    if (slice.refused()) {
+      session.writer().error(PoisonReads::kError);
+    } else if (!answer(session, head, arguments, read, earlier_ns)) {
+      return false;
+    }
+    poison_reads.completed(read.id);
   } catch (const std::exception& error) {
     session.output().resize(begin);
     session.writer().error(std::string("ERR ") + error.what());
@@ -44,7 +54,8 @@ bool Searches::run(Session& session, Pending& head, Arguments arguments) {
 }
 
 // `work_ns` receives the time that was spent on the search before this call.
-bool Searches::answer(Session& session, Pending& head, Arguments arguments, std::uint64_t& work_ns) {
+bool Searches::answer(Session& session, Pending& head, Arguments arguments, const PoisonReads::SlicedRead& read,
+                      std::uint64_t& work_ns) {
   resp::Writer& reply = session.writer();
   if (head.db != 0) return reply.error(commands::kSearchDatabaseError), true;
   if (commands::is_removed_shard(state_.store()->shards())) return reply.error(commands::kRemovedShardError), true;
@@ -58,7 +69,7 @@ bool Searches::answer(Session& session, Pending& head, Arguments arguments, std:
     return !*outcome && outcome->error().code == IndexScan::kOutdated;
   };
   if (found == running_.end() || (found->second.outcome && is_outdated(found->second.outcome))) {
-    const Status begun = begin(session, head.command->id, arguments);
+    const Status begun = begin(session, read, arguments);
     if (!begun) return reply.error(begun.error().message), true;
     found = running_.find(session.id());
   }
@@ -77,13 +88,15 @@ bool Searches::answer(Session& session, Pending& head, Arguments arguments, std:
   return true;
 }
 
-Status Searches::begin(const Session& session, commands::CommandId id, Arguments arguments) {
+Status Searches::begin(const Session& session, const PoisonReads::SlicedRead& read, Arguments arguments) {
+  const commands::CommandId id = read.id.command;
   Result<commands::PreparedSearch> search =
       commands::prepare_search(*state_.store(), indexes(), id, arguments, scans_.bytes_max());
   if (!search) return search.error();
   Running& running = running_[session.id()];
   running.outcome.reset();
   running.search = *std::move(search);
+  running.read = read;
   const std::uint64_t timeout_ms = std::min(running.search.request->timeout_ms(), kSearchTimeoutMax_ms);
   if (timeout_ms != 0 && running.until_us == 0) running.until_us = now_.monotonic_us + timeout_ms * 1000;
   running.is_sole = gatherer() == nullptr;
@@ -93,7 +106,7 @@ Status Searches::begin(const Session& session, commands::CommandId id, Arguments
     shards->gather(session.id(),
                    commands::resolved_search(*state_.store(), id, running.search.index, arguments, storage));
   } else {
-    running.job = scans_.scan_and_merge(running.search, receiver(session.id()));
+    running.job = scans_.scan_and_merge(running.search, read, receiver(session.id()));
   }
   return Done{};
 }
@@ -113,7 +126,7 @@ void Searches::gathered(SessionId session, Result<std::vector<std::string>> resu
   const auto found = running_.find(session);
   if (found == running_.end() || !std::exchange(found->second.gathering, false)) return;
   if (!results) return receiver(session)(results.error(), 0);
-  found->second.job = scans_.merge(found->second.search, *std::move(results), receiver(session));
+  found->second.job = scans_.merge(found->second.search, found->second.read, *std::move(results), receiver(session));
 }
 
 void Searches::restart(SessionId session_id) {

@@ -60,6 +60,7 @@ class Searches {
  private:
   struct Running {
     commands::PreparedSearch search;
+    PoisonReads::SlicedRead read;
     SearchScans::Id job = 0;
     bool is_sole = false;  // only this shard is searched
     bool gathering = false;
@@ -69,8 +70,9 @@ class Searches {
     std::optional<Result<std::unique_ptr<search::Merge>>> outcome;
   };
 
-  [[nodiscard]] bool answer(Session& session, Pending& head, Arguments arguments, std::uint64_t& work_ns);
-  [[nodiscard]] Status begin(const Session& session, commands::CommandId id, Arguments arguments);
+  [[nodiscard]] bool answer(Session& session, Pending& head, Arguments arguments, const PoisonReads::SlicedRead& read,
+                            std::uint64_t& work_ns);
+  [[nodiscard]] Status begin(const Session& session, const PoisonReads::SlicedRead& read, Arguments arguments);
   [[nodiscard]] SearchScans::Merged receiver(SessionId session);
   void stop_work(SessionId session, Running& running);
   void time_out();

@@ -138,6 +138,7 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   restored.restart_log = !contents->leads_to_snapshot();
   restored.may_vote = mark_->repair() == Repair::kNone;
   recovered->repair = mark_->repair();
+  recovered->diverged = diverged;
   recovered->log_bytes = log_->size_on_disk();
   recovered->log_room = retention_.room();
   return recovered;

@@ -86,6 +86,7 @@ struct Recovered {
   std::uint64_t log_bytes = 0;
   std::uint64_t log_room = 0;         // for LogBounds::grown_within
   Repair repair = Repair::kNone;      // with restored.may_vote == false
+  bool diverged = false;              // the state and the log were discarded, because the state had diverged
   std::vector<std::string> warnings;  // what was damaged, for the operator
 };
 

@@ -58,11 +58,6 @@ void Group::propose_skip(const SkipDecision& decision) {
   poison_.proposed(entry);
 }
 
-bool Group::may_fetch(raft::LogIndex index, raft::Term term) const {
-  return halted() && index.value >= poison_.halted_at().index && index <= raft()->commit_index() &&
-         raft()->term_of(index) == term;
-}
-
 void Group::acknowledge() {
   if (raft() != nullptr && state_.applied() > raft()->applied_index()) feed(raft::Applied{state_.applied()});
   log_.release_held_ack();
@@ -109,7 +104,7 @@ void Group::apply_commands(const raft::Entry& entry) {
   if (payload->header.node == self_.node) memory_.evictions_applied(effects.evicted_bytes);
   if (effects.new_settings) adopt_settings();
   for (const StateMachine::Effects::Digest& digest : effects.digests) {
-    check_.report_digest(digest, raft_leads(), now_);
+    if (!poison_.distrusts_state()) check_.report_digest(digest, raft_leads(), now_);
   }
   for (const StateMachine::Effects::Verdict& verdict : effects.verdicts) check_.apply_verdict(verdict, now_);
   if (entry.type == raft::EntryType::kTermStart) begin_term(entry);

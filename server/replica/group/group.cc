@@ -49,7 +49,7 @@ void Group::restore(Recovered& recovered) {
   if (ApplyRecord* record = host_.apply_record()) state_.use_record(*record);
   state_.start(std::move(recovered.store), std::move(recovered.fragments), snapshot.index, snapshot.term,
                snapshot.index + recovered.restored.entries.size());
-  poison_.start(recovered.restored);
+  poison_.start(recovered.restored, recovered.diverged, now_);
   clock_.set_wall_offset(logged_clock_.recover(*state_.store(), recovered.restored.entries));
   snapshots_.start(snapshot.index, recovered.log_bytes);
   snapshots_.set_log_room(recovered.log_room);

@@ -246,7 +246,10 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
     return peers_.send_bulk(to, std::move(header), std::move(bytes));
   }
   void snapshot_over(const std::optional<Error>& error) override;
-  [[nodiscard]] bool may_fetch(raft::LogIndex index, raft::Term term) const override;
+  [[nodiscard]] bool may_fetch(raft::LogIndex index, raft::Term term) override {
+    return poison_.accepts_snapshot(index, term);
+  }
+  [[nodiscard]] bool may_serve_fetch() const override { return !diverged() && !poison_.distrusts_state(); }
 
  private:
   std::uint64_t log_settings(const CommandHeader& header, Arguments arguments, SessionId writer);

@@ -28,11 +28,19 @@ std::optional<LoggedCommand> command_in(const raft::Entry& entry, std::uint64_t 
 
 }  // namespace
 
-void PoisonRecovery::start(const raft::Restored& restored) {
+void PoisonRecovery::start(const raft::Restored& restored, bool diverged, Time now) {
   const raft::Term last_term = restored.entries.empty() ? restored.snapshot.term : restored.entries.back().term;
   record().note_term_at_start(std::max(restored.hard_state.term, last_term).value);
   for (const raft::Entry& entry : restored.entries) decisions_.entry_seen(entry);
-  if (record().indexing().previous_crashed()) {
+  reads_.start(record().reads(), now);
+  if (diverged) record().set_needs_snapshot(true);
+  halted_for_snapshot_ = distrusts_state();
+  if (halted_for_snapshot_) halted_at_ = {state_.applied().value + 1, 0};
+  if (record().indexing().suspends_all()) {
+    host_.log(LogLevel::kWarning,
+              "This node has crashed repeatedly while updating search indexes, so all indexes are suspended and their "
+              "searches fail. Remove the cause, and run CLUSTER POISON ALLOW or restart the node after a clean stop");
+  } else if (record().indexing().previous_crashed()) {
     host_.log(LogLevel::kWarning,
               "This node crashed while updating a search index. After two crashes in the same value, the indexes that "
               "cover it are suspended, and their searches name the key");
@@ -46,12 +54,13 @@ void PoisonRecovery::start(const raft::Restored& restored) {
                         logged_name(id), place.index, place.position,
                         gives_up ? "It has crashed there repeatedly and will not retry the command"
                                  : "Retrying the command once"));
-  if (gives_up) halted_at_ = place;
+  if (gives_up && !halted()) halted_at_ = place;
 }
 
 void PoisonRecovery::received(const raft::AppendEntries& append) {
   // A keepalive carries no commit index.
   if (append.commit_index.value != 0) record().note_leader_commit(append.term.value, append.commit_index.value);
+  if (snapshot_needed_at_ == 0 && append.term >= raft().term()) snapshot_needed_at_ = append.commit_index.value;
   for (const raft::Entry& entry : append.entries) decisions_.entry_seen(entry);
 }
 
@@ -106,9 +115,10 @@ void PoisonRecovery::forget_obsolete_crash() {
   const CommandPlace place = record().crash().place;
   const bool applied = place.index <= state_.applied().value;
   const bool lost = raft().is_leader() && place.index > raft().last_index().value;
-  const bool newly_reached = halted_entry() != nullptr && diverged_at_ == 0 && !entry_checked_;
+  const bool is_reached = halted_by_crash() && halted_entry() != nullptr;
+  const bool newly_reached = is_reached && !entry_checked_;
   const bool replaced = newly_reached && !command_in(*halted_entry(), place.position);
-  entry_checked_ = halted_entry() != nullptr;
+  entry_checked_ = is_reached;
   if (applied || lost || replaced) record().forget_crashes();
 }
 
@@ -118,6 +128,28 @@ void PoisonRecovery::update_halt() {
   const CommandPlace crash = record().crash().place;
   const bool gives_up = record().crashes() >= ApplyRecord::kCrashesMax && !decisions_.is_committed(crash);
   halted_at_ = diverged_at_ != 0 ? CommandPlace{diverged_at_, 0} : gives_up ? crash : CommandPlace{};
+
+  const std::uint64_t applied = state_.applied().value;
+  const bool is_healed = snapshot_needed_at_ != 0 && applied >= snapshot_needed_at_;
+  if (distrusts_state() && (is_healed || no_member_sends_snapshots())) record().set_needs_snapshot(false);
+  // The entries before the needed snapshot are applied, although their result is not used, so that they leave memory.
+  const std::uint64_t stop = std::max(snapshot_needed_at_, applied + 1);
+  halted_for_snapshot_ = distrusts_state() && (!halted() || stop < halted_at_.index);
+  if (halted_for_snapshot_) halted_at_ = {stop, 0};
+}
+
+// Returns true if a replay of the log is the only way back, because this node is alone or its peers are too old.
+bool PoisonRecovery::no_member_sends_snapshots() const {
+  const auto& members = raft().configuration().members();
+  if (raft().is_leader() ? members.size() > 1 : !peers_.view(raft().leader().value).up) return false;
+  const auto sends = [this](raft::NodeId node) { return peers_.view(node.value).features >= commands::kThirdLevel; };
+  return !sends(raft().leader()) && std::ranges::none_of(members, sends, &raft::Member::id);
+}
+
+bool PoisonRecovery::accepts_snapshot(raft::LogIndex index, raft::Term term) {
+  if (!halted() || index.value < halted_at_.index) return false;
+  offered_index_ = index;
+  return index <= raft().commit_index() && raft().term_of(index) == term;
 }
 
 bool PoisonRecovery::has_passed(std::uint64_t node) const {
@@ -139,7 +171,7 @@ HaltWait PoisonRecovery::assess(std::uint32_t allowed_level) {
   // An operator may force a skip while a member is down, but not while a member is known to run an older release.
   operator_may_skip_ = std::min(allowed_level, peers_.features(commands::kThirdLevel)) >= commands::kThirdLevel;
   if (!halted()) return HaltWait::kNothing;
-  if (!members_past_halt(commands::kThirdLevel).empty() || diverged_at_ != 0) return HaltWait::kSnapshot;
+  if (!members_past_halt(commands::kThirdLevel).empty() || !halted_by_crash()) return HaltWait::kSnapshot;
   if (!operator_may_skip_) return HaltWait::kUpgrade;
   if (halted_entry() == nullptr) return HaltWait::kLeader;
   const HaltWait wait = assess_reports(*halted_entry());
@@ -207,6 +239,8 @@ void PoisonRecovery::plan_fetch(Time now, Actions& actions) {
 
 PoisonRecovery::Actions PoisonRecovery::turn(Time now, std::uint32_t allowed_level) {
   Actions actions;
+  reads_.turn(now);
+  send_reads();
   const bool busy = !decisions_.empty() || record().crashes() != 0 || halted();
   if (!std::exchange(was_busy_, busy) && !busy) return actions;
   decisions_.update(raft(), state_.applied());
@@ -216,7 +250,9 @@ PoisonRecovery::Actions PoisonRecovery::turn(Time now, std::uint32_t allowed_lev
     halted() ? host_.log(LogLevel::kWarning, fmt::format("This node is halted: {}", explain()))
              : host_.log(LogLevel::kNotice, "This node is no longer halted and applies the log again");
   }
-  log_.set_awaits_decision((halted() || !decisions_.empty()) && waits_for_ != HaltWait::kSnapshot);
+  // Flow control must not hold back the entries that this node needs: a decision, or those up to an offered snapshot.
+  const bool needs_entries = waits_for_ != HaltWait::kSnapshot || offered_index_ > raft().commit_index();
+  log_.set_awaits_decision((halted() || !decisions_.empty()) && needs_entries);
   send_reports(now);
   if (!halted()) return actions;
   actions.propose = decide();
@@ -228,10 +264,15 @@ PoisonRecovery::Actions PoisonRecovery::turn(Time now, std::uint32_t allowed_lev
 
 HaltReport PoisonRecovery::own_report() const {
   HaltReport report;
-  if (const raft::Entry* entry = diverged_at_ == 0 ? halted_entry() : nullptr) {
+  CommandPlace place = halted_by_crash() ? halted_at_ : CommandPlace{};
+  // No snapshot will come if the entry that this node needs it for crashes the other members. They wait for its report.
+  for (const auto& [node, other] : reports_) {
+    if (halted_for_snapshot_ && other.halted_at.index == halted_at_.index) place = other.halted_at;
+  }
+  if (const raft::Entry* entry = place.index != 0 ? halted_entry() : nullptr) {
     report.term = raft().term().value;
-    report.halted_at = halted_at_;
-    report.may_have_completed = record().may_have_completed(halted_at_, entry->term.value);
+    report.halted_at = place;
+    report.may_have_completed = record().may_have_completed(place, entry->term.value);
     report.operator_confirmed = confirmed_ == halted_at_;
     report.recipients = record().recipients(halted_at_.index);
   }
@@ -254,6 +295,29 @@ void PoisonRecovery::send_reports(Time now) {
 // Sends this node's halt report on a new link, to replace any report that an earlier process of this node has sent.
 void PoisonRecovery::report_to(std::uint64_t node) {
   peers_.send_halt_report(node, own_report().encode());
+  if (reads_.generation() != 0 || reads_.count_refused() != 0) peers_.send_poison_reads(node, reads_.encode());
+}
+
+// Every member passes on what is new to it, because a crashing follower tells only its leader.
+void PoisonRecovery::send_reads() {
+  if (log_.raft() == nullptr || !reads_.take_news()) return;
+  const std::string list = reads_.encode();
+  for (const raft::Member& member : raft().configuration().members()) peers_.send_poison_reads(member.id.value, list);
+}
+
+void PoisonRecovery::reads_from(std::uint64_t node, std::string_view bytes) {
+  const std::uint64_t generation = reads_.generation();
+  if (!reads_.merge(bytes)) {
+    return host_.log(LogLevel::kWarning, fmt::format("Ignoring a malformed list of refused reads from node {}", node));
+  }
+  if (reads_.generation() != generation) record().indexing().forget_all();
+  send_reads();
+}
+
+void PoisonRecovery::allow_reads() {
+  reads_.allow_all();
+  record().indexing().forget_all();
+  send_reads();
 }
 
 void PoisonRecovery::report_from(std::uint64_t node, std::string_view bytes) {
@@ -268,6 +332,7 @@ void PoisonRecovery::report_from(std::uint64_t node, std::string_view bytes) {
 // ---- The operator
 
 std::string_view PoisonRecovery::halted_command() const {
+  if (halted_for_snapshot_) return "(diverged)";
   return !halted() ? "" : logged_name(diverged_at_ != 0 ? commands::CommandId::kSkip : record().crash().id);
 }
 
@@ -278,10 +343,12 @@ local::PoisonView PoisonRecovery::view() const {
           .halted_command = halted_command(),
           .skipped = skipped.total(),
           .last_skipped_index = skipped.recent().empty() ? 0 : skipped.recent().back().decision.place.index,
-          .refused = state_.store() == nullptr ? 0 : skipped.count_refused(state_.store()->clock_ms())};
+          .refused = state_.store() == nullptr ? 0 : skipped.count_refused(state_.store()->clock_ms()),
+          .refused_reads = reads_.count_refused()};
 }
 
 std::string PoisonRecovery::explain() const {
+  if (halted_for_snapshot_) return "its data had diverged, and it waits for the snapshot of another member";
   if (diverged_at_ != 0) {
     return fmt::format(
         "it has applied a command that the cluster skips (decided at log index {}), and waits for the "
@@ -313,7 +380,7 @@ std::string PoisonRecovery::explain() const {
 
 Result<std::string> PoisonRecovery::describe_loss() const {
   if (!halted()) return Error{ErrorCode::kInvalid, "ERR This node is not halted"};
-  const raft::Entry* entry = diverged_at_ == 0 ? halted_entry() : nullptr;
+  const raft::Entry* entry = halted_by_crash() ? halted_entry() : nullptr;
   if (entry == nullptr) return Error{ErrorCode::kInvalid, "ERR This node is halted: " + explain()};
   const LoggedCommand command = command_in(*entry, halted_at_.position).value();
   return fmt::format(

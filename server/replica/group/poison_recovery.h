@@ -9,6 +9,7 @@
 
 #include "server/replica/apply_record.h"
 #include "server/replica/group/halt_report.h"
+#include "server/replica/group/poison_reads.h"
 #include "server/replica/group/replicated_log.h"
 #include "server/replica/group/skip_decisions.h"
 #include "server/replica/host.h"
@@ -23,6 +24,9 @@ namespace redraft::replica {
 // A node that has died twice in one command is halted: it takes part in Raft, applies the log only up to the entry
 // before, and serves no data. It resumes with the snapshot of a member that has applied the entry, or when the cluster
 // has committed a decision to skip the command. This class decides; the group carries out the `Actions`.
+//
+// A node that has discarded a diverged state is halted too, until it has a member's snapshot, because a replay of the
+// log may diverge in the same way (docs/internals/decisions/0009-audit.md).
 class PoisonRecovery {
  public:
   // All four arguments must outlive this object.
@@ -30,8 +34,8 @@ class PoisonRecovery {
       : host_(host), peers_(peers), state_(state), log_(log) {}
 
   // Reports the previous process's crash, if any, and halts after repeated crashes. Call it once the state is loaded,
-  // before Raft starts.
-  void start(const raft::Restored& restored);
+  // before Raft starts. `diverged` is true if this start has discarded a diverged state.
+  void start(const raft::Restored& restored, bool diverged, Time now);
 
   // ---- What Raft receives and sends
   void received(const raft::AppendEntries& append);
@@ -51,6 +55,14 @@ class PoisonRecovery {
   // ---- Peers
   void report_to(std::uint64_t node);
   void report_from(std::uint64_t node, std::string_view bytes);
+  void reads_from(std::uint64_t node, std::string_view bytes);
+  // Called when a member begins to send the snapshot of that entry. Returns true if it may replace the state now.
+  [[nodiscard]] bool accepts_snapshot(raft::LogIndex index, raft::Term term);
+
+  // ---- Reads
+  [[nodiscard]] PoisonReads& reads() { return reads_; }
+  // Makes all members try the refused reads and their suspended indexes again.
+  void allow_reads();
 
   struct Actions {
     std::optional<SkipDecision> propose;  // the leader must propose this decision to skip a command
@@ -62,6 +74,8 @@ class PoisonRecovery {
   [[nodiscard]] Actions turn(Time now, std::uint32_t allowed_level);
 
   [[nodiscard]] bool halted() const { return halted_at_.index != 0; }
+  // Returns true if the state may have diverged. It must then be neither compared with the others' nor sent to them.
+  [[nodiscard]] bool distrusts_state() const { return record().needs_snapshot(); }
   [[nodiscard]] CommandPlace halted_at() const { return halted_at_; }
   // Returns true if `node` is reachable and has applied the entry before which this node is halted.
   [[nodiscard]] bool has_passed(std::uint64_t node) const;
@@ -84,7 +98,10 @@ class PoisonRecovery {
   [[nodiscard]] ApplyRecord& record() const { return state_.record(); }
   [[nodiscard]] const raft::Entry* halted_entry() const;
   [[nodiscard]] std::string_view halted_command() const;
+  [[nodiscard]] bool halted_by_crash() const { return halted() && diverged_at_ == 0 && !halted_for_snapshot_; }
   void update_halt();
+  [[nodiscard]] bool no_member_sends_snapshots() const;
+  void send_reads();
   void forget_obsolete_crash();
   [[nodiscard]] HaltReport own_report() const;
   void send_reports(Time now);
@@ -98,13 +115,19 @@ class PoisonRecovery {
   Peers& peers_;
   StateMachine& state_;
   ReplicatedLog& log_;
+  PoisonReads reads_{host_, state_.record().reads()};
   SkipDecisions decisions_;
   std::map<std::uint64_t, HaltReport> reports_;  // each peer's newest report, by node id
 
   CommandPlace halted_at_;  // the command before which this node is halted; index 0 if it is not halted
   // The index of an entry that decides to skip a command that this node has already applied; 0 if there is none.
   std::uint64_t diverged_at_ = 0;
-  bool entry_checked_ = false;  // the halted entry was checked for a command at the position of the crash
+  // While `distrusts_state`, the snapshot must include this entry: the first commit index that a leader has sent to
+  // this process, or 0 before that.
+  std::uint64_t snapshot_needed_at_ = 0;
+  bool halted_for_snapshot_ = false;  // `distrusts_state` is the reason for `halted_at_`
+  raft::LogIndex offered_index_;      // of the last snapshot that a member has begun to send
+  bool entry_checked_ = false;        // the halted entry was checked for a command at the position of the crash
   local::HaltWait waits_for_ = local::HaltWait::kNothing;
   std::uint64_t awaited_member_ = 0;  // the member that HaltWait::kMembers waits for
   bool all_members_agree_ = false;    // the reports show that no member can have completed the crashing command

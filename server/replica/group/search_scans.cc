@@ -55,16 +55,22 @@ std::uint64_t SearchScans::bytes_max() const {
 SearchScans::Id SearchScans::start(std::vector<std::string> command, Done done) {
   Job& job = jobs_[++last_id_];
   job.command = std::move(command);
+  const std::vector<std::string_view> arguments(job.command.begin(), job.command.end());
+  if (const commands::Command* const known = commands::find_command(arguments)) {
+    job.read = group_.poison().reads().identify(known->id, 0, arguments);
+  }
   job.done = std::move(done);
   job.lost_barrier = !barriers_can_pass();
   if (!job.lost_barrier) job.round = begin_barrier();
   return last_id_;
 }
 
-SearchScans::Id SearchScans::scan_and_merge(const commands::PreparedSearch& search, Merged merged) {
+SearchScans::Id SearchScans::scan_and_merge(const commands::PreparedSearch& search, const PoisonReads::SlicedRead& read,
+                                            Merged merged) {
   const Id id = ++last_id_;
   const auto at = jobs_.try_emplace(id).first;
   at->second.merged = std::move(merged);
+  at->second.read = read;
   at->second.request = search.request;
   at->second.scan.emplace(group_, indexes_, now_, search, true);
   if (!first_slices_) first_slices_.emplace(host_);
@@ -72,10 +78,11 @@ SearchScans::Id SearchScans::scan_and_merge(const commands::PreparedSearch& sear
   return id;
 }
 
-SearchScans::Id SearchScans::merge(const commands::PreparedSearch& search, std::vector<std::string> results,
-                                   Merged merged) {
+SearchScans::Id SearchScans::merge(const commands::PreparedSearch& search, const PoisonReads::SlicedRead& read,
+                                   std::vector<std::string> results, Merged merged) {
   Job& job = jobs_[++last_id_];
   job.merged = std::move(merged);
+  job.read = read;
   job.request = search.request;
   job.merge = search.request->begin_merge(std::move(results));
   job.admitted = true;  // its memory is in use already
@@ -175,13 +182,16 @@ void SearchScans::advance(Jobs::iterator at) {
   Result<search::Progress> progress = search::Progress::kMore;
   try {
     const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);
-    progress = run_slice(at->second, result);
+    const RunningRead slice(group_.poison().reads(), at->second.read);
+    progress =
+        slice.refused() ? Error{ErrorCode::kInvalid, std::string(PoisonReads::kError)} : run_slice(at->second, result);
   } catch (const std::exception& error) {
     progress = Error{ErrorCode::kInvalid, std::string("ERR ") + error.what()};
   }
   at->second.work_ns += host_.measure_ns() - begin_ns;
   if (progress && *progress == search::Progress::kMore) return admit_or_restart(at->second);
   Job job = remove(at);
+  if (job.done) group_.poison().reads().completed(job.read.id);
   if (job.done && !progress) return job.done(progress.error(), {});
   if (job.done) return job.done(std::move(result), job.scan->served_slots());
   progress ? job.merged(std::move(job.merge), job.work_ns) : job.merged(progress.error(), job.work_ns);

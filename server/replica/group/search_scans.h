@@ -51,9 +51,10 @@ class SearchScans {
   Id start(std::vector<std::string> command, Done done);
   // Scans and merges a search that has passed its barrier. `merged` may be called from inside this function. It gets
   // IndexScan::kOutdated if the index is dropped or altered.
-  Id scan_and_merge(const commands::PreparedSearch& search, Merged merged);
+  Id scan_and_merge(const commands::PreparedSearch& search, const PoisonReads::SlicedRead& read, Merged merged);
   // Merges the partial results of several shards. `merged` is never called from inside this function.
-  Id merge(const commands::PreparedSearch& search, std::vector<std::string> results, Merged merged);
+  Id merge(const commands::PreparedSearch& search, const PoisonReads::SlicedRead& read,
+           std::vector<std::string> results, Merged merged);
   // Ends a search without calling its callback. Does nothing if the search has ended.
   void cancel(Id id);
 
@@ -71,6 +72,7 @@ class SearchScans {
  private:
   struct Job {
     std::vector<std::string> command;  // of `start`, which parses it after the barrier
+    PoisonReads::SlicedRead read;
     std::uint64_t round = 0;
     bool lost_barrier = false;
     Done done;

@@ -287,6 +287,7 @@ void Snapshots::fetch(std::uint64_t from, raft::LogIndex index) {
 }
 
 void Snapshots::serve_fetch(std::uint64_t to, raft::LogIndex index) {
+  if (!node_.may_serve_fetch()) return;
   if (index_ < index) {
     const bool coming = taking_ && taking_->metadata.index >= index;
     if (!coming && node_.present_state().index >= index) want_soon();

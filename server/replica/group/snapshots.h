@@ -37,7 +37,9 @@ class Snapshots {
     // Reports the end of a snapshot, so that clients that wait in SAVE get their reply.
     virtual void snapshot_over(const std::optional<Error>& error) = 0;
     // Whether a snapshot of that entry, which a member sends after `fetch`, may replace the state.
-    [[nodiscard]] virtual bool may_fetch(raft::LogIndex index, raft::Term term) const = 0;
+    [[nodiscard]] virtual bool may_fetch(raft::LogIndex index, raft::Term term) = 0;
+    // Whether this node's state is fit for a member that asks for it with `fetch`.
+    [[nodiscard]] virtual bool may_serve_fetch() const = 0;
   };
 
   Snapshots(Host& host, const Settings& settings, const Peers& peers, Node& node)

@@ -173,6 +173,8 @@ class Actions {
 
   // DEBUG POISON, with all its arguments; +OK if this node survives it.
   virtual void log_poison(Session& session, std::span<const std::string_view> arguments) = 0;
+  // CLUSTER POISON ALLOW: all members stop refusing reads, and build their suspended indexes again.
+  virtual void allow_poison_reads() = 0;
   // CLUSTER POISON SKIP; the reply says what was lost.
   virtual void skip_halting_command(Session& session, std::uint64_t index) = 0;
 

@@ -416,7 +416,7 @@ void cluster_help(LocalContext& context) {
       "    Return cluster configuration seen by node. Output format:",
       "    <id> <ip:port@bus-port[,hostname]> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...",
       "POISON (SHOW|SKIP <index>|ALLOW)",
-      "    Show or skip the command that crashes this node, or stop refusing skipped commands.",
+      "    Show or skip the command that crashes this node, or try refused commands and suspended indexes again.",
       "PROMOTE <node-id> [<node-id> ...] [FORCE]",
       "    Make learners voters.",
       "REBALANCE [WEIGHT <node-id> <weight> ...]",

@@ -81,6 +81,7 @@ void Info::raft() {
   number("raft_skipped_commands", poison.skipped);
   number("raft_last_skipped_index", poison.last_skipped_index);
   number("raft_refused_commands", poison.refused);
+  number("raft_refused_reads", poison.refused_reads);
   const std::uint64_t batches = statistics_.batches.now();
   number("raft_batches_per_sec", batches);
   field(

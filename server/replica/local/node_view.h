@@ -72,6 +72,7 @@ struct SearchView {
   std::uint64_t cursors = 0;
   std::uint64_t cursor_memory = 0;
   bool rebuilding = false;
+  std::uint64_t suspended_indexes = 0;
 };
 
 // The comparison of all nodes' data.

@@ -24,7 +24,8 @@ void show_poison(LocalContext& context) {
 
 void allow_poison(LocalContext& context) {
   const std::uint64_t index = context.actions.view().poison.last_skipped_index;
-  if (index == 0) return context.reply.error("ERR No command has been skipped");
+  context.actions.allow_poison_reads();
+  if (index == 0) return context.reply.ok();
   const std::array settings{std::pair(std::string(SkippedCommands::kAllowedThrough), std::to_string(index))};
   context.actions.set_cluster_settings(context.session, settings);
 }
@@ -44,7 +45,11 @@ void cluster_poison(LocalContext& context) {
 }
 
 void debug_poison(LocalContext& context) {
-  if (!DebugPoison::parse(context.arguments)) return context.reply.error(kSyntaxError);
+  const std::optional<DebugPoison> poison = DebugPoison::parse(context.arguments);
+  if (!poison) return context.reply.error(kSyntaxError);
+  if (poison->read_word && context.actions.view().proposed_level < commands::kFourthLevel) {
+    return context.reply.error("ERR DEBUG POISON with READ needs feature level 4 on all members");
+  }
   if (context.actions.view().proposed_level < commands::kThirdLevel) {
     return context.reply.error("ERR DEBUG POISON needs feature level 3 on all members");
   }

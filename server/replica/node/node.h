@@ -90,6 +90,9 @@ class Node final : public Peers::Listener {
   void halt_reported(std::uint64_t node, std::string_view report) override {
     group_.poison().report_from(node, report);
   }
+  void poison_reads_reported(std::uint64_t node, std::string_view reads) override {
+    group_.poison().reads_from(node, reads);
+  }
   void cluster_agreed(const ClusterId& cluster, const raft::Configuration& configuration) override {
     member_.cluster_agreed(cluster, configuration);
   }

@@ -199,6 +199,10 @@ void NodeActions::log_poison(Session& session, std::span<const std::string_view>
   node_.clients().proposer().propose_for(session, CommandId::kPoison, debug, arguments);
 }
 
+void NodeActions::allow_poison_reads() {
+  node_.group().poison().allow_reads();
+}
+
 void NodeActions::skip_halting_command(Session& session, std::uint64_t index) {
   node_.skip_requests().begin(session, index, node_.now());
 }

@@ -79,6 +79,7 @@ class NodeActions final : public local::Actions {
   void sleep(Session& session, std::uint64_t microseconds) override;
   void populate(Session& session, std::uint64_t count, std::string_view prefix, std::uint64_t size) override;
   void log_poison(Session& session, std::span<const std::string_view> arguments) override;
+  void allow_poison_reads() override;
   void skip_halting_command(Session& session, std::uint64_t index) override;
   [[nodiscard]] Result<std::string> describe_halt() const override;
   [[nodiscard]] Status start_snapshot() override;

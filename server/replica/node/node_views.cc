@@ -239,6 +239,7 @@ void NodeViews::view_data(local::NodeView& view) const {
   Searches& searches = node_.clients().searches();
   view.search = {searches.indexes().count(), searches.indexes().incomplete_count(), searches.indexes().memory(),
                  searches.cursors().count(), searches.cursors().memory(),           searches.scans().rebuilding()};
+  view.search.suspended_indexes = searches.indexes().suspended_count();
   view.used_memory = view.dataset_memory + view.clients.memory + view.log_memory + view.search.index_memory +
                      view.search.cursor_memory;
   view.waiting_keys = node_.group().state().store()->waiters().key_count() + node_.clients().read_waits().key_count();

@@ -30,6 +30,7 @@ enum FrameKind : char {
   kAuditReport = 17,   // u64 index of the audit entry, the digest
   kAddress = 18,       // where the sender reaches another member: u64 node, u16 peer port, host; from feature level 2
   kHaltReport = 20,    // group/halt_report.h; from feature level 3
+  kPoisonReads = 24,   // group/poison_reads.cc; from feature level 4
   // The following frames are sent only on links between shards, where no others follow the handshake.
   kShardMessage = 21,    // a whole message (shards/shard_envelope.h)
   kShardPiece = 22,      // a part of a message

@@ -211,6 +211,9 @@ void Peers::receive_frame(PeerLink& link, char kind, const SharedBytes& frame) {
     case kHaltReport:
       listener_.halt_reported(link.node, body);
       return;
+    case kPoisonReads:
+      listener_.poison_reads_reported(link.node, body);
+      return;
     case kAddress:
       addresses_.receive_address(body);
       return;
@@ -444,7 +447,9 @@ void Peers::update_keepalives() {
                                   .incarnation = raft::Incarnation{identity_.incarnation},
                                   .message = std::move(*message)});
     for (const Lane lane : {Lane::kControl, Lane::kBulk}) {
-      if (const PeerLink* link = table_.sending_link(node, lane)) keepalives.push_back({link->id, frame.header});
+      const PeerLink* link = table_.sending_link(node, lane);
+      if (link == nullptr) continue;
+      keepalives.push_back({link->id, frame.header, link->peer.features.highest >= commands::kFourthLevel});
     }
   }
   host_.set_keepalives(std::move(keepalives));
@@ -526,6 +531,13 @@ void Peers::send_halt_report(std::uint64_t node, std::string_view report) {
   const PeerLink* link = table_.sending_link(node, Lane::kControl);
   if (link != nullptr && link->peer.features.highest >= commands::kThirdLevel) {
     table_.send(link->id, kHaltReport, report);
+  }
+}
+
+void Peers::send_poison_reads(std::uint64_t node, std::string_view reads) {
+  const PeerLink* link = table_.sending_link(node, Lane::kControl);
+  if (link != nullptr && link->peer.features.highest >= commands::kFourthLevel) {
+    table_.send(link->id, kPoisonReads, reads);
   }
 }
 

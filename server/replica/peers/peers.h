@@ -52,6 +52,7 @@ class Peers {
     virtual void settings_forwarded(SharedBytes command) = 0;
     virtual void audit_reported(std::uint64_t node, std::uint64_t index, std::string digest) = 0;
     virtual void halt_reported(std::uint64_t /*node*/, std::string_view /*report*/) {}
+    virtual void poison_reads_reported(std::uint64_t /*node*/, std::string_view /*reads*/) {}
     // `relay_ready` is called when the bulk link to `node` is ready to carry published messages. `relay_frame` delivers
     // a frame of messages that were published on node `from` (relay.h).
     virtual void relay_ready(std::uint64_t node) = 0;
@@ -106,6 +107,8 @@ class Peers {
   bool report_audit(std::uint64_t leader, std::uint64_t index, std::string_view digest);
   // Sends a HaltReport to `node`, unless that node's release is too old to know the frame.
   void send_halt_report(std::uint64_t node, std::string_view report);
+  // The same for the list of PoisonReads.
+  void send_poison_reads(std::uint64_t node, std::string_view reads);
 
   [[nodiscard]] MembershipChannel& membership_channel() { return channel_; }
   [[nodiscard]] ShardLinks& shard_links() { return shard_links_; }

@@ -31,14 +31,16 @@ void write_database_counts(const store::Store& store, resp::Writer& reply) {
   reply.end_array(whole, count);
 }
 
-void run_query(commands::Context& context) {
+void run_query(commands::Context& context, PoisonReads& poison_reads) {
   const std::string_view name = context.command->name;
   if (name == "info") return write_database_counts(context.store, context.reply);
   if (name != "dbsize" && name != "keys" && name != "randomkey" && name != "script|exists") {
     return context.reply.error("ERR This command cannot be asked of another shard");
   }
   try {
-    commands::execute(context);
+    const PoisonReads::Arguments arguments = context.arguments;
+    const RunningRead read(poison_reads, context.command->id, context.db, arguments);
+    read.refused() ? context.reply.error(PoisonReads::kError) : commands::execute(context);
   } catch (const std::exception& error) {  // a read has changed nothing except this reply
     context.reply.out().clear();
     context.reply.error(std::string("ERR ") + error.what());
@@ -113,7 +115,7 @@ bool RemoteQueries::answer_query(Waiting& waiting) {
   // After one entry, the applied clock is later than the query's arrival.
   context.clock_ms = waiting.batch == 0 ? group_.clock_ms() : store.clock_ms();
   store.begin_read(context.clock_ms);
-  run_query(context);
+  run_query(context, group_.poison().reads());
   if (store.end_read() && waiting.batch == 0) {
     waiting.batch = group_.want_entry(kNoSession);
     waiting.until_us = ~std::uint64_t{0};

@@ -8,14 +8,17 @@
 #include "resp/number.h"
 #include "server/commands/letter_case.h"
 #include "server/replica/host.h"
+#include "server/replica/read_record.h"
 
 namespace redraft::replica {
 
 // The arguments of DEBUG POISON ABORT|SEGV|KILL [SPARE node-id] [ON-REPLAY], which crashes every node that applies it.
+// With READ word instead of ON-REPLAY, a node crashes later, in any read that has the word in an argument.
 struct DebugPoison {
   CrashKind kind = CrashKind::kAbort;
-  std::uint64_t spared_node = 0;  // the id of a node that does not crash
-  bool on_replay = false;         // nodes crash only when they replay the command after a restart
+  std::uint64_t spared_node = 0;              // the id of a node that does not crash
+  bool on_replay = false;                     // nodes crash only when they replay the command after a restart
+  std::optional<std::string_view> read_word;  // a view into the arguments; an empty word lets all reads run again
 
   // Parses `arguments`, which begin with DEBUG and POISON. Returns nothing for a syntax error.
   [[nodiscard]] static std::optional<DebugPoison> parse(std::span<const std::string_view> arguments) {
@@ -30,10 +33,17 @@ struct DebugPoison {
         poison.on_replay = true;
         continue;
       }
+      if (is(i, "read") && i + 1 < arguments.size()) {
+        poison.read_word = arguments[++i];
+        continue;
+      }
       if (!is(i, "spare") || ++i == arguments.size()) return std::nullopt;
       const std::optional<std::uint64_t> node = resp::parse_uint64(arguments[i]);
       if (!node) return std::nullopt;
       poison.spared_node = *node;
+    }
+    if (poison.read_word && (poison.on_replay || poison.read_word->size() > ReadRecord::kTrapWordMax)) {
+      return std::nullopt;
     }
     return poison;
   }
