@@ -26,4 +26,3 @@ endif()
 
 redraft_test(sim_test history_test.cc replay_test.cc sim_test.cc crash_test.cc deadline_test.cc shards/history_test.cc
   shards/clock_jump_test.cc shards/long_reply_test.cc LINK sim_runner)
-not_sanitized(redraft-sim sim_test)
