@@ -37,7 +37,16 @@ enum FeatureLevel : std::uint8_t {
   // JSON documents, Bloom filters and search indexes are new.
   // Groups can be shards of one cluster (docs/internals/shards.md).
   kThirdLevel = 3,
-  // docs/operate/upgrade.md lists the changes of this level.
+  // With maxmemory, scripts and transactions are charged their net growth and have an extra margin, and an overdraft of
+  // the budget is paid back by eviction (memory_budget.h). MEMORY USAGE in a logged script reports the new nominal
+  // sizes. ARGREP and JSONPath's =~ use server/regex and its step counts instead of RE2, and ARGREP's work is limited.
+  // Subnormal numbers, close cases of Lua's math functions and tonumber do not depend on the C library.
+  // FT.DROPINDEX DD and FT.DROP keep the keys that Redis would not have indexed, and are refused if SKIPINITIALSCAN may
+  // have skipped keys. FT.CREATE does not store that option if there is nothing to skip.
+  // JSON.NUMINCRBY and JSON.NUMMULTBY are exact for integers above 2^63-1, or fail. JSON.MSET and JSON.GET with many
+  // paths are charged other steps and working memory. requirepass is logged and stored as a hash
+  // (replica/state/password_hash.h). A skipped command stays on record for as long as it is refused. Members tell each
+  // other of reads that crash nodes.
   kFourthLevel = 4,
 };
 inline constexpr std::uint8_t kNewestLevel = kFourthLevel;
