@@ -187,6 +187,13 @@ void NodeActions::set_cluster_settings(Session& session,
     arguments.push_back(name);
     arguments.push_back(value);
   }
+  // The list of skipped commands belongs to this shard's log, unlike the directives, which all shards share.
+  if (settings.front().first == SkippedCommands::kAllowedThrough && node_.shard_services().several()) {
+    if (!node_.group().leading())
+      return node_.clients().redirects().redirect(session, kConfigSet, {}, session.writer());
+    arguments.front() = "0";  // no node has forwarded this change
+    return node_.clients().proposer().propose_for(session, kConfigSet.id, kConfigSet, arguments);
+  }
   if (node_.shard_services().change_catalog_for(session, kConfigSet.id, arguments)) return;
   node_.clients().forwarded_changes().propose_or_forward(session, kConfigSet, arguments);
 }

@@ -47,8 +47,10 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   void publish(std::string_view channel, std::string_view message, bool applied) override;
   bool receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) override;
 
- private:
+  // Returns true if the cluster has other shards.
   [[nodiscard]] bool several() const;
+
+ private:
   void check_settings();
   void relay(std::string_view batch, std::span<const std::uint64_t> nodes);
 

@@ -176,6 +176,21 @@ class Failures(TwoShards):
         self.first.ask("MSET", self.here, 1, self.there, 2)
         self.assert_values(b"1", b"2")
 
+    def test_the_ban_on_a_skipped_command_can_be_lifted_outside_the_home_shard(self):
+        self.start()
+        node = self.cluster.nodes[1]
+        with self.assertRaises((OSError, Closed)):
+            ask(node, "DEBUG", "POISON", "KILL")
+
+        def raft_info():
+            if not node.alive:
+                node.start()
+            with node.connect() as connection:
+                return connection.info("raft")
+        wait_for(lambda: raft_info()["raft_refused_commands"] == "1", "the skip", 60)
+        wait_for(lambda: ask(node, "CLUSTER", "POISON", "ALLOW"), "OK")
+        self.assertEqual(raft_info()["raft_refused_commands"], "0")
+
     def test_a_silent_shard_fails_only_the_commands_that_need_it(self):
         self.start()
         silent = self.cluster.nodes[1]
