@@ -64,6 +64,15 @@ bool is_confirmed_early(const Attempts::Attempt& attempt, ShardId self, const St
   return attempt.parts.contains(self) && std::ranges::all_of(attempt.parts, has_confirmed);
 }
 
+// Returns how long a committed request waits for the replies of the other shards. Each of them must first receive, log
+// and apply its share, so a large request gets more time.
+std::uint64_t delivery_patience_us(const SplitPlan& plan, const Attempts::Attempt& attempt) {
+  constexpr std::uint64_t kSlowestBytesPerUs = 2;
+  std::uint64_t bytes = 0;
+  for (const auto& [shard, part] : attempt.parts) bytes += plan.commands_of(shard).size();
+  return Group::kDoubtAfter_us + bytes / kSlowestBytesPerUs;
+}
+
 }  // namespace
 
 CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready,
@@ -327,7 +336,8 @@ bool CrossShardCommands::follow_commit(Session& session, Request& request) {
   const bool has_committed = attempts_.at(*request.attempt).state == Attempts::State::kCommitted;
   if (was_applied && has_committed && request.plan.split && request.command->name != "mset") {
     const auto has_replies = [](const auto& part) { return part.second.replies.has_value(); };
-    if (request.wake_us == 0) request.wake_us = now_.monotonic_us + Group::kDoubtAfter_us;
+    if (request.wake_us == 0)
+      request.wake_us = now_.monotonic_us + delivery_patience_us(*request.plan.split, attempts_.at(*request.attempt));
     const bool complete = std::ranges::all_of(attempts_.at(*request.attempt).parts, has_replies);
     if (!complete && now_.monotonic_us < request.wake_us) return false;
     join_replies(session, request);
