@@ -29,7 +29,7 @@ precompiled(standard_headers HEADERS ${standard}
       search_indexes search_rows search_vector)
 precompiled(node_headers HEADERS ${node}
   FOR alter_snapshot clients disk group subscribers local metrics net net_transport peers redraft-server redraft-sim
-      replica sim sim_runner sim_shards state tools)
+      replica shard_map shards sim sim_runner sim_shards state tools)
 
 if(NOT BUILD_TESTING)
   return()

@@ -80,6 +80,16 @@ const std::map<std::string, std::set<std::string>> kArrows = {
       "server/replica/clients", "server/http", "server/net", "server/proxy", "server/redis_link", "server/tools"}},
 };
 
+// The folders of server/replica/shards, and the others of them that each may include. A slot move is an attempt of the
+// commit protocol, which in turn runs the mover.
+const std::map<std::string, std::set<std::string>> kShardArrows = {
+    {"link", {}},
+    {"map", {"link"}},
+    {"commit", {"link", "moves"}},
+    {"moves", {"link", "commit"}},
+    {"services", {"link", "commit"}},
+};
+
 // What only some modules may know of the world.
 const std::map<std::string, std::set<std::string>> kExternal = {
     {"uv.h", {"server/net", "server/proxy"}},
@@ -140,6 +150,19 @@ TEST(Layering, IncludesFollowTheArrows) {
       EXPECT_TRUE(target == module || kArrows.at(module).contains(target))
           << file << " includes " << included << ": an arrow from " << module << " to " << target
           << " is a design change";
+    }
+  }
+}
+
+TEST(Layering, TheFoldersOfShardsFollowTheirArrows) {
+  for (const auto& [folder, allowed] : kShardArrows) {
+    for (const fs::path& file : sources({"server/replica/shards/" + folder})) {
+      for (const std::string& line : lines_of(file)) {
+        for (const auto& [other, unused] : kShardArrows) {
+          if (!line.starts_with("#include \"server/replica/shards/" + other + "/")) continue;
+          EXPECT_TRUE(other == folder || allowed.contains(other)) << file << ": " << line;
+        }
+      }
     }
   }
 }

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "server/replica/shards/rebalance_plan.h"
+#include "server/replica/shards/moves/rebalance_plan.h"
 
 namespace redraft::replica {
 namespace {

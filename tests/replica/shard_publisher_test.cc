@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "server/replica/shards/shard_publisher.h"
+#include "server/replica/shards/services/shard_publisher.h"
 
 namespace redraft::replica {
 namespace {

@@ -9,4 +9,4 @@ add_library(clients
   search_cursors.cc search_dispatch.cc searches.cc snapshot_barrier.cc
   scripts.cc shard_gate.cc split_plan.cc startup_wait.cc transactions.cc unblocking.cc users.cc watched_keys.cc
   watches.cc writes.cc)
-target_link_libraries(clients PUBLIC group commit_protocol subscribers local PRIVATE fmt::fmt)
+target_link_libraries(clients PUBLIC group shards subscribers local PRIVATE fmt::fmt)

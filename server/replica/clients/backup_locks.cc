@@ -9,7 +9,7 @@
 
 #include "server/commands/acl.h"
 #include "server/commands/command.h"
-#include "server/replica/shards/commit_protocol.h"
+#include "server/replica/shards/commit/commit_protocol.h"
 #include "server/replica/state/map_records.h"
 
 namespace redraft::replica {

@@ -11,8 +11,8 @@
 
 #include "server/commands/command.h"
 #include "server/replica/clients/split_plan.h"
-#include "server/replica/shards/attempts.h"
-#include "server/replica/shards/key_readiness.h"
+#include "server/replica/shards/commit/attempts.h"
+#include "server/replica/shards/commit/key_readiness.h"
 
 namespace redraft::replica {
 

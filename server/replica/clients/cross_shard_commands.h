@@ -19,7 +19,7 @@
 #include "server/replica/clients/refusals.h"
 #include "server/replica/clients/watched_keys.h"
 #include "server/replica/clients/writes.h"
-#include "server/replica/shards/commit_protocol.h"
+#include "server/replica/shards/commit/commit_protocol.h"
 
 namespace redraft::replica {
 

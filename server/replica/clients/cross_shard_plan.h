@@ -11,7 +11,7 @@
 #include "server/replica/clients/all_shards.h"
 #include "server/replica/clients/split_plan.h"
 #include "server/replica/session.h"
-#include "server/replica/shards/attempts.h"
+#include "server/replica/shards/commit/attempts.h"
 #include "server/replica/state/request_keys.h"
 
 namespace redraft::replica {

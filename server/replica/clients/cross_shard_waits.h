@@ -14,7 +14,7 @@
 #include "server/replica/clients/proxied_clients.h"
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/clients/refusals.h"
-#include "server/replica/shards/commit_protocol.h"
+#include "server/replica/shards/commit/commit_protocol.h"
 
 namespace redraft::replica {
 

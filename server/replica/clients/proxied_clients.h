@@ -13,7 +13,7 @@
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/session.h"
-#include "server/replica/shards/shard_network.h"
+#include "server/replica/shards/link/shard_network.h"
 #include "server/replica/subscribers/pushes.h"
 
 namespace redraft::replica {

@@ -8,7 +8,7 @@
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/config_sync.h"
 #include "server/replica/clients/leader_wait.h"
-#include "server/replica/shards/shard_network.h"
+#include "server/replica/shards/link/shard_network.h"
 
 namespace redraft::replica {
 

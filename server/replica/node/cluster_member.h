@@ -12,7 +12,7 @@
 #include "server/replica/peers/membership.h"
 #include "server/replica/peers/peers.h"
 #include "server/replica/settings.h"
-#include "server/replica/shards/group_change.h"
+#include "server/replica/shards/map/group_change.h"
 
 namespace redraft::replica {
 

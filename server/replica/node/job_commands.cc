@@ -6,7 +6,7 @@
 #include <array>
 #include <utility>
 
-#include "server/replica/shards/job_service.h"
+#include "server/replica/shards/moves/job_service.h"
 
 namespace redraft::replica {
 namespace {

@@ -8,9 +8,9 @@
 
 #include "server/replica/clients/clients.h"
 #include "server/replica/local/shard_commands.h"
-#include "server/replica/shards/admin_requests.h"
-#include "server/replica/shards/control_plane.h"
-#include "server/replica/shards/job_messages.h"
+#include "server/replica/shards/link/admin_requests.h"
+#include "server/replica/shards/map/control_plane.h"
+#include "server/replica/shards/moves/job_messages.h"
 
 namespace redraft::replica {
 

@@ -20,8 +20,8 @@
 #include "server/replica/peers/peers.h"
 #include "server/replica/replica.h"
 #include "server/replica/settings.h"
-#include "server/replica/shards/commit_protocol.h"
-#include "server/replica/shards/control_plane.h"
+#include "server/replica/shards/commit/commit_protocol.h"
+#include "server/replica/shards/map/control_plane.h"
 #include "server/replica/statistics.h"
 
 namespace redraft::replica {

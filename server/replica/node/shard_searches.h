@@ -8,9 +8,9 @@
 #include <string_view>
 
 #include "server/replica/clients/search_gatherer.h"
-#include "server/replica/shards/index_changes.h"
-#include "server/replica/shards/remote_scans.h"
-#include "server/replica/shards/shard_scans.h"
+#include "server/replica/shards/services/index_changes.h"
+#include "server/replica/shards/services/remote_scans.h"
+#include "server/replica/shards/services/shard_scans.h"
 
 namespace redraft::replica {
 

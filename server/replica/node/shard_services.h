@@ -12,9 +12,9 @@
 #include "server/replica/node/job_commands.h"
 #include "server/replica/node/leader_spread.h"
 #include "server/replica/node/shard_searches.h"
-#include "server/replica/shards/catalog_service.h"
-#include "server/replica/shards/job_service.h"
-#include "server/replica/shards/shard_publisher.h"
+#include "server/replica/shards/moves/job_service.h"
+#include "server/replica/shards/services/catalog_service.h"
+#include "server/replica/shards/services/shard_publisher.h"
 
 namespace redraft::replica {
 

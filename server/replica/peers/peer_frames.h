@@ -32,7 +32,7 @@ enum FrameKind : char {
   kHaltReport = 20,    // group/halt_report.h; from feature level 3
   kPoisonReads = 24,   // group/poison_reads.cc; from feature level 4
   // The following frames are sent only on links between shards, where no others follow the handshake.
-  kShardMessage = 21,    // a whole message (shards/shard_envelope.h)
+  kShardMessage = 21,    // a whole message (shards/link/shard_envelope.h)
   kShardPiece = 22,      // a part of a message
   kShardLastPiece = 23,  // the part that completes it
 };

@@ -1,22 +1,17 @@
-# Two-phase commit between shards, cross-shard reads and slot moves.
-add_library(commit_protocol
-  attempts.cc commit_protocol.cc coordinator.cc fetched_values.cc participant.cc
-  remote_reads.cc slot_copy.cc slot_mover.cc step_channel.cc
-  key_readiness.cc key_waits.cc remote_queries.cc whole_shards.cc large_values.cc value_copy.cc)
-target_link_libraries(commit_protocol PUBLIC group PRIVATE fmt::fmt)
+# This group as one shard of a larger cluster: the map, and the links to the other shards.
+add_library(shard_map shard_map.cc
+  link/admin_requests.cc link/control_calls.cc link/shard_envelope.cc link/shard_router.cc link/shard_routes.cc
+  map/admin_commands.cc map/control_plane.cc map/group_change.cc map/home_shard.cc map/map_gossip.cc
+  map/reattachment.cc map/shard_joining.cc map/shard_leaving.cc map/shard_reports.cc)
+target_link_libraries(shard_map PUBLIC group PRIVATE fmt::fmt)
 
-# This group as one shard of a larger cluster.
+# The work that spans shards: cross-shard commands, slot moves, users and settings, PUBLISH and searches.
 add_library(shards
-  admin_commands.cc control_calls.cc control_plane.cc group_change.cc home_shard.cc map_gossip.cc shard_envelope.cc shard_joining.cc
-  reattachment.cc shard_leaving.cc shard_map.cc shard_reports.cc shard_router.cc shard_routes.cc)
-target_link_libraries(shards PUBLIC group PRIVATE fmt::fmt)
-
-# What spans all shards but involves no keys: users and settings, PUBLISH, and the requests that start slot moves.
-add_library(shard_services
-  admin_requests.cc catalog_service.cc job_messages.cc job_service.cc rebalance_plan.cc rebalancer.cc
-  shard_publisher.cc)
-target_link_libraries(shard_services PUBLIC group PRIVATE fmt::fmt)
-
-# Searches, and changes of their indexes, that span all shards.
-add_library(shard_search index_changes.cc remote_scans.cc scan_messages.cc shard_scans.cc)
-target_link_libraries(shard_search PUBLIC commit_protocol shard_services)
+  commit/attempts.cc commit/commit_protocol.cc commit/coordinator.cc commit/fetched_values.cc commit/key_readiness.cc
+  commit/key_waits.cc commit/participant.cc commit/remote_queries.cc commit/remote_reads.cc commit/step_channel.cc
+  commit/whole_shards.cc
+  moves/job_messages.cc moves/job_service.cc moves/large_values.cc moves/rebalance_plan.cc moves/rebalancer.cc
+  moves/slot_copy.cc moves/slot_mover.cc moves/value_copy.cc
+  services/catalog_service.cc services/index_changes.cc services/remote_scans.cc services/scan_messages.cc
+  services/shard_publisher.cc services/shard_scans.cc)
+target_link_libraries(shards PUBLIC shard_map PRIVATE fmt::fmt)

@@ -94,7 +94,7 @@ struct ShardStep {
   std::string data = {};
   std::string once_ids = {};
   std::string probes = {};     // commands that the receiver only inspects or reads with, encoded as in a logged EXEC
-  std::string readiness = {};  // for each probe, whether it would block (shards/key_readiness.h)
+  std::string readiness = {};  // for each probe, whether it would block (shards/commit/key_readiness.h)
 
   // Returns the lock that a kLock asks for, without its index.
   [[nodiscard]] store::Lock lock() const;

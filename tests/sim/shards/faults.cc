@@ -4,7 +4,7 @@
 
 #include "raft/raft.h"
 #include "server/replica/peers/peer_frames.h"
-#include "server/replica/shards/shard_envelope.h"
+#include "server/replica/shards/link/shard_envelope.h"
 
 namespace redraft::sim::shards {
 namespace {

@@ -1,0 +1,82 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/replica/session_id.h"
+#include "server/replica/shards/commit/coordinator.h"
+#include "server/replica/shards/commit/step_channel.h"
+
+namespace redraft::replica {
+
+// The rounds of requests that this leader sends for its clients' cross-shard commands. It repeats requests that get no
+// answer, and collects the answers. The clients' side decides what to ask, and whether to try again.
+class Attempts {
+ public:
+  using Requests = std::map<ShardId, ShardStep>;
+  static constexpr std::uint64_t kPatience_us = 1'000'000;
+
+  enum class State : std::uint8_t {
+    kAsking,
+    kAnswered,    // every shard has answered with kOk
+    kRefused,     // a shard has answered with `refusal`
+    kSilent,      // a shard has not answered in time, or this node no longer leads
+    kCommitting,  // the commit has been proposed
+    kCommitted,
+  };
+  struct Part {
+    ShardStep request;
+    bool sent = false;
+    std::optional<ShardStep> answer = {};
+    std::optional<std::string> replies = {};  // of the shard's commands, after the commit; empty if they are lost
+  };
+  struct Attempt {
+    SessionId owner = kNoSession;
+    State state = State::kAsking;
+    StepOutcome refusal = StepOutcome::kOk;
+    std::map<ShardId, Part> parts = {};
+    std::uint64_t patience_us = 0;
+    std::uint64_t repeat_at_us = 0;
+    std::uint64_t silent_at_us = 0;
+    bool defer_parts = false;
+  };
+
+  Attempts(StepChannel& channel, Coordinator& coordinator) : channel_(channel), coordinator_(coordinator) {}
+
+  // Sends the requests. Requests with `wait` are sent one after the other in ascending order of the shards, so that an
+  // attempt waits at a shard only while it holds no lock at a higher one. This rules out deadlocks. The attempt
+  // ends as kSilent when no answer has come for `patience_us`.
+  [[nodiscard]] AttemptId begin(SessionId owner, Requests requests, std::uint64_t patience_us = kPatience_us);
+  // Starts the next round of an attempt that has taken no locks.
+  void ask_again(const AttemptId& id, Requests requests);
+  // With `defer_parts`, nobody waits for the other shards' parts, which may therefore wait to share a log entry.
+  void mark_committing(const AttemptId& id, bool defer_parts = false);
+  // Ends an attempt, and aborts it unless it has committed.
+  void end(const AttemptId& id);
+  [[nodiscard]] const Attempt& at(const AttemptId& id) const { return attempts_.at(id); }
+  // Returns the owners of the attempts whose state has changed, or that have got replies.
+  [[nodiscard]] std::vector<SessionId> take_changed() { return std::exchange(changed_, {}); }
+  [[nodiscard]] bool any_changed() const { return !changed_.empty(); }
+
+  // Handles kGrant, kValues and kConfirmed.
+  void answered(ShardId from, ShardStep answer);
+  void committed(const AttemptId& id, std::string_view own_replies);
+  void finished(ShardId from, const AttemptId& id, std::string_view replies);
+  void turn();
+  void reset();
+
+ private:
+  void send_unanswered(Attempt& attempt);
+  void settle(Attempt& attempt, State state);
+
+  StepChannel& channel_;
+  Coordinator& coordinator_;
+  std::map<AttemptId, Attempt> attempts_;
+  std::vector<SessionId> changed_;
+};
+
+}  // namespace redraft::replica

@@ -1,0 +1,130 @@
+#include "server/replica/shards/commit/remote_queries.h"
+
+#include <algorithm>
+#include <exception>
+#include <utility>
+#include <vector>
+
+#include "server/replica/shards/commit/key_readiness.h"
+#include "server/replica/state/entry_payload.h"
+
+namespace redraft::replica {
+
+namespace {
+
+constexpr std::uint64_t kQueryWaitMax_us = 2'000'000;  // a coordinator that still waits repeats its request
+constexpr std::size_t kListedKeysKept = 16;
+
+// INFO's reply is an array with four numbers for each database that has keys.
+void write_database_counts(const store::Store& store, resp::Writer& reply) {
+  const resp::Writer::Deferred whole = reply.defer();
+  std::size_t count = 0;
+  for (std::uint32_t db = 0; db < store.database_count(); ++db) {
+    const store::DatabaseCounts counts = store.counts(db);
+    if (counts.keys == 0) continue;
+    for (const std::uint64_t number :
+         {std::uint64_t{db}, counts.keys, counts.expires, store.count_keys_with_expiring_fields(db)}) {
+      reply.integer(static_cast<std::int64_t>(number));
+      ++count;
+    }
+  }
+  reply.end_array(whole, count);
+}
+
+void run_query(commands::Context& context, PoisonReads& poison_reads) {
+  const std::string_view name = context.command->name;
+  if (name == "info") return write_database_counts(context.store, context.reply);
+  if (name != "dbsize" && name != "keys" && name != "randomkey" && name != "script|exists") {
+    return context.reply.error("ERR This command cannot be asked of another shard");
+  }
+  try {
+    const PoisonReads::Arguments arguments = context.arguments;
+    const RunningRead read(poison_reads, context.command->id, context.db, arguments);
+    read.refused() ? context.reply.error(PoisonReads::kError) : commands::execute(context);
+  } catch (const std::exception& error) {  // a read has changed nothing except this reply
+    context.reply.out().clear();
+    context.reply.error(std::string("ERR ") + error.what());
+  }
+}
+
+}  // namespace
+
+void RemoteQueries::receive(ShardStep step) {
+  const AttemptId id = step.id;
+  if (waiting_.contains(id) || std::ranges::count(listed_keys_, id) != 0) return;
+  waiting_[id] = {std::move(step), group_.reads().join(kNoSession), group_.state().applied().value,
+                  channel_.now_us() + kQueryWaitMax_us};
+}
+
+// A lock may belong to a write that has been acknowledged on another shard, so a query must see its result.
+bool RemoteQueries::may_run(const Waiting& waiting) const {
+  if (waiting.round > group_.reads().passed() || waiting.batch > group_.resolved_batch()) return false;
+  return waiting.step.type == ShardStep::Type::kPoll || !channel_.shards().locks.blocks_any(waiting.index);
+}
+
+bool RemoteQueries::work_is_left() const {
+  return std::ranges::any_of(waiting_, [this](const auto& one) { return may_run(one.second); });
+}
+
+void RemoteQueries::turn() {
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    Waiting& waiting = next->second;
+    bool ended = channel_.now_us() >= waiting.until_us;
+    if (may_run(waiting)) {
+      const bool is_poll = waiting.step.type == ShardStep::Type::kPoll;
+      if (is_poll) answer_poll(waiting.step);
+      ended = is_poll || answer_query(waiting);
+    }
+    next = ended ? waiting_.erase(next) : std::next(next);
+  }
+}
+
+void RemoteQueries::reset() {
+  waiting_.clear();
+  listed_keys_.clear();
+}
+
+void RemoteQueries::answer_poll(const ShardStep& step) {
+  const std::vector<KeyReadiness> keys = probe_keys(group_, step.probes, step.index);
+  const bool has_moved = std::ranges::any_of(keys, &KeyReadiness::foreign);
+  channel_.send(step.id.shard, {.type = ShardStep::Type::kValues,
+                                .id = step.id,
+                                .outcome = has_moved ? StepOutcome::kForeign : StepOutcome::kOk,
+                                .readiness = encode_readiness(keys)});
+}
+
+bool RemoteQueries::answer_query(Waiting& waiting) {
+  store::Store& store = channel_.store();
+  const ShardStep& step = waiting.step;
+  CommandReader reader(step.probes);
+  CommandHeader header;
+  std::vector<std::string_view> arguments;
+  if (!reader.next(header, arguments) || step.db >= store.database_count()) return true;
+
+  ShardStep answer{.type = ShardStep::Type::kValues,
+                   .id = step.id,
+                   .index = store.counts(step.db).keys,
+                   .slots = store.shards().slots.served()};
+  resp::Writer writer(answer.data, resp::Writer::Protocol::kResp2);
+  Random random(group_.next_seed());
+  commands::Context context = group_.state().context(writer, random);
+  context.command = commands::find_command(header.id);
+  context.arguments = arguments;
+  context.db = step.db;
+  context.may_block = false;
+  // After one entry, the applied clock is later than the query's arrival.
+  context.clock_ms = waiting.batch == 0 ? group_.clock_ms() : store.clock_ms();
+  store.begin_read(context.clock_ms);
+  run_query(context, group_.poison().reads());
+  if (store.end_read() && waiting.batch == 0) {
+    waiting.batch = group_.want_entry(kNoSession);
+    waiting.until_us = ~std::uint64_t{0};
+    return false;
+  }
+  if (context.command->name == "keys") listed_keys_.push_back(step.id);
+  if (listed_keys_.size() > kListedKeysKept) listed_keys_.pop_front();
+  channel_.send(step.id.shard, answer);
+  return true;
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,76 @@
+#include "server/replica/shards/commit/step_channel.h"
+
+#include <algorithm>
+#include <array>
+#include <limits>
+
+namespace redraft::replica {
+
+namespace {
+
+constexpr std::uint64_t kOffsetWindow_us = 500'000;
+constexpr std::int64_t kClockMax_ms = std::numeric_limits<std::int64_t>::max() / 2;
+
+}  // namespace
+
+std::uint64_t StepChannel::serving_term() const {
+  const StateMachine& state = group_.state();
+  if (state.store() == nullptr || shards().self == store::kNoShard || !group_.leading()) return 0;
+  return state.applied_term() == group_.raft()->term() ? state.applied_term().value : 0;
+}
+
+void StepChannel::send(ShardId to, const ShardStep& step) {
+  if (!group_.leading()) return;
+  store::Encoder message;
+  message.number(group_.raft()->term().value).number(group_.clock_ms()).signed_number(store().wall_offset_ms());
+  // The rest of an entry that is being applied may still set an earlier expiry time, so that entry does not count.
+  message.number(group_.state().applied().value - (group_.applying() ? 1 : 0)).number(store().next_deadline());
+  const ShardChannel channel = step.type == ShardStep::Type::kImport ? ShardChannel::kImport : ShardChannel::kCommit;
+  network_.send(to, channel, message.bytes(step.encode()).take());
+}
+
+std::optional<ShardStep> StepChannel::open(ShardId from, std::string_view message) {
+  store::Decoder fields(message);
+  const std::uint64_t term = fields.number();
+  const auto sent_ms = static_cast<std::int64_t>(fields.number(kClockMax_ms));
+  const std::int64_t wall_offset_ms = std::clamp(fields.signed_number(), -kClockMax_ms, kClockMax_ms);
+  const Progress progress{fields.number(), fields.number()};
+  std::optional<ShardStep> step = ShardStep::decode(fields.bytes());
+  if (!step || !fields.done()) return std::nullopt;
+  progress_[from] = progress;
+  // The first shift keeps the remaining TTL, and the second keeps the expiry time as a wall-clock time.
+  step->shift_ms = std::max(note_offset(from, term, static_cast<std::int64_t>(group_.clock_ms()) - sent_ms),
+                            wall_offset_ms - store().wall_offset_ms());
+  return step;
+}
+
+const StepChannel::Progress* StepChannel::progress_of(ShardId shard) const {
+  const auto found = progress_.find(shard);
+  return found == progress_.end() ? nullptr : &found->second;
+}
+
+void StepChannel::reset() {
+  offsets_.clear();
+  progress_.clear();
+}
+
+std::int64_t StepChannel::note_offset(ShardId from, std::uint64_t term, std::int64_t offset_ms) {
+  Offset& offset = offsets_[from];
+  if (offset.term != term || now_us() >= offset.window_us + 2 * kOffsetWindow_us) {
+    offset = {term, now_us(), offset_ms, offset_ms};
+  } else if (now_us() >= offset.window_us + kOffsetWindow_us) {
+    offset = {term, now_us(), offset_ms, offset.current_ms};
+  }
+  offset.current_ms = std::min(offset.current_ms, offset_ms);
+  return std::min(offset.current_ms, offset.previous_ms);
+}
+
+bool StepChannel::log(const ShardStep& step, std::uint64_t delay_us) {
+  if (!group_.leading() || !group_.takes_writes()) return false;
+  const std::string encoded = step.encode();
+  const std::array<std::string_view, 2> arguments{step.name(), encoded};
+  group_.log_deferred({.id = commands::CommandId::kShardStep}, arguments, delay_us);
+  return true;
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,66 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string_view>
+
+#include "server/replica/group/group.h"
+#include "server/replica/shards/link/shard_network.h"
+#include "server/replica/state/shard_steps.h"
+
+namespace redraft::replica {
+
+// Carries the steps of the commit protocol to the leaders of other shards and into this shard's log. Each message also
+// has the sender's logical clock and its offset from wall time, with which the receiver converts expiry times, and the
+// sender's Progress.
+class StepChannel {
+ public:
+  // A state that a shard has reached before its message arrived.
+  struct Progress {
+    std::uint64_t applied = 0;
+    std::uint64_t next_expiry_ms = 0;  // the earliest expiry time in that state, by that shard's clock; 0: none
+  };
+
+  StepChannel(Group& group, ShardNetwork& network, const Time& now) : group_(group), network_(network), now_(now) {}
+
+  // Returns this node's term if it leads a shard and has applied all entries of earlier terms, and otherwise 0.
+  [[nodiscard]] std::uint64_t serving_term() const;
+  [[nodiscard]] store::Store& store() const { return *group_.state().store(); }
+  [[nodiscard]] const store::ShardState& shards() const { return store().shards(); }
+  [[nodiscard]] std::uint64_t now_us() const { return now_.monotonic_us; }
+  [[nodiscard]] std::vector<ShardId> known_shards() const { return network_.shards(); }
+  [[nodiscard]] bool has_left(ShardId shard) const { return network_.has_left(shard); }
+
+  void send(ShardId to, const ShardStep& step);
+  // Decodes a message and sets its `shift_ms`. Returns nothing if the message is malformed.
+  [[nodiscard]] std::optional<ShardStep> open(ShardId from, std::string_view message);
+  // Proposes a step, which may wait for up to `delay_us` to share an entry. Returns false if the log accepts no entries
+  // now.
+  bool log(const ShardStep& step, std::uint64_t delay_us = 0);
+  // Returns the progress in the last message from `shard`, or null if none has arrived in this term.
+  [[nodiscard]] const Progress* progress_of(ShardId shard) const;
+  // Call it when this node's term as the leader begins or ends.
+  void reset();
+
+ private:
+  // The smallest recent difference between this shard's clock at a message's arrival and the clock in the message. Each
+  // difference is an upper bound of the true offset. Two windows are kept, because the clocks drift. These are logical
+  // clocks, which never jump within a term, as wall clocks do.
+  struct Offset {
+    std::uint64_t term = 0;  // the sender's
+    std::uint64_t window_us = 0;
+    std::int64_t current_ms = 0;
+    std::int64_t previous_ms = 0;
+  };
+
+  [[nodiscard]] std::int64_t note_offset(ShardId from, std::uint64_t term, std::int64_t offset_ms);
+
+  Group& group_;
+  ShardNetwork& network_;
+  const Time& now_;
+  std::map<ShardId, Offset> offsets_;
+  std::map<ShardId, Progress> progress_;
+};
+
+}  // namespace redraft::replica

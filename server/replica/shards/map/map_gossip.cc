@@ -1,0 +1,162 @@
+#include "server/replica/shards/map/map_gossip.h"
+
+#include <utility>
+
+#include "base/random.h"
+#include "server/replica/group/group.h"
+#include "server/replica/state/map_changes.h"
+
+namespace redraft::replica {
+namespace {
+
+constexpr std::uint64_t kMapHeartbeat_us = 1'000'000;
+constexpr std::uint64_t kMapPullInterval_us = 250'000;
+
+enum class GossipKind : std::uint8_t { kUpdate = 1, kHeartbeat = 2 };
+
+std::string update_message(const MapUpdate& update) {
+  store::Encoder to;
+  update.encode(to.number(static_cast<std::uint64_t>(GossipKind::kUpdate)));
+  return to.take();
+}
+
+std::uint64_t version_digest(const ShardDescription& description) {
+  return mix(mix(mix(description.shard) + description.version.term) + description.version.count);
+}
+
+}  // namespace
+
+MapGossip::MapGossip(ShardMap& map, ShardReports& reports, ShardNetwork& network, Group& group, const Time& now)
+    : map_(map), reports_(reports), network_(network), group_(group), now_(now) {
+  network_.listen(ShardChannel::kMap, [this](ShardId from, std::string_view bytes) {
+    store::Decoder message(bytes);
+    const GossipKind kind = message.enumerator(GossipKind::kHeartbeat);
+    if (kind == GossipKind::kHeartbeat) return receive_heartbeat(from, message);
+    const MapUpdate update = MapUpdate::decode(message);
+    if (kind == GossipKind::kUpdate && message.done()) learn(update);
+  });
+  network_.serve(ShardChannel::kMap, [this](std::string_view versions, const ShardNetwork::Respond& respond) {
+    respond(map_.attached() ? newer_than(versions) : std::string());
+  });
+}
+
+void MapGossip::turn() {
+  if (map_.left() || group_.removed() || map_.others().empty()) return;
+  if (map_.leads()) return lead();
+  if (group_.leader_known() || group_.raft_leads()) {
+    pull_us_ = now_.monotonic_us + kMapHeartbeat_us;
+  } else if (now_.monotonic_us >= pull_us_) {
+    const auto next = map_.others().upper_bound(pulled_);
+    pull((next == map_.others().end() ? map_.others().begin() : next)->first);
+    pull_us_ = now_.monotonic_us + kMapHeartbeat_us;
+  }
+}
+
+void MapGossip::lead() {
+  const bool heartbeat = now_.monotonic_us >= heartbeat_us_;
+  const ShardDescription& own = map_.describe(heartbeat);
+  const bool new_term = own.version.term != published_.term;
+  bool changed = std::exchange(published_, own.version) != own.version;
+  if (std::exchange(seen_changes_, map_.changes()) != map_.changes() && map_.cluster() != published_cluster_) {
+    published_cluster_ = map_.cluster();
+    changed = changed || map_.is_home();
+  }
+  if (changed) broadcast(update_message({map_.cluster(), {own}}));
+  if (heartbeat || new_term) log_news();
+  if (!heartbeat) return;
+  heartbeat_us_ = now_.monotonic_us + kMapHeartbeat_us;
+  store::Encoder to;
+  to.number(static_cast<std::uint64_t>(GossipKind::kHeartbeat)).number(own.version.term).number(own.version.count);
+  reports_.own().encode(to.number(cluster_digest()).number(versions_digest()));
+  broadcast(to.take());
+}
+
+void MapGossip::broadcast(const std::string& message) {
+  for (const auto& [shard, description] : map_.others()) network_.send(shard, ShardChannel::kMap, message);
+}
+
+void MapGossip::learn(const MapUpdate& update) {
+  if (!map_.attached() || update.cluster.id != map_.cluster().id) return;
+  MapUpdate news{map_.cluster()};
+  news.cluster.merge(update.cluster);
+  for (const ShardDescription& description : update.shards) {
+    if (!news.cluster.left.contains(description.shard) && map_.hear(description)) news.shards.push_back(description);
+  }
+  if (!map_.leads() || !group_.takes_writes() || (news.shards.empty() && news.cluster == map_.cluster())) return;
+  group_.log(commands::CommandId::kShardMap, {map_change::learn(news)});
+}
+
+// Logs the descriptions that this node heard while it did not lead, or whose entries were lost.
+void MapGossip::log_news() {
+  MapUpdate news{map_.cluster()};
+  for (const auto& [shard, description] : map_.others()) {
+    if (!map_.is_logged(description)) news.shards.push_back(description);
+  }
+  if (!news.shards.empty() && group_.takes_writes()) {
+    group_.log(commands::CommandId::kShardMap, {map_change::learn(news)});
+  }
+}
+
+// Differences about third shards are common while slots move, and their own leaders usually settle them, so the pulls
+// for those are rate-limited.
+void MapGossip::receive_heartbeat(ShardId from, store::Decoder& message) {
+  const ShardDescription::Version version{message.number(), message.number()};
+  const std::uint64_t cluster = message.number();
+  const std::uint64_t versions = message.number();
+  ShardReport report = ShardReport::decode(message);
+  if (!message.ok() || map_.left()) return;
+  reports_.receive(from, std::move(report));
+  const ShardDescription* const known = map_.find(from);
+  if (known == nullptr || known->version < version || cluster != cluster_digest()) return pull(from);
+  if (now_.monotonic_us < pull_us_ || versions == versions_digest()) return;
+  pull_us_ = now_.monotonic_us + kMapPullInterval_us;
+  pull(from);
+}
+
+// Sends the versions that this node knows, and learns the newer descriptions in the response.
+void MapGossip::pull(ShardId from) {
+  pulled_ = from;
+  store::Encoder versions;
+  for (const auto& [shard, description] : map_.others()) {
+    versions.number(shard).number(description.version.term).number(description.version.count);
+  }
+  network_.call(from, ShardChannel::kMap, versions.take(), kMapHeartbeat_us,
+                [this](std::optional<std::string_view> response) {
+                  store::Decoder message(response.value_or(std::string_view()));
+                  const MapUpdate update = MapUpdate::decode(message);
+                  if (message.done()) learn(update);
+                });
+}
+
+std::string MapGossip::newer_than(std::string_view versions) {
+  std::map<ShardId, ShardDescription::Version> theirs;
+  for (store::Decoder from(versions); from.more();) {
+    const ShardId shard = from.number32();
+    theirs[shard] = {from.number(), from.number()};
+  }
+  MapUpdate update{map_.cluster()};
+  const auto offer = [&](const ShardDescription& description) {
+    const auto known = theirs.find(description.shard);
+    if (known == theirs.end() || known->second < description.version) update.shards.push_back(description);
+  };
+  offer(map_.describe(false));
+  for (const auto& [shard, description] : map_.others()) offer(description);
+  store::Encoder to;
+  update.encode(to);
+  return to.take();
+}
+
+std::uint64_t MapGossip::cluster_digest() const {
+  const ClusterRecord& cluster = map_.cluster();
+  std::uint64_t digest = mix(mix(mix(cluster.home) + cluster.home_epoch) + cluster.last_shard);
+  for (const ShardId shard : cluster.left) digest = mix(digest + shard);
+  return digest;
+}
+
+std::uint64_t MapGossip::versions_digest() {
+  std::uint64_t digest = version_digest(map_.describe(false));
+  for (const auto& [shard, description] : map_.others()) digest += version_digest(description);
+  return digest;
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "server/replica/shards/link/control_calls.h"
+
+namespace redraft::replica {
+
+// Lets a copy of a shard, which was recovered or restored under a new group id, take the place of its lost original.
+// Another shard is the witness of the loss. If all shards were lost, that is a copy too.
+class Reattachment {
+ public:
+  using Answer = ControlCalls::Answer;
+
+  // All arguments must outlive this object.
+  Reattachment(Host& host, ShardMap& map, ShardRouter& router, ControlCalls& calls);
+
+  // The following two functions run on the leader of a copy.
+  void begin(const MemberAddress& witness, const Answer& answer);
+  // A copy of a cluster's only shard has nothing to return to. It becomes a new cluster, so that it can grow.
+  void found_cluster_if_alone();
+
+ private:
+  struct Candidate;
+  class Checks;
+
+  void take_place(store::Decoder& confirmation, const Answer& answer);
+  void confirm_loss(store::Decoder& request, const Answer& answer);
+  void ask_other_shards(const std::shared_ptr<const Candidate>& candidate, const std::shared_ptr<Checks>& checks);
+  void probe_original(const ShardDescription& original, ShardId copied, const std::shared_ptr<Checks>& checks);
+  [[nodiscard]] ControlReply confirmation(const Candidate& candidate);
+
+  Host& host_;
+  ShardMap& map_;
+  ShardRouter& router_;
+  ControlCalls& calls_;
+  bool founding_ = false;
+};
+
+}  // namespace redraft::replica

@@ -1,0 +1,115 @@
+#include "server/replica/shards/moves/rebalancer.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace redraft::replica {
+namespace {
+
+constexpr std::uint64_t kSurveyTimeout_us = 3'000'000;
+// The surveys are repeated for this long while they disagree on who serves a slot.
+constexpr std::uint64_t kSurveysAgreeWithin_us = 1'000'000;
+constexpr std::uint64_t kRebalanceStartTimeout_us =
+    Rebalancer::kDurationMax_us - kSurveyTimeout_us - kSurveysAgreeWithin_us;
+constexpr std::uint64_t kRebalanceRepeat_us = 1'000'000;
+
+}  // namespace
+
+void Rebalancer::begin(ShardWeights weights, const AdminRequests::Finish& finish) {
+  if (!requests_.leads_home()) return finish({AdminReply::Kind::kNotRun});
+  if (run_) return finish(AdminReply::error(std::string(kSlotsMovingError)));
+  run_ = Run{.weights = std::move(weights),
+             .finish = finish,
+             .id = requests_.group().next_seed(),
+             .survey_until_us = requests_.now_us() + kSurveysAgreeWithin_us};
+  survey();
+}
+
+void Rebalancer::ask(const std::map<ShardId, JobChange>& changes, std::uint64_t timeout_us,
+                     void (Rebalancer::*next)()) {
+  run_->replies.clear();
+  run_->awaited = changes.size();
+  if (changes.empty()) return (this->*next)();
+  for (const auto& [shard, change] : changes) {
+    requests_.call({.to = shard,
+                    .request = job_request(JobRequest::kChange, change.encode()),
+                    .timeout_us = timeout_us,
+                    .repeat_us = kRebalanceRepeat_us},
+                   [this, from = shard, next](const AdminReply& reply) {
+                     run_->replies[from] = reply;
+                     if (run_->replies.size() == run_->awaited) (this->*next)();
+                   });
+  }
+}
+
+void Rebalancer::survey() {
+  std::map<ShardId, JobChange> changes;
+  for (const ShardId shard : requests_.network().shards()) changes[shard] = {JobChange::Kind::kSurvey, run_->id};
+  ask(changes, kSurveyTimeout_us, &Rebalancer::surveyed);
+}
+
+void Rebalancer::surveyed() {
+  std::vector<WeightedShard> shards;
+  store::SlotSet served;
+  store::SlotSet assigned;
+  bool overlap = false;
+  for (const auto& [shard, reply] : run_->replies) {
+    if (reply.kind == AdminReply::Kind::kError) return end(reply);
+    if (!reply.ok()) {
+      const std::optional<ShardNetwork::Endpoint> leader = requests_.network().leader_of(shard);
+      return end(AdminReply::error(fmt::format("CLUSTERDOWN The shard of node {} has no reachable leader",
+                                               leader ? leader->node_name : std::string("?"))));
+    }
+    const std::optional<SlotSurvey> survey = SlotSurvey::decode(reply.body);
+    if (!survey) return end(AdminReply::malformed());
+    if (survey->moving) return end(AdminReply::error(std::string(kSlotsMovingError)));
+    overlap = overlap || served.intersects(survey->served);
+    served.add(survey->served);
+    assigned.add(survey->assigned);
+    const std::uint32_t weight = run_->weights.weights.try_emplace(shard, 1).first->second;
+    shards.push_back({shard, survey->leaving ? 0 : weight, survey->served});
+  }
+  if (!overlap && served == assigned) return start(shards);
+  // The surveys were made at different times, and the last step of a job was between two shards.
+  if (requests_.now_us() >= run_->survey_until_us) return end(AdminReply::error(std::string(kSlotsMovingError)));
+  requests_.retry([this] { survey(); });
+}
+
+void Rebalancer::start(const std::vector<WeightedShard>& shards) {
+  if (std::ranges::all_of(shards, [](const WeightedShard& shard) { return shard.weight == 0; })) {
+    return end(AdminReply::error(std::string(kNoWeightError)));
+  }
+  if (!requests_.leads_home()) return end({AdminReply::Kind::kNotRun});
+  std::map<ShardId, JobChange> changes;
+  for (const auto& [source, moves] : plan_rebalance(shards)) {
+    for (const SlotMove& move : moves) run_->slots += move.slots.count();
+    changes[source] = {JobChange::Kind::kStartRebalance, run_->id, moves};
+  }
+  ask(changes, kRebalanceStartTimeout_us, &Rebalancer::started);
+}
+
+void Rebalancer::started() {
+  StartedJobs jobs{.slots = run_->slots};
+  std::size_t refused = 0;
+  for (const auto& [shard, reply] : run_->replies) {
+    store::Decoder from(reply.body);
+    const std::uint64_t job = from.number();
+    if (reply.ok() && from.done()) jobs.last_jobs[shard] = job;
+    if (reply.kind == AdminReply::Kind::kError) ++refused;
+  }
+  if (jobs.last_jobs.size() == run_->awaited) return end(AdminReply::done(jobs.encode()));
+  if (refused == run_->awaited) return end(AdminReply(run_->replies.begin()->second));
+  end(AdminReply::error(
+      fmt::format("INDOUBT outcome unknown: only {} of {} shards have confirmed their part of the rebalance. Repeat it "
+                  "when cluster_slots_moving is 0",
+                  jobs.last_jobs.size(), run_->awaited)));
+}
+
+void Rebalancer::end(const AdminReply& reply) {
+  run_->finish(reply);
+  run_.reset();
+}
+
+}  // namespace redraft::replica

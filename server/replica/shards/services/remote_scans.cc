@@ -1,0 +1,154 @@
+#include "server/replica/shards/services/remote_scans.h"
+
+#include <utility>
+
+#include "base/crc32c.h"
+#include "server/replica/state/shard_steps.h"
+#include "server/search/catalog.h"
+
+namespace redraft::replica {
+
+namespace {
+
+constexpr std::uint64_t kScanResponseWait_us = 500'000;  // then the coordinator is told that the scan still runs
+constexpr std::uint64_t kScanLockWaitMax_us = 5'000'000;
+constexpr std::uint64_t kScanAbandoned_us = 10'000'000;
+constexpr std::uint64_t kMovePause_us = 1'000'000;
+constexpr std::size_t kScanPieceBytes = std::size_t{512} << 10;
+
+std::string scan_status(ScanResponse::Kind kind) {
+  return ScanResponse{.kind = kind}.encode();
+}
+
+}  // namespace
+
+std::uint64_t definition_digest(const store::Store& store, std::string_view name) {
+  const std::optional<std::string_view> stored = search::stored_definition(store, name);
+  return stored ? (std::uint64_t{stored->size()} << 32U) | crc32c(*stored) : 0;
+}
+
+RemoteScans::RemoteScans(AdminRequests& requests, SearchScans& scans) : requests_(requests), local_(scans) {
+  requests_.network().serve(ShardChannel::kSearch, [this](std::string_view request, ShardNetwork::Respond respond) {
+    serve(request, std::move(respond));
+  });
+}
+
+// A scan is valid only in the term in which it arrived, because only that term's leader knows all granted locks.
+void RemoteScans::follow_term() {
+  const std::uint64_t term = requests_.leads() ? requests_.term() : 0;
+  if (std::exchange(term_, term) == term) return;
+  while (!scans_.empty()) drop(scans_.begin());
+  pauses_.clear();
+}
+
+void RemoteScans::serve(std::string_view bytes, ShardNetwork::Respond respond) {
+  follow_term();
+  std::optional<ScanRequest> request = ScanRequest::decode(bytes);
+  if (!request || term_ == 0) return respond(scan_status(ScanResponse::Kind::kLost));
+  if (request->pauses_moves) pauses_[request->search] = requests_.now_us() + kMovePause_us;
+  if (request->kind == ScanRequest::Kind::kFetch) return fetch(*std::move(request), std::move(respond));
+  if (request->kind == ScanRequest::Kind::kEnd) {
+    pauses_.erase(request->search);
+    if (const auto scan = scans_.find(request->search); scan != scans_.end()) drop(scan);
+  }
+  respond({});
+}
+
+void RemoteScans::fetch(ScanRequest request, ShardNetwork::Respond respond) {
+  auto found = scans_.find(request.search);
+  const bool is_new = found == scans_.end() || found->second.number < request.scan;
+  if (is_new && request.offset == 0 && request.arguments.size() >= 2) {
+    if (found != scans_.end()) drop(found);
+    Scan scan{.number = request.scan,
+              .definition = request.definition,
+              .command = std::move(request.arguments),
+              .arrival_index = requests_.group().state().applied().value,
+              .arrival_us = requests_.now_us()};
+    found = scans_.emplace(request.search, std::move(scan)).first;
+    start_if_unlocked(found->first, found->second);
+  }
+  if (found == scans_.end() || found->second.number != request.scan) {
+    return respond(scan_status(ScanResponse::Kind::kLost));
+  }
+  Scan& scan = found->second;
+  const bool continues_result = scan.outcome && scan.outcome->term == request.term &&
+                                scan.outcome->serial == request.serial && request.offset < scan.result.size();
+  if (request.offset != 0 && !continues_result) return respond(scan_status(ScanResponse::Kind::kLost));
+  scan.asked_us = requests_.now_us();
+  scan.respond = std::move(respond);
+  if (scan.outcome && send_piece(scan, request.offset)) drop(found);
+}
+
+// A lock may belong to a write that has been acknowledged on another shard, so the scan must see its result.
+void RemoteScans::start_if_unlocked(const std::string& search, Scan& scan) {
+  if (requests_.shard().locks.blocks_any(scan.arrival_index)) {
+    if (requests_.now_us() < scan.arrival_us + kScanLockWaitMax_us) return;
+    scan.outcome = {.kind = ScanResponse::Kind::kFailed};
+    scan.result = kLockedError;
+  } else if (check_definition(scan)) {
+    scan.running = local_.start(std::vector(scan.command),
+                                [this, search](Result<std::string> result, const store::SlotSet& slots) {
+                                  scanned(search, std::move(result), slots);
+                                });
+  }
+}
+
+// Ends the scan and returns false unless this shard has the coordinator's definition.
+bool RemoteScans::check_definition(Scan& scan) const {
+  if (definition_digest(*requests_.group().state().store(), scan.command[1]) == scan.definition) return true;
+  const bool has_slots = !requests_.shard().slots.served().empty();
+  scan.outcome = {.kind = has_slots ? ScanResponse::Kind::kOtherDefinition : ScanResponse::Kind::kNoSlots};
+  return false;
+}
+
+void RemoteScans::scanned(const std::string& search, Result<std::string> result, const store::SlotSet& slots) {
+  const auto found = scans_.find(search);
+  Scan& scan = found->second;
+  scan.running.reset();
+  if (!requests_.leads() || requests_.term() != term_) {
+    drop(found);
+    return;
+  }
+  if (check_definition(scan)) {
+    scan.outcome = {.kind = result ? ScanResponse::Kind::kPiece : ScanResponse::Kind::kFailed,
+                    .term = term_,
+                    .serial = ++last_serial_,
+                    .slots = slots};
+    scan.result = result ? *std::move(result) : std::string(result.error().message);
+  }
+  if (scan.respond && send_piece(scan, 0)) drop(found);
+}
+
+bool RemoteScans::send_piece(Scan& scan, std::uint64_t offset) {
+  ScanResponse response = *scan.outcome;
+  response.size = scan.result.size();
+  response.data = std::string_view(scan.result).substr(offset, kScanPieceBytes);
+  std::exchange(scan.respond, nullptr)(response.encode());
+  return offset + response.data.size() == response.size;
+}
+
+RemoteScans::Scans::iterator RemoteScans::drop(Scans::iterator scan) {
+  if (scan->second.running) local_.cancel(*scan->second.running);
+  if (scan->second.respond) scan->second.respond(scan_status(ScanResponse::Kind::kLost));
+  return scans_.erase(scan);
+}
+
+void RemoteScans::turn() {
+  if (scans_.empty() && pauses_.empty()) return;
+  follow_term();
+  const std::uint64_t now_us = requests_.now_us();
+  std::erase_if(pauses_, [now_us](const auto& pause) { return now_us >= pause.second; });
+  for (auto next = scans_.begin(); next != scans_.end();) {
+    Scan& scan = next->second;
+    if (!scan.running && !scan.outcome) start_if_unlocked(next->first, scan);
+    bool ended = now_us >= scan.asked_us + kScanAbandoned_us && !scan.respond;
+    if (scan.respond && scan.outcome) {
+      ended = send_piece(scan, 0);
+    } else if (scan.respond && now_us >= scan.asked_us + kScanResponseWait_us) {
+      std::exchange(scan.respond, nullptr)(scan_status(ScanResponse::Kind::kRunning));
+    }
+    next = ended ? drop(next) : std::next(next);
+  }
+}
+
+}  // namespace redraft::replica

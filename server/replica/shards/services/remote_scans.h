@@ -1,0 +1,64 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/replica/group/search_scans.h"
+#include "server/replica/shards/link/admin_requests.h"
+#include "server/replica/shards/services/scan_messages.h"
+
+namespace redraft::replica {
+
+// Returns a digest of the definition of the index with this name, which is equal on all shards, or 0 if there is none.
+[[nodiscard]] std::uint64_t definition_digest(const store::Store& store, std::string_view name);
+
+// A leader's side of ShardScans. It runs the scans that any node asks for, and keeps each result until the node has
+// fetched all of its pieces.
+class RemoteScans {
+ public:
+  // Both references must outlive this object.
+  RemoteScans(AdminRequests& requests, SearchScans& scans);
+
+  // Call it in each event loop iteration, after committed entries were applied.
+  void turn();
+  // Returns true while a search has asked this shard to hand over no slots.
+  [[nodiscard]] bool pauses_moves() const { return !pauses_.empty(); }
+
+ private:
+  struct Scan {
+    std::uint64_t number = 0;  // ScanRequest::scan
+    std::uint64_t definition = 0;
+    std::vector<std::string> command = {};
+    std::uint64_t arrival_index = 0;  // the scan waits for the locks that were taken up to this log index
+    std::uint64_t arrival_us = 0;
+    std::uint64_t asked_us = 0;  // when the last request arrived
+    std::optional<SearchScans::Id> running = {};
+    std::optional<ScanResponse> outcome = {};  // set when the scan has ended; its `data` is in `result`
+    std::string result = {};
+    ShardNetwork::Respond respond = {};  // of the request that waits for the outcome
+  };
+  using Scans = std::map<std::string, Scan>;  // by ScanRequest::search
+
+  void follow_term();
+  void serve(std::string_view bytes, ShardNetwork::Respond respond);
+  void fetch(ScanRequest request, ShardNetwork::Respond respond);
+  void start_if_unlocked(const std::string& search, Scan& scan);
+  void scanned(const std::string& search, Result<std::string> result, const store::SlotSet& slots);
+  [[nodiscard]] bool check_definition(Scan& scan) const;
+  // Returns true if the response was the last one.
+  [[nodiscard]] static bool send_piece(Scan& scan, std::uint64_t offset);
+  Scans::iterator drop(Scans::iterator scan);
+
+  AdminRequests& requests_;
+  SearchScans& local_;
+  std::uint64_t term_ = 0;  // in which this node leads, or 0
+  std::uint64_t last_serial_ = 0;
+  Scans scans_;
+  std::map<std::string, std::uint64_t> pauses_;  // when each search's pause ends unless it is renewed
+};
+
+}  // namespace redraft::replica
