@@ -6,20 +6,6 @@
 
 namespace redraft::store {
 
-void Lock::encode(Encoder& to) const {
-  to.number(static_cast<std::uint64_t>(kind)).number(index).number(pieces).number(keys.size());
-  for (const std::string& key : keys) to.bytes(key);
-  slots.encode(to);
-}
-
-Lock Lock::decode(Decoder& from) {
-  Lock lock{.kind = from.enumerator(Kind::kImported), .index = from.number()};
-  lock.pieces = from.number();
-  for (std::size_t left = from.count(); left > 0; --left) lock.keys.emplace_back(from.bytes());
-  lock.slots = SlotSet::decode(from);
-  return lock;
-}
-
 const Lock* LockTable::find(const AttemptId& id) const {
   const auto found = locks_.find(id);
   return found == locks_.end() ? nullptr : &found->second;
@@ -65,17 +51,12 @@ Lock LockTable::remove(const AttemptId& id) {
 }
 
 void LockTable::encode(Encoder& to) const {
-  to.number(locks_.size());
-  for (const auto& [id, lock] : locks_) {
-    id.encode(to);
-    lock.encode(to);
-  }
+  to(locks_);
 }
 
 void LockTable::decode(Decoder& from) {
-  for (std::size_t left = from.count(); left > 0 && from.ok(); --left) {
-    const AttemptId id = AttemptId::decode(from);
-    locks_.contains(id) ? from.fail() : add(id, Lock::decode(from));
+  for (auto& [id, lock] : from.read<std::vector<std::pair<AttemptId, Lock>>>()) {
+    locks_.contains(id) ? from.fail() : add(id, std::move(lock));
   }
 }
 

@@ -19,9 +19,7 @@ struct AttemptId {
   std::uint64_t term = 0;
   std::uint64_t number = 0;
 
-  void encode(Encoder& to) const { to.number(shard).number(term).number(number); }
-  [[nodiscard]] static AttemptId decode(Decoder& from) { return {from.number32(), from.number(), from.number()}; }
-
+  void fields(auto& codec) { codec(shard, term, number); }
   friend auto operator<=>(const AttemptId&, const AttemptId&) = default;
 };
 
@@ -41,9 +39,7 @@ struct Lock {
   std::uint64_t pieces = 0;  // how many pieces of an import have arrived
 
   [[nodiscard]] bool is_import() const { return kind == Kind::kImporting || kind == Kind::kImported; }
-
-  void encode(Encoder& to) const;
-  [[nodiscard]] static Lock decode(Decoder& from);
+  void fields(auto& codec) { codec(at_most(kind, Kind::kImported), index, pieces, keys, slots); }
 };
 
 // A set of locks that do not conflict with each other, indexed by key and slot.

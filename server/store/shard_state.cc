@@ -6,38 +6,9 @@ namespace redraft::store {
 
 namespace {
 
-void encode_job(const MoveJob& job, Encoder& to) {
-  to.number(job.id).number(job.target);
-  job.slots.encode(to);
-  job.remaining.encode(to);
-  to.number(static_cast<std::uint64_t>(job.state)).number(job.created_ms).number(job.updated_ms).bytes(job.message);
-}
-
-MoveJob decode_job(Decoder& from) {
-  return {.id = from.number(),
-          .target = from.number32(),
-          .slots = SlotSet::decode(from),
-          .remaining = SlotSet::decode(from),
-          .state = from.enumerator(MoveJob::State::kCancelled),
-          .created_ms = from.number(),
-          .updated_ms = from.number(),
-          .message = std::string(from.bytes())};
-}
-
-void encode_decision(const Decision& decision, Encoder& to, bool with_work) {
-  to.number(decision.token).bytes(with_work ? decision.unjoined_reply : "").number(decision.parts.size());
-  for (const auto& [shard, part] : decision.parts) {
-    to.number(shard).number(part.lock_index).bytes(with_work ? std::string_view(part.work) : std::string_view());
-  }
-}
-
-Decision decode_decision(Decoder& from) {
-  Decision decision{.token = from.number(), .unjoined_reply = std::string(from.bytes())};
-  for (std::size_t left = from.count(); left > 0; --left) {
-    const ShardId shard = from.number32();
-    decision.parts[shard] = {from.number(), std::string(from.bytes())};
-  }
-  return decision;
+void shard_state_fields(auto& codec, auto& state, auto& decisions) {
+  codec(state.slots, at_most(state.phase, ShardState::Phase::kLeaving), state.self, state.several, state.records,
+        state.locks, decisions, state.postponed_keys, state.token_base, state.last_job, state.jobs);
 }
 
 }  // namespace
@@ -63,42 +34,17 @@ void ShardState::add_job(ShardId target, const SlotSet& job_slots, std::uint64_t
 }
 
 void ShardState::encode(Encoder& to, bool with_work) const {
-  slots.encode(to);
-  to.number(static_cast<std::uint64_t>(phase)).number(self).flag(several).number(records.size());
-  for (const auto& [name, value] : records) to.bytes(name).bytes(value);
-  locks.encode(to);
-  to.number(decisions.size());
+  if (with_work) return shard_state_fields(to, *this, decisions);
+  std::map<AttemptId, Decision> without_work;
   for (const auto& [id, decision] : decisions) {
-    id.encode(to);
-    encode_decision(decision, to, with_work);
+    Decision& bare = without_work[id] = {.token = decision.token};
+    for (const auto& [shard, part] : decision.parts) bare.parts[shard].lock_index = part.lock_index;
   }
-  to.number(postponed_keys.size());
-  for (const auto& [db, key] : postponed_keys) to.number(db).bytes(key);
-  to.number(token_base).number(last_job).number(jobs.size());
-  for (const MoveJob& job : jobs) encode_job(job, to);
+  shard_state_fields(to, *this, without_work);
 }
 
 void ShardState::decode(Decoder& from) {
-  slots.decode(from);
-  phase = from.enumerator(Phase::kLeaving);
-  self = from.number32();
-  several = from.flag();
-  for (std::size_t left = from.count(); left > 0; --left) {
-    const std::string_view name = from.bytes();
-    records.emplace(name, from.bytes());
-  }
-  locks.decode(from);
-  for (std::size_t left = from.count(); left > 0; --left) {
-    const AttemptId id = AttemptId::decode(from);
-    decisions.emplace(id, decode_decision(from));
-  }
-  for (std::size_t left = from.count(); left > 0; --left) {
-    const std::uint32_t db = from.number32();
-    postponed_keys.emplace(db, from.bytes());
-  }
-  token_base = from.number();
-  last_job = from.number();
-  for (std::size_t left = from.count(); left > 0; --left) jobs.push_back(decode_job(from));
+  shard_state_fields(from, *this, decisions);
 }
 
 }  // namespace redraft::store

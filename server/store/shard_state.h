@@ -19,11 +19,15 @@ struct Decision {
   struct Part {
     std::uint64_t lock_index = 0;  // identifies the participant's lock
     std::string work;              // encoded as in state/shard_steps.h
+
+    void fields(auto& codec) { codec(lock_index, work); }
   };
 
   std::uint64_t token = 0;  // the fencing token of the commit
   std::map<ShardId, Part> parts = {};
   std::string unjoined_reply = {};  // encoded as in state/split_replies.h; empty for most commands
+
+  void fields(auto& codec) { codec(token, unjoined_reply, parts); }
 };
 
 // A request to move slots from this shard to another.
@@ -38,6 +42,10 @@ struct MoveJob {
   std::uint64_t created_ms = 0;  // wall time
   std::uint64_t updated_ms = 0;
   std::string message = {};  // why the job has failed
+
+  void fields(auto& codec) {
+    codec(id, target, slots, remaining, at_most(state, State::kCancelled), created_ms, updated_ms, message);
+  }
 };
 
 // A group's replicated state as a shard of a larger cluster (docs/internals/shards.md). While the slot table is not

@@ -68,17 +68,11 @@ std::string SlotSet::text() const {
 }
 
 void SlotSet::encode(Encoder& to) const {
-  to.number(ranges_.size());
-  for (const Range& range : ranges_) to.number(range.first).number(range.last);
+  to(ranges_);
 }
 
-SlotSet SlotSet::decode(Decoder& from) {
-  SlotSet set;
-  for (std::size_t left = from.count(); left > 0 && from.ok(); --left) {
-    const Range range{from.number32(kSlotCount - 1), from.number32(kSlotCount - 1)};
-    range.first <= range.last ? set.add(range) : from.fail();
-  }
-  return set;
+void SlotSet::decode(Decoder& from) {
+  for (const Range& range : from.read<std::vector<Range>>()) add(range);
 }
 
 }  // namespace redraft::store

@@ -17,6 +17,8 @@ class SlotSet {
     std::uint32_t first = 0;
     std::uint32_t last = 0;  // inclusive
 
+    void fields(auto& codec) { codec(first, last); }
+    [[nodiscard]] bool well_formed() const { return first <= last && last < kSlotCount; }
     friend bool operator==(const Range&, const Range&) = default;
   };
 
@@ -36,7 +38,7 @@ class SlotSet {
   [[nodiscard]] std::string text() const;
 
   void encode(Encoder& to) const;
-  [[nodiscard]] static SlotSet decode(Decoder& from);
+  void decode(Decoder& from);
 
   friend bool operator==(const SlotSet&, const SlotSet&) = default;
 

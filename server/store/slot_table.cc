@@ -32,8 +32,7 @@ void SlotTable::set_owner(std::uint32_t slot, ShardId owner, std::uint32_t epoch
 void SlotTable::encode(Encoder& to) const {
   for (auto run = slots_.begin(); run != slots_.end();) {
     const auto end = std::find_if(run, slots_.end(), [&](const Slot& slot) { return slot != *run; });
-    to.number(static_cast<std::uint64_t>(end - run));
-    to.flag(run->served).number(run->owner).number(run->epoch).number(run->arrived);
+    to(end - run, *run);
     run = end;
   }
 }
@@ -42,7 +41,7 @@ void SlotTable::decode(Decoder& from) {
   activate(false);
   for (std::uint32_t first = 0; first < kSlotCount && from.ok();) {
     const std::uint32_t count = from.number32(kSlotCount - first);
-    const Slot slot{from.flag(), from.number32(), from.number32(), from.number()};
+    const auto slot = from.read<Slot>();
     if (count == 0) return from.fail();
     std::fill_n(slots_.begin() + first, count, slot);
     if (slot.served) served_.add({first, first + count - 1});

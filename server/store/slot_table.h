@@ -22,6 +22,7 @@ class SlotTable {
     std::uint32_t epoch = 0;    // raised by each change of owner
     std::uint64_t arrived = 0;  // of a served slot: the log index since which it is served
 
+    void fields(auto& codec) { codec(served, owner, epoch, arrived); }
     friend bool operator==(const Slot&, const Slot&) = default;
   };
 

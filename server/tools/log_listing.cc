@@ -124,7 +124,7 @@ class EntryLister {
 
   // The coordinator of a cross-shard command logs either the whole command, or each shard's share of it.
   void add_commit(const replica::LoggedCommand& commit) {
-    const std::optional<replica::CommitPlan> plan = replica::CommitPlan::decode(commit.arguments[1]);
+    const std::optional<replica::CommitPlan> plan = store::decode<replica::CommitPlan>(commit.arguments[1]);
     if (!plan) return remark("(unreadable)");
     if (plan->form == replica::CommitPlan::Form::kGather) {
       return add_requests({.header = {.id = plan->command, .db = commit.header.db},
@@ -136,9 +136,9 @@ class EntryLister {
 
   // A participant logs either its share of the commands, or only the new values of its keys.
   void add_step(std::string_view encoded) {
-    const std::optional<replica::ShardStep> step = replica::ShardStep::decode(encoded);
+    const std::optional<replica::ShardStep> step = store::decode<replica::ShardStep>(encoded);
     if (step && step->type != replica::ShardStep::Type::kUnlock) return;
-    const std::optional<replica::PartWork> work = step ? replica::PartWork::decode(step->data) : std::nullopt;
+    const std::optional<replica::PartWork> work = step ? store::decode<replica::PartWork>(step->data) : std::nullopt;
     if (!work) return remark("(unreadable)");
     add_share(work->commands, work->db);
     for (const auto& [db, key] : work->touched) {

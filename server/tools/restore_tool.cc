@@ -114,7 +114,7 @@ raft::Entry entry_of_restore(const BackupManifest& manifest, const snapshot::Met
   const std::string group(identity.cluster_id.begin(), identity.cluster_id.end());
   std::map<store::ShardId, store::SlotSet> slots;
   for (const BackupManifest::Shard& shard : manifest.shards) slots[shard.number] = shard.slots;
-  const std::string change = replica::map_change::restore(manifest.id, group, slots);
+  const std::string change = replica::encode_map_change(replica::map_change::Restore{manifest.id, group, slots});
   replica::PayloadWriter payload;
   payload.add({.id = commands::CommandId::kShardMap}, std::array{std::string_view(change)});
   raft::Entry entry;

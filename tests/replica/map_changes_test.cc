@@ -33,8 +33,8 @@ struct MapOfShard {
   }
   // Becomes home, without slots, and admits shard 2 with the slots 0 to 99.
   void found() {
-    apply(map_change::start_without_slots());
-    apply(map_change::admit(described_shard(2, 1, {{{0, 99}, 0, 1}}), 1, 77, std::string(20, 'h')));
+    apply(encode_map_change(map_change::StartWithoutSlots{}));
+    apply(encode_map_change(map_change::Admit{described_shard(2, 1, {{{0, 99}, 0, 1}}), 1, 77, std::string(20, 'h')}));
   }
   [[nodiscard]] std::string encoded() const {
     store::Encoder to;
@@ -48,9 +48,9 @@ struct MapOfShard {
 
 TEST(MapChanges, AFailedJoinLeavesAGroupUnsharded) {
   MapOfShard group;
-  group.apply(map_change::begin_join("10.0.0.1:7000@17000"));
+  group.apply(encode_map_change(map_change::BeginJoin{"10.0.0.1:7000@17000"}));
   EXPECT_EQ(group.store.shards().phase, store::ShardState::Phase::kJoining);
-  group.apply(map_change::resume());
+  group.apply(encode_map_change(map_change::Resume{}));
   EXPECT_FALSE(group.store.shards().active());
   EXPECT_TRUE(group.store.shards().records.empty());
 }
@@ -59,11 +59,11 @@ TEST(MapChanges, JoiningAdoptsTheSeedAndEndsASnapshotIteration) {
   MapOfShard group;
   const ClusterRecord cluster{77, 1, 1, 2};
   const MapUpdate update{cluster, {described_shard(1, 1, {{{5, 9}, 1, 1}}), described_shard(2, 0, {})}};
-  group.apply(map_change::begin_join("a:1@2"));
+  group.apply(encode_map_change(map_change::BeginJoin{"a:1@2"}));
   group.store.begin_walk();
-  group.apply(map_change::join("b:1@2", 2, 1234, update));
+  group.apply(encode_map_change(map_change::Join{"b:1@2", 2, 1234, update}));
   EXPECT_TRUE(group.store.walking()) << "the answer is from a cluster that the group no longer asks";
-  group.apply(map_change::join("a:1@2", 2, 1234, update));
+  group.apply(encode_map_change(map_change::Join{"a:1@2", 2, 1234, update}));
   EXPECT_FALSE(group.store.walking());
   EXPECT_EQ(group.store.hash_seed(), 1234U);
   EXPECT_EQ(group.store.shards().self, 2U);
@@ -75,9 +75,9 @@ TEST(MapChanges, HomeAdmitsAGroupOnceAndOnlyWithFreeSlots) {
   MapOfShard home;
   home.found();
   const std::string before = home.encoded();
-  home.apply(map_change::admit(described_shard(2, 2, {}), 1, 77, {}));
-  home.apply(map_change::admit(described_shard(3, 1, {{{99, 200}, 0, 1}}), 1, 77, {}));
-  home.apply(map_change::assign(1, slots_between(50, 150), 1));
+  home.apply(encode_map_change(map_change::Admit{described_shard(2, 2, {}), 1, 77, {}}));
+  home.apply(encode_map_change(map_change::Admit{described_shard(3, 1, {{{99, 200}, 0, 1}}), 1, 77, {}}));
+  home.apply(encode_map_change(map_change::Assign{1, slots_between(50, 150), 1}));
   EXPECT_EQ(home.encoded(), before);
 }
 
@@ -86,10 +86,10 @@ TEST(MapChanges, UpdatesConvergeInAnyOrder) {
   ClusterRecord without_four = cluster;
   without_four.left.insert(4);
   std::vector<std::string> changes{
-      map_change::learn({cluster, {described_shard(2, 2, {{{0, 99}, 2, 1}})}}),
-      map_change::learn({cluster, {described_shard(2, 3, {{{0, 49}, 2, 1}})}}),
-      map_change::learn({cluster, {described_shard(3, 1, {{{50, 99}, 3, 2}})}}),
-      map_change::learn({without_four, {described_shard(4, 1, {})}}),
+      encode_map_change(map_change::Learn{{cluster, {described_shard(2, 2, {{{0, 99}, 2, 1}})}}}),
+      encode_map_change(map_change::Learn{{cluster, {described_shard(2, 3, {{{0, 49}, 2, 1}})}}}),
+      encode_map_change(map_change::Learn{{cluster, {described_shard(3, 1, {{{50, 99}, 3, 2}})}}}),
+      encode_map_change(map_change::Learn{{without_four, {described_shard(4, 1, {})}}}),
   };
   std::ranges::sort(changes);
   do {
@@ -106,10 +106,10 @@ TEST(MapChanges, UpdatesConvergeInAnyOrder) {
 TEST(MapChanges, AGrantOfAFormerHomeIsVoid) {
   MapOfShard shard;
   shard.found();
-  shard.apply(map_change::learn({{77, 2, 2, 2}}));
-  shard.apply(map_change::serve(slots_between(200, 200), 1, 1));
+  shard.apply(encode_map_change(map_change::Learn{{{77, 2, 2, 2}}}));
+  shard.apply(encode_map_change(map_change::Serve{slots_between(200, 200), 1, 1}));
   EXPECT_FALSE(shard.store.shards().slots.serves(200));
-  shard.apply(map_change::serve(slots_between(200, 200), 1, 2));
+  shard.apply(encode_map_change(map_change::Serve{slots_between(200, 200), 1, 2}));
   EXPECT_TRUE(shard.store.shards().slots.serves(200));
 }
 
@@ -119,11 +119,12 @@ TEST(MapChanges, TruncatedAndForeignChangesDoNothing) {
   const std::string before = home.encoded();
   ShardDescription bad_name = described_shard(3, 1, {});
   bad_name.members[0].hostname = "two words";
-  home.apply(map_change::learn({{77, 1, 1, 3}, {bad_name}}));
-  home.apply(map_change::learn({{78, 1, 1, 3}, {described_shard(3, 1, {})}}));
+  home.apply(encode_map_change(map_change::Learn{{{77, 1, 1, 3}, {bad_name}}}));
+  home.apply(encode_map_change(map_change::Learn{{{78, 1, 1, 3}, {described_shard(3, 1, {})}}}));
   for (const std::string& change :
-       {map_change::learn({{77, 1, 1, 3}, {described_shard(3, 1, {{{200, 300}, 3, 1}})}}),
-        map_change::admit(described_shard(3, 1, {}), 1, 77, "x"), map_change::assign(1, slots_between(200, 300), 1)}) {
+       {encode_map_change(map_change::Learn{{{77, 1, 1, 3}, {described_shard(3, 1, {{{200, 300}, 3, 1}})}}}),
+        encode_map_change(map_change::Admit{described_shard(3, 1, {}), 1, 77, "x"}),
+        encode_map_change(map_change::Assign{1, slots_between(200, 300), 1})}) {
     for (std::size_t size = 0; size < change.size(); ++size) home.apply(change.substr(0, size));
   }
   EXPECT_EQ(home.encoded(), before);

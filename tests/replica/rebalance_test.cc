@@ -101,10 +101,10 @@ class JobChanges : public ::testing::Test {
     shard_.self = 1;
     shard_.phase = store::ShardState::Phase::kMember;
   }
-  AdminReply apply(std::string_view bytes) { return apply_job_change(shard_, std::array{kAdminRequester, bytes}, 5); }
+  CallReply apply(std::string_view bytes) { return apply_job_change(shard_, std::array{kAdminRequester, bytes}, 5); }
   std::string error_of(const JobChange& change) {
-    const AdminReply reply = apply(change.encode());
-    return reply.ok() ? std::string() : reply.body;
+    const CallReply reply = apply(store::encode(change));
+    return reply.is_done() ? std::string() : reply.text;
   }
 
   store::ShardState shard_;
@@ -127,18 +127,18 @@ TEST_F(JobChanges, OnlyTheLatestSurveyMayStartJobsAndOnlyOnce) {
   const std::vector<SlotMove> moves{{2, slot_range(0, 9)}};
   EXPECT_EQ(error_of({Kind::kStartRebalance, 7, moves}), kSlotsMovingError);
   EXPECT_EQ(error_of({Kind::kSurvey, 7}), "");
-  EXPECT_FALSE(SlotSurvey::decode(apply(JobChange{Kind::kSurvey, 8}.encode()).body)->moving);
+  EXPECT_FALSE(store::decode<SlotSurvey>(apply(store::encode(JobChange{Kind::kSurvey, 8})).text)->moving);
   EXPECT_EQ(error_of({Kind::kStartRebalance, 7, moves}), kSlotsMovingError);
   for (int repeated = 0; repeated < 2; ++repeated) {
     EXPECT_EQ(error_of({Kind::kStartRebalance, 8, moves}), "");
-    EXPECT_TRUE(SlotSurvey::decode(apply(JobChange{Kind::kSurvey, 8}.encode()).body)->moving);
+    EXPECT_TRUE(store::decode<SlotSurvey>(apply(store::encode(JobChange{Kind::kSurvey, 8})).text)->moving);
   }
   EXPECT_EQ(shard_.jobs.size(), 1u);
 }
 
 TEST_F(JobChanges, ATruncatedEntryChangesNothing) {
-  const std::string whole = JobChange{.moves = {{2, slot_range(0, 300)}, {3, slot_range(400, 500)}}}.encode();
-  for (std::size_t size = 0; size < whole.size(); ++size) EXPECT_FALSE(apply(whole.substr(0, size)).ok());
+  const std::string whole = store::encode(JobChange{.moves = {{2, slot_range(0, 300)}, {3, slot_range(400, 500)}}});
+  for (std::size_t size = 0; size < whole.size(); ++size) EXPECT_FALSE(apply(whole.substr(0, size)).is_done());
   EXPECT_TRUE(shard_.jobs.empty());
 }
 

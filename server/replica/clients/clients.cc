@@ -5,7 +5,7 @@
 
 #include "server/replica/clients/other_shards.h"
 #include "server/replica/clients/request_encoding.h"
-#include "server/replica/state/admin_reply.h"
+#include "server/replica/state/call_reply.h"
 #include "server/replica/state/debug_poison.h"
 
 namespace redraft::replica {

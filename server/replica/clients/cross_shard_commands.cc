@@ -290,7 +290,7 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
                   .resp3 = session.writer().resp3(),
                   .drops_indexes = request.plan.split && request.plan.split->flushes_indexes()};
   if (plan.form == CommitPlan::Form::kSplit && !session.idempotency_key.empty()) {
-    plan.reply_layout = request.plan.split->replies().encode();
+    plan.reply_layout = store::encode(request.plan.split->replies());
   }
   for (const auto& [shard, part] : attempts_.at(plan.id).parts) {
     CommitPlan::Part& planned = plan.parts[shard];
@@ -303,7 +303,7 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
   const std::array<std::string_view, 3> transaction{arguments[0], "", session.transaction.commands};
   Arguments inner = is_transaction ? Arguments(transaction) : arguments;
   if (commands::is_script_call(command)) inner = script_for_log(state_, command, arguments, plan.command, replaced);
-  const std::string encoded = plan.encode();
+  const std::string encoded = store::encode(plan);
   std::vector<std::string_view> logged{"commit", encoded};
   if (!request.plan.split) logged.insert(logged.end(), inner.begin(), inner.end());
 

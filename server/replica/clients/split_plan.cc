@@ -37,7 +37,7 @@ std::optional<SplitPlan> SplitPlan::of_transaction(std::string_view queued, std:
 
 SplitPlan SplitPlan::of_pieces(const commands::Command& command, std::span<const Piece> pieces, std::uint32_t db) {
   SplitPlan plan(db);
-  plan.replies_.sources.push_back({&command});
+  plan.replies_.sources.push_back({command.id});
   for (const Piece& piece : pieces) plan.append(piece.shard, command.id, piece.arguments);
   return plan;
 }
@@ -45,7 +45,7 @@ SplitPlan SplitPlan::of_pieces(const commands::Command& command, std::span<const
 bool SplitPlan::add(const commands::Command& command, Arguments arguments, const Layout& layout) {
   // Scripts and SORT check permissions as they run, which only the coordinator can do. SCAN has no shard.
   if (commands::is_script_call(command) || command.name.starts_with("sort") || command.name == "scan") return false;
-  replies_.sources.push_back({&command});
+  replies_.sources.push_back({command.id});
   if (!layout.all.empty() && reach_of(command, arguments) != Reach::kOneShard) {
     for (const store::ShardId shard : layout.all) append(shard, command.id, arguments);
     flushes_indexes_ = flushes_indexes_ || drops_indexes(command, arguments, db_);

@@ -250,7 +250,7 @@ void Group::seed_if_bootstrapping() {
   seeding_ = true;
   if (*settings_.find("initial-slots") == "none") {
     if (feature_level() >= commands::kThirdLevel) {
-      log(commands::CommandId::kShardMap, {map_change::start_without_slots()});
+      log(commands::CommandId::kShardMap, {encode_map_change(map_change::StartWithoutSlots{})});
     } else {
       host_.log(LogLevel::kWarning, "Ignoring initial-slots none: it requires feature level 3 on all members");
     }

@@ -26,8 +26,8 @@ void write_job_ok(resp::Writer& reply) {
 
 void JobCommands::call(SessionId session, const AdminRequests::Call& request,
                        std::function<void(std::string_view result)> succeeded) {
-  requests_.call(request, [this, session, succeeded = std::move(succeeded)](const AdminReply& reply) {
-    reply.ok() ? succeeded(reply.body) : fail(session, reply);
+  requests_.call(request, [this, session, succeeded = std::move(succeeded)](const CallReply& reply) {
+    reply.is_done() ? succeeded(reply.text) : fail(session, reply);
   });
 }
 
@@ -36,10 +36,10 @@ void JobCommands::answer(SessionId session, const Write& write) {
   clients_.answer_later(session, client != nullptr && client->silent ? Write([](resp::Writer&) {}) : write);
 }
 
-void JobCommands::fail(SessionId session, const AdminReply& reply) {
+void JobCommands::fail(SessionId session, const CallReply& reply) {
   answer(session, [&reply](resp::Writer& writer) {
-    if (reply.kind == AdminReply::Kind::kError) return writer.error(reply.body);
-    writer.error(reply.kind == AdminReply::Kind::kNotRun
+    if (reply.is_failed()) return writer.error(reply.text);
+    writer.error(reply.kind == CallReply::Kind::kRetry
                      ? "CLUSTERDOWN The shard that serves this command has no reachable leader"
                      : "INDOUBT outcome unknown: the shard's leader has not answered");
   });
@@ -54,7 +54,7 @@ void JobCommands::answer_when_known(SessionId session, StartedJobs jobs, Write w
     });
     if (!known && requests_.now_us() < until_us) return false;
     known ? answer(session, write)
-          : fail(session, AdminReply::error("INDOUBT The slots are moving, but this node cannot tell their progress"));
+          : fail(session, CallReply::failed("INDOUBT The slots are moving, but this node cannot tell their progress"));
     return true;
   });
 }
@@ -77,7 +77,7 @@ void JobCommands::migrate_slots(Session& session, std::vector<SlotMove> moves) {
   session.hold(Hold::kBlocked);
   const ShardId source = requests_.shard().self;
   const JobChange change{.kind = JobChange::Kind::kStart, .moves = std::move(moves)};
-  call(session.id(), {.to = source, .request = job_request(JobRequest::kChange, change.encode())},
+  call(session.id(), {.to = source, .request = job_request(JobRequest::kChange, store::encode(change))},
        [this, id = session.id(), source](std::string_view result) {
          answer_when_known(id, {.last_jobs = {{source, store::Decoder(result).number()}}}, write_job_ok);
        });
@@ -86,18 +86,18 @@ void JobCommands::migrate_slots(Session& session, std::vector<SlotMove> moves) {
 void JobCommands::cancel_migrations(Session& session) {
   session.hold(Hold::kBlocked);
   const JobChange change{.kind = JobChange::Kind::kCancel};
-  call(session.id(), {.to = requests_.shard().self, .request = job_request(JobRequest::kChange, change.encode())},
+  call(session.id(), {.to = requests_.shard().self, .request = job_request(JobRequest::kChange, store::encode(change))},
        [this, id = session.id()](std::string_view) { answer(id, write_job_ok); });
 }
 
 void JobCommands::rebalance(Session& session, std::map<ShardId, std::uint32_t> weights) {
   session.hold(Hold::kBlocked);
   call(session.id(),
-       {.request = job_request(JobRequest::kRebalance, ShardWeights{std::move(weights)}.encode()),
+       {.request = job_request(JobRequest::kRebalance, store::encode(ShardWeights{std::move(weights)})),
         .timeout_us = Rebalancer::kDurationMax_us + Group::kDoubtAfter_us},
        [this, id = session.id()](std::string_view result) {
-         const std::optional<StartedJobs> jobs = StartedJobs::decode(result);
-         if (!jobs) return fail(id, AdminReply::malformed());
+         const std::optional<StartedJobs> jobs = store::decode<StartedJobs>(result);
+         if (!jobs) return fail(id, CallReply::malformed());
          answer_when_known(id, *jobs, [slots = jobs->slots](resp::Writer& reply) { reply.integer(slots); });
        });
 }
@@ -108,11 +108,10 @@ void JobCommands::list_migrations(Session& session) {
   session.hold(Hold::kBlocked);
   requests_.call(
       {.to = requests_.shard().self, .request = job_request(JobRequest::kList), .repeat_us = kJobListRepeat_us},
-      [this, id = session.id()](const AdminReply& reply) {
-        if (!reply.ok())
-          return fail(id, reply.kind == AdminReply::Kind::kError ? reply : AdminReply{AdminReply::Kind::kNotRun});
-        const std::optional<JobList> list = JobList::decode(reply.body);
-        if (!list) return fail(id, AdminReply::malformed());
+      [this, id = session.id()](const CallReply& reply) {
+        if (!reply.is_done()) return fail(id, reply.is_failed() ? reply : CallReply::retry());
+        const std::optional<JobList> list = store::decode<JobList>(reply.text);
+        if (!list) return fail(id, CallReply::malformed());
         answer(id, [&](resp::Writer& writer) {
           writer.array(list->jobs.size());
           for (const store::MoveJob& job : list->jobs) write_job(job, writer);
@@ -164,12 +163,12 @@ void JobCommands::ask_owner(SessionId session, ShardId owner, SlotPlacement plac
   if (clients_.sessions().find(session) == nullptr) return;
   call(session,
        {.to = owner,
-        .request = job_request(JobRequest::kPlaceSlot, placement.encode()),
+        .request = job_request(JobRequest::kPlaceSlot, store::encode(placement)),
         .timeout_us = kPlacementTimeout_us,
         .repeat_us = 2 * JobService::kPlacementWait_us},
        [this, session, owner, placement](std::string_view result) {
-         const std::optional<SlotLocation> location = SlotLocation::decode(result);
-         if (!location) return fail(session, AdminReply::malformed());
+         const std::optional<SlotLocation> location = store::decode<SlotLocation>(result);
+         if (!location) return fail(session, CallReply::malformed());
          if (location->placed) return answer(session, write_job_ok);
          const auto ask = [this, session, placement, next = *location] {
            ask_owner(session, next.owner, {placement.slot, placement.target, next.epoch, next.job});

@@ -42,7 +42,7 @@ class JobCommands final : public local::ShardCommands {
   void call(SessionId session, const AdminRequests::Call& request,
             std::function<void(std::string_view result)> succeeded);
   void answer(SessionId session, const Write& write);
-  void fail(SessionId session, const AdminReply& reply);
+  void fail(SessionId session, const CallReply& reply);
   void answer_when_known(SessionId session, StartedJobs jobs, Write write);
   void write_job(const store::MoveJob& job, resp::Writer& reply) const;
   void ask_owner(SessionId session, ShardId owner, SlotPlacement placement);

@@ -1,6 +1,6 @@
 # This group as one shard of a larger cluster: the map, and the links to the other shards.
 add_library(shard_map shard_map.cc
-  link/admin_requests.cc link/control_calls.cc link/shard_envelope.cc link/shard_router.cc link/shard_routes.cc
+  link/admin_requests.cc link/shard_calls.cc link/shard_router.cc link/shard_routes.cc
   map/admin_commands.cc map/control_plane.cc map/group_change.cc map/home_shard.cc map/map_gossip.cc
   map/reattachment.cc map/shard_joining.cc map/shard_leaving.cc map/shard_reports.cc)
 target_link_libraries(shard_map PUBLIC group PRIVATE fmt::fmt)
@@ -10,8 +10,8 @@ add_library(shards
   commit/attempts.cc commit/commit_protocol.cc commit/coordinator.cc commit/fetched_values.cc commit/key_readiness.cc
   commit/key_waits.cc commit/participant.cc commit/remote_queries.cc commit/remote_reads.cc commit/step_channel.cc
   commit/whole_shards.cc
-  moves/job_messages.cc moves/job_service.cc moves/large_values.cc moves/rebalance_plan.cc moves/rebalancer.cc
+  moves/job_service.cc moves/large_values.cc moves/rebalance_plan.cc moves/rebalancer.cc
   moves/slot_copy.cc moves/slot_mover.cc moves/value_copy.cc
-  services/catalog_service.cc services/index_changes.cc services/remote_scans.cc services/scan_messages.cc
+  services/catalog_service.cc services/index_changes.cc services/remote_scans.cc
   services/shard_publisher.cc services/shard_scans.cc)
 target_link_libraries(shards PUBLIC shard_map PRIVATE fmt::fmt)

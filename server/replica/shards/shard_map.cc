@@ -86,12 +86,10 @@ void ShardMap::read_records() {
   for (auto record = state().records.lower_bound(map_record::kShard);
        record != state().records.end() && record->first.starts_with(map_record::kShard); ++record) {
     store::Decoder head(record->second);
-    const ShardDescription::Version version{head.number(), head.number()};
+    const auto version = head.read<ShardDescription::Version>();
     const ShardDescription* const known = find(head.number32());
     if (known != nullptr && known->version >= version) continue;
-    store::Decoder from(record->second);
-    const ShardDescription description = ShardDescription::decode(from);
-    if (from.done()) hear(description);
+    if (const auto description = store::decode<ShardDescription>(record->second)) hear(*description);
   }
 }
 
@@ -107,7 +105,7 @@ bool ShardMap::hear(const ShardDescription& description) {
 
 bool ShardMap::is_logged(const ShardDescription& description) const {
   const std::string_view record = find_record(state(), numbered_record(map_record::kShard, description.shard));
-  return !record.empty() && ShardDescription::version_of(record) >= description.version;
+  return !record.empty() && store::Decoder(record).read<ShardDescription::Version>() >= description.version;
 }
 
 void ShardMap::note_removed(const std::vector<ShardDescription::Member>& before,

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "server/replica/settings_table.h"
-#include "server/replica/state/admin_reply.h"
+#include "server/replica/state/call_reply.h"
 #include "server/replica/state/map_records.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/replies.h"
@@ -14,10 +14,17 @@
 namespace redraft::replica {
 namespace {
 
-// The record that holds the adopted version, followed by the name and the home id of each user.
+// The name of the record that holds an AdoptedCatalog.
 constexpr std::string_view kCatalogRecord = "catalog";
 // The first argument of a change that no client has requested, such as a new group's initial users and settings.
 constexpr std::string_view kOwnRequester = "0";
+
+struct AdoptedCatalog {
+  CatalogVersion version = {};
+  std::vector<std::pair<std::string_view, std::uint32_t>> users = {};  // the name and the home id of each
+
+  void fields(auto& codec) { codec(version, store::until_end(users)); }
+};
 
 std::string_view catalog_record(const store::Store& store) {
   const auto record = store.shards().records.find(kCatalogRecord);
@@ -25,10 +32,9 @@ std::string_view catalog_record(const store::Store& store) {
 }
 
 void write_catalog_record(store::Store& store, const Catalog& catalog) {
-  store::Encoder to;
-  catalog.version.encode(to);
-  for (const Catalog::User& user : catalog.users) to.bytes(user.name).number(user.home_id);
-  store.shards().records[std::string(kCatalogRecord)] = to.take();
+  AdoptedCatalog adopted{catalog.version};
+  for (const Catalog::User& user : catalog.users) adopted.users.emplace_back(user.name, user.home_id);
+  store.shards().records[std::string(kCatalogRecord)] = store::encode(adopted);
 }
 
 bool belongs_to_catalog(const Directive& directive) {
@@ -45,13 +51,9 @@ std::optional<store::Scripts> decode_catalog_scripts(std::string_view bytes) {
 // shares a name with one of the catalog is deleted first, which closes its connections. Either home has deleted and
 // recreated that user, or it was this group's own.
 std::vector<std::vector<std::string>> catalog_user_changes(const store::Store& store, const Catalog& catalog) {
-  store::Decoder record(catalog_record(store));
-  const bool same_home = CatalogVersion::decode(record).home == catalog.version.home;
-  std::map<std::string_view, std::uint32_t> home_ids;
-  while (record.more()) {
-    const std::string_view name = record.bytes();
-    home_ids[name] = record.number32();
-  }
+  const auto adopted = store::Decoder(catalog_record(store)).read<AdoptedCatalog>();
+  const bool same_home = adopted.version.home == catalog.version.home;
+  std::map<std::string_view, std::uint32_t> home_ids(adopted.users.begin(), adopted.users.end());
   std::vector<std::vector<std::string>> changes;
   std::set<std::string_view> kept{"default"};
   for (const Catalog::User& user : catalog.users) {
@@ -80,8 +82,7 @@ Status check_catalog_users(const std::vector<std::vector<std::string>>& changes,
 }  // namespace
 
 CatalogVersion CatalogVersion::adopted(const store::Store& store) {
-  store::Decoder record(catalog_record(store));
-  return decode(record);
+  return store::Decoder(catalog_record(store)).read<CatalogVersion>();
 }
 
 Catalog Catalog::of(const store::Store& store, CatalogVersion version, bool with_scripts) {
@@ -98,36 +99,8 @@ Catalog Catalog::of(const store::Store& store, CatalogVersion version, bool with
   return catalog;
 }
 
-std::string Catalog::encode() const {
-  store::Encoder to;
-  version.encode(to);
-  to.number(settings.size());
-  for (const auto& [name, value] : settings) to.bytes(name).bytes(value);
-  to.number(users.size());
-  for (const User& user : users) to.bytes(user.name).number(user.home_id).bytes(user.rules);
-  to.bytes(scripts);
-  if (!indexes.empty()) to.bytes(indexes);
-  return to.take();
-}
-
-std::optional<Catalog> Catalog::decode(std::string_view bytes) {
-  store::Decoder from(bytes);
-  Catalog catalog{.version = CatalogVersion::decode(from)};
-  for (std::size_t left = from.count(); left > 0; --left) {
-    const std::string_view name = from.bytes();
-    catalog.settings.emplace_back(name, from.bytes());
-  }
-  for (std::size_t left = from.count(); left > 0; --left) {
-    catalog.users.push_back({std::string(from.bytes()), from.number32(), std::string(from.bytes())});
-  }
-  catalog.scripts = from.bytes();
-  if (from.more()) catalog.indexes = from.bytes();
-  if (!from.done() || catalog.version.home.empty()) return std::nullopt;
-  return catalog;
-}
-
 Result<Catalog> Catalog::receive(std::string_view bytes, const store::Store& store) {
-  std::optional<Catalog> catalog = decode(bytes);
+  std::optional<Catalog> catalog = store::decode<Catalog>(bytes);
   if (!catalog || (!catalog->scripts.empty() && !decode_catalog_scripts(catalog->scripts))) {
     return Error{ErrorCode::kInvalid, "ERR The catalog of users and settings is malformed"};
   }
@@ -183,7 +156,7 @@ void adopt_catalog(commands::Context& context, commands::AclUsers& users, Replie
                    const std::function<void(commands::Context&)>& change_settings) {
   store::Store& store = context.store;
   const std::optional<Catalog> catalog =
-      context.arguments.size() == 2 ? Catalog::decode(context.arguments[1]) : std::nullopt;
+      context.arguments.size() == 2 ? store::decode<Catalog>(context.arguments[1]) : std::nullopt;
   if (!catalog || !store.shards().active()) return;
   replies.change_applied(context, "+OK\r\n");
   if (store.shards().phase == store::ShardState::Phase::kJoining || context.arguments[0] == kReattachRequester) {

@@ -25,11 +25,7 @@ struct CatalogVersion {
   // Returns the version that this shard has adopted last. Its `home` is empty if there is none.
   [[nodiscard]] static CatalogVersion adopted(const store::Store& store);
   [[nodiscard]] bool includes(const CatalogVersion& other) const { return home == other.home && index >= other.index; }
-
-  void encode(store::Encoder& to) const { to.bytes(home).number(index); }
-  [[nodiscard]] static CatalogVersion decode(store::Decoder& from) {
-    return {std::string(from.bytes()), from.number()};
-  }
+  void fields(auto& codec) { codec(home, index); }
 };
 
 // Replaces kAdminRequester in the kCatalog entry of a group that takes the place of a lost shard. That group has gone
@@ -44,6 +40,7 @@ struct Catalog {
     std::uint32_t home_id = 0;  // its id in the home shard, which changes when the user is deleted and created again
     std::string rules;
 
+    void fields(auto& codec) { codec(name, home_id, rules); }
     friend bool operator==(const User&, const User&) = default;
   };
 
@@ -54,8 +51,8 @@ struct Catalog {
   std::string indexes = {};  // the definitions of search indexes (search/catalog.h), which go with `scripts`
 
   [[nodiscard]] static Catalog of(const store::Store& store, CatalogVersion version, bool with_scripts = false);
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<Catalog> decode(std::string_view bytes);
+  void fields(auto& codec) { codec(version, settings, users, scripts, store::if_set(indexes)); }
+  [[nodiscard]] bool well_formed() const { return !version.home.empty(); }
   // Decodes and validates a catalog that `store` is to adopt. Settings that this release does not know are left out.
   [[nodiscard]] static Result<Catalog> receive(std::string_view bytes, const store::Store& store);
 

@@ -11,23 +11,6 @@ namespace {
 
 constexpr std::size_t kAddressTextMax = 1024;
 
-std::string decode_address_text(store::Decoder& from) {
-  const std::string_view text = from.bytes();
-  if (!is_address_text(text)) from.fail();
-  return std::string(text);
-}
-
-ShardDescription::Member decode_described_member(store::Decoder& from) {
-  ShardDescription::Member member{.node = from.number(),
-                                  .name = std::string(from.bytes()),
-                                  .address = decode_address_text(from),
-                                  .hostname = decode_address_text(from),
-                                  .tls_port = static_cast<std::uint16_t>(from.number(0xffff)),
-                                  .reachable = from.flag()};
-  if (member.node == 0 || !is_node_name(member.name)) from.fail();
-  return member;
-}
-
 }  // namespace
 
 void ClusterRecord::merge(const ClusterRecord& other) {
@@ -39,16 +22,9 @@ void ClusterRecord::merge(const ClusterRecord& other) {
   left.insert(other.left.begin(), other.left.end());
 }
 
-void ClusterRecord::encode(store::Encoder& to) const {
-  to.number(id).number(home).number(home_epoch).number(last_shard).number(left.size());
-  for (const ShardId shard : left) to.number(shard);
-}
-
-ClusterRecord ClusterRecord::decode(store::Decoder& from) {
-  ClusterRecord record{from.number(), from.number32(kShardIdMax), from.number(), from.number32(kShardIdMax)};
-  for (std::size_t count = from.count(); count > 0; --count) record.left.insert(from.number32(kShardIdMax));
-  if (record.id == 0 || record.home == store::kNoShard || record.left.contains(store::kNoShard)) from.fail();
-  return record;
+bool ClusterRecord::well_formed() const {
+  const auto is_shard = [](ShardId shard) { return shard != store::kNoShard && shard <= kShardIdMax; };
+  return id != 0 && is_shard(home) && std::ranges::all_of(left, is_shard);
 }
 
 std::vector<SlotRun> slot_runs(const store::ShardState& state, const store::SlotSet& slots) {
@@ -71,21 +47,9 @@ std::vector<SlotRun> slot_runs(const store::ShardState& state, const store::Slot
   return runs;
 }
 
-void encode_runs(const std::vector<SlotRun>& runs, store::Encoder& to) {
-  to.number(runs.size());
-  for (const SlotRun& run : runs) to.number(run.range.first).number(run.range.last).number(run.owner).number(run.epoch);
-}
-
-std::vector<SlotRun> decode_runs(store::Decoder& from) {
-  std::vector<SlotRun> runs;
-  for (std::size_t count = from.count(); count > 0 && from.ok(); --count) {
-    const SlotRun run{{from.number32(store::kSlotCount - 1), from.number32(store::kSlotCount - 1)},
-                      from.number32(kShardIdMax),
-                      from.number32()};
-    if (run.range.first > run.range.last || (!runs.empty() && run.range.first <= runs.back().range.last)) from.fail();
-    if (from.ok()) runs.push_back(run);
-  }
-  return runs;
+bool are_ascending(const std::vector<SlotRun>& runs) {
+  const auto overlap = [](const SlotRun& one, const SlotRun& next) { return next.range.first <= one.range.last; };
+  return std::ranges::adjacent_find(runs, overlap) == runs.end();
 }
 
 const ShardDescription::Member* ShardDescription::find(std::uint64_t node) const {
@@ -104,55 +68,16 @@ store::SlotSet ShardDescription::served_slots() const {
   return slots;
 }
 
-void ShardDescription::encode(store::Encoder& to) const {
-  to.number(version.term).number(version.count).number(shard).bytes(group).number(level).number(leader);
-  to.number(members.size());
-  for (const Member& member : members) {
-    to.number(member.node).bytes(member.name).bytes(member.address).bytes(member.hostname);
-    to.number(member.tls_port).flag(member.reachable);
-  }
-  encode_runs(served, to);
-  moving.encode(to);
-  to.number(last_job);
+bool ShardDescription::Member::well_formed() const {
+  return node != 0 && is_node_name(name) && is_address_text(address) && is_address_text(hostname);
 }
 
-ShardDescription ShardDescription::decode(store::Decoder& from) {
-  ShardDescription description;
-  description.version = {from.number(), from.number()};
-  description.shard = from.number32(kShardIdMax);
-  description.group = from.bytes();
-  description.level = from.number32();
-  description.leader = from.number();
-  for (std::size_t count = from.count(); count > 0 && from.ok(); --count) {
-    description.members.push_back(decode_described_member(from));
-  }
-  description.served = decode_runs(from);
-  description.moving = store::SlotSet::decode(from);
-  description.last_job = from.number();
-  if (description.group.size() != std::tuple_size_v<ClusterId> || description.find(description.leader) == nullptr) {
-    from.fail();
-  }
-  return description;
+bool ShardDescription::well_formed() const {
+  return group.size() == std::tuple_size_v<ClusterId> && find(leader) != nullptr && are_ascending(served);
 }
 
-ShardDescription::Version ShardDescription::version_of(std::string_view encoded) {
-  store::Decoder from(encoded);
-  return {from.number(), from.number()};
-}
-
-void MapUpdate::encode(store::Encoder& to) const {
-  cluster.encode(to);
-  to.number(shards.size());
-  for (const ShardDescription& description : shards) description.encode(to);
-}
-
-MapUpdate MapUpdate::decode(store::Decoder& from) {
-  MapUpdate update{ClusterRecord::decode(from)};
-  for (std::size_t count = from.count(); count > 0 && from.ok(); --count) {
-    update.shards.push_back(ShardDescription::decode(from));
-    if (update.shards.back().shard == store::kNoShard) from.fail();
-  }
-  return update;
+bool MapUpdate::well_formed() const {
+  return std::ranges::count(shards, store::kNoShard, &ShardDescription::shard) == 0;
 }
 
 bool is_node_name(std::string_view text) {
@@ -183,9 +108,7 @@ std::string_view first_awaited_shard(const store::ShardState& state) {
 }
 
 ClusterRecord cluster_record(const store::ShardState& state) {
-  store::Decoder from(find_record(state, map_record::kCluster));
-  ClusterRecord record = ClusterRecord::decode(from);
-  return from.done() ? record : ClusterRecord{};
+  return store::decode<ClusterRecord>(find_record(state, map_record::kCluster)).value_or(ClusterRecord{});
 }
 
 }  // namespace redraft::replica

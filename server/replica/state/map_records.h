@@ -40,8 +40,10 @@ struct ClusterRecord {
   std::set<ShardId> left = {};
 
   void merge(const ClusterRecord& other);
-  void encode(store::Encoder& to) const;
-  [[nodiscard]] static ClusterRecord decode(store::Decoder& from);
+  void fields(auto& codec) {
+    codec(id, store::at_most(home, kShardIdMax), home_epoch, store::at_most(last_shard, kShardIdMax), left);
+  }
+  [[nodiscard]] bool well_formed() const;
   friend bool operator==(const ClusterRecord&, const ClusterRecord&) = default;
 };
 
@@ -50,12 +52,14 @@ struct SlotRun {
   store::SlotSet::Range range;
   ShardId owner = store::kNoShard;
   std::uint32_t epoch = 0;
+
+  void fields(auto& codec) { codec(range, store::at_most(owner, kShardIdMax), epoch); }
   friend bool operator==(const SlotRun&, const SlotRun&) = default;
 };
 // Returns what `state` knows of `slots`, in ascending order. Served slots have the owner `state.self`.
 [[nodiscard]] std::vector<SlotRun> slot_runs(const store::ShardState& state, const store::SlotSet& slots);
-void encode_runs(const std::vector<SlotRun>& runs, store::Encoder& to);
-[[nodiscard]] std::vector<SlotRun> decode_runs(store::Decoder& from);
+// Returns true if each run begins after the end of the one before it.
+[[nodiscard]] bool are_ascending(const std::vector<SlotRun>& runs);
 
 // A shard as its leader describes it.
 struct ShardDescription {
@@ -63,6 +67,8 @@ struct ShardDescription {
   struct Version {
     std::uint64_t term = 0;
     std::uint64_t count = 0;
+
+    void fields(auto& codec) { codec(term, count); }
     friend auto operator<=>(const Version&, const Version&) = default;
   };
   struct Member {
@@ -72,6 +78,10 @@ struct ShardDescription {
     std::string hostname;
     std::uint16_t tls_port = 0;
     bool reachable = true;  // from the leader
+
+    void fields(auto& codec) { codec(node, name, address, hostname, tls_port, reachable); }
+    // Rejects text that could break a line of CLUSTER NODES or a redirect.
+    [[nodiscard]] bool well_formed() const;
     friend bool operator==(const Member&, const Member&) = default;
   };
 
@@ -88,11 +98,11 @@ struct ShardDescription {
   [[nodiscard]] const Member* find(std::uint64_t node) const;
   [[nodiscard]] const Member* find(std::string_view name) const;
   [[nodiscard]] store::SlotSet served_slots() const;
-  void encode(store::Encoder& to) const;
-  // Rejects text that could break a line of CLUSTER NODES or a redirect.
-  [[nodiscard]] static ShardDescription decode(store::Decoder& from);
-  // Reads only the version of an encoded description.
-  [[nodiscard]] static Version version_of(std::string_view encoded);
+  // The version and the shard come first, so that they can be read without the rest.
+  void fields(auto& codec) {
+    codec(version, store::at_most(shard, kShardIdMax), group, level, leader, members, served, moving, last_job);
+  }
+  [[nodiscard]] bool well_formed() const;
   friend bool operator==(const ShardDescription&, const ShardDescription&) = default;
 };
 
@@ -101,8 +111,8 @@ struct MapUpdate {
   ClusterRecord cluster;
   std::vector<ShardDescription> shards = {};
 
-  void encode(store::Encoder& to) const;
-  [[nodiscard]] static MapUpdate decode(store::Decoder& from);
+  void fields(auto& codec) { codec(cluster, shards); }
+  [[nodiscard]] bool well_formed() const;
 };
 
 // Returns true for exactly 40 lowercase hexadecimal digits.

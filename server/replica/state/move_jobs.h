@@ -1,13 +1,12 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "server/replica/state/admin_reply.h"
+#include "server/replica/state/call_reply.h"
 #include "server/store/shard_state.h"
 
 namespace redraft::replica {
@@ -16,6 +15,9 @@ namespace redraft::replica {
 struct SlotMove {
   store::ShardId target = store::kNoShard;
   store::SlotSet slots = {};
+
+  void fields(auto& codec) { codec(target, slots); }
+  [[nodiscard]] bool well_formed() const { return target != store::kNoShard && !slots.empty(); }
 };
 
 // A change to the jobs that move this shard's slots. It is the content of a kMoveJobs entry.
@@ -33,8 +35,10 @@ struct JobChange {
   std::uint64_t rebalance = 0;  // a random number that identifies one CLUSTER REBALANCE
   std::vector<SlotMove> moves = {};
 
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<JobChange> decode(std::string_view bytes);
+  void fields(auto& codec) { codec(store::at_most(kind, Kind::kStartRebalance), rebalance, moves); }
+  [[nodiscard]] bool well_formed() const {
+    return (kind == Kind::kStart || kind == Kind::kStartRebalance) != moves.empty();
+  }
 };
 
 // What a rebalance needs to know of one shard.
@@ -44,8 +48,7 @@ struct SlotSurvey {
   store::SlotSet served = {};
   store::SlotSet assigned = {};  // the slots that have an owner, as far as this shard knows
 
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<SlotSurvey> decode(std::string_view bytes);
+  void fields(auto& codec) { codec(moving, leaving, served, assigned); }
 };
 
 inline constexpr std::string_view kSlotsMovingError = "ERR Slots are being moved already";
@@ -53,7 +56,7 @@ inline constexpr std::string_view kTargetIsSourceError = "ERR The target is this
 inline constexpr std::string_view kNoWeightError = "ERR At least one shard needs a weight above 0";
 
 // Applies a kMoveJobs entry, whose arguments are kAdminRequester and an encoded JobChange.
-[[nodiscard]] AdminReply apply_job_change(store::ShardState& shard, std::span<const std::string_view> arguments,
-                                          std::uint64_t wall_ms);
+[[nodiscard]] CallReply apply_job_change(store::ShardState& shard, std::span<const std::string_view> arguments,
+                                         std::uint64_t wall_ms);
 
 }  // namespace redraft::replica

@@ -50,7 +50,7 @@ std::string first_refusal(const StateMachine& state, const commands::Context& co
 
 // The coordinator's own lock stands for its undecided attempt. Whatever has released it has aborted the attempt.
 void ShardEntries::apply_commit(commands::Context& context, Ran& ran) {
-  const std::optional<CommitPlan> plan = CommitPlan::decode(context.arguments[1]);
+  const std::optional<CommitPlan> plan = store::decode<CommitPlan>(context.arguments[1]);
   ensure(plan.has_value(), "the leader has encoded the plan that it logged");
   if (shards().locks.find(plan->id) != nullptr) {
     release(plan->id);
@@ -85,13 +85,13 @@ bool ShardEntries::commit_split(commands::Context& context, const CommitPlan& pl
     if (shard == plan.id.shard) {
       replies = run_commands(context, work, ran);
     } else {
-      decision.parts[shard] = {part.lock_index, work.encode()};
+      decision.parts[shard] = {part.lock_index, store::encode(work)};
     }
   }
   ran.reply_follows = ran.id && plan.form == CommitPlan::Form::kSplit;
   if (ran.reply_follows) {
     const std::string own_replies = encode_part_replies({{plan.id.shard, replies}});
-    decision.unjoined_reply = UnjoinedReply{*ran.id, plan.resp3, plan.reply_layout, own_replies}.encode();
+    decision.unjoined_reply = store::encode(UnjoinedReply{*ran.id, plan.resp3, plan.reply_layout, own_replies});
   }
   record_decision(plan.id, std::move(decision));
   if (plan.form == CommitPlan::Form::kSplitMset) context.reply.ok();
@@ -103,7 +103,7 @@ void ShardEntries::end_decision(const ShardStep& step) {
   const auto ended = shards().decisions.extract(step.id);
   if (ended.empty() || ended.mapped().unjoined_reply.empty()) return;
   const store::Decision& decision = ended.mapped();
-  const UnjoinedReply unjoined = UnjoinedReply::decode(decision.unjoined_reply);
+  const auto unjoined = store::Decoder(decision.unjoined_reply).read<UnjoinedReply>();
   state_.store()->idempotency_table().add(unjoined.id, decision.token, unjoined.resp3,
                                           unjoined.join(step.data, decision.token));
 }
@@ -141,7 +141,8 @@ bool ShardEntries::commit_gather(commands::Context& context, const CommitPlan& p
 
   store::Decision decision;
   for (const auto& [shard, part] : plan.parts) {
-    if (shard != plan.id.shard) decision.parts[shard] = {part.lock_index, borrowed.changes_to(part.keys).encode()};
+    if (shard != plan.id.shard)
+      decision.parts[shard] = {part.lock_index, store::encode(borrowed.changes_to(part.keys))};
   }
   record_decision(plan.id, std::move(decision));
   return true;

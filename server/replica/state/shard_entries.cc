@@ -54,7 +54,7 @@ bool ShardEntries::admit(commands::Context& context, commands::CommandId id) {
 }
 
 void ShardEntries::apply_step(commands::Context& context) {
-  const std::optional<ShardStep> step = ShardStep::decode(context.arguments.back());
+  const std::optional<ShardStep> step = store::decode<ShardStep>(context.arguments.back());
   ensure(step.has_value() && shards().active(), "the leader of a shard has encoded the step that it logged");
   StepOutcome outcome = StepOutcome::kOk;
   std::string result;
@@ -96,7 +96,7 @@ void ShardEntries::begin_term() {
 }
 
 void ShardEntries::skip_step(std::span<const std::string_view> arguments) {
-  const std::optional<ShardStep> step = ShardStep::decode(arguments.back());
+  const std::optional<ShardStep> step = store::decode<ShardStep>(arguments.back());
   if (!step || step->type != ShardStep::Type::kUnlock) return;
   abort(step->id, step->index);
   if (listener_ != nullptr) listener_->step_applied(*step, StepOutcome::kUnacceptable, "it crashed the nodes");
@@ -150,7 +150,7 @@ StepOutcome ShardEntries::unlock(commands::Context& context, const ShardStep& st
   raise_token_above(step.token);
   store::MutationObserver* const hidden_observer =
       planted::is(planted::Bug::kCopyMissesUnlock) ? state_.store()->observe_mutations(nullptr) : nullptr;
-  const std::optional<PartWork> work = PartWork::decode(step.data);
+  const std::optional<PartWork> work = store::decode<PartWork>(step.data);
   Status status = Done{};
   if (!work || work->db >= state_.store()->database_count()) {
     status = Error{ErrorCode::kCorrupt, "it is malformed"};
@@ -250,7 +250,7 @@ StepOutcome ShardEntries::hand_over(commands::Context& context, const ShardStep&
 
   PartWork work{.kind = PartWork::Kind::kSlots, .values = search::encode_catalog(*state_.store())};
   for (const std::uint32_t slot : slots.slots()) work.epochs.push_back(shards().slots.at(slot).epoch);
-  record_decision(step.id, {.parts = {{job->target, {step.index, work.encode()}}}});
+  record_decision(step.id, {.parts = {{job->target, {step.index, store::encode(work)}}}});
 
   redirect_blocked_clients(context, slots);
   end_replication_stream(replies_);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -23,13 +24,21 @@ struct ShardReport {
   std::string machine = {};     // of the leader
   bool wants_transfer = false;  // the leader has a follower on a machine that leads fewer shards
 
-  void encode(store::Encoder& to) const;
-  [[nodiscard]] static ShardReport decode(store::Decoder& from);
+  void fields(auto& codec) {
+    codec(keys, data_bytes, locks, oldest_lock_ms, oldest_lock_coordinator, moves, last_job_failed, machine,
+          wants_transfer);
+  }
+  [[nodiscard]] bool well_formed() const {
+    const auto is_slot_count = [](const auto& move) { return move.second <= store::kSlotCount; };
+    return machine.size() <= kMachineMax && std::ranges::all_of(moves, is_slot_count);
+  }
 };
 
 struct AgedShardReport {
   ShardReport report = {};
   std::uint64_t age_ms = 0;  // since the shard's leader was last heard from
+
+  void fields(auto& codec) { codec(age_ms, report); }
 };
 
 }  // namespace redraft::replica

@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -100,8 +99,12 @@ struct ShardStep {
   [[nodiscard]] store::Lock lock() const;
   // Returns the step's name, which is the first argument of its log entry.
   [[nodiscard]] std::string_view name() const;
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<ShardStep> decode(std::string_view bytes);
+  void fields(auto& codec) {
+    codec(store::at_most(type, Type::kAwait), id, store::at_most(outcome, StepOutcome::kUnacceptable),
+          store::at_most(scope, LockScope::kWholeShard), wait, fetch, needs_memory, last, db, index, token, piece, job,
+          max_bytes, shift_ms, keys, slots, watched, data, once_ids, probes, readiness);
+  }
+  [[nodiscard]] bool well_formed() const;
 };
 
 // What a participant does when it learns that an attempt has committed.
@@ -116,6 +119,8 @@ struct PartWork {
     std::string name;
     std::uint32_t db = 0;
     std::string key;
+
+    void fields(auto& codec) { codec(store::at_most(event, commands::Event::kTypeChanged), name, db, key); }
   };
 
   Kind kind = Kind::kCommands;
@@ -128,8 +133,11 @@ struct PartWork {
   std::vector<std::uint32_t> epochs = {};  // one for each slot, in ascending order of the slots
   bool drops_indexes = false;              // as in CommitPlan
 
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<PartWork> decode(std::string_view bytes);
+  void fields(auto& codec) {
+    codec(store::at_most(kind, Kind::kSlots), resp3, db, commands, values, touched, events, epochs,
+          store::if_set(drops_indexes));
+  }
+  [[nodiscard]] bool well_formed() const;
 };
 
 // The second argument of the entry kShardCommit. In the gather form, the client's command follows as further arguments.
@@ -145,6 +153,8 @@ struct CommitPlan {
     std::int64_t shift_ms = 0;
     std::vector<std::string> keys = {};  // in the gather form
     std::string data = {};               // the values of these keys, or the part's commands
+
+    void fields(auto& codec) { codec(lock_index, token, shift_ms, keys, data); }
   };
 
   AttemptId id = {};
@@ -155,8 +165,11 @@ struct CommitPlan {
   std::string reply_layout = {};       // in the split form with CLIENT ONCE: an encoded ReplyLayout
   bool drops_indexes = false;          // in the split form: each shard also drops all search indexes
 
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<CommitPlan> decode(std::string_view bytes);
+  void fields(auto& codec) {
+    codec(id, store::at_most(form, Form::kSplitMset),
+          store::at_most(command, commands::CommandId{commands::kCommandIdsEnd}), resp3, parts, reply_layout,
+          store::if_set(drops_indexes));
+  }
 };
 
 // Is told what the entries of the commit protocol have done. The calls come from `StateMachine::apply` on every node.

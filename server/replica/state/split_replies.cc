@@ -69,25 +69,6 @@ std::vector<std::string_view> elements_of_array(std::string_view array) {
   return elements;
 }
 
-void decode_part_replies(std::string_view bytes, PartReplies& replies) {
-  for (store::Decoder from(bytes); from.more();) {
-    const store::ShardId shard = from.number32();
-    replies[shard] = from.bytes();
-  }
-}
-
-bool decode_reply_layout(std::string_view bytes, ReplyLayout& layout) {
-  store::Decoder from(bytes);
-  layout.is_transaction = from.flag();
-  while (from.more()) {
-    ReplyLayout::Source& source = layout.sources.emplace_back();
-    source.command = commands::find_command(static_cast<commands::CommandId>(from.number(commands::kCommandIdsEnd)));
-    for (std::size_t left = from.count(); left > 0; --left) source.places.push_back({from.number32(), from.number()});
-    if (source.command == nullptr || source.places.empty()) return false;
-  }
-  return from.done();
-}
-
 }  // namespace
 
 void merge_replies(const commands::Command& command, std::span<const ShardReply> replies, std::uint64_t random,
@@ -109,10 +90,7 @@ void merge_replies(const commands::Command& command, std::span<const ShardReply>
 std::string encode_part_replies(const PartReplies& replies) {
   std::size_t bytes = 0;
   for (const auto& [shard, array] : replies) bytes += array.size();
-  if (bytes > store::IdempotencyTable::kReplyMax) return {};
-  store::Encoder to;
-  for (const auto& [shard, array] : replies) to.number(shard).bytes(array);
-  return to.take();
+  return bytes > store::IdempotencyTable::kReplyMax ? std::string() : store::encode(store::until_end(replies));
 }
 
 bool ReplyLayout::join(const PartReplies& replies, std::uint64_t random, resp::Writer& reply) const {
@@ -128,45 +106,24 @@ bool ReplyLayout::join(const PartReplies& replies, std::uint64_t random, resp::W
   for (const Source& source : sources) {
     parts.clear();
     for (const auto& [shard, position] : source.places) parts.push_back({elements[shard][position]});
-    merge_replies(*source.command, parts, random++, reply);
+    merge_replies(*commands::find_command(source.command), parts, random++, reply);
   }
   return true;
 }
 
-std::string ReplyLayout::encode() const {
-  store::Encoder to;
-  to.flag(is_transaction);
-  for (const Source& source : sources) {
-    to.number(static_cast<std::uint64_t>(source.command->id)).number(source.places.size());
-    for (const auto& [shard, position] : source.places) to.number(shard).number(position);
-  }
-  return to.take();
-}
-
-std::string UnjoinedReply::encode() const {
-  store::Encoder to;
-  return to.number(id.made_ms).number(id.hash).flag(resp3).bytes(layout).bytes(own_replies).take();
-}
-
-UnjoinedReply UnjoinedReply::decode(std::string_view bytes) {
-  store::Decoder from(bytes);
-  return {{from.number(), from.number()}, from.flag(), from.bytes(), from.bytes()};
-}
-
 std::string UnjoinedReply::join(std::string_view other_replies, std::uint64_t random) const {
   PartReplies replies;
-  decode_part_replies(own_replies, replies);
-  decode_part_replies(other_replies, replies);
-  ReplyLayout decoded;
+  for (const std::string_view part : {other_replies, own_replies}) store::Decoder{part}(store::until_end(replies));
+  const std::optional<ReplyLayout> decoded = store::decode<ReplyLayout>(layout);
   std::string text;
   resp::Writer writer(text, resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
-  return decode_reply_layout(layout, decoded) && decoded.join(replies, random, writer) ? text : std::string();
+  return decoded && decoded->join(replies, random, writer) ? text : std::string();
 }
 
 bool awaits_parts(const store::ShardState& shards, const store::IdempotencyTable::Id& id) {
   return std::ranges::any_of(shards.decisions, [&id](const auto& decision) {
     const std::string& unjoined = decision.second.unjoined_reply;
-    return !unjoined.empty() && UnjoinedReply::decode(unjoined).id == id;
+    return !unjoined.empty() && store::Decoder(unjoined).read<UnjoinedReply>().id == id;
   });
 }
 

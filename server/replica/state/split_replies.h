@@ -37,8 +37,11 @@ using PartReplies = std::map<store::ShardId, std::string_view>;
 // Tells where the replies of a split request's commands are among those of its parts.
 struct ReplyLayout {
   struct Source {
-    const commands::Command* command = nullptr;
+    commands::CommandId command = commands::CommandId::kNone;
     std::vector<std::pair<store::ShardId, std::size_t>> places = {};  // shards, and positions in their replies
+
+    void fields(auto& codec) { codec(store::at_most(command, commands::CommandId{commands::kCommandIdsEnd}), places); }
+    [[nodiscard]] bool well_formed() const { return commands::find_command(command) != nullptr && !places.empty(); }
   };
 
   bool is_transaction = false;
@@ -46,7 +49,7 @@ struct ReplyLayout {
 
   // Writes the request's reply. Returns false, and writes nothing, if a part's reply is missing.
   [[nodiscard]] bool join(const PartReplies& replies, std::uint64_t random, resp::Writer& reply) const;
-  [[nodiscard]] std::string encode() const;
+  void fields(auto& codec) { codec(is_transaction, store::until_end(sources)); }
 };
 
 // A split request with a CLIENT ONCE id that has committed. Its reply can be stored only when all shards have run their
@@ -57,9 +60,7 @@ struct UnjoinedReply {
   std::string_view layout;       // an encoded ReplyLayout
   std::string_view own_replies;  // encoded PartReplies
 
-  [[nodiscard]] std::string encode() const;
-  // The result refers to `bytes`.
-  [[nodiscard]] static UnjoinedReply decode(std::string_view bytes);
+  void fields(auto& codec) { codec(id.made_ms, id.hash, resp3, layout, own_replies); }
   // Returns the reply, given the encoded PartReplies of the other shards. It is empty if a part's reply is missing.
   [[nodiscard]] std::string join(std::string_view other_replies, std::uint64_t random) const;
 };

@@ -50,7 +50,7 @@ void add_queued_changes(std::string_view queued, std::uint8_t level, std::vector
 
 // Adds the users and settings of a kCatalog entry. Its users already show the effect of requirepass.
 void add_catalog(std::span<const std::string_view> arguments, std::uint8_t level, std::vector<UserChange>& changes) {
-  const std::optional<Catalog> catalog = arguments.size() == 2 ? Catalog::decode(arguments[1]) : std::nullopt;
+  const std::optional<Catalog> catalog = arguments.size() == 2 ? store::decode<Catalog>(arguments[1]) : std::nullopt;
   if (!catalog) return;
   changes.push_back({.words = {std::string(kCatalogChange), std::string(arguments[1])}, .level = level});
   std::vector<std::string_view> settings{arguments[0]};
@@ -80,7 +80,8 @@ void copy_users(const store::Store& store, store::Store& copy) {
 
 // Errors are ignored: a change that fails here also fails when it is applied.
 void apply(std::span<const std::string> words, std::uint8_t level, commands::AclUsers& users, store::Store& store) {
-  if (words[0] == kCatalogChange) return static_cast<void>(Catalog::decode(words[1])->adopt_users(users, store, level));
+  if (words[0] == kCatalogChange)
+    return static_cast<void>(store::decode<Catalog>(words[1])->adopt_users(users, store, level));
   const std::vector<std::string_view> views(words.begin(), words.end());
   static_cast<void>(users.change(views, store, level));
 }

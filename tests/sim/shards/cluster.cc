@@ -231,7 +231,7 @@ void Shard::note_proposal(Node* leader, const raft::Entry& entry) {
   while (reader.next(header, arguments)) {
     static_cast<void>(replica::take_id(header, arguments));
     if (header.id == commands::CommandId::kShardStep) {
-      const std::optional<replica::ShardStep> logged = replica::ShardStep::decode(arguments.back());
+      const std::optional<replica::ShardStep> logged = store::decode<replica::ShardStep>(arguments.back());
       if (!logged) return report("entry " + std::to_string(entry.index.value) + " has a malformed step");
       cluster_.atomicity.logged(newest_.id, *logged);
     }

@@ -13,7 +13,7 @@ namespace {
 // repeated, or reach a node that no longer leads.
 std::optional<replica::ShardEnvelope> shard_message_in(std::string_view frame) {
   if (frame.empty() || frame.front() != replica::kShardMessage) return std::nullopt;
-  const std::optional<replica::ShardEnvelope> envelope = replica::ShardEnvelope::decode(frame.substr(1));
+  const std::optional<replica::ShardEnvelope> envelope = replica::ShardEnvelope::parse(frame.substr(1));
   return envelope && envelope->kind == replica::ShardEnvelope::Kind::kMessage ? envelope : std::nullopt;
 }
 

@@ -87,20 +87,12 @@ std::vector<KeyReadiness> probe_keys(Group& group, std::string_view probes, std:
 }
 
 std::string encode_readiness(const std::vector<KeyReadiness>& keys) {
-  store::Encoder to;
-  for (const KeyReadiness& key : keys) {
-    to.number(static_cast<std::uint64_t>(key.state)).flag(key.locked).flag(key.foreign).bytes(key.last_id);
-  }
-  return to.take();
+  return store::encode(store::until_end(keys));
 }
 
 std::vector<KeyReadiness> decode_readiness(std::string_view bytes) {
   std::vector<KeyReadiness> keys;
-  store::Decoder from(bytes);
-  while (from.more()) {
-    keys.push_back({from.enumerator(KeyReadiness::State::kFails), from.flag(), from.flag(), std::string(from.bytes())});
-  }
-  if (!from.done()) keys.clear();
+  if (!store::Decoder(bytes)(store::until_end(keys)).done()) keys.clear();
   return keys;
 }
 

@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "server/store/codec.h"
+
 namespace redraft::replica {
 
 class Group;
@@ -27,6 +29,7 @@ struct KeyReadiness {
   std::string last_id = {};  // for XREAD with "$": the id that it stands for
 
   [[nodiscard]] bool unblocks() const { return state == State::kReady || state == State::kFails; }
+  void fields(auto& codec) { codec(store::at_most(state, State::kFails), locked, foreign, last_id); }
 };
 
 // Inspects the applied state for each of `probes`, which are blocking commands that wait for their first key. With

@@ -11,6 +11,19 @@ namespace {
 constexpr std::uint64_t kOffsetWindow_us = 500'000;
 constexpr std::int64_t kClockMax_ms = std::numeric_limits<std::int64_t>::max() / 2;
 
+struct StepMessage {
+  std::uint64_t term = 0;
+  std::uint64_t clock_ms = 0;
+  std::int64_t wall_offset_ms = 0;
+  StepChannel::Progress progress;
+  std::string_view step;
+
+  void fields(auto& codec) {
+    codec(term, store::at_most(clock_ms, kClockMax_ms), wall_offset_ms, progress.applied, progress.next_expiry_ms,
+          step);
+  }
+};
+
 }  // namespace
 
 std::uint64_t StepChannel::serving_term() const {
@@ -21,26 +34,23 @@ std::uint64_t StepChannel::serving_term() const {
 
 void StepChannel::send(ShardId to, const ShardStep& step) {
   if (!group_.leading()) return;
-  store::Encoder message;
-  message.number(group_.raft()->term().value).number(group_.clock_ms()).signed_number(store().wall_offset_ms());
   // The rest of an entry that is being applied may still set an earlier expiry time, so that entry does not count.
-  message.number(group_.state().applied().value - (group_.applying() ? 1 : 0)).number(store().next_deadline());
+  const Progress progress{group_.state().applied().value - (group_.applying() ? 1 : 0), store().next_deadline()};
   const ShardChannel channel = step.type == ShardStep::Type::kImport ? ShardChannel::kImport : ShardChannel::kCommit;
-  network_.send(to, channel, message.bytes(step.encode()).take());
+  network_.send(to, channel,
+                store::encode(StepMessage{group_.raft()->term().value, group_.clock_ms(), store().wall_offset_ms(),
+                                          progress, store::encode(step)}));
 }
 
 std::optional<ShardStep> StepChannel::open(ShardId from, std::string_view message) {
-  store::Decoder fields(message);
-  const std::uint64_t term = fields.number();
-  const auto sent_ms = static_cast<std::int64_t>(fields.number(kClockMax_ms));
-  const std::int64_t wall_offset_ms = std::clamp(fields.signed_number(), -kClockMax_ms, kClockMax_ms);
-  const Progress progress{fields.number(), fields.number()};
-  std::optional<ShardStep> step = ShardStep::decode(fields.bytes());
-  if (!step || !fields.done()) return std::nullopt;
-  progress_[from] = progress;
+  const std::optional<StepMessage> sent = store::decode<StepMessage>(message);
+  std::optional<ShardStep> step = sent ? store::decode<ShardStep>(sent->step) : std::nullopt;
+  if (!step) return std::nullopt;
+  progress_[from] = sent->progress;
+  const auto offset_ms = static_cast<std::int64_t>(group_.clock_ms()) - static_cast<std::int64_t>(sent->clock_ms);
   // The first shift keeps the remaining TTL, and the second keeps the expiry time as a wall-clock time.
-  step->shift_ms = std::max(note_offset(from, term, static_cast<std::int64_t>(group_.clock_ms()) - sent_ms),
-                            wall_offset_ms - store().wall_offset_ms());
+  step->shift_ms = std::max(note_offset(from, sent->term, offset_ms),
+                            std::clamp(sent->wall_offset_ms, -kClockMax_ms, kClockMax_ms) - store().wall_offset_ms());
   return step;
 }
 
@@ -67,7 +77,7 @@ std::int64_t StepChannel::note_offset(ShardId from, std::uint64_t term, std::int
 
 bool StepChannel::log(const ShardStep& step, std::uint64_t delay_us) {
   if (!group_.leading() || !group_.takes_writes()) return false;
-  const std::string encoded = step.encode();
+  const std::string encoded = store::encode(step);
   const std::array<std::string_view, 2> arguments{step.name(), encoded};
   group_.log_deferred({.id = commands::CommandId::kShardStep}, arguments, delay_us);
   return true;

@@ -13,9 +13,7 @@ Attempts::Requests whole_shard_locks(std::span<const ShardId> shards, bool wait)
 }
 
 std::string encode_shard_list(std::span<const ShardId> shards) {
-  store::Encoder to;
-  for (const ShardId shard : shards) to.number(shard);
-  return to.take();
+  return store::encode(store::until_end(shards));
 }
 
 bool covers_all_shards(const Attempts::Attempt& attempt, const ShardNetwork& network) {

@@ -26,19 +26,19 @@ void AdminRequests::call(const Call& call, const Finish& finish) {
   // The network cannot tell whether a request without a response was ever sent. Find the leader with an empty request
   // first, so that a shard without one causes a definite error.
   const Call probe{.to = call.to, .channel = call.channel, .repeat_us = kAdminProbeRepeat_us};
-  attempt(probe, now_us() + probe.timeout_us, false, [this, call, finish](const AdminReply& reply) {
-    reply.ok() ? attempt(call, now_us() + call.timeout_us, false, finish) : finish({AdminReply::Kind::kNotRun});
+  attempt(probe, now_us() + probe.timeout_us, false, [this, call, finish](const CallReply& reply) {
+    reply.is_done() ? attempt(call, now_us() + call.timeout_us, false, finish) : finish(CallReply::retry());
   });
 }
 
 void AdminRequests::attempt(const Call& call, std::uint64_t until_us, bool may_have_run, const Finish& finish) {
-  using Kind = AdminReply::Kind;
-  if (now_us() >= until_us) return finish({may_have_run ? Kind::kUnknown : Kind::kNotRun});
+  using Kind = CallReply::Kind;
+  if (now_us() >= until_us) return finish({may_have_run ? Kind::kUnknown : Kind::kRetry});
   const std::uint64_t left_us = until_us - now_us();
   const auto responded = [this, call, until_us, may_have_run, finish](std::optional<std::string_view> response) {
-    const AdminReply reply = response ? AdminReply::decode(*response) : AdminReply{Kind::kUnknown};
+    const CallReply reply = response ? CallReply::decode(*response) : CallReply::unknown();
     const bool unknown = reply.kind == Kind::kUnknown;
-    if (reply.kind != Kind::kNotRun && !(unknown && call.repeat_us != 0)) return finish(reply);
+    if (reply.kind != Kind::kRetry && !(unknown && call.repeat_us != 0)) return finish(reply);
     retry([this, call, until_us, ran = may_have_run || unknown, finish] { attempt(call, until_us, ran, finish); });
   };
   network_.call(call.to == kHome ? network_.home() : call.to, call.channel, call.request,
@@ -47,9 +47,9 @@ void AdminRequests::attempt(const Call& call, std::uint64_t until_us, bool may_h
 
 void AdminRequests::serve(ShardChannel channel, Serve serve) {
   network_.serve(channel, [this, serve = std::move(serve)](std::string_view request, ShardNetwork::Respond respond) {
-    const Finish finish = [respond = std::move(respond)](const AdminReply& reply) { respond(reply.encode()); };
-    if (!leads() || !group_.takes_writes() || !shard().active()) return finish({AdminReply::Kind::kNotRun});
-    request.empty() ? finish(AdminReply::done()) : serve(request, finish);
+    const Finish finish = [respond = std::move(respond)](const CallReply& reply) { respond(reply.encode()); };
+    if (!leads() || !group_.takes_writes() || !shard().active()) return finish(CallReply::retry());
+    request.empty() ? finish(CallReply::done()) : serve(request, finish);
   });
 }
 

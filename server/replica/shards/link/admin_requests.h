@@ -11,14 +11,14 @@
 
 #include "server/replica/group/group.h"
 #include "server/replica/shards/link/shard_network.h"
-#include "server/replica/state/admin_reply.h"
+#include "server/replica/state/call_reply.h"
 
 namespace redraft::replica {
 
 // Carries administrative requests to a shard's leader and through its log. All callbacks run between log entries.
 class AdminRequests {
  public:
-  using Finish = std::function<void(const AdminReply& reply)>;
+  using Finish = std::function<void(const CallReply& reply)>;
   using Serve = std::function<void(std::string_view request, const Finish& finish)>;
 
   // As a destination: whichever shard is home when the request is sent.

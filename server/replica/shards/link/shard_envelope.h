@@ -2,10 +2,10 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <string_view>
 
 #include "server/replica/shards/link/shard_network.h"
+#include "server/replica/state/map_records.h"
 
 namespace redraft::replica {
 
@@ -32,9 +32,15 @@ struct ShardEnvelope {
   std::uint64_t call = 0;  // numbers a request; repeated in its response or refusal
   std::string_view payload = {};
 
-  [[nodiscard]] std::string encode() const;
-  // The payload of the result refers into `bytes`.
-  [[nodiscard]] static std::optional<ShardEnvelope> decode(std::string_view bytes);
+  void fields(auto& codec) {
+    codec(store::at_most(kind, Kind::kExpelled), cluster, store::at_most(from, kShardIdMax),
+          store::at_most(to, kShardIdMax), term, level, channel, call, payload);
+  }
+  // Ignores the bytes after the payload, so that later releases can add fields.
+  [[nodiscard]] static std::optional<ShardEnvelope> parse(std::string_view bytes) {
+    ShardEnvelope envelope;
+    return store::Decoder(bytes)(envelope).ok() ? std::optional(envelope) : std::nullopt;
+  }
 };
 
 }  // namespace redraft::replica

@@ -38,7 +38,7 @@ ShardRouter::ShardRouter(ShardLinks& links, const ShardMap& map, Group& group, P
       peers_(peers),
       now_(now),
       routes_(links, map, group, now, [this](LinkId link, ShardId destination) {
-        links_.send(link, envelope(EnvelopeKind::kProbe, destination).encode());
+        links_.send(link, store::encode(envelope(EnvelopeKind::kProbe, destination)));
       }) {}
 
 // ---- Sending
@@ -75,7 +75,7 @@ bool ShardRouter::transmit(ShardId to, const Message& message) {
   ShardEnvelope sent = envelope(EnvelopeKind::kMessage, to);
   sent.channel = static_cast<std::uint8_t>(message.channel);
   sent.payload = message.bytes;
-  return links_.send(*link, sent.encode());
+  return links_.send(*link, store::encode(sent));
 }
 
 void ShardRouter::call(ShardId to, ShardChannel channel, std::string request, std::uint64_t timeout_us, Finish finish) {
@@ -101,7 +101,7 @@ bool ShardRouter::transmit(std::uint64_t id, Call& call) {
   sent.channel = static_cast<std::uint8_t>(call.channel);
   sent.call = id;
   sent.payload = call.request;
-  if (links_.send(*link, sent.encode())) call.sent_on = link;
+  if (links_.send(*link, store::encode(sent))) call.sent_on = link;
   return call.sent_on.has_value();
 }
 
@@ -173,7 +173,7 @@ std::uint64_t ShardRouter::next_step_us() const {
 
 void ShardRouter::handle(const ShardLinks::Event& event) {
   if (event.kind == ShardLinks::Event::Kind::kMessage) {
-    if (const std::optional<ShardEnvelope> received = ShardEnvelope::decode(event.message)) receive(event, *received);
+    if (const std::optional<ShardEnvelope> received = ShardEnvelope::parse(event.message)) receive(event, *received);
     return;
   }
   wake_at(now_.monotonic_us);
@@ -233,7 +233,7 @@ void ShardRouter::receive_addressed(const ShardLinks::Event& event, const ShardE
   if (received.kind == EnvelopeKind::kProbe) return answer(event.link, EnvelopeKind::kLeader, 0);
   const auto channel = static_cast<ShardChannel>(received.channel);
   if (received.to != store::kNoShard && map_.has_left(received.from) && channel != ShardChannel::kMembership) {
-    links_.send(event.link, envelope(EnvelopeKind::kExpelled, received.from).encode());
+    links_.send(event.link, store::encode(envelope(EnvelopeKind::kExpelled, received.from)));
   } else if (received.kind == EnvelopeKind::kMessage) {
     const auto receiver = receivers_.find(channel);
     if (receiver != receivers_.end()) receiver->second(received.from, received.payload);
@@ -248,7 +248,7 @@ void ShardRouter::answer(LinkId link, EnvelopeKind kind, std::uint64_t call, std
   ShardEnvelope sent = envelope(kind, store::kNoShard);
   sent.call = call;
   sent.payload = payload;
-  links_.send(link, sent.encode());
+  links_.send(link, store::encode(sent));
 }
 
 // ---- The map

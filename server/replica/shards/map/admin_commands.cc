@@ -9,7 +9,6 @@
 #include "server/replica/cluster_errors.h"
 #include "server/replica/group/group.h"
 #include "server/replica/peers/membership.h"
-#include "server/replica/shards/map/shard_leaving.h"
 
 namespace redraft::replica {
 namespace {
@@ -20,15 +19,15 @@ constexpr std::uint64_t kMeetAgain_us = 1'000'000;
 }  // namespace
 
 AdminCommands::AdminCommands(const Settings& settings, Host& host, Membership& membership, const ShardMap& map,
-                             ControlCalls& calls, const Group& group)
+                             ShardCalls& calls, const Group& group)
     : settings_(settings), host_(host), membership_(membership), map_(map), calls_(calls), group_(group) {}
 
 void AdminCommands::finish_later(const Finish& finish, const std::string& error) {
   calls_.after(0, [finish, error] { finish(error); });
 }
 
-ControlCalls::Answer AdminCommands::when_visible(ControlCalls::Condition visible, const Finish& finish) {
-  return [this, condition = std::move(visible), finish](const ControlReply& reply) {
+ShardCalls::Answer AdminCommands::when_visible(ShardCalls::Condition visible, const Finish& finish) {
+  return [this, condition = std::move(visible), finish](const CallReply& reply) {
     if (!reply.is_done()) return finish(reply.error());
     calls_.wait(condition, kNewsWait_us, [finish](bool) { finish({}); });
   };
@@ -38,8 +37,8 @@ ControlCalls::Answer AdminCommands::when_visible(ControlCalls::Condition visible
 
 void AdminCommands::meet(const MemberAddress& address, Cause cause, const Finish& finish) {
   if (group_.feature_level() < commands::kThirdLevel) return finish_later(finish, std::string(kShardsNotSupported));
-  calls_.repeat(ShardRoutes::kOwnGroup, ControlRequest::kMeet, ShardJoining::meet_request(address, cause),
-                ControlCalls::kOperation_us, [this, finish](const ControlReply& reply) {
+  calls_.repeat({ShardRoutes::kOwnGroup, control::Meet{to_text(address), cause}},
+                [this, finish](const CallReply& reply) {
                   const auto visible = [this, group = reply.text] {
                     return group == map_.group_id() || map_.find_group(group) != nullptr;
                   };
@@ -69,9 +68,7 @@ void AdminCommands::add_slots(const store::SlotSet& slots, const Finish& finish)
   for (const std::uint32_t slot : slots.slots()) {
     if (table.serves(slot) || table.at(slot).owner != store::kNoShard) return finish_later(finish, slot_is_busy(slot));
   }
-  store::Encoder request;
-  slots.encode(request);
-  calls_.repeat(ShardRoutes::kOwnGroup, ControlRequest::kAddSlots, request.take(), ControlCalls::kOperation_us,
+  calls_.repeat({ShardRoutes::kOwnGroup, control::AddSlots{slots}},
                 when_visible([this, slots] { return map_.state().slots.serves_all(slots); }, finish));
 }
 
@@ -108,33 +105,34 @@ void AdminCommands::change_members(raft::MemberChangeKind kind, std::vector<std:
     const ShardDescription* const now = map_.find(shard);
     return !removes || now == nullptr || now->find(*known.begin()) == nullptr;
   };
-  calls_.repeat(shard, ControlRequest::kChangeMembers,
-                ShardLeaving::change_request(kind, {known.begin(), known.end()}, force), ControlCalls::kOperation_us,
+  calls_.repeat({shard, control::ChangeMembers{kind, force, {known.begin(), known.end()}}},
                 when_visible(visible, finish));
 }
 
 // Even with `force` the shard is asked first, so that one that is alive keeps its slots.
 void AdminCommands::remove_shard(ShardId shard, bool force, const Finish& finish) {
-  const ControlCalls::Condition has_left = [this, shard] { return map_.has_left(shard); };
-  const ControlCalls::Answer answer = when_visible(has_left, finish);
+  const ShardCalls::Condition has_left = [this, shard] { return map_.has_left(shard); };
+  const ShardCalls::Answer answer = when_visible(has_left, finish);
   if (!force || shard == map_.self()) {
     const ShardDescription* const description = map_.find(shard);
     const bool has_slots = description != nullptr && !description->served.empty();
     // A shard that does not answer is judged by its last description.
-    const auto judge = [answer, has_slots](const ControlReply& reply) {
-      const bool unknown = reply.kind == ControlReply::Kind::kRetry;
-      answer(unknown && has_slots ? ControlReply::failed("ERR The shard has slots") : reply);
+    const auto judge = [answer, has_slots](const CallReply& reply) {
+      answer(!reply.is_final() && has_slots ? CallReply::failed("ERR The shard has slots") : reply);
     };
-    return calls_.repeat(shard, ControlRequest::kLeave, {},
-                         has_slots ? ControlCalls::kStep_us : ControlCalls::kOperation_us, judge, has_left);
+    const std::uint64_t timeout_us = has_slots ? ShardCalls::kStep_us : ShardCalls::kOperation_us;
+    return calls_.repeat({.to = shard, .request = control::Leave{}, .timeout_us = timeout_us, .reached = has_left},
+                         judge);
   }
-  const auto give_up = [this, shard, answer, has_left](const ControlReply& reply) {
-    if (reply.kind != ControlReply::Kind::kRetry) return answer(reply);
+  const auto give_up = [this, shard, answer, has_left](const CallReply& reply) {
+    if (reply.is_final()) return answer(reply);
     const ShardId home = map_.cluster().home;
-    calls_.repeat(shard == home ? map_.self() : home, ControlRequest::kRemove,
-                  store::Encoder().number(shard).flag(true).take(), ControlCalls::kOperation_us, answer, has_left);
+    calls_.repeat(
+        {.to = shard == home ? map_.self() : home, .request = control::Remove{shard, true}, .reached = has_left},
+        answer);
   };
-  calls_.repeat(shard, ControlRequest::kLeave, {}, ControlCalls::kStep_us, give_up, has_left);
+  calls_.repeat({.to = shard, .request = control::Leave{}, .timeout_us = ShardCalls::kStep_us, .reached = has_left},
+                give_up);
 }
 
 void AdminCommands::reset(const Finish& finish) {

@@ -7,8 +7,7 @@
 
 #include "raft/membership.h"
 #include "server/replica/settings.h"
-#include "server/replica/shards/link/control_calls.h"
-#include "server/replica/shards/map/shard_joining.h"
+#include "server/replica/shards/map/control_requests.h"
 
 namespace redraft::replica {
 
@@ -21,7 +20,7 @@ class AdminCommands {
   // Receives the error reply, or an empty string for +OK. It is called exactly once, in a later event loop iteration.
   using Finish = std::function<void(const std::string& error)>;
 
-  AdminCommands(const Settings& settings, Host& host, Membership& membership, const ShardMap& map, ControlCalls& calls,
+  AdminCommands(const Settings& settings, Host& host, Membership& membership, const ShardMap& map, ShardCalls& calls,
                 const Group& group);
 
   // CLUSTER MEET with a member of another group.
@@ -36,19 +35,19 @@ class AdminCommands {
   [[nodiscard]] bool meet_is_due() const { return meet_is_due_; }
 
  private:
-  using Cause = ShardJoining::Cause;
+  using Cause = control::Meet::Cause;
 
   void meet(const MemberAddress& address, Cause cause, const Finish& finish);
   void remove_shard(ShardId shard, bool force, const Finish& finish);
   void finish_later(const Finish& finish, const std::string& error);
   // Returns the answer that passes an error on at once, and success when this node sees the change.
-  [[nodiscard]] ControlCalls::Answer when_visible(ControlCalls::Condition visible, const Finish& finish);
+  [[nodiscard]] ShardCalls::Answer when_visible(ShardCalls::Condition visible, const Finish& finish);
 
   const Settings& settings_;
   Host& host_;
   Membership& membership_;
   const ShardMap& map_;
-  ControlCalls& calls_;
+  ShardCalls& calls_;
   const Group& group_;
   bool meet_is_due_ = !settings_.values().meet.empty();
   std::string meet_error_;  // as last logged

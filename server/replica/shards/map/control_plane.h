@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "server/replica/shards/link/control_calls.h"
+#include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/shards/link/shard_router.h"
 #include "server/replica/shards/map/admin_commands.h"
 #include "server/replica/shards/map/group_change.h"
@@ -45,7 +45,7 @@ class ControlPlane {
   ShardRouter router_;
   ShardReports reports_;
   MapGossip gossip_;
-  ControlCalls calls_;
+  ShardCalls calls_;
   HomeShard home_;
   Reattachment reattachment_;
   ShardJoining joining_;

@@ -20,7 +20,7 @@ constexpr std::uint64_t kCatchUpWait_us = 2'000'000;
 }  // namespace
 
 GroupChange::GroupChange(const Settings& settings, Host& host, Peers& peers, Membership& membership, ShardMap& map,
-                         ControlCalls& calls, Group& group, Node& node)
+                         ShardCalls& calls, Group& group, Node& node)
     : settings_(settings),
       host_(host),
       peers_(peers),
@@ -29,7 +29,7 @@ GroupChange::GroupChange(const Settings& settings, Host& host, Peers& peers, Mem
       calls_(calls),
       group_(group),
       node_(node) {
-  calls_.handle(ControlRequest::kAddLearner, std::bind_front(&GroupChange::add_learner, this));
+  calls_.handle(this, &GroupChange::add_learner);
 }
 
 // ---- The node that moves
@@ -60,19 +60,15 @@ void GroupChange::replicate(std::string_view master, const Finish& finish) {
                   }};
   moving_ = true;
   // Leaving cannot be undone, so first make sure that the target would add this node.
-  calls_.repeat(move.target, ControlRequest::kAddLearner, learner_request(move, true), ControlCalls::kOperation_us,
-                [this, move](const ControlReply& reply) {
-                  if (reply.is_done()) return leave_group(move);
-                  move.finish(reply.kind == ControlReply::Kind::kRetry ? "TRYAGAIN " + reply.text : reply.text);
-                });
+  calls_.repeat({move.target, learner_request(move, true)}, [this, move](const CallReply& reply) {
+    if (reply.is_done()) return leave_group(move);
+    move.finish(reply.is_failed() ? reply.text : "TRYAGAIN " + reply.text);
+  });
 }
 
-std::string GroupChange::learner_request(const Move& move, bool only_check) const {
-  store::Encoder to;
-  to.flag(only_check).bytes(move.name).number(move.incarnation.value);
-  to.bytes(to_text(peers_.own_address())).bytes(settings_.values().announce_hostname);
-  map_.cluster().encode(to);
-  return to.take();
+control::AddLearner GroupChange::learner_request(const Move& move, bool only_check) const {
+  const std::string& hostname = settings_.values().announce_hostname;
+  return {only_check, move.name, move.incarnation.value, to_text(peers_.own_address()), hostname, map_.cluster()};
 }
 
 void GroupChange::leave_group(const Move& move) {
@@ -83,30 +79,27 @@ void GroupChange::leave_group(const Move& move) {
         {raft::MemberChangeKind::kRemove, false, {group_.raft()->id().value}},
         [this, move](const std::string& error) { error.empty() ? become_learner(move) : move.finish(error); });
   }
-  calls_.repeat(
-      map_.self(), ControlRequest::kLeave, store::Encoder().flag(true).take(), ControlCalls::kOperation_us,
-      [this, move](const ControlReply& reply) { reply.is_done() ? become_learner(move) : move.finish(reply.error()); });
+  calls_.repeat({map_.self(), control::Leave{.last_member = true}}, [this, move](const CallReply& reply) {
+    reply.is_done() ? become_learner(move) : move.finish(reply.error());
+  });
 }
 
 void GroupChange::become_learner(const Move& move) {
-  const auto added = [this, move](const ControlReply& reply) {
+  const auto added = [this, move](const CallReply& reply) {
     if (!reply.is_done()) return move.finish(reply.error());
-    store::Decoder from(reply.text);
-    const std::uint64_t node = from.number();
-    const ShardDescription target = ShardDescription::decode(from);
-    if (!from.done() || target.shard != move.target || target.find(node) == nullptr ||
-        !parse_member_address(target.find(node)->address)) {
-      return move.finish(ControlReply::malformed().text);
+    const std::optional<control::Learner> learner = reply.result<control::Learner>();
+    const ShardDescription::Member* const member = learner ? learner->shard.find(learner->node) : nullptr;
+    if (member == nullptr || learner->shard.shard != move.target || !parse_member_address(member->address)) {
+      return move.finish(CallReply::malformed().text);
     }
     node_.retire();
-    calls_.wait([this] { return node_.is_retired(); }, ControlCalls::kOperation_us,
-                [this, move, node, target](bool retired) {
-                  if (retired) return enter_group(move, node, target);
-                  move.finish(ControlReply::retry("this node is still busy with its old shard").error());
+    calls_.wait([this] { return node_.is_retired(); }, ShardCalls::kOperation_us,
+                [this, move, learner](bool retired) {
+                  if (retired) return enter_group(move, learner->node, learner->shard);
+                  move.finish(CallReply::retry("this node is still busy with its old shard").error());
                 });
   };
-  calls_.repeat(move.target, ControlRequest::kAddLearner, learner_request(move, false), ControlCalls::kOperation_us,
-                added);
+  calls_.repeat({move.target, learner_request(move, false)}, added);
 }
 
 void GroupChange::enter_group(const Move& move, std::uint64_t node, const ShardDescription& target) {
@@ -125,53 +118,44 @@ void GroupChange::enter_group(const Move& move, std::uint64_t node, const ShardD
     return group_.raft() != nullptr && group_.raft()->configuration().contains(group_.raft()->id()) &&
            !find_record(group_.state().store()->shards(), name).empty();
   };
-  calls_.wait(caught_up, ControlCalls::kForever_us, [this](bool) {
+  calls_.wait(caught_up, ShardCalls::kForever_us, [this](bool) {
     map_.end_carrying();
     node_.group_entered();
   });
   calls_.wait(caught_up, kCatchUpWait_us, [this, move](bool) {
-    calls_.wait(
-        [this] { return group_.raft() != nullptr; }, ControlCalls::kOperation_us,
-        [move](bool durable) {
-          move.finish(durable ? "" : ControlReply::retry("this node's new identity is not on disk yet").error());
-        });
+    calls_.wait([this] { return group_.raft() != nullptr; }, ShardCalls::kOperation_us,
+                [move](bool durable) {
+                  move.finish(durable ? "" : CallReply::retry("this node's new identity is not on disk yet").error());
+                });
   });
 }
 
 // ---- The leader of the target
 
-// The result is the learner's node id and this shard's description.
-void GroupChange::add_learner(store::Decoder& request, const ControlCalls::Answer& answer) {
-  const bool only_check = request.flag();
-  const std::string_view name = request.bytes();
+void GroupChange::add_learner(const control::AddLearner& request, const ShardCalls::Answer& answer) {
+  if (!parse_member_address(request.address) || request.cluster.id != map_.cluster().id)
+    return answer(CallReply::malformed());
   raft::Member member;
-  member.incarnation = raft::Incarnation{request.number()};
-  member.address = request.bytes();
-  member.hostname = request.bytes();
-  const ClusterRecord cluster = ClusterRecord::decode(request);
-  if (!request.done() || !is_node_name(name) || !parse_member_address(member.address) ||
-      member.incarnation.value == 0 || cluster.id != map_.cluster().id) {
-    return answer(ControlReply::malformed());
-  }
+  member.incarnation = raft::Incarnation{request.incarnation};
+  member.address = request.address;
+  member.hostname = request.hostname;
   if (map_.state().phase != store::ShardState::Phase::kMember) {
-    return answer(ControlReply::failed("ERR That shard is leaving the cluster"));
+    return answer(CallReply::failed("ERR That shard is leaving the cluster"));
   }
   const std::vector<raft::Member>& members = group_.raft()->committed_configuration().members();
   const auto added = std::ranges::find(members, member.incarnation, &raft::Member::incarnation);
   if (added != members.end()) {
-    store::Encoder to;
-    map_.describe(true).encode(to.number(added->id.value));
-    return answer(ControlReply::done(to.take()));
+    return answer(CallReply::done(store::encode(control::Learner{added->id.value, map_.describe(true)})));
   }
   if (const std::string why = membership_.reason_to_refuse_learner(member); !why.empty()) {
-    return answer(ControlReply::failed("ERR That shard cannot add this node: " + why));
+    return answer(CallReply::failed("ERR That shard cannot add this node: " + why));
   }
-  if (only_check) return answer(ControlReply::done());
-  const auto again = [answer](bool) { answer(ControlReply::retry("the node is being added to that shard")); };
-  if (map_.name_of(member) != name) {
+  if (request.only_check) return answer(CallReply::done());
+  const auto again = [answer](bool) { answer(CallReply::retry("the node is being added to that shard")); };
+  if (map_.name_of(member) != request.name) {
     // The cluster record tells that the node's old shard has left, so that the name is never listed twice.
-    calls_.commit(map_change::learn({cluster}), [](bool) {});
-    return calls_.commit(map_change::name_member(member.incarnation.value, name), again);
+    calls_.commit(map_change::Learn{{request.cluster}}, [](bool) {});
+    return calls_.commit(map_change::NameMember{member.incarnation.value, request.name}, again);
   }
   membership_.add_learner(std::move(member));
   again(true);

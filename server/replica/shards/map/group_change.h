@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "server/replica/shards/link/control_calls.h"
+#include "server/replica/shards/map/control_requests.h"
 
 namespace redraft::replica {
 
@@ -40,7 +40,7 @@ class GroupChange {
   };
 
   GroupChange(const Settings& settings, Host& host, Peers& peers, Membership& membership, ShardMap& map,
-              ControlCalls& calls, Group& group, Node& node);
+              ShardCalls& calls, Group& group, Node& node);
 
   // `finish` receives the error reply, or an empty string for +OK, in a later event loop iteration.
   void replicate(std::string_view master, const Finish& finish);
@@ -55,18 +55,18 @@ class GroupChange {
   };
 
   [[nodiscard]] std::string refusal(std::string_view master) const;
-  [[nodiscard]] std::string learner_request(const Move& move, bool only_check) const;
+  [[nodiscard]] control::AddLearner learner_request(const Move& move, bool only_check) const;
   void leave_group(const Move& move);
   void become_learner(const Move& move);
   void enter_group(const Move& move, std::uint64_t node, const ShardDescription& target);
-  void add_learner(store::Decoder& request, const ControlCalls::Answer& answer);
+  void add_learner(const control::AddLearner& request, const ShardCalls::Answer& answer);
 
   const Settings& settings_;
   Host& host_;
   Peers& peers_;
   Membership& membership_;
   ShardMap& map_;
-  ControlCalls& calls_;
+  ShardCalls& calls_;
   Group& group_;
   Node& node_;
   bool moving_ = false;

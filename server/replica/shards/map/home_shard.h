@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "server/replica/shards/link/control_calls.h"
+#include "server/replica/shards/map/control_requests.h"
 
 namespace redraft::replica {
 
@@ -11,12 +11,12 @@ namespace redraft::replica {
 // first owner of a slot. Only the home shard decides; the other shards ask it and tell it what they know.
 class HomeShard {
  public:
-  using Answer = ControlCalls::Answer;
+  using Answer = ShardCalls::Answer;
 
-  HomeShard(Host& host, ShardMap& map, ShardRouter& router, ControlCalls& calls, Group& group);
+  HomeShard(Host& host, ShardMap& map, ShardRouter& router, ShardCalls& calls, Group& group);
 
-  // Makes a group a shard of this cluster, which begins with that if this group has not met another. The result is the
-  // shard's number, the hash seed, the map and the catalog.
+  // Makes a group a shard of this cluster, which begins with that if this group has not met another. The result is a
+  // control::Welcome.
   void admit(const ShardDescription& group, const Answer& answer);
 
  private:
@@ -24,9 +24,9 @@ class HomeShard {
   using Grant = std::function<void(std::uint32_t epoch, const Answer& answer)>;
   struct Survey;
 
-  void add_slots(store::Decoder& request, const Answer& answer);
-  void assign(store::Decoder& request, const Answer& answer);
-  void inspect(store::Decoder& request, const Answer& answer);
+  void add_slots(const control::AddSlots& request, const Answer& answer);
+  void assign(const control::Assign& request, const Answer& answer);
+  void inspect(const control::Inspect& request, const Answer& answer);
   void welcome(ShardId admitted, const Answer& answer);
   // Calls `grant` if no shard other than `shard` owns any of the slots, and answers otherwise.
   void claim(const store::SlotSet& slots, ShardId shard, const Answer& answer, Grant grant);
@@ -35,7 +35,7 @@ class HomeShard {
   Host& host_;
   ShardMap& map_;
   ShardRouter& router_;
-  ControlCalls& calls_;
+  ShardCalls& calls_;
   Group& group_;
   bool deciding_ = false;  // one claim is decided at a time
 };

@@ -14,11 +14,21 @@ constexpr std::uint64_t kMapPullInterval_us = 250'000;
 
 enum class GossipKind : std::uint8_t { kUpdate = 1, kHeartbeat = 2 };
 
-std::string update_message(const MapUpdate& update) {
-  store::Encoder to;
-  update.encode(to.number(static_cast<std::uint64_t>(GossipKind::kUpdate)));
-  return to.take();
-}
+struct MapHeartbeat {
+  ShardDescription::Version version;
+  std::uint64_t cluster_digest = 0;
+  std::uint64_t versions_digest = 0;
+  ShardReport report;
+
+  void fields(auto& codec) { codec(version, cluster_digest, versions_digest, report); }
+};
+
+// The request of a pull. Its response is a MapUpdate.
+struct KnownVersions {
+  std::map<ShardId, ShardDescription::Version> versions;
+
+  void fields(auto& codec) { codec(store::until_end(versions)); }
+};
 
 std::uint64_t version_digest(const ShardDescription& description) {
   return mix(mix(mix(description.shard) + description.version.term) + description.version.count);
@@ -32,7 +42,7 @@ MapGossip::MapGossip(ShardMap& map, ShardReports& reports, ShardNetwork& network
     store::Decoder message(bytes);
     const GossipKind kind = message.enumerator(GossipKind::kHeartbeat);
     if (kind == GossipKind::kHeartbeat) return receive_heartbeat(from, message);
-    const MapUpdate update = MapUpdate::decode(message);
+    const auto update = message.read<MapUpdate>();
     if (kind == GossipKind::kUpdate && message.done()) learn(update);
   });
   network_.serve(ShardChannel::kMap, [this](std::string_view versions, const ShardNetwork::Respond& respond) {
@@ -61,14 +71,12 @@ void MapGossip::lead() {
     published_cluster_ = map_.cluster();
     changed = changed || map_.is_home();
   }
-  if (changed) broadcast(update_message({map_.cluster(), {own}}));
+  if (changed) broadcast(store::encode(GossipKind::kUpdate, MapUpdate{map_.cluster(), {own}}));
   if (heartbeat || new_term) log_news();
   if (!heartbeat) return;
   heartbeat_us_ = now_.monotonic_us + kMapHeartbeat_us;
-  store::Encoder to;
-  to.number(static_cast<std::uint64_t>(GossipKind::kHeartbeat)).number(own.version.term).number(own.version.count);
-  reports_.own().encode(to.number(cluster_digest()).number(versions_digest()));
-  broadcast(to.take());
+  broadcast(store::encode(GossipKind::kHeartbeat,
+                          MapHeartbeat{own.version, cluster_digest(), versions_digest(), reports_.own()}));
 }
 
 void MapGossip::broadcast(const std::string& message) {
@@ -83,7 +91,7 @@ void MapGossip::learn(const MapUpdate& update) {
     if (!news.cluster.left.contains(description.shard) && map_.hear(description)) news.shards.push_back(description);
   }
   if (!map_.leads() || !group_.takes_writes() || (news.shards.empty() && news.cluster == map_.cluster())) return;
-  group_.log(commands::CommandId::kShardMap, {map_change::learn(news)});
+  group_.log(commands::CommandId::kShardMap, {encode_map_change(map_change::Learn{news})});
 }
 
 // Logs the descriptions that this node heard while it did not lead, or whose entries were lost.
@@ -93,17 +101,14 @@ void MapGossip::log_news() {
     if (!map_.is_logged(description)) news.shards.push_back(description);
   }
   if (!news.shards.empty() && group_.takes_writes()) {
-    group_.log(commands::CommandId::kShardMap, {map_change::learn(news)});
+    group_.log(commands::CommandId::kShardMap, {encode_map_change(map_change::Learn{news})});
   }
 }
 
 // Differences about third shards are common while slots move, and their own leaders usually settle them, so the pulls
 // for those are rate-limited.
 void MapGossip::receive_heartbeat(ShardId from, store::Decoder& message) {
-  const ShardDescription::Version version{message.number(), message.number()};
-  const std::uint64_t cluster = message.number();
-  const std::uint64_t versions = message.number();
-  ShardReport report = ShardReport::decode(message);
+  auto [version, cluster, versions, report] = message.read<MapHeartbeat>();
   if (!message.ok() || map_.left()) return;
   reports_.receive(from, std::move(report));
   const ShardDescription* const known = map_.find(from);
@@ -116,24 +121,16 @@ void MapGossip::receive_heartbeat(ShardId from, store::Decoder& message) {
 // Sends the versions that this node knows, and learns the newer descriptions in the response.
 void MapGossip::pull(ShardId from) {
   pulled_ = from;
-  store::Encoder versions;
-  for (const auto& [shard, description] : map_.others()) {
-    versions.number(shard).number(description.version.term).number(description.version.count);
-  }
-  network_.call(from, ShardChannel::kMap, versions.take(), kMapHeartbeat_us,
+  KnownVersions known;
+  for (const auto& [shard, description] : map_.others()) known.versions[shard] = description.version;
+  network_.call(from, ShardChannel::kMap, store::encode(known), kMapHeartbeat_us,
                 [this](std::optional<std::string_view> response) {
-                  store::Decoder message(response.value_or(std::string_view()));
-                  const MapUpdate update = MapUpdate::decode(message);
-                  if (message.done()) learn(update);
+                  if (const auto update = store::decode<MapUpdate>(response.value_or(""))) learn(*update);
                 });
 }
 
 std::string MapGossip::newer_than(std::string_view versions) {
-  std::map<ShardId, ShardDescription::Version> theirs;
-  for (store::Decoder from(versions); from.more();) {
-    const ShardId shard = from.number32();
-    theirs[shard] = {from.number(), from.number()};
-  }
+  const auto theirs = store::Decoder(versions).read<KnownVersions>().versions;
   MapUpdate update{map_.cluster()};
   const auto offer = [&](const ShardDescription& description) {
     const auto known = theirs.find(description.shard);
@@ -141,9 +138,7 @@ std::string MapGossip::newer_than(std::string_view versions) {
   };
   offer(map_.describe(false));
   for (const auto& [shard, description] : map_.others()) offer(description);
-  store::Encoder to;
-  update.encode(to);
-  return to.take();
+  return store::encode(update);
 }
 
 std::uint64_t MapGossip::cluster_digest() const {

@@ -3,7 +3,7 @@
 #include <memory>
 #include <vector>
 
-#include "server/replica/shards/link/control_calls.h"
+#include "server/replica/shards/map/control_requests.h"
 
 namespace redraft::replica {
 
@@ -11,10 +11,10 @@ namespace redraft::replica {
 // Another shard is the witness of the loss. If all shards were lost, that is a copy too.
 class Reattachment {
  public:
-  using Answer = ControlCalls::Answer;
+  using Answer = ShardCalls::Answer;
 
   // All arguments must outlive this object.
-  Reattachment(Host& host, ShardMap& map, ShardRouter& router, ControlCalls& calls);
+  Reattachment(Host& host, ShardMap& map, ShardRouter& router, ShardCalls& calls);
 
   // The following two functions run on the leader of a copy.
   void begin(const MemberAddress& witness, const Answer& answer);
@@ -22,19 +22,19 @@ class Reattachment {
   void found_cluster_if_alone();
 
  private:
-  struct Candidate;
+  using Candidate = control::ConfirmLoss;
   class Checks;
 
-  void take_place(store::Decoder& confirmation, const Answer& answer);
-  void confirm_loss(store::Decoder& request, const Answer& answer);
+  void take_place(const control::Confirmation& confirmation, const Answer& answer);
+  void confirm_loss(const control::ConfirmLoss& request, const Answer& answer);
   void ask_other_shards(const std::shared_ptr<const Candidate>& candidate, const std::shared_ptr<Checks>& checks);
   void probe_original(const ShardDescription& original, ShardId copied, const std::shared_ptr<Checks>& checks);
-  [[nodiscard]] ControlReply confirmation(const Candidate& candidate);
+  [[nodiscard]] CallReply confirmation(const Candidate& candidate);
 
   Host& host_;
   ShardMap& map_;
   ShardRouter& router_;
-  ControlCalls& calls_;
+  ShardCalls& calls_;
   bool founding_ = false;
 };
 

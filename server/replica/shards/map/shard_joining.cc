@@ -18,48 +18,8 @@ constexpr std::uint64_t kAskToJoinAgain_us = 20'000;
 
 }  // namespace
 
-// The facts by which two groups decide which of them joins the other.
-struct ShardJoining::Standing {
-  std::string group;
-  std::uint64_t cluster = 0;  // 0 if the group is not a shard, or no longer
-  bool left = false;
-  bool may_join = false;  // it has neither keys nor other shards
-  bool knows_asker = false;
-  bool awaits_shards = false;  // it was restored, and has not met all other shards of its backup
-  bool copied = false;
-  store::SlotSet served;
-  store::SlotSet assigned;  // to any shard of its cluster
-  std::string obstacle;     // the error reply if it cannot be part of a sharded cluster
-
-  [[nodiscard]] std::string encode() const {
-    store::Encoder to;
-    to.bytes(group).number(cluster).flag(left).flag(may_join).flag(knows_asker).flag(awaits_shards).flag(copied);
-    served.encode(to);
-    assigned.encode(to);
-    return to.bytes(obstacle).take();
-  }
-  [[nodiscard]] static Standing decode(store::Decoder& from) {
-    Standing standing{std::string(from.bytes()),
-                      from.number(),
-                      from.flag(),
-                      from.flag(),
-                      from.flag(),
-                      from.flag(),
-                      from.flag(),
-                      store::SlotSet::decode(from),
-                      store::SlotSet::decode(from),
-                      std::string(from.bytes())};
-    if (standing.obstacle.find_first_of("\r\n") != std::string::npos) from.fail();
-    return standing;
-  }
-};
-
-std::string ShardJoining::meet_request(const MemberAddress& address, Cause cause) {
-  return store::Encoder().bytes(to_text(address)).number(static_cast<std::uint64_t>(cause)).take();
-}
-
 ShardJoining::ShardJoining(const Settings& settings, Host& host, Peers& peers, ShardMap& map, ShardRouter& router,
-                           ControlCalls& calls, HomeShard& home, Reattachment& reattachment, Group& group)
+                           ShardCalls& calls, HomeShard& home, Reattachment& reattachment, Group& group)
     : settings_(settings),
       host_(host),
       peers_(peers),
@@ -69,12 +29,14 @@ ShardJoining::ShardJoining(const Settings& settings, Host& host, Peers& peers, S
       home_(home),
       reattachment_(reattachment),
       group_(group) {
-  calls_.handle(ControlRequest::kMeet, std::bind_front(&ShardJoining::meet, this));
-  calls_.handle(ControlRequest::kJoin, std::bind_front(&ShardJoining::serve_join, this));
-  calls_.handle(ControlRequest::kIntroduce, std::bind_front(&ShardJoining::learn_restored_shards, this));
-  calls_.handle(ControlRequest::kInquire, [this](store::Decoder& request, const Answer& answer) {
-    answer(ControlReply::done(own_standing(request.bytes()).encode()));
-  });
+  calls_.handle(this, &ShardJoining::meet);
+  calls_.handle(this, &ShardJoining::serve_join);
+  calls_.handle(this, &ShardJoining::learn_restored_shards);
+  calls_.handle(this, &ShardJoining::inquire);
+}
+
+void ShardJoining::inquire(const control::Inquire& request, const Answer& answer) {
+  answer(CallReply::done(store::encode(own_standing(request.asker))));
 }
 
 ShardJoining::Standing ShardJoining::own_standing(std::string_view asker) const {
@@ -105,80 +67,75 @@ ShardJoining::Standing ShardJoining::own_standing(std::string_view asker) const 
 
 // ---- Deciding who joins
 
-// The result is the id of the other group.
-void ShardJoining::meet(store::Decoder& request, const Answer& answer) {
-  const std::optional<MemberAddress> address = parse_member_address(request.bytes());
-  const Cause cause = request.enumerator(Cause::kInvitation);
-  if (!request.done() || !address) return answer(ControlReply::malformed());
+void ShardJoining::meet(const control::Meet& request, const Answer& answer) {
+  const std::optional<MemberAddress> address = parse_member_address(request.address);
+  if (!address) return answer(CallReply::malformed());
   const ShardId destination = router_.routes().group_at(*address);
   const std::uint64_t cluster = map_.cluster().id;
-  const auto decide_by = [this, at = *address, destination, cluster, cause, answer](const ControlReply& reply) {
+  const auto decide_by = [this, at = *address, destination, cluster, cause = request.cause,
+                          answer](const CallReply& reply) {
     const std::uint32_t level = router_.routes().level_of(destination);
-    if (level != 0 && level < commands::kThirdLevel)
-      return answer(ControlReply::failed(std::string(kShardsNotSupported)));
-    if (reply.kind == ControlReply::Kind::kFailed) return answer(reply);
+    if (level != 0 && level < commands::kThirdLevel) return answer(CallReply::failed(kShardsNotSupported));
+    if (reply.is_failed()) return answer(reply);
     if (!reply.is_done()) {
-      return answer(ControlReply::retry(fmt::format("no leader answers for the node at {}", to_text(at))));
+      return answer(CallReply::retry(fmt::format("no leader answers for the node at {}", to_text(at))));
     }
-    store::Decoder from(reply.text);
-    const Standing other = Standing::decode(from);
-    if (!from.done()) return answer(ControlReply::malformed());
+    const std::optional<Standing> other = reply.result<Standing>();
+    if (!other) return answer(CallReply::malformed());
     // If this group has become a shard meanwhile, the other's standing may be from before the two were joined.
-    if (!map_.leads() || map_.cluster().id != cluster) return answer(ControlReply::retry("the cluster is changing"));
-    decide(at, cause, other, answer);
+    if (!map_.leads() || map_.cluster().id != cluster) return answer(CallReply::retry("the cluster is changing"));
+    decide(at, cause, *other, answer);
   };
-  calls_.call(destination, ControlRequest::kInquire, store::Encoder().bytes(map_.group_id()).take(), decide_by);
+  calls_.send(destination, control::Inquire{std::string(map_.group_id())}, decide_by);
 }
 
 void ShardJoining::decide(const MemberAddress& address, Cause cause, const Standing& other, const Answer& answer) {
   const Standing own = own_standing(other.group);
   // A directive must not undo the removal of a shard.
   const bool obsolete = cause == Cause::kDirective && (own.left || other.left);
-  if (own.group == other.group || obsolete) return answer(ControlReply::done(own.group));
+  if (own.group == other.group || obsolete) return answer(CallReply::done(own.group));
   const bool may_witness = other.cluster == own.cluster && (other.copied || other.obstacle.empty());
   if (own.copied && cause == Cause::kCommand && may_witness) {
     return reattachment_.begin(address, answer);
   }
   for (const Standing* side : {&own, &other}) {
-    if (!side->obstacle.empty()) return answer(ControlReply::failed(side->obstacle));
+    if (!side->obstacle.empty()) return answer(CallReply::failed(side->obstacle));
   }
   if (own.cluster != 0 && own.cluster == other.cluster) return finish_meeting(address, cause, other, answer);
   // Only the operator may redirect a join, and only one that makes no progress.
   const std::string_view joining = find_record(map_.state(), map_record::kJoining);
   if (!joining.empty() && (joining == to_text(address) || cause != Cause::kCommand || waits_for_.empty())) {
-    return answer(ControlReply::retry(waits_for_.empty() ? "the join is in progress" : waits_for_));
+    return answer(CallReply::retry(waits_for_.empty() ? "the join is in progress" : waits_for_));
   }
-  if (!own.may_join && !other.may_join) return answer(ControlReply::failed("ERR Both sides have keys or other shards"));
+  if (!own.may_join && !other.may_join) return answer(CallReply::failed("ERR Both sides have keys or other shards"));
   const bool other_is_emptier = !own.left && (other.left || (other.served.empty() && !own.served.empty()));
   const bool joins = own.may_join && (cause == Cause::kInvitation || !other.may_join || !other_is_emptier);
   const Standing& joiner = joins ? own : other;
   const Standing& cluster = joins ? other : own;
-  if (cluster.left) return answer(ControlReply::failed("ERR A shard that has left its cluster cannot be joined"));
+  if (cluster.left) return answer(CallReply::failed("ERR A shard that has left its cluster cannot be joined"));
   for (const std::uint32_t slot : joiner.served.slots()) {
     // A group that was admitted but has not heard so owns its slots already.
-    if (!cluster.knows_asker && cluster.assigned.contains(slot))
-      return answer(ControlReply::failed(slot_is_busy(slot)));
+    if (!cluster.knows_asker && cluster.assigned.contains(slot)) return answer(CallReply::failed(slot_is_busy(slot)));
   }
-  const auto in_progress = [answer] { answer(ControlReply::retry("the join is in progress")); };
+  const auto in_progress = [answer] { answer(CallReply::retry("the join is in progress")); };
   if (joins) {
     waits_for_.clear();
-    return calls_.commit(map_change::begin_join(to_text(address)), [in_progress](bool) { in_progress(); });
+    return calls_.commit(map_change::BeginJoin{to_text(address)}, [in_progress](bool) { in_progress(); });
   }
   if (cause == Cause::kInvitation) return in_progress();
-  calls_.call(router_.routes().group_at(address), ControlRequest::kMeet,
-              meet_request(peers_.own_address(), Cause::kInvitation),
-              [answer, in_progress](const ControlReply& reply) { reply.is_done() ? in_progress() : answer(reply); });
+  calls_.send(router_.routes().group_at(address), control::Meet{to_text(peers_.own_address()), Cause::kInvitation},
+              [answer, in_progress](const CallReply& reply) { reply.is_done() ? in_progress() : answer(reply); });
 }
 
 void ShardJoining::finish_meeting(const MemberAddress& address, Cause cause, const Standing& other,
                                   const Answer& answer) {
   if (!other.knows_asker || map_.find_group(other.group) == nullptr) {
     if (other.awaits_shards || !first_awaited_shard(map_.state()).empty()) return introduce(address, answer);
-    return answer(ControlReply::retry("the map is still spreading"));
+    return answer(CallReply::retry("the map is still spreading"));
   }
-  if (cause != Cause::kDirective) return answer(ControlReply::done(other.group));
-  calls_.commit(map_change::note_met(to_text(address)), [answer, group = other.group](bool applied) {
-    answer(applied ? ControlReply::done(group) : ControlReply::retry("the leader has changed"));
+  if (cause != Cause::kDirective) return answer(CallReply::done(other.group));
+  calls_.commit(map_change::NoteMet{to_text(address)}, [answer, group = other.group](bool applied) {
+    answer(applied ? CallReply::done(group) : CallReply::retry("the leader has changed"));
   });
 }
 
@@ -186,37 +143,29 @@ void ShardJoining::finish_meeting(const MemberAddress& address, Cause cause, con
 
 // These shards have their cluster id and their numbers already, and only exchange the addresses that they know.
 void ShardJoining::introduce(const MemberAddress& address, const Answer& answer) {
-  store::Encoder request;
-  map_.whole().encode(request);
-  const auto learned = [answer](const ControlReply& reply) {
-    answer(reply.is_done() ? ControlReply::retry("the map is still spreading") : reply);
+  const auto learned = [answer](const CallReply& reply) {
+    answer(reply.is_done() ? CallReply::retry("the map is still spreading") : reply);
   };
-  calls_.call(router_.routes().group_at(address), ControlRequest::kIntroduce, request.take(),
-              [this, learned](const ControlReply& reply) {
-                store::Decoder from(reply.text);
-                reply.is_done() ? learn_restored_shards(from, learned) : learned(reply);
+  calls_.send(router_.routes().group_at(address), control::Introduce{map_.whole()},
+              [this, learned](const CallReply& reply) {
+                if (!reply.is_done()) return learned(reply);
+                const std::optional<MapUpdate> map = reply.result<MapUpdate>();
+                map ? learn_restored_shards({*map}, learned) : learned(CallReply::malformed());
               });
 }
 
-// Logs another shard's map. The result is this shard's map.
-void ShardJoining::learn_restored_shards(store::Decoder& map, const Answer& answer) {
-  const MapUpdate update = MapUpdate::decode(map);
-  if (!map.done() || !map_.attached() || update.cluster.id != map_.cluster().id) {
-    return answer(ControlReply::malformed());
-  }
+void ShardJoining::learn_restored_shards(const control::Introduce& request, const Answer& answer) {
+  const MapUpdate& update = request.map;
+  if (!map_.attached() || update.cluster.id != map_.cluster().id) return answer(CallReply::malformed());
   for (const ShardDescription& description : update.shards) {
     const ShardDescription* const known = map_.find(description.shard);
     const bool is_second = description.shard == map_.self() ? description.group != map_.group_id()
                                                             : known != nullptr && known->group != description.group;
     if (!is_second) continue;
-    return answer(
-        ControlReply::failed(fmt::format("ERR Shard {} of this backup was restored twice", description.shard)));
+    return answer(CallReply::failed(fmt::format("ERR Shard {} of this backup was restored twice", description.shard)));
   }
-  calls_.commit(map_change::learn(update), [this, answer](bool applied) {
-    if (!applied) return answer(ControlReply::retry("the leader has changed"));
-    store::Encoder to;
-    map_.whole().encode(to);
-    answer(ControlReply::done(to.take()));
+  calls_.commit(map_change::Learn{update}, [this, answer](bool applied) {
+    answer(applied ? CallReply::done(store::encode(map_.whole())) : CallReply::retry("the leader has changed"));
   });
 }
 
@@ -227,29 +176,25 @@ void ShardJoining::ask_to_join() {
   const std::string address(find_record(map_.state(), map_record::kJoining));
   const std::optional<MemberAddress> target = parse_member_address(address);
   if (!target || group_.state().store()->has_data()) return give_up("ERR this group has keys");
-  store::Encoder request;
-  map_.describe(true).encode(request.flag(false));
-  calls_.call(router_.routes().group_at(*target), ControlRequest::kJoin, request.take(),
-              [this, address](const ControlReply& reply) { join_answered(address, reply); });
+  calls_.send(router_.routes().group_at(*target), control::Join{false, map_.describe(true)},
+              [this, address](const CallReply& reply) { join_answered(address, reply); });
 }
 
-void ShardJoining::join_answered(const std::string& address, const ControlReply& reply) {
+void ShardJoining::join_answered(const std::string& address, const CallReply& reply) {
   const bool current = map_.leads() && find_record(map_.state(), map_record::kJoining) == address;
-  if (!current || reply.kind == ControlReply::Kind::kRetry) {
+  if (!current || !reply.is_final()) {
     if (current) waits_for_ = reply.text;
     return calls_.after(kAskToJoinAgain_us, [this] { asking_ = false; });
   }
   if (!reply.is_done()) return give_up(reply.text);
-  store::Decoder from(reply.text);
-  const ShardId self = from.number32(kShardIdMax);
-  const std::uint64_t hash_seed = from.number();
-  const MapUpdate update = MapUpdate::decode(from);
-  const std::string_view catalog = from.bytes();
-  const auto own = std::ranges::find(update.shards, self, &ShardDescription::shard);
-  if (!from.done() || own == update.shards.end() || own->group != map_.group_id() || !router_.load_catalog(catalog)) {
-    return give_up(ControlReply::malformed().text);
+  const std::optional<control::Welcome> welcome = reply.result<control::Welcome>();
+  if (!welcome) return give_up(CallReply::malformed().text);
+  const ShardId self = welcome->shard;
+  const auto own = std::ranges::find(welcome->map.shards, self, &ShardDescription::shard);
+  if (own == welcome->map.shards.end() || own->group != map_.group_id() || !router_.load_catalog(welcome->catalog)) {
+    return give_up(CallReply::malformed().text);
   }
-  calls_.commit(map_change::join(address, self, hash_seed, update), [this, self, address](bool applied) {
+  calls_.commit(map_change::Join{address, self, welcome->hash_seed, welcome->map}, [this, self, address](bool applied) {
     asking_ = false;
     if (!applied || map_.self() != self) return;
     host_.log(LogLevel::kNotice, fmt::format("This group is now shard {} of the cluster at {}", self, address));
@@ -260,30 +205,26 @@ void ShardJoining::give_up(const std::string& error) {
   host_.log(LogLevel::kNotice, fmt::format("This group does not join the cluster at {}: {}",
                                            find_record(map_.state(), map_record::kJoining),
                                            std::string_view(error).substr(error.find(' ') + 1)));
-  calls_.commit(map_change::resume(),
+  calls_.commit(map_change::Resume{},
                 [this](bool applied) { calls_.after(applied ? 0 : kAskToJoinAgain_us, [this] { asking_ = false; }); });
 }
 
 // ---- The group that is joined
 
-void ShardJoining::serve_join(store::Decoder& request, const Answer& answer) {
-  const bool forwarded = request.flag();
-  const ShardDescription group = ShardDescription::decode(request);
-  if (!request.done() || group.group == map_.group_id()) return answer(ControlReply::malformed());
+void ShardJoining::serve_join(const control::Join& request, const Answer& answer) {
+  const auto& [forwarded, group] = request;
+  if (group.group == map_.group_id()) return answer(CallReply::malformed());
   if (map_.state().phase == JoiningPhase::kJoining) {
     // Of two groups that ask each other, the one with the lower id gives up, and can then admit the other.
-    return answer(group.group < map_.group_id()
-                      ? ControlReply::failed("TRYAGAIN that group is joining a cluster itself")
-                      : ControlReply::retry("the other group is joining a cluster"));
+    return answer(group.group < map_.group_id() ? CallReply::failed("TRYAGAIN that group is joining a cluster itself")
+                                                : CallReply::retry("the other group is joining a cluster"));
   }
-  if (map_.left()) return answer(ControlReply::failed("ERR A shard that has left its cluster cannot be joined"));
+  if (map_.left()) return answer(CallReply::failed("ERR A shard that has left its cluster cannot be joined"));
   const std::string obstacle = own_standing({}).obstacle;
-  if (!obstacle.empty()) return answer(ControlReply::failed(obstacle));
+  if (!obstacle.empty()) return answer(CallReply::failed(obstacle));
   if (!map_.attached() || map_.is_home()) return home_.admit(group, answer);
-  if (forwarded) return answer(ControlReply::retry("the home shard is changing"));
-  store::Encoder to;
-  group.encode(to.flag(true));
-  calls_.call(map_.cluster().home, ControlRequest::kJoin, to.take(), answer);
+  if (forwarded) return answer(CallReply::retry("the home shard is changing"));
+  calls_.send(ShardCalls::kHome, control::Join{true, group}, answer);
 }
 
 }  // namespace redraft::replica

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "server/replica/settings.h"
-#include "server/replica/shards/link/control_calls.h"
+#include "server/replica/shards/map/control_requests.h"
 #include "server/replica/shards/map/home_shard.h"
 #include "server/replica/shards/map/reattachment.h"
 
@@ -14,33 +14,27 @@ namespace redraft::replica {
 // join, and asks until it is admitted or refused. A new leader continues from the logged intention.
 class ShardJoining {
  public:
-  using Answer = ControlCalls::Answer;
-
-  // Says why a group is asked to meet another. The numbers are part of the peer protocol.
-  enum class Cause : std::uint8_t {
-    kCommand = 0,
-    kDirective = 1,
-    kInvitation = 2,  // the other group has decided that this one joins
-  };
-  [[nodiscard]] static std::string meet_request(const MemberAddress& address, Cause cause);
+  using Answer = ShardCalls::Answer;
 
   ShardJoining(const Settings& settings, Host& host, Peers& peers, ShardMap& map, ShardRouter& router,
-               ControlCalls& calls, HomeShard& home, Reattachment& reattachment, Group& group);
+               ShardCalls& calls, HomeShard& home, Reattachment& reattachment, Group& group);
 
   // Call it on the leader while the phase is kJoining.
   void ask_to_join();
 
  private:
-  struct Standing;
+  using Cause = control::Meet::Cause;
+  using Standing = control::Standing;
 
   [[nodiscard]] Standing own_standing(std::string_view asker) const;
-  void meet(store::Decoder& request, const Answer& answer);
+  void inquire(const control::Inquire& request, const Answer& answer);
+  void meet(const control::Meet& request, const Answer& answer);
   void decide(const MemberAddress& address, Cause cause, const Standing& other, const Answer& answer);
   void finish_meeting(const MemberAddress& address, Cause cause, const Standing& other, const Answer& answer);
   void introduce(const MemberAddress& address, const Answer& answer);
-  void learn_restored_shards(store::Decoder& map, const Answer& answer);
-  void serve_join(store::Decoder& request, const Answer& answer);
-  void join_answered(const std::string& address, const ControlReply& reply);
+  void learn_restored_shards(const control::Introduce& request, const Answer& answer);
+  void serve_join(const control::Join& request, const Answer& answer);
+  void join_answered(const std::string& address, const CallReply& reply);
   void give_up(const std::string& error);
 
   const Settings& settings_;
@@ -48,7 +42,7 @@ class ShardJoining {
   Peers& peers_;
   ShardMap& map_;
   ShardRouter& router_;
-  ControlCalls& calls_;
+  ShardCalls& calls_;
   HomeShard& home_;
   Reattachment& reattachment_;
   Group& group_;

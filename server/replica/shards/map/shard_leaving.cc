@@ -19,74 +19,57 @@ constexpr ShardId kShardNumbersSkipped = 100;
 
 }  // namespace
 
-std::string ShardLeaving::change_request(raft::MemberChangeKind kind, const std::vector<std::string>& names,
-                                         bool force) {
-  store::Encoder to;
-  to.number(static_cast<std::uint64_t>(kind)).flag(force);
-  for (const std::string& name : names) to.bytes(name);
-  return to.take();
-}
-
-ShardLeaving::ShardLeaving(Host& host, Membership& membership, ShardMap& map, ShardRouter& router, ControlCalls& calls)
+ShardLeaving::ShardLeaving(Host& host, Membership& membership, ShardMap& map, ShardRouter& router, ShardCalls& calls)
     : host_(host), membership_(membership), map_(map), router_(router), calls_(calls) {
-  calls_.handle(ControlRequest::kLeave, std::bind_front(&ShardLeaving::leave, this));
-  calls_.handle(ControlRequest::kRemove, std::bind_front(&ShardLeaving::remove, this));
-  calls_.handle(ControlRequest::kTakeHome, std::bind_front(&ShardLeaving::take_home, this));
-  calls_.handle(ControlRequest::kChangeMembers, std::bind_front(&ShardLeaving::change_members, this));
+  calls_.handle(this, &ShardLeaving::leave);
+  calls_.handle(this, &ShardLeaving::remove);
+  calls_.handle(this, &ShardLeaving::take_home);
+  calls_.handle(this, &ShardLeaving::change_members);
 }
 
 // ---- The shard that leaves
 
-void ShardLeaving::leave(store::Decoder& request, const Answer& answer) {
+void ShardLeaving::leave(const control::Leave& request, const Answer& answer) {
   const store::ShardState& state = map_.state();
-  const bool last_member = request.more() && request.flag();  // the only member is moving to another shard
-  if (!request.done() || !map_.attached()) return answer(ControlReply::malformed());
-  if (map_.left()) return answer(ControlReply::done());
-  if (last_member && state.phase == LeavingPhase::kMember && map_.describe(true).members.size() > 1) {
-    return answer(ControlReply::failed("TRYAGAIN The members of this shard have changed"));
+  if (!map_.attached()) return answer(CallReply::malformed());
+  if (map_.left()) return answer(CallReply::done());
+  if (request.last_member && state.phase == LeavingPhase::kMember && map_.describe(true).members.size() > 1) {
+    return answer(CallReply::failed("TRYAGAIN The members of this shard have changed"));
   }
-  if (!state.slots.served().empty()) return answer(ControlReply::failed("ERR The shard has slots"));
-  if (!state.several) return answer(ControlReply::failed("ERR The last shard of a cluster cannot leave it"));
+  if (!state.slots.served().empty()) return answer(CallReply::failed("ERR The shard has slots"));
+  if (!state.several) return answer(CallReply::failed("ERR The last shard of a cluster cannot leave it"));
   if (state.phase == LeavingPhase::kLeaving) {
-    return answer(ControlReply::retry(waits_for_.empty() ? "the shard is leaving" : waits_for_));
+    return answer(CallReply::retry(waits_for_.empty() ? "the shard is leaving" : waits_for_));
   }
   if (!state.locks.empty() || !state.decisions.empty()) {
-    return answer(ControlReply::retry("the shard still takes part in a cross-shard command or a slot migration"));
+    return answer(CallReply::retry("the shard still takes part in a cross-shard command or a slot migration"));
   }
   waits_for_.clear();
-  calls_.commit(map_change::begin_leave(), [answer](bool) { answer(ControlReply::retry("the shard is leaving")); });
+  calls_.commit(map_change::BeginLeave{}, [answer](bool) { answer(CallReply::retry("the shard is leaving")); });
 }
 
 void ShardLeaving::ask_to_leave() {
   if (std::exchange(asking_, true)) return;
   const Answer answered = std::bind_front(&ShardLeaving::leave_answered, this);
-  if (!map_.is_home()) {
-    return calls_.call(map_.cluster().home, ControlRequest::kRemove, store::Encoder().number(map_.self()).take(),
-                       answered);
-  }
+  if (!map_.is_home()) return calls_.send(ShardCalls::kHome, control::Remove{map_.self()}, answered);
   if (map_.others().empty()) {
     // All other shards have left first.
-    return calls_.commit(map_change::resume(), [answered](bool) { answered(ControlReply::retry({})); });
+    return calls_.commit(map_change::Resume{}, [answered](bool) { answered(CallReply::retry()); });
   }
   // Every leader of this shard chooses the same successor, because a home that is leaving admits and removes no shards.
   MapUpdate update = map_.whole();
   update.cluster.home = map_.others().begin()->first;
   ++update.cluster.home_epoch;
   update.cluster.left.insert(map_.self());
-  store::Encoder to;
-  update.encode(to);
-  calls_.call(update.cluster.home, ControlRequest::kTakeHome, to.bytes(router_.save_catalog()).take(), answered);
+  calls_.send(update.cluster.home, control::TakeHome{update, router_.save_catalog()}, answered);
 }
 
-void ShardLeaving::leave_answered(const ControlReply& reply) {
+void ShardLeaving::leave_answered(const CallReply& reply) {
   const auto ask_again = [this] { calls_.after(kAskToLeaveAgain_us, [this] { asking_ = false; }); };
-  store::Decoder from(reply.text);
-  const ClusterRecord cluster = ClusterRecord::decode(from);
-  if (!reply.is_done() || !from.done()) {
-    if (!reply.is_done()) waits_for_ = reply.text;
-    return ask_again();
-  }
-  calls_.commit(map_change::learn({cluster}), [this, ask_again](bool) {
+  if (!reply.is_done()) waits_for_ = reply.text;
+  const std::optional<ClusterRecord> cluster = reply.result<ClusterRecord>();
+  if (!cluster) return ask_again();
+  calls_.commit(map_change::Learn{{*cluster}}, [this, ask_again](bool) {
     if (map_.left()) host_.log(LogLevel::kNotice, fmt::format("This shard, {}, has left the cluster", map_.self()));
     ask_again();
   });
@@ -94,20 +77,18 @@ void ShardLeaving::leave_answered(const ControlReply& reply) {
 
 // ---- The shards that stay
 
-// Runs at home, or at the shard that is to succeed a lost home.
-void ShardLeaving::remove(store::Decoder& request, const Answer& answer) {
-  const ShardId shard = request.number32(kShardIdMax);
-  const bool lost = request.more() && request.flag();
-  if (!request.done() || !map_.attached() || shard == store::kNoShard) return answer(ControlReply::malformed());
+void ShardLeaving::remove(const control::Remove& request, const Answer& answer) {
+  const auto [shard, lost] = request;
+  if (!map_.attached()) return answer(CallReply::malformed());
   ClusterRecord cluster = map_.cluster();
   if (map_.has_left(shard)) return commit({cluster}, answer);
-  if (shard == map_.self()) return answer(ControlReply::retry("the home shard is changing"));
+  if (shard == map_.self()) return answer(CallReply::retry("the home shard is changing"));
   if (lost && shard == cluster.home) {
     cluster.home = map_.self();
     ++cluster.home_epoch;
     cluster.last_shard = std::min(cluster.last_shard + kShardNumbersSkipped, kShardIdMax);
   } else if (!map_.is_home() || (!lost && map_.state().phase == LeavingPhase::kLeaving)) {
-    return answer(ControlReply::retry("the home shard is changing"));
+    return answer(CallReply::retry("the home shard is changing"));
   }
   if (lost) {
     host_.log(LogLevel::kWarning,
@@ -117,44 +98,39 @@ void ShardLeaving::remove(store::Decoder& request, const Answer& answer) {
   commit({cluster}, answer);
 }
 
-void ShardLeaving::take_home(store::Decoder& request, const Answer& answer) {
-  const MapUpdate update = MapUpdate::decode(request);
-  const std::string_view catalog = request.bytes();
-  if (!request.done() || update.cluster.id != map_.cluster().id || update.cluster.home != map_.self()) {
-    return answer(ControlReply::malformed());
+void ShardLeaving::take_home(const control::TakeHome& request, const Answer& answer) {
+  const MapUpdate& update = request.map;
+  if (update.cluster.id != map_.cluster().id || update.cluster.home != map_.self()) {
+    return answer(CallReply::malformed());
   }
   if (update.cluster.home_epoch > map_.cluster().home_epoch) {
-    if (!router_.load_catalog(catalog)) return answer(ControlReply::malformed());
+    if (!router_.load_catalog(request.catalog)) return answer(CallReply::malformed());
     host_.log(LogLevel::kNotice, "This shard becomes the cluster's home shard");
   }
   commit(update, answer);
 }
 
 void ShardLeaving::commit(const MapUpdate& update, const Answer& answer) {
-  calls_.commit(map_change::learn(update), [this, answer](bool applied) {
-    store::Encoder to;
-    map_.cluster().encode(to);
-    answer(applied ? ControlReply::done(to.take()) : ControlReply::retry("the change is not committed yet"));
+  calls_.commit(map_change::Learn{update}, [this, answer](bool applied) {
+    answer(applied ? CallReply::done(store::encode(map_.cluster()))
+                   : CallReply::retry("the change is not committed yet"));
   });
 }
 
 // ---- Members
 
-void ShardLeaving::change_members(store::Decoder& request, const Answer& answer) {
-  ChangeRequest change{request.enumerator(raft::MemberChangeKind::kRemove), request.flag(), {}};
-  while (request.more()) {
-    const std::string_view name = request.bytes();
-    if (!is_node_name(name)) request.fail();
+void ShardLeaving::change_members(const control::ChangeMembers& request, const Answer& answer) {
+  ChangeRequest change{request.kind, request.force, {}};
+  for (const std::string& name : request.names) {
     if (const raft::Member* const member = map_.own_member(name)) {
       change.nodes.push_back(member->id.value);
-    } else if (request.ok() && change.kind != raft::MemberChangeKind::kRemove) {
-      return answer(ControlReply::failed("ERR Unknown node " + std::string(name)));
+    } else if (change.kind != raft::MemberChangeKind::kRemove) {
+      return answer(CallReply::failed("ERR Unknown node " + name));
     }
   }
-  if (!request.done() || change.kind == raft::MemberChangeKind::kAdd) return answer(ControlReply::malformed());
-  if (change.nodes.empty()) return answer(ControlReply::done());
+  if (change.nodes.empty()) return answer(CallReply::done());
   membership_.change(std::move(change), [answer](const std::string& error) {
-    answer(error.empty() ? ControlReply::done() : ControlReply::failed(error));
+    answer(error.empty() ? CallReply::done() : CallReply::failed(error));
   });
 }
 

@@ -2,10 +2,8 @@
 
 #include <cstdint>
 #include <string>
-#include <vector>
 
-#include "raft/membership.h"
-#include "server/replica/shards/link/control_calls.h"
+#include "server/replica/shards/map/control_requests.h"
 
 namespace redraft::replica {
 
@@ -16,30 +14,27 @@ class Membership;
 // itself, it hands that role to the shard with the lowest number.
 class ShardLeaving {
  public:
-  using Answer = ControlCalls::Answer;
+  using Answer = ShardCalls::Answer;
 
-  [[nodiscard]] static std::string change_request(raft::MemberChangeKind kind, const std::vector<std::string>& names,
-                                                  bool force);
-
-  ShardLeaving(Host& host, Membership& membership, ShardMap& map, ShardRouter& router, ControlCalls& calls);
+  ShardLeaving(Host& host, Membership& membership, ShardMap& map, ShardRouter& router, ShardCalls& calls);
 
   // Call it on the leader while the phase is kLeaving and the shard has not left yet.
   void ask_to_leave();
 
  private:
-  void leave(store::Decoder& request, const Answer& answer);
-  void remove(store::Decoder& request, const Answer& answer);
-  void take_home(store::Decoder& request, const Answer& answer);
-  void change_members(store::Decoder& request, const Answer& answer);
+  void leave(const control::Leave& request, const Answer& answer);
+  void remove(const control::Remove& request, const Answer& answer);
+  void take_home(const control::TakeHome& request, const Answer& answer);
+  void change_members(const control::ChangeMembers& request, const Answer& answer);
   // Logs `update`, and answers with the cluster record afterwards.
   void commit(const MapUpdate& update, const Answer& answer);
-  void leave_answered(const ControlReply& reply);
+  void leave_answered(const CallReply& reply);
 
   Host& host_;
   Membership& membership_;
   ShardMap& map_;
   ShardRouter& router_;
-  ControlCalls& calls_;
+  ShardCalls& calls_;
   bool asking_ = false;
   std::string waits_for_;  // why the last request to leave was not granted
 };

@@ -67,21 +67,15 @@ std::map<ShardId, AgedShardReport> ShardReports::all() const {
 }
 
 std::string ShardReports::encode_all() const {
-  store::Encoder to;
-  for (const auto& [shard, one] : all()) one.report.encode(to.number(shard).number(one.age_ms));
-  return to.take();
+  const std::map<ShardId, AgedShardReport> reports = all();
+  return store::encode(store::until_end(reports));
 }
 
 void ShardReports::receive_all(std::string_view bytes) {
-  std::map<ShardId, Heard> received;
-  store::Decoder from(bytes);
-  while (from.more()) {
-    Heard& heard = received[from.number32()];
-    heard.at_us = now_.monotonic_us;
-    heard.earlier_age_ms = from.number();
-    heard.report = ShardReport::decode(from);
-  }
-  if (from.done()) heard_ = std::move(received);
+  std::map<ShardId, AgedShardReport> reports;
+  if (!store::Decoder(bytes)(store::until_end(reports)).done()) return;
+  heard_.clear();
+  for (auto& [shard, one] : reports) heard_[shard] = {std::move(one.report), now_.monotonic_us, one.age_ms};
 }
 
 }  // namespace redraft::replica

@@ -2,9 +2,7 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "server/store/shard_state.h"
@@ -26,25 +24,29 @@ enum class JobRequest : char {
 }
 
 struct JobList {
-  std::vector<store::MoveJob> jobs = {};  // newest first, without their remaining slots
+  // A job without its remaining slots.
+  struct Job : store::MoveJob {
+    void fields(auto& codec) {
+      codec(id, target, slots, store::at_most(state, State::kCancelled), created_ms, updated_ms, message);
+    }
+  };
 
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<JobList> decode(std::string_view bytes);
+  std::vector<Job> jobs = {};  // newest first
+
+  void fields(auto& codec) { codec(store::until_end(jobs)); }
 };
 
 struct ShardWeights {
   std::map<store::ShardId, std::uint32_t> weights = {};  // a shard that is not listed has the weight 1
 
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<ShardWeights> decode(std::string_view bytes);
+  void fields(auto& codec) { codec(store::until_end(weights)); }
 };
 
 struct StartedJobs {
   std::uint32_t slots = 0;
   std::map<store::ShardId, std::uint64_t> last_jobs = {};  // by source
 
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<StartedJobs> decode(std::string_view bytes);
+  void fields(auto& codec) { codec(store::at_most(slots, store::kSlotCount), store::until_end(last_jobs)); }
 };
 
 // Asks the presumed owner of a slot to move it to `target`.
@@ -54,8 +56,7 @@ struct SlotPlacement {
   std::uint32_t epoch = 0;  // the epoch at which the receiver is said to own the slot
   std::uint64_t job = 0;    // the receiver's job that is moving the slot for this request, or 0
 
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<SlotPlacement> decode(std::string_view bytes);
+  void fields(auto& codec) { codec(store::at_most(slot, store::kSlotCount - 1), target, epoch, job); }
 };
 
 // Says that the slot has reached the target, or else which shard to ask next.
@@ -65,8 +66,7 @@ struct SlotLocation {
   std::uint32_t epoch = 0;
   std::uint64_t job = 0;  // the owner's job that is moving the slot, or 0
 
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<SlotLocation> decode(std::string_view bytes);
+  void fields(auto& codec) { codec(placed, owner, epoch, job); }
 };
 
 }  // namespace redraft::replica

@@ -26,7 +26,7 @@ class JobService {
   [[nodiscard]] JobList list() const;
   void place(SlotPlacement placement, const Finish& finish);
   // Returns the reply to a placement, or nothing while the slot is on its way to or from this shard.
-  [[nodiscard]] std::optional<AdminReply> placement_outcome(const SlotPlacement& placement) const;
+  [[nodiscard]] std::optional<CallReply> placement_outcome(const SlotPlacement& placement) const;
 
   AdminRequests& requests_;
   Rebalancer rebalancer_{requests_};

@@ -18,8 +18,8 @@ constexpr std::uint64_t kRebalanceRepeat_us = 1'000'000;
 }  // namespace
 
 void Rebalancer::begin(ShardWeights weights, const AdminRequests::Finish& finish) {
-  if (!requests_.leads_home()) return finish({AdminReply::Kind::kNotRun});
-  if (run_) return finish(AdminReply::error(std::string(kSlotsMovingError)));
+  if (!requests_.leads_home()) return finish(CallReply::retry());
+  if (run_) return finish(CallReply::failed(kSlotsMovingError));
   run_ = Run{.weights = std::move(weights),
              .finish = finish,
              .id = requests_.group().next_seed(),
@@ -34,10 +34,10 @@ void Rebalancer::ask(const std::map<ShardId, JobChange>& changes, std::uint64_t 
   if (changes.empty()) return (this->*next)();
   for (const auto& [shard, change] : changes) {
     requests_.call({.to = shard,
-                    .request = job_request(JobRequest::kChange, change.encode()),
+                    .request = job_request(JobRequest::kChange, store::encode(change)),
                     .timeout_us = timeout_us,
                     .repeat_us = kRebalanceRepeat_us},
-                   [this, from = shard, next](const AdminReply& reply) {
+                   [this, from = shard, next](const CallReply& reply) {
                      run_->replies[from] = reply;
                      if (run_->replies.size() == run_->awaited) (this->*next)();
                    });
@@ -56,15 +56,15 @@ void Rebalancer::surveyed() {
   store::SlotSet assigned;
   bool overlap = false;
   for (const auto& [shard, reply] : run_->replies) {
-    if (reply.kind == AdminReply::Kind::kError) return end(reply);
-    if (!reply.ok()) {
+    if (reply.is_failed()) return end(reply);
+    if (!reply.is_done()) {
       const std::optional<ShardNetwork::Endpoint> leader = requests_.network().leader_of(shard);
-      return end(AdminReply::error(fmt::format("CLUSTERDOWN The shard of node {} has no reachable leader",
+      return end(CallReply::failed(fmt::format("CLUSTERDOWN The shard of node {} has no reachable leader",
                                                leader ? leader->node_name : std::string("?"))));
     }
-    const std::optional<SlotSurvey> survey = SlotSurvey::decode(reply.body);
-    if (!survey) return end(AdminReply::malformed());
-    if (survey->moving) return end(AdminReply::error(std::string(kSlotsMovingError)));
+    const std::optional<SlotSurvey> survey = store::decode<SlotSurvey>(reply.text);
+    if (!survey) return end(CallReply::malformed());
+    if (survey->moving) return end(CallReply::failed(kSlotsMovingError));
     overlap = overlap || served.intersects(survey->served);
     served.add(survey->served);
     assigned.add(survey->assigned);
@@ -73,15 +73,15 @@ void Rebalancer::surveyed() {
   }
   if (!overlap && served == assigned) return start(shards);
   // The surveys were made at different times, and the last step of a job was between two shards.
-  if (requests_.now_us() >= run_->survey_until_us) return end(AdminReply::error(std::string(kSlotsMovingError)));
+  if (requests_.now_us() >= run_->survey_until_us) return end(CallReply::failed(kSlotsMovingError));
   requests_.retry([this] { survey(); });
 }
 
 void Rebalancer::start(const std::vector<WeightedShard>& shards) {
   if (std::ranges::all_of(shards, [](const WeightedShard& shard) { return shard.weight == 0; })) {
-    return end(AdminReply::error(std::string(kNoWeightError)));
+    return end(CallReply::failed(kNoWeightError));
   }
-  if (!requests_.leads_home()) return end({AdminReply::Kind::kNotRun});
+  if (!requests_.leads_home()) return end(CallReply::retry());
   std::map<ShardId, JobChange> changes;
   for (const auto& [source, moves] : plan_rebalance(shards)) {
     for (const SlotMove& move : moves) run_->slots += move.slots.count();
@@ -94,20 +94,20 @@ void Rebalancer::started() {
   StartedJobs jobs{.slots = run_->slots};
   std::size_t refused = 0;
   for (const auto& [shard, reply] : run_->replies) {
-    store::Decoder from(reply.body);
+    store::Decoder from(reply.text);
     const std::uint64_t job = from.number();
-    if (reply.ok() && from.done()) jobs.last_jobs[shard] = job;
-    if (reply.kind == AdminReply::Kind::kError) ++refused;
+    if (reply.is_done() && from.done()) jobs.last_jobs[shard] = job;
+    if (reply.is_failed()) ++refused;
   }
-  if (jobs.last_jobs.size() == run_->awaited) return end(AdminReply::done(jobs.encode()));
-  if (refused == run_->awaited) return end(AdminReply(run_->replies.begin()->second));
-  end(AdminReply::error(
+  if (jobs.last_jobs.size() == run_->awaited) return end(CallReply::done(store::encode(jobs)));
+  if (refused == run_->awaited) return end(CallReply(run_->replies.begin()->second));
+  end(CallReply::failed(
       fmt::format("INDOUBT outcome unknown: only {} of {} shards have confirmed their part of the rebalance. Repeat it "
                   "when cluster_slots_moving is 0",
                   jobs.last_jobs.size(), run_->awaited)));
 }
 
-void Rebalancer::end(const AdminReply& reply) {
+void Rebalancer::end(const CallReply& reply) {
   run_->finish(reply);
   run_.reset();
 }

@@ -31,7 +31,7 @@ class Rebalancer {
     std::uint64_t id = 0;
     std::uint64_t survey_until_us = 0;
     std::size_t awaited = 0;
-    std::map<ShardId, AdminReply> replies = {};
+    std::map<ShardId, CallReply> replies = {};
     std::uint32_t slots = 0;  // the number of slots that the plan moves
   };
 
@@ -41,7 +41,7 @@ class Rebalancer {
   void surveyed();
   void start(const std::vector<WeightedShard>& shards);
   void started();
-  void end(const AdminReply& reply);
+  void end(const CallReply& reply);
 
   AdminRequests& requests_;
   std::optional<Run> run_;

@@ -65,12 +65,12 @@ std::optional<std::vector<UserChange>> decode_catalog_changes(store::Decoder& fr
   return changes;
 }
 
-std::string catalog_error_reply(const AdminReply& reply) {
+std::string catalog_error_reply(const CallReply& reply) {
   std::string encoded;
   resp::Writer writer(encoded, resp::Writer::Protocol::kResp2);
-  if (reply.kind == AdminReply::Kind::kError) {
-    writer.error(reply.body);
-  } else if (reply.kind == AdminReply::Kind::kNotRun) {
+  if (reply.is_failed()) {
+    writer.error(reply.text);
+  } else if (reply.kind == CallReply::Kind::kRetry) {
     writer.error("CLUSTERDOWN The home shard, which keeps users and settings, has no leader");
   } else {
     writer.error("INDOUBT outcome unknown: the leader of the home shard has not answered");
@@ -84,7 +84,7 @@ CatalogService::CatalogService(AdminRequests& requests, Host& host, const Cluste
     : requests_(requests), host_(host), cluster_(cluster) {
   requests_.serve(ShardChannel::kCatalog,
                   [this](std::string_view request, const Finish& finish) { serve(request, finish); });
-  requests_.network().transfer_catalog({.save = [this] { return present(true).encode(); },
+  requests_.network().transfer_catalog({.save = [this] { return store::encode(present(true)); },
                                         .load = std::bind_front(&CatalogService::log_transferred, this)});
 }
 
@@ -101,7 +101,7 @@ bool CatalogService::log_transferred(std::string_view encoded, bool reattaches) 
     return false;
   }
   const std::string requester(reattaches ? kReattachRequester : kAdminRequester);
-  requests_.group().log(commands::CommandId::kCatalog, {requester, catalog->encode()});
+  requests_.group().log(commands::CommandId::kCatalog, {requester, store::encode(*catalog)});
   return true;
 }
 
@@ -109,12 +109,12 @@ bool CatalogService::log_transferred(std::string_view encoded, bool reattaches) 
 
 void CatalogService::change(std::span<const UserChange> changes, std::function<void(std::string_view reply)> finish) {
   requests_.call({.channel = ShardChannel::kCatalog, .request = encode_catalog_changes(changes)},
-                 [this, finish = std::move(finish)](const AdminReply& response) {
-                   if (!response.ok()) return finish(catalog_error_reply(response));
-                   store::Decoder from(response.body);
+                 [this, finish = std::move(finish)](const CallReply& response) {
+                   if (!response.is_done()) return finish(catalog_error_reply(response));
+                   store::Decoder from(response.text);
                    const std::string reply(from.bytes());
-                   const CatalogVersion version = CatalogVersion::decode(from);
-                   if (!from.done()) return finish(catalog_error_reply(AdminReply::malformed()));
+                   const CatalogVersion version = from.read<CatalogVersion>();
+                   if (!from.done()) return finish(catalog_error_reply(CallReply::malformed()));
                    // The client's next command is to see the change. A node that lags for long answers without it.
                    const std::uint64_t until_us = requests_.now_us() + kCatalogCopyWait_us;
                    requests_.poll([this, finish, reply, version, until_us] {
@@ -138,31 +138,31 @@ void CatalogService::serve(std::string_view request, const Finish& finish) {
   const CatalogRequest kind = from.enumerator(CatalogRequest::kAdopt);
   if (kind == CatalogRequest::kChange) {
     const std::optional<std::vector<UserChange>> changes = decode_catalog_changes(from);
-    if (!changes) return finish(AdminReply::error("ERR The home shard does not accept this change"));
-    if (!requests_.leads_home()) return finish({AdminReply::Kind::kNotRun});
+    if (!changes) return finish(CallReply::failed("ERR The home shard does not accept this change"));
+    if (!requests_.leads_home()) return finish(CallReply::retry());
     if (requests_.group().feature_level() < commands::kFourthLevel &&
         std::ranges::any_of(*changes, has_hashed_password)) {
-      return finish(AdminReply::error("ERR A hashed requirepass needs feature level 4 in the home shard"));
+      return finish(CallReply::failed("ERR A hashed requirepass needs feature level 4 in the home shard"));
     }
     return log_changes(*changes, finish);
   }
   const ShardId sender = from.number32();
   const std::string_view catalog = from.bytes();
-  if (kind != CatalogRequest::kAdopt || !from.done()) return finish(AdminReply::malformed());
+  if (kind != CatalogRequest::kAdopt || !from.done()) return finish(CallReply::malformed());
   const bool from_home = sender == requests_.network().home() && sender != requests_.shard().self;
-  from_home ? adopt(catalog, finish) : finish({AdminReply::Kind::kNotRun});
+  from_home ? adopt(catalog, finish) : finish(CallReply::retry());
 }
 
 void CatalogService::adopt(std::string_view encoded, const Finish& finish) {
   const Result<Catalog> catalog = Catalog::receive(encoded, *requests_.group().state().store());
-  if (!catalog) return finish(AdminReply::error(catalog.error().message));
-  if (has_version(catalog->version)) return finish(AdminReply::done());
-  requests_.log(commands::CommandId::kCatalog, std::array{catalog->encode()},
-                [this, version = catalog->version, finish](std::optional<std::string_view> reply) {
-                  if (has_version(version)) return finish(AdminReply::done());
-                  finish(reply ? AdminReply::error("ERR A user's rules need a higher feature level")
-                               : AdminReply{AdminReply::Kind::kUnknown});
-                });
+  if (!catalog) return finish(CallReply::failed(catalog.error().message));
+  if (has_version(catalog->version)) return finish(CallReply::done());
+  requests_.log(
+      commands::CommandId::kCatalog, std::array{store::encode(*catalog)},
+      [this, version = catalog->version, finish](std::optional<std::string_view> reply) {
+        if (has_version(version)) return finish(CallReply::done());
+        finish(reply ? CallReply::failed("ERR A user's rules need a higher feature level") : CallReply::unknown());
+      });
 }
 
 // ---- The home shard's leader
@@ -180,11 +180,11 @@ void CatalogService::log_changes(const std::vector<UserChange>& changes, const F
     outcome->changed = outcome->changed || (reply && !reply->starts_with('-'));
     if (reply && !outcome->reply.starts_with('-')) outcome->reply = *reply;
     if (--outcome->awaited > 0) return;
-    if (outcome->unknown) return finish({AdminReply::Kind::kUnknown});
+    if (outcome->unknown) return finish(CallReply::unknown());
     if (outcome->changed) return await_copies(outcome->reply, finish);
     store::Encoder to;
-    CatalogVersion().encode(to.bytes(outcome->reply));
-    finish(AdminReply::done(to.take()));
+    to(outcome->reply, CatalogVersion());
+    finish(CallReply::done(to.take()));
   };
   for (const UserChange& change : changes) {
     requests_.log(change.settings ? commands::CommandId::kSetSetting : commands::CommandId::kChangeUsers, change.words,
@@ -194,7 +194,7 @@ void CatalogService::log_changes(const std::vector<UserChange>& changes, const F
 
 // Responds with the client's `reply` once every other shard has the present catalog.
 void CatalogService::await_copies(std::string reply, const Finish& finish) {
-  if (!requests_.leads_home()) return finish({AdminReply::Kind::kUnknown});
+  if (!requests_.leads_home()) return finish(CallReply::unknown());
   refresh();
   const std::uint64_t until_us = requests_.now_us() + kCatalogCopyWait_us;
   requests_.poll([this, reply = std::move(reply), finish, version = catalog_.version, until_us] {
@@ -203,10 +203,10 @@ void CatalogService::await_copies(std::string reply, const Finish& finish) {
         shards, [&](ShardId shard) { return shard != requests_.shard().self && copies_[shard].index < version.index; });
     if (lacking == 0) {
       store::Encoder to;
-      version.encode(to.bytes(reply));
-      finish(AdminReply::done(to.take()));
+      to(reply, version);
+      finish(CallReply::done(to.take()));
     } else if (requests_.now_us() >= until_us) {
-      finish(AdminReply::error(
+      finish(CallReply::failed(
           fmt::format("INDOUBT {} of {} shards have not confirmed the change yet. They get it when they are reachable",
                       lacking, shards.size())));
     }
@@ -244,23 +244,23 @@ void CatalogService::send(ShardId to) {
   copies_[to].sending = true;
   store::Encoder request;
   request.number(static_cast<std::uint64_t>(CatalogRequest::kAdopt)).number(requests_.shard().self);
-  const auto responded = [this, to, version = catalog_.version](const AdminReply& reply) {
+  const auto responded = [this, to, version = catalog_.version](const CallReply& reply) {
     if (version.home != catalog_.version.home) return;
     Copy& copy = copies_[to];
     copy.sending = false;
     check_at_us_ = 0;
-    if (reply.ok()) copy = {.index = version.index};
-    if (reply.kind != AdminReply::Kind::kError) return;
+    if (reply.is_done()) copy = {.index = version.index};
+    if (!reply.is_failed()) return;
     copy.send_at_us = requests_.now_us() + kCatalogRefusedPause_us;
-    if (std::exchange(copy.last_error, reply.body) == reply.body) return;
+    if (std::exchange(copy.last_error, reply.text) == reply.text) return;
     host_.log(
         LogLevel::kWarning,
         fmt::format("Shard {} refuses the cluster's users and settings: {}. Upgrade its nodes, or undo the change", to,
-                    reply.body));
+                    reply.text));
   };
   requests_.call({.to = to,
                   .channel = ShardChannel::kCatalog,
-                  .request = request.bytes(catalog_.encode()).take(),
+                  .request = request.bytes(store::encode(catalog_)).take(),
                   .timeout_us = kCatalogSendTimeout_us,
                   .repeat_us = kCatalogSendTimeout_us},
                  responded);

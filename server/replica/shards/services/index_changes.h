@@ -39,9 +39,9 @@ class IndexChanges {
 
   void serve(std::string_view request, const AdminRequests::Finish& finish);
   // These functions return the outcome once the change has ended.
-  [[nodiscard]] std::optional<AdminReply> advance(Change& change);
-  [[nodiscard]] std::optional<AdminReply> begin_attempt(Change& change);
-  [[nodiscard]] std::optional<AdminReply> follow_commit(const Change& change, const Attempts::Attempt& attempt) const;
+  [[nodiscard]] std::optional<CallReply> advance(Change& change);
+  [[nodiscard]] std::optional<CallReply> begin_attempt(Change& change);
+  [[nodiscard]] std::optional<CallReply> follow_commit(const Change& change, const Attempts::Attempt& attempt) const;
   [[nodiscard]] bool may_commit(const Attempts::Attempt& attempt) const;
   void commit(Change& change);
   void end_attempt(Change& change);

@@ -17,7 +17,7 @@ constexpr std::uint64_t kMovePause_us = 1'000'000;
 constexpr std::size_t kScanPieceBytes = std::size_t{512} << 10;
 
 std::string scan_status(ScanResponse::Kind kind) {
-  return ScanResponse{.kind = kind}.encode();
+  return store::encode(ScanResponse{.kind = kind});
 }
 
 }  // namespace
@@ -43,7 +43,7 @@ void RemoteScans::follow_term() {
 
 void RemoteScans::serve(std::string_view bytes, ShardNetwork::Respond respond) {
   follow_term();
-  std::optional<ScanRequest> request = ScanRequest::decode(bytes);
+  std::optional<ScanRequest> request = store::decode<ScanRequest>(bytes);
   if (!request || term_ == 0) return respond(scan_status(ScanResponse::Kind::kLost));
   if (request->pauses_moves) pauses_[request->search] = requests_.now_us() + kMovePause_us;
   if (request->kind == ScanRequest::Kind::kFetch) return fetch(*std::move(request), std::move(respond));
@@ -123,7 +123,7 @@ bool RemoteScans::send_piece(Scan& scan, std::uint64_t offset) {
   ScanResponse response = *scan.outcome;
   response.size = scan.result.size();
   response.data = std::string_view(scan.result).substr(offset, kScanPieceBytes);
-  std::exchange(scan.respond, nullptr)(response.encode());
+  std::exchange(scan.respond, nullptr)(store::encode(response));
   return offset + response.data.size() == response.size;
 }
 

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,8 +30,9 @@ struct ScanRequest {
   std::uint64_t definition = 0;  // the digest of the definition with which the coordinator has parsed the command
   std::vector<std::string> arguments = {};
 
-  [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static std::optional<ScanRequest> decode(std::string_view bytes);
+  void fields(auto& codec) {
+    codec(store::at_most(kind, Kind::kEnd), search, scan, pauses_moves, offset, term, serial, definition, arguments);
+  }
 };
 
 struct ScanResponse {
@@ -53,9 +53,7 @@ struct ScanResponse {
   store::SlotSet slots = {};  // that the shard served during the last slice of the scan
   std::string_view data = {};
 
-  [[nodiscard]] std::string encode() const;
-  // The `data` of the result refers into `bytes`.
-  [[nodiscard]] static std::optional<ScanResponse> decode(std::string_view bytes);
+  void fields(auto& codec) { codec(store::at_most(kind, Kind::kFailed), term, serial, size, slots, data); }
 };
 
 }  // namespace redraft::replica

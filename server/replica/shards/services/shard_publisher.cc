@@ -28,12 +28,7 @@ struct PublishHeader {
   std::uint64_t previous = 0;  // the number of the batch before this one, or 0 if there is none in this boot
   std::uint64_t previous_age_us = 0;
 
-  [[nodiscard]] std::string encode() const {
-    return store::Encoder().number(shard).number(node).number(boot).number(previous).number(previous_age_us).take();
-  }
-  [[nodiscard]] static PublishHeader decode(store::Decoder& from) {
-    return {from.number32(), from.number(), from.number(), from.number(), from.number()};
-  }
+  void fields(auto& codec) { codec(shard, node, boot, previous, previous_age_us); }
 };
 
 }  // namespace
@@ -97,7 +92,7 @@ void ShardPublisher::send_batch(const Position& position) {
   announce_at_us_ = number_ == 0 && idle_us > kAnnounceIntervalMax_us
                         ? kNeverAnnounce
                         : position.now_us + std::clamp(idle_us, kAnnounceFirst_us, kAnnounceIntervalMax_us);
-  const std::string batch = header.encode() + unsent_.take();
+  const std::string batch = store::encode(header) + unsent_.take();
   position.leader == position.node ? forward(position, batch) : owner_.send_to_member(position.leader, batch);
 }
 
@@ -119,10 +114,10 @@ void ShardPublisher::resend(const Position& position, ShardId to, std::uint64_t 
     const std::uint64_t age_us = position.now_us - old.sent_us;
     if (age_us > age_max_us) continue;
     store::Decoder from(old.batch);
-    PublishHeader header = PublishHeader::decode(from);
-    const std::size_t header_size = std::min(header.encode().size(), old.batch.size());
+    auto header = from.read<PublishHeader>();
+    const std::size_t header_size = std::min(store::encode(header).size(), old.batch.size());
     header.previous_age_us += age_us;
-    owner_.send_to_shard(to, header.encode().append(old.batch, header_size));
+    owner_.send_to_shard(to, store::encode(header).append(old.batch, header_size));
   }
 }
 
@@ -132,12 +127,12 @@ void ShardPublisher::hold(const Position& position, ShardId source, const Receiv
       {received.batch, true, received.give_up_us != 0 ? received.give_up_us : position.now_us + kResendWait_us});
   held_bytes_ += sizeof(Received) + received.batch.size();
   const PublishHeader request{.shard = position.shard, .previous_age_us = position.now_us - listening_since_us_};
-  if (asked_.insert(source).second) owner_.send_to_shard(source, request.encode());
+  if (asked_.insert(source).second) owner_.send_to_shard(source, store::encode(request));
 }
 
 void ShardPublisher::receive(const Position& position, const Received& received) {
   store::Decoder from(received.batch);
-  const PublishHeader header = PublishHeader::decode(from);
+  const auto header = from.read<PublishHeader>();
   if (!from.ok()) return;
   if (header.shard == position.shard) {
     if (!received.from_leader && position.leader == position.node) forward(position, received.batch);

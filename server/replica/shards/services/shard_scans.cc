@@ -82,7 +82,7 @@ Result<search::Progress> ShardScans::advance(const store::SlotTable& table) {
 }
 
 Status ShardScans::receive(Part& part, const std::optional<std::string>& bytes) {
-  const std::optional<ScanResponse> response = bytes ? ScanResponse::decode(*bytes) : std::nullopt;
+  const std::optional<ScanResponse> response = bytes ? store::decode<ScanResponse>(*bytes) : std::nullopt;
   part.state = Part::State::kDue;
   part.ask_at_us = now_.monotonic_us + kScanRetryDelay_us;
   if (!response) return Done{};  // the same request is repeated, and finds the scan if the leader is the same
@@ -167,14 +167,14 @@ void ShardScans::fetch(ShardId shard, Part& part) {
   const auto finish = [arrivals = arrivals_, shard, scan = part.scan](std::optional<std::string_view> response) {
     arrivals->push_back({shard, scan, std::optional<std::string>(response)});
   };
-  network_.call(shard, ShardChannel::kSearch, (part.result.empty() ? request_ : next_piece).encode(),
+  network_.call(shard, ShardChannel::kSearch, store::encode(part.result.empty() ? request_ : next_piece),
                 kScanCallTimeout_us, finish);
 }
 
 // These requests may be lost, because a leader ends a pause and drops a scan by itself after a while.
 void ShardScans::notify(ShardId shard, ScanRequest::Kind kind) {
   const ScanRequest request{.kind = kind, .search = request_.search, .pauses_moves = kind == ScanRequest::Kind::kRenew};
-  network_.call(shard, ShardChannel::kSearch, request.encode(), kPauseRenewal_us,
+  network_.call(shard, ShardChannel::kSearch, store::encode(request), kPauseRenewal_us,
                 [](std::optional<std::string_view>) {});
 }
 
