@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/planted.h"
 
 namespace redraft::replica {
@@ -16,18 +17,27 @@ ShardStep::Type answer_type_of(ShardStep::Type request) {
   return request == ShardStep::Type::kConfirm ? ShardStep::Type::kConfirmed : ShardStep::Type::kValues;
 }
 
+bool asks_for_lock(const std::pair<const ShardId, Attempts::Part>& part) {
+  return part.second.request.type == ShardStep::Type::kLock;
+}
+
+bool is_answered(const std::pair<const ShardId, Attempts::Part>& part) {
+  return part.second.answer.has_value();
+}
+
 }  // namespace
 
 AttemptId Attempts::begin(SessionId owner, Requests requests, std::uint64_t patience_us) {
   const AttemptId id = coordinator_.open();
-  attempts_[id].owner = owner;
-  attempts_[id].patience_us = patience_us;
+  const bool is_new = attempts_.emplace(id, Attempt{.owner = owner, .patience_us = patience_us}).second;
+  ensure(is_new, "an attempt's id is used once");
   ask_again(id, std::move(requests));
   return id;
 }
 
 void Attempts::ask_again(const AttemptId& id, Requests requests) {
   Attempt& attempt = attempts_.at(id);
+  ensure(std::ranges::none_of(attempt.parts, asks_for_lock), "a new round forgets no lock that must be aborted");
   attempt.state = State::kAsking;
   attempt.parts.clear();
   for (auto& [shard, request] : requests) {
@@ -39,6 +49,7 @@ void Attempts::ask_again(const AttemptId& id, Requests requests) {
 }
 
 void Attempts::send_unanswered(Attempt& attempt) {
+  ensure(attempt.state == State::kAsking, "no request is sent once a round has ended");
   attempt.repeat_at_us = channel_.now_us() + std::min(attempt.patience_us * 3 / 10, kRequestRepeatMax_us);
   for (auto& [shard, part] : attempt.parts) {
     if (part.answer) continue;
@@ -50,12 +61,17 @@ void Attempts::send_unanswered(Attempt& attempt) {
 
 void Attempts::mark_committing(const AttemptId& id, bool defer_parts) {
   Attempt& attempt = attempts_.at(id);
+  ensure(attempt.state < State::kCommitting, "an attempt proposes its commit once");
+  ensure(std::ranges::all_of(attempt.parts, asks_for_lock), "only an attempt that has asked for locks commits");
+  ensure(std::ranges::all_of(attempt.parts, is_answered), "every shard has granted its lock before the commit");
+  ensure(attempt.parts.contains(id.shard), "the coordinator is a participant, whose lock stands for the attempt");
   attempt.state = State::kCommitting;
   attempt.defer_parts = defer_parts;
 }
 
 void Attempts::end(const AttemptId& id) {
   const auto node = attempts_.extract(id);
+  ensure(!node.empty(), "an attempt ends once");
   const Attempt& attempt = node.mapped();
   std::vector<ShardId> locked;
   for (const auto& [shard, part] : attempt.parts) {
@@ -86,7 +102,7 @@ void Attempts::answered(ShardId from, ShardStep answer) {
   }
   part->second.answer = std::move(answer);
   attempt.silent_at_us = channel_.now_us() + attempt.patience_us;
-  if (std::ranges::all_of(attempt.parts, [](const auto& one) { return one.second.answer.has_value(); })) {
+  if (std::ranges::all_of(attempt.parts, is_answered)) {
     return settle(attempt, State::kAnswered);
   }
   if (part->second.request.wait) send_unanswered(attempt);

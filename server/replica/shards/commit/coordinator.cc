@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/planted.h"
 #include "server/replica/state/map_records.h"
 #include "server/replica/state/split_replies.h"
@@ -31,7 +32,8 @@ void Coordinator::close(const AttemptId& id, std::vector<ShardId> shards, bool c
     for (const ShardId shard : shards) send_abort(shard, id);
     return;
   }
-  closing_[id].participants = std::move(shards);
+  const bool is_new = closing_.emplace(id, Closing{std::move(shards)}).second;
+  ensure(is_new, "an attempt is either open or closing");
   has_news_ = true;
 }
 

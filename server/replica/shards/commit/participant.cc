@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/planted.h"
 #include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/shards/commit/key_readiness.h"
@@ -51,6 +52,7 @@ void Participant::receive(ShardStep step) {
     case ShardStep::Type::kUnlock:
       return request_unlock(step);
     default:
+      ensure(step.type == ShardStep::Type::kAbort, "a participant receives only the requests that it logs");
       return request_abort(step);
   }
 }
@@ -164,11 +166,12 @@ void Participant::request_import(const ShardStep& step) {
 void Participant::grant(const ShardStep& request, StepOutcome outcome, std::string_view error) {
   ShardStep answer{.type = ShardStep::Type::kGrant, .id = request.id, .outcome = outcome, .data = std::string(error)};
   if (outcome == StepOutcome::kOk) {
-    const store::Lock& lock = *channel_.shards().locks.find(request.id);
-    answer.index = lock.index;
-    answer.piece = lock.pieces;
+    const store::Lock* const lock = channel_.shards().locks.find(request.id);
+    ensure(lock != nullptr, "a lock is in the applied state when it is granted");
+    answer.index = lock->index;
+    answer.piece = lock->pieces;
     answer.token = group_.state().token();
-    if (request.scope == LockScope::kWholeShard) answer.slots = lock.slots;
+    if (request.scope == LockScope::kWholeShard) answer.slots = lock->slots;
     if (request.scope != LockScope::kKeys) answer.data = encode_shard_list(channel_.known_shards());
     answer.readiness = encode_readiness(probe_keys(group_, request.probes));
   }
@@ -229,6 +232,7 @@ void Participant::keep_replies(const AttemptId& id, std::string_view replies) {
     replies_bytes_ -= replies_.extract(replies_order_.front()).mapped().size() + kKeptReplyOverhead;
     replies_order_.pop_front();
   }
+  ensure(replies_.size() == replies_order_.size(), "each kept reply has its place in the order of eviction");
 }
 
 // No lock ends by a timeout. Only its coordinator knows whether the attempt has committed.

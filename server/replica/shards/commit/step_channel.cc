@@ -4,6 +4,8 @@
 #include <array>
 #include <limits>
 
+#include "base/check.h"
+
 namespace redraft::replica {
 
 namespace {
@@ -33,6 +35,8 @@ std::uint64_t StepChannel::serving_term() const {
 }
 
 void StepChannel::send(ShardId to, const ShardStep& step) {
+  ensure(step.type < ShardStep::Type::kHandOver || step.type > ShardStep::Type::kDone,
+         "a coordinator's own entries are no messages");
   if (!group_.leading()) return;
   // The rest of an entry that is being applied may still set an earlier expiry time, so that entry does not count.
   const Progress progress{group_.state().applied().value - (group_.applying() ? 1 : 0), store().next_deadline()};
@@ -76,6 +80,7 @@ std::int64_t StepChannel::note_offset(ShardId from, std::uint64_t term, std::int
 }
 
 bool StepChannel::log(const ShardStep& step, std::uint64_t delay_us) {
+  ensure(step.type <= ShardStep::Type::kDone, "only a step that every node can apply is logged");
   if (!group_.leading() || !group_.takes_writes()) return false;
   const std::string encoded = store::encode(step);
   const std::array<std::string_view, 2> arguments{step.name(), encoded};

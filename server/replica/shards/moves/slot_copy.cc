@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/check.h"
 #include "server/commands/key_transfer.h"
 
 namespace redraft::replica {
@@ -17,6 +18,8 @@ bool SlotCopy::lacks_large_value(store::Store& store) const {
 }
 
 void SlotCopy::begin_round(bool locked) {
+  ensure(scanned() && resend_.empty(), "a round begins when the scan and the round before it are complete");
+  ensure(!locked_, "the round under the lock is the last");
   locked_ = locked;
   resend_.merge(changed_);
   changed_.clear();

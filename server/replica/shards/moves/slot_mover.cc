@@ -6,6 +6,7 @@
 #include <numeric>
 #include <utility>
 
+#include "base/check.h"
 #include "base/planted.h"
 
 namespace redraft::replica {
@@ -106,6 +107,7 @@ store::SlotSet SlotMover::next_slots(const store::MoveJob& job) const {
 }
 
 void SlotMover::begin(const store::MoveJob& job) {
+  ensure(move_ == nullptr, "one attempt to move slots runs at a time");
   move_ = std::make_unique<Move>(Move{.id = coordinator_.open(),
                                       .job = job.id,
                                       .target = job.target,
@@ -116,6 +118,8 @@ void SlotMover::begin(const store::MoveJob& job) {
 }
 
 void SlotMover::end(bool committed) {
+  ensure(move_ != nullptr, "an attempt to move slots ends once");
+  ensure(!committed || move_->phase == Phase::kHandingOver, "a move commits only by the hand-over that it has logged");
   channel_.store().observe_mutations(nullptr);
   channel_.store().observe_values(nullptr);
   const std::unique_ptr<Move> move = std::move(move_);
@@ -176,6 +180,7 @@ void SlotMover::copy() {
 }
 
 void SlotMover::request_lock() {
+  ensure(!has_piece() && move_->in_flight.empty(), "slots are locked only when the target has stored the copy so far");
   if (planted::is(planted::Bug::kCopyEndsBeforeLock)) channel_.store().observe_mutations(nullptr);
   move_->repeat_lock_us = channel_.now_us() + kMoveLockRepeat_us;
   channel_.send(move_->id.shard,
@@ -183,6 +188,9 @@ void SlotMover::request_lock() {
 }
 
 void SlotMover::send_piece() {
+  ensure(move_->phase == Phase::kCopying || move_->phase == Phase::kSendingRest,
+         "no piece is sent while the lock or the hand-over is awaited");
+  ensure(move_->in_flight.size() <= move_->pieces_sent, "only pieces that were sent are in flight");
   store::Store& store = channel_.store();
   ShardStep piece{.type = ShardStep::Type::kImport, .id = move_->id, .piece = move_->pieces_sent++};
   if (piece.piece == 0) piece.slots = move_->copy.slots();
@@ -202,6 +210,7 @@ void SlotMover::send_piece() {
 }
 
 void SlotMover::granted(ShardId from, const ShardStep& grant) {
+  ensure(owns(grant.id), "the mover gets only the grants of its present attempt");
   if (move_->phase == Phase::kHandingOver) return;
   if (grant.outcome != StepOutcome::kOk) {
     if (grant.outcome == StepOutcome::kOutOfMemory) fail_job(move_->job, "the target has reached maxmemory");
