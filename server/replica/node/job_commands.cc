@@ -12,7 +12,6 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kJobListRepeat_us = 1'000'000;
-constexpr std::uint64_t kPlacementTimeout_us = 10'000'000;
 // The longest that a node waits to learn of the jobs that it has started.
 constexpr std::uint64_t kJobsKnownWithin_us = 5'000'000;
 
@@ -24,11 +23,10 @@ void write_job_ok(resp::Writer& reply) {
 
 }  // namespace
 
-void JobCommands::call(SessionId session, const AdminRequests::Call& request,
-                       std::function<void(std::string_view result)> succeeded) {
-  requests_.call(request, [this, session, succeeded = std::move(succeeded)](const CallReply& reply) {
-    reply.is_done() ? succeeded(reply.text) : fail(session, reply);
-  });
+ShardCalls::Answer JobCommands::on_success(SessionId session, std::function<void(std::string_view result)> succeeded) {
+  return [this, session, then = std::move(succeeded)](const CallReply& reply) {
+    reply.is_done() ? then(reply.text) : fail(session, reply);
+  };
 }
 
 void JobCommands::answer(SessionId session, const Write& write) {
@@ -47,15 +45,14 @@ void JobCommands::fail(SessionId session, const CallReply& reply) {
 
 // Delays the reply until cluster_slots_moving on this node counts the new jobs, because clients wait for it to be 0.
 void JobCommands::answer_when_known(SessionId session, StartedJobs jobs, Write write) {
-  const std::uint64_t until_us = requests_.now_us() + kJobsKnownWithin_us;
-  requests_.poll([this, session, jobs = std::move(jobs), write = std::move(write), until_us] {
-    const bool known = std::ranges::all_of(jobs.last_jobs, [this](const auto& job) {
-      return requests_.network().last_job_of(job.first) >= job.second || requests_.network().has_left(job.first);
+  const auto are_known = [this, started = std::move(jobs)] {
+    return std::ranges::all_of(started.last_jobs, [this](const auto& job) {
+      return calls_.network().last_job_of(job.first) >= job.second || calls_.network().has_left(job.first);
     });
-    if (!known && requests_.now_us() < until_us) return false;
-    known ? answer(session, write)
-          : fail(session, CallReply::failed("INDOUBT The slots are moving, but this node cannot tell their progress"));
-    return true;
+  };
+  calls_.wait(are_known, kJobsKnownWithin_us, [this, session, result = std::move(write)](bool known) {
+    if (known) return answer(session, result);
+    fail(session, CallReply::failed("INDOUBT The slots are moving, but this node cannot tell their progress"));
   });
 }
 
@@ -75,48 +72,45 @@ local::ShardOverview JobCommands::overview() const {
 
 void JobCommands::migrate_slots(Session& session, std::vector<SlotMove> moves) {
   session.hold(Hold::kBlocked);
-  const ShardId source = requests_.shard().self;
-  const JobChange change{.kind = JobChange::Kind::kStart, .moves = std::move(moves)};
-  call(session.id(), {.to = source, .request = job_request(JobRequest::kChange, store::encode(change))},
-       [this, id = session.id(), source](std::string_view result) {
-         answer_when_known(id, {.last_jobs = {{source, store::Decoder(result).number()}}}, write_job_ok);
-       });
+  const ShardId source = calls_.shard().self;
+  const auto started = [this, id = session.id(), source](std::string_view result) {
+    answer_when_known(id, {.last_jobs = {{source, store::Decoder(result).number()}}}, write_job_ok);
+  };
+  const ChangeJobs request{{.kind = JobChange::Kind::kStart, .moves = std::move(moves)}};
+  calls_.run_once({source, request, ShardCalls::kPatience_us}, on_success(session.id(), started));
 }
 
 void JobCommands::cancel_migrations(Session& session) {
   session.hold(Hold::kBlocked);
-  const JobChange change{.kind = JobChange::Kind::kCancel};
-  call(session.id(), {.to = requests_.shard().self, .request = job_request(JobRequest::kChange, store::encode(change))},
-       [this, id = session.id()](std::string_view) { answer(id, write_job_ok); });
+  calls_.run_once({calls_.shard().self, ChangeJobs{{.kind = JobChange::Kind::kCancel}}, ShardCalls::kPatience_us},
+                  on_success(session.id(), [this, id = session.id()](std::string_view) { answer(id, write_job_ok); }));
 }
 
 void JobCommands::rebalance(Session& session, std::map<ShardId, std::uint32_t> weights) {
   session.hold(Hold::kBlocked);
-  call(session.id(),
-       {.request = job_request(JobRequest::kRebalance, store::encode(ShardWeights{std::move(weights)})),
-        .timeout_us = Rebalancer::kDurationMax_us + Group::kDoubtAfter_us},
-       [this, id = session.id()](std::string_view result) {
-         const std::optional<StartedJobs> jobs = store::decode<StartedJobs>(result);
-         if (!jobs) return fail(id, CallReply::malformed());
-         answer_when_known(id, *jobs, [slots = jobs->slots](resp::Writer& reply) { reply.integer(slots); });
-       });
+  const auto started = [this, id = session.id()](std::string_view result) {
+    const std::optional<StartedJobs> jobs = store::decode<StartedJobs>(result);
+    if (!jobs) return fail(id, CallReply::malformed());
+    answer_when_known(id, *jobs, [slots = jobs->slots](resp::Writer& reply) { reply.integer(slots); });
+  };
+  const std::uint64_t timeout_us = Rebalancer::kDurationMax_us + Group::kDoubtAfter_us;
+  calls_.run_once({ShardCalls::kHome, ShardWeights{std::move(weights)}, timeout_us}, on_success(session.id(), started));
 }
 
 // ---- CLUSTER GETSLOTMIGRATIONS
 
 void JobCommands::list_migrations(Session& session) {
   session.hold(Hold::kBlocked);
-  requests_.call(
-      {.to = requests_.shard().self, .request = job_request(JobRequest::kList), .repeat_us = kJobListRepeat_us},
-      [this, id = session.id()](const CallReply& reply) {
-        if (!reply.is_done()) return fail(id, reply.is_failed() ? reply : CallReply::retry());
-        const std::optional<JobList> list = store::decode<JobList>(reply.text);
-        if (!list) return fail(id, CallReply::malformed());
-        answer(id, [&](resp::Writer& writer) {
-          writer.array(list->jobs.size());
-          for (const store::MoveJob& job : list->jobs) write_job(job, writer);
-        });
-      });
+  calls_.repeat({calls_.shard().self, ListJobs{}, ShardCalls::kPatience_us, kJobListRepeat_us},
+                [this, id = session.id()](const CallReply& reply) {
+                  if (!reply.is_done()) return fail(id, reply.is_failed() ? reply : CallReply::retry());
+                  const std::optional<JobList> list = reply.result<JobList>();
+                  if (!list) return fail(id, CallReply::malformed());
+                  answer(id, [&](resp::Writer& writer) {
+                    writer.array(list->jobs.size());
+                    for (const store::MoveJob& job : list->jobs) write_job(job, writer);
+                  });
+                });
 }
 
 // The fields are Valkey's. A shard is named by its present leader, and has no name once it has left the cluster.
@@ -130,10 +124,10 @@ void JobCommands::write_job(const store::MoveJob& job, resp::Writer& reply) cons
     reply.integer(static_cast<std::int64_t>(wall_ms / 1000));
   };
   const auto leader_name = [this](ShardId shard) {
-    const std::optional<ShardNetwork::Endpoint> leader = requests_.network().leader_of(shard);
+    const std::optional<ShardNetwork::Endpoint> leader = calls_.network().leader_of(shard);
     return leader ? leader->node_name : std::string();
   };
-  const ShardId source = requests_.shard().self;
+  const ShardId source = calls_.shard().self;
   reply.map(10);
   text("name", fmt::format("{:08x}{:032x}", source, job.id));
   text("operation", "EXPORT");
@@ -151,7 +145,7 @@ void JobCommands::write_job(const store::MoveJob& job, resp::Writer& reply) cons
 
 void JobCommands::place_slot(Session& session, std::uint32_t slot, ShardId target) {
   session.hold(Hold::kBlocked);
-  const store::ShardState& shard = requests_.shard();
+  const store::ShardState& shard = calls_.shard();
   const store::SlotTable::Slot& known = shard.slots.at(slot);
   const ShardId owner = known.served ? shard.self : known.owner == store::kNoShard ? target : known.owner;
   ask_owner(session.id(), owner, {.slot = slot, .target = target, .epoch = known.epoch});
@@ -161,22 +155,18 @@ void JobCommands::place_slot(Session& session, std::uint32_t slot, ShardId targe
 // a move in progress.
 void JobCommands::ask_owner(SessionId session, ShardId owner, SlotPlacement placement) {
   if (clients_.sessions().find(session) == nullptr) return;
-  call(session,
-       {.to = owner,
-        .request = job_request(JobRequest::kPlaceSlot, store::encode(placement)),
-        .timeout_us = kPlacementTimeout_us,
-        .repeat_us = 2 * JobService::kPlacementWait_us},
-       [this, session, owner, placement](std::string_view result) {
-         const std::optional<SlotLocation> location = store::decode<SlotLocation>(result);
-         if (!location) return fail(session, CallReply::malformed());
-         if (location->placed) return answer(session, write_job_ok);
-         const auto ask = [this, session, placement, next = *location] {
-           ask_owner(session, next.owner, {placement.slot, placement.target, next.epoch, next.job});
-         };
-         // Pause where there was no progress, so that shards with contradicting maps cause no busy loop.
-         location->epoch > placement.epoch || (location->owner == owner && location->job != 0) ? ask()
-                                                                                               : requests_.retry(ask);
-       });
+  const auto located = [this, session, owner, placement](std::string_view result) {
+    const std::optional<SlotLocation> next = store::decode<SlotLocation>(result);
+    if (!next) return fail(session, CallReply::malformed());
+    if (next->placed) return answer(session, write_job_ok);
+    // Pause where there was no progress, so that shards with contradicting maps cause no busy loop.
+    const bool progress = next->epoch > placement.epoch || (next->owner == owner && next->job != 0);
+    calls_.after(progress ? 0 : ShardCalls::kRetryPause_us, [this, session, placement, next] {
+      ask_owner(session, next->owner, {placement.slot, placement.target, next->epoch, next->job});
+    });
+  };
+  calls_.repeat({.to = owner, .request = placement, .resend_us = 2 * JobService::kPlacementWait_us},
+                on_success(session, located));
 }
 
 }  // namespace redraft::replica

@@ -8,7 +8,7 @@
 
 #include "server/replica/clients/clients.h"
 #include "server/replica/local/shard_commands.h"
-#include "server/replica/shards/link/admin_requests.h"
+#include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/shards/map/control_plane.h"
 #include "server/replica/shards/moves/job_messages.h"
 
@@ -18,16 +18,16 @@ namespace redraft::replica {
 // the client is connected to.
 class JobCommands final : public local::ShardCommands {
  public:
-  JobCommands(AdminRequests& requests, Clients& clients, const ControlPlane& control_plane)
-      : requests_(requests), clients_(clients), control_plane_(control_plane) {}
+  JobCommands(ShardCalls& calls, Clients& clients, const ControlPlane& control_plane)
+      : calls_(calls), clients_(clients), control_plane_(control_plane) {}
 
   // local::ShardCommands
-  [[nodiscard]] std::size_t shard_count() const override { return requests_.network().shards().size(); }
+  [[nodiscard]] std::size_t shard_count() const override { return calls_.network().shards().size(); }
   [[nodiscard]] bool has_left_cluster() const override;
   [[nodiscard]] bool is_detached() const override;
   [[nodiscard]] local::ShardOverview overview() const override;
   [[nodiscard]] ShardId shard_of_node(std::string_view name) const override {
-    return requests_.network().shard_of_node(name);
+    return calls_.network().shard_of_node(name);
   }
   void migrate_slots(Session& session, std::vector<SlotMove> moves) override;
   void list_migrations(Session& session) override;
@@ -38,16 +38,16 @@ class JobCommands final : public local::ShardCommands {
  private:
   using Write = std::function<void(resp::Writer&)>;
 
-  // Sends the request, and answers the client unless it succeeds. Otherwise `succeeded` gets the result.
-  void call(SessionId session, const AdminRequests::Call& request,
-            std::function<void(std::string_view result)> succeeded);
+  // Returns the callback that passes a result to `succeeded`, and any other reply to the client.
+  [[nodiscard]] ShardCalls::Answer on_success(SessionId session,
+                                              std::function<void(std::string_view result)> succeeded);
   void answer(SessionId session, const Write& write);
   void fail(SessionId session, const CallReply& reply);
   void answer_when_known(SessionId session, StartedJobs jobs, Write write);
   void write_job(const store::MoveJob& job, resp::Writer& reply) const;
   void ask_owner(SessionId session, ShardId owner, SlotPlacement placement);
 
-  AdminRequests& requests_;
+  ShardCalls& calls_;
   Clients& clients_;
   const ControlPlane& control_plane_;
 };

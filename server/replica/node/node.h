@@ -130,7 +130,8 @@ class Node final : public Peers::Listener {
   Peers peers_;
   Membership membership_;
   Group group_;
-  ControlPlane control_plane_{settings_, host_, peers_, membership_, group_, member_, member_.cluster(), now_};
+  ControlPlane control_plane_{settings_,         host_,          peers_, membership_, group_, member_,
+                              member_.cluster(), member_.self(), now_};
   CommitProtocol commit_protocol_{settings_, host_, group_, control_plane_.network(), now_};
   Clients clients_;
   LeaderPriority leader_priority_;

@@ -8,20 +8,17 @@
 
 namespace redraft::replica {
 
-ShardSearches::ShardSearches(Node& node, AdminRequests& requests)
-    : node_(node),
-      remote_scans_(requests, node.clients().searches().scans()),
-      changes_(requests, node.commit_protocol()) {
+ShardSearches::ShardSearches(Node& node, ShardCalls& calls)
+    : node_(node), remote_scans_(calls, node.clients().searches().scans()), changes_(calls, node.commit_protocol()) {
   node.clients().searches().use_gatherer(*this);
 }
 
 void ShardSearches::gather(SessionId session, std::span<const std::string_view> command) {
   const store::Store& store = *node_.group().state().store();
-  store::Encoder id;
-  id.number(store.shards().self).number(node_.self().node).number(node_.self().boot).number(++last_search_);
+  const std::string id = store::encode(store.shards().self, node_.self().node, node_.self().boot, ++last_search_);
   const std::uint64_t definition = definition_digest(store, command[1]);
   searches_[session] = {std::string(command[1]), definition,
-                        std::make_unique<ShardScans>(node_.shard_network(), node_.now(), id.take(), command, definition,
+                        std::make_unique<ShardScans>(node_.control_plane().calls(), id, command, definition,
                                                      node_.clients().searches().scans().bytes_max())};
 }
 

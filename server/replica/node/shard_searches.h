@@ -21,7 +21,7 @@ class Node;
 class ShardSearches final : public SearchGatherer {
  public:
   // Both references must outlive this object.
-  ShardSearches(Node& node, AdminRequests& requests);
+  ShardSearches(Node& node, ShardCalls& calls);
 
   // Call it in each event loop iteration, after committed entries were applied.
   void turn();

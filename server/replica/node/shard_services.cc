@@ -22,20 +22,19 @@ constexpr int kBadConfigurationStatus = 1;  // net::ExitStatus::kConfiguration
 
 ShardServices::ShardServices(Node& node)
     : node_(node),
-      requests_(node.group(), node.shard_network(), node.self(), node.now()),
-      job_commands_(requests_, node.clients(), node.control_plane()),
-      catalog_(requests_, node.host(), node.cluster()) {
+      calls_(node.control_plane().calls()),
+      job_commands_(calls_, node.clients(), node.control_plane()),
+      catalog_(calls_, node.host(), node.cluster()) {
   node.shard_network().listen(ShardChannel::kPublish,
                               [this](ShardId, std::string_view batch) { publisher_.receive_from_shard(batch); });
   node.clients().reach_other_shards(*this);
 }
 
 bool ShardServices::several() const {
-  return node_.group().state().store() != nullptr && requests_.shard().several;
+  return node_.group().state().store() != nullptr && calls_.shard().several;
 }
 
 void ShardServices::turn() {
-  requests_.turn();
   // A copy of the home shard has an old catalog, which must not be on its way when the copy is reattached.
   if (!node_.control_plane().map().copied()) catalog_.turn();
   searches_.turn();
@@ -47,7 +46,7 @@ void ShardServices::turn() {
   // CLUSTER REPLICATE may have moved this node to a group whose terms it has never led.
   if (node_.group().leader_known() && raft->term().value <= led_term_) led_term_ = 0;
   publisher_.turn(
-      {requests_.shard().self, node_.self().node, node_.self().boot, raft->leader().value, node_.now().monotonic_us});
+      {calls_.shard().self, node_.self().node, node_.self().boot, raft->leader().value, node_.now().monotonic_us});
 }
 
 void ShardServices::tick() {
@@ -83,7 +82,7 @@ void ShardServices::check_settings() {
 
 local::ShardCommands* ShardServices::job_commands() {
   if (node_.group().state().store() == nullptr) return nullptr;
-  const store::ShardState& shard = requests_.shard();
+  const store::ShardState& shard = calls_.shard();
   const bool member =
       shard.active() && shard.self != store::kNoShard && shard.phase != store::ShardState::Phase::kJoining;
   return member ? &job_commands_ : nullptr;
@@ -115,7 +114,7 @@ bool ShardServices::change_catalog_for(Session& session, commands::CommandId id,
 }
 
 void ShardServices::admin_entry_applied(const Caller& origin, std::string_view reply) {
-  requests_.applied(origin, reply);
+  calls_.applied(origin, reply);
   catalog_.note_change();
 }
 
@@ -166,7 +165,7 @@ void ShardServices::send_to_members(std::string_view batch) {
 
 void ShardServices::send_to_other_shards(std::string_view batch) {
   for (const ShardId shard : node_.shard_network().shards()) {
-    if (shard != requests_.shard().self) send_to_shard(shard, batch);
+    if (shard != calls_.shard().self) send_to_shard(shard, batch);
   }
 }
 

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <span>
@@ -31,8 +30,7 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   // Call it once a second while Raft runs.
   void tick();
   [[nodiscard]] std::uint64_t next_step_us() const {
-    return publisher_.work_is_left() ? requests_.now_us()
-                                     : std::min(requests_.next_step_us(), searches_.next_step_us());
+    return publisher_.work_is_left() ? calls_.now_us() : searches_.next_step_us();
   }
 
   // Returns nullptr unless this group is a member of a sharded cluster.
@@ -64,11 +62,11 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   void publisher_restarted(ShardId shard) override;
 
   Node& node_;
-  AdminRequests requests_;
-  JobService job_service_{requests_};
+  ShardCalls& calls_;
+  JobService job_service_{calls_};
   JobCommands job_commands_;
   CatalogService catalog_;
-  ShardSearches searches_{node_, requests_};
+  ShardSearches searches_{node_, calls_};
   LeaderSpread spread_{node_};
   ShardPublisher publisher_{*this};
   Relay relay_;           // splits the publisher's batches into frames for the members of this shard

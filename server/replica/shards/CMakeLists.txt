@@ -1,6 +1,6 @@
 # This group as one shard of a larger cluster: the map, and the links to the other shards.
 add_library(shard_map shard_map.cc
-  link/admin_requests.cc link/shard_calls.cc link/shard_router.cc link/shard_routes.cc
+  link/shard_calls.cc link/shard_router.cc link/shard_routes.cc
   map/admin_commands.cc map/control_plane.cc map/group_change.cc map/home_shard.cc map/map_gossip.cc
   map/reattachment.cc map/shard_joining.cc map/shard_leaving.cc map/shard_reports.cc)
 target_link_libraries(shard_map PUBLIC group PRIVATE fmt::fmt)

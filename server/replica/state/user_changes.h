@@ -16,6 +16,9 @@ struct UserChange {
   bool settings = false;           // if false, `words` are arguments for AclUsers::change
   std::vector<std::string> words;  // for settings: name, value, ...
   std::uint8_t level = commands::kNewestLevel;
+
+  // A change is sent to the home shard without its level.
+  void fields(auto& codec) { codec(settings, words); }
 };
 
 // Returns the feature level that decides which ACL rules a logged change may use. `requester` is its first argument.

@@ -6,10 +6,12 @@
 #include "base/check.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/cluster_errors.h"
+#include "server/replica/state/connection_id.h"
 
 namespace redraft::replica {
 namespace {
 
+constexpr std::uint64_t kLeaderProbeResend_us = 1'000'000;
 constexpr std::string_view kNoLeaderAnswers = "a shard's leader does not answer";
 
 // The form of a CallReply on ShardChannel::kMembership. All requests there are idempotent, so kUnknown is sent as
@@ -36,6 +38,7 @@ std::string encode_call_reply(ShardChannel channel, const CallReply& reply) {
 CallReply decode_call_reply(ShardChannel channel, std::optional<std::string_view> response) {
   using Kind = MembershipReply::Kind;
   if (!response) return {CallReply::Kind::kUnknown, std::string(kNoLeaderAnswers)};
+  if (channel == ShardChannel::kSearch) return CallReply::done(std::string(*response));  // a bare ScanResponse
   if (channel != ShardChannel::kMembership) return CallReply::decode(*response);
   MembershipReply reply;
   if (!store::Decoder(*response)(reply).ok()) return CallReply::malformed();
@@ -45,13 +48,29 @@ CallReply decode_call_reply(ShardChannel channel, std::optional<std::string_view
 
 }  // namespace
 
+std::string home_error_reply(const CallReply& reply, std::string_view duty) {
+  std::string encoded;
+  resp::Writer writer(encoded, resp::Writer::Protocol::kResp2);
+  if (reply.is_failed()) {
+    writer.error(reply.text);
+  } else if (reply.kind == CallReply::Kind::kRetry) {
+    writer.error("CLUSTERDOWN The home shard, which " + std::string(duty) + ", has no leader");
+  } else {
+    writer.error("INDOUBT outcome unknown: the leader of the home shard has not answered");
+  }
+  return encoded;
+}
+
 // ---- Calling
 
 struct ShardCalls::Repetition {
   Call call;
+  bool idempotent = false;
   Answer answer;
   std::uint64_t until_us = 0;
   CallReply at_timeout = CallReply::retry();  // has the reason of the last kRetry that a leader sent
+
+  [[nodiscard]] bool has_reached() const { return call.reached && call.reached(); }
 };
 
 void ShardCalls::send(ShardId to, const ShardRequest& request, Answer answer, std::uint64_t timeout_us) {
@@ -64,19 +83,42 @@ void ShardCalls::send(ShardId to, const ShardRequest& request, Answer answer, st
 void ShardCalls::repeat(Call call, Answer answer) {
   // This shard's number changes when it joins a cluster.
   if (call.to == map_.self() && call.request.channel == ShardChannel::kMembership) call.to = ShardRoutes::kOwnGroup;
+  begin(std::move(call), true, std::move(answer));
+}
+
+// The network cannot tell whether a request without a response was ever sent. Find the leader with an empty request
+// first, so that a shard without one causes a definite error.
+void ShardCalls::run_once(Call call, Answer answer) {
+  Call probe{.to = call.to, .timeout_us = kPatience_us, .resend_us = kLeaderProbeResend_us};
+  probe.request.channel = call.request.channel;
+  repeat(std::move(probe), [this, probed = std::move(call), then = std::move(answer)](const CallReply& reply) {
+    reply.is_done() ? begin(probed, false, then) : then(CallReply::retry());
+  });
+}
+
+void ShardCalls::begin(Call call, bool idempotent, Answer answer) {
   const std::uint64_t until_us = now_.monotonic_us + call.timeout_us;
-  attempt(std::make_shared<Repetition>(Repetition{std::move(call), std::move(answer), until_us}));
+  const auto repetition =
+      std::make_shared<Repetition>(Repetition{std::move(call), idempotent, std::move(answer), until_us});
+  repetition->call.delay_us == 0 ? attempt(repetition) : attempt_after(repetition->call.delay_us, repetition);
+}
+
+void ShardCalls::attempt_after(std::uint64_t delay_us, const std::shared_ptr<Repetition>& repetition) {
+  after(delay_us, [this, repetition] {
+    repetition->has_reached() ? repetition->answer(CallReply::done()) : attempt(repetition);
+  });
 }
 
 void ShardCalls::attempt(const std::shared_ptr<Repetition>& repetition) {
   const auto handle_reply = [this, repetition](const CallReply& reply) {
     Repetition& own = *repetition;
-    if (reply.is_final()) return own.answer(reply);
-    if (own.call.reached && own.call.reached()) return own.answer(CallReply::done());
-    if (reply.kind == CallReply::Kind::kUnknown) own.at_timeout.kind = reply.kind;
+    const bool is_unknown = reply.kind == CallReply::Kind::kUnknown;
+    if (reply.is_final() || (is_unknown && !own.idempotent)) return own.answer(reply);
+    if (own.has_reached()) return own.answer(CallReply::done());
+    if (is_unknown) own.at_timeout.kind = reply.kind;
     if (own.at_timeout.text.empty() || reply.text != kNoLeaderAnswers) own.at_timeout.text = reply.text;
     if (now_.monotonic_us + kRetryPause_us >= own.until_us) return own.answer(own.at_timeout);
-    after(kRetryPause_us, [this, repetition] { attempt(repetition); });
+    attempt_after(kRetryPause_us, repetition);
   };
   const std::uint64_t left_us = repetition->until_us - std::min(repetition->until_us, now_.monotonic_us);
   send(repetition->call.to, repetition->call.request, handle_reply, std::min(left_us, repetition->call.resend_us));
@@ -94,9 +136,14 @@ void ShardCalls::add_handler(RequestId id, Handler handler) {
 }
 
 void ShardCalls::serve(ShardChannel channel, std::string_view request, const Answer& answer) {
-  if (group_.feature_level() < commands::kThirdLevel) return answer(CallReply::failed(kShardsNotSupported));
-  // A new group logs its initial slots before its initial users.
-  if (group_.state().store()->users().empty()) return answer(CallReply::retry("the group is still starting"));
+  if (channel == ShardChannel::kMembership) {
+    if (group_.feature_level() < commands::kThirdLevel) return answer(CallReply::failed(kShardsNotSupported));
+    // A new group logs its initial slots before its initial users.
+    if (group_.state().store()->users().empty()) return answer(CallReply::retry("the group is still starting"));
+  } else {
+    if (!leads() || !group_.takes_writes() || !shard().active()) return answer(CallReply::retry());
+    if (request.empty()) return answer(CallReply::done());  // the probe of `run_once`
+  }
   store::Decoder from(request);
   const auto handler = handlers_.find({channel, handlers_.contains({channel, 0}) ? 0 : from.number()});
   handler == handlers_.end() ? answer(CallReply::malformed()) : handler->second(from, answer);
@@ -108,6 +155,26 @@ void ShardCalls::commit_encoded(const std::string& change, Continue then) {
   const auto still_leads = [this, logged_term = term()] { return leads_in(logged_term) && group_.takes_writes(); };
   wait([this, batch, still_leads] { return group_.resolved_batch() >= batch || !still_leads(); }, kOperation_us,
        [still_leads, next = std::move(then)](bool over) { next(over && still_leads()); });
+}
+
+std::uint64_t ShardCalls::own_connection() const {
+  return ConnectionId{static_cast<std::uint32_t>(self_.boot), 0}.in_log();
+}
+
+void ShardCalls::log(commands::CommandId id, std::span<const std::string> words,
+                     std::function<void(std::optional<std::string_view> reply)> finish) {
+  std::vector<std::string_view> arguments{kAdminRequester};
+  arguments.insert(arguments.end(), words.begin(), words.end());
+  const std::uint64_t number = ++last_number_;
+  logged_[number] = std::nullopt;
+  group_.log({.id = id, .connection = own_connection(), .number = number}, arguments);
+  wait([this, number, logged_term = term()] { return logged_.at(number) || !leads_in(logged_term); }, kPatience_us,
+       [this, number, then = std::move(finish)](bool) { then(logged_.extract(number).mapped()); });
+}
+
+void ShardCalls::applied(const Caller& origin, std::string_view reply) {
+  if (origin.node != self_.node || origin.connection != own_connection()) return;
+  if (const auto logged = logged_.find(origin.number); logged != logged_.end()) logged->second = reply;
 }
 
 // ---- Waiting

@@ -8,13 +8,13 @@
 namespace redraft::replica {
 
 ControlPlane::ControlPlane(const Settings& settings, Host& host, Peers& peers, Membership& membership, Group& group,
-                           GroupChange::Node& node, const ClusterId& group_id, const Time& now)
+                           GroupChange::Node& node, const ClusterId& group_id, const Self& self, const Time& now)
     : host_(host),
       map_(group, peers, group_id, now),
       router_(peers.shard_links(), map_, group, peers, now),
       reports_(map_, group, now),
       gossip_(map_, reports_, router_, group, now),
-      calls_(router_, map_, group, now),
+      calls_(router_, map_, group, self, now),
       home_(host, map_, router_, calls_, group),
       reattachment_(host, map_, router_, calls_),
       joining_(settings, host, peers, map_, router_, calls_, home_, reattachment_, group),
@@ -34,6 +34,7 @@ void ControlPlane::begin_turn() {
   if (commands_.meet_is_due()) commands_.follow_meet_directive();
   if (map_.sharded()) continue_phase();
   router_.deliver();
+  calls_.turn();  // a message may have ended a wait
 }
 
 void ControlPlane::continue_phase() {

@@ -21,9 +21,9 @@ class ControlPlane {
  public:
   // All arguments must outlive this object.
   ControlPlane(const Settings& settings, Host& host, Peers& peers, Membership& membership, Group& group,
-               GroupChange::Node& node, const ClusterId& group_id, const Time& now);
+               GroupChange::Node& node, const ClusterId& group_id, const Self& self, const Time& now);
 
-  // Runs the callbacks of ShardNetwork and continues operations. Call it early in each event loop iteration, after
+  // Runs the callbacks of ShardNetwork and ShardCalls. Call it early in each event loop iteration, after
   // committed entries were applied.
   void begin_turn();
   // Publishes the changes that the rest of the iteration has applied.
@@ -31,6 +31,7 @@ class ControlPlane {
   [[nodiscard]] std::uint64_t next_step_us() const;
 
   [[nodiscard]] ShardNetwork& network() { return router_; }
+  [[nodiscard]] ShardCalls& calls() { return calls_; }
   [[nodiscard]] const ShardMap& map() const { return map_; }
   [[nodiscard]] ShardReports& reports() { return reports_; }
   [[nodiscard]] const ShardReports& reports() const { return reports_; }

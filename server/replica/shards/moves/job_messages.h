@@ -2,26 +2,26 @@
 
 #include <cstdint>
 #include <map>
-#include <string>
 #include <vector>
 
-#include "server/store/shard_state.h"
+#include "server/replica/shards/link/shard_calls.h"
+#include "server/replica/state/move_jobs.h"
 
 // The requests on ShardChannel::kJobs, and their results.
 
 namespace redraft::replica {
 
-// The first byte of a request. The numbers are part of the peer protocol.
-enum class JobRequest : char {
-  kChange = 1,     // a JobChange
-  kList = 2,       // has no body; the result is a JobList
-  kRebalance = 3,  // ShardWeights, for the home shard; the result is StartedJobs
-  kPlaceSlot = 4,  // a SlotPlacement; the result is a SlotLocation
+struct ChangeJobs {
+  static constexpr RequestId kId{ShardChannel::kJobs, 1};
+  JobChange change = {};
+
+  void fields(auto& codec) { codec(change); }
 };
 
-[[nodiscard]] inline std::string job_request(JobRequest kind, const std::string& body = {}) {
-  return static_cast<char>(kind) + body;
-}
+// The result is a JobList.
+struct ListJobs {
+  static constexpr RequestId kId{ShardChannel::kJobs, 2};
+};
 
 struct JobList {
   // A job without its remaining slots.
@@ -36,7 +36,9 @@ struct JobList {
   void fields(auto& codec) { codec(store::until_end(jobs)); }
 };
 
+// Asks the home shard to rebalance. The result is StartedJobs.
 struct ShardWeights {
+  static constexpr RequestId kId{ShardChannel::kJobs, 3};
   std::map<store::ShardId, std::uint32_t> weights = {};  // a shard that is not listed has the weight 1
 
   void fields(auto& codec) { codec(store::until_end(weights)); }
@@ -49,8 +51,9 @@ struct StartedJobs {
   void fields(auto& codec) { codec(store::at_most(slots, store::kSlotCount), store::until_end(last_jobs)); }
 };
 
-// Asks the presumed owner of a slot to move it to `target`.
+// Asks the presumed owner of a slot to move it to `target`. The result is a SlotLocation.
 struct SlotPlacement {
+  static constexpr RequestId kId{ShardChannel::kJobs, 4};
   std::uint32_t slot = 0;
   store::ShardId target = store::kNoShard;
   std::uint32_t epoch = 0;  // the epoch at which the receiver is said to own the slot

@@ -17,54 +17,40 @@ const store::MoveJob* job_that_moves(const store::ShardState& shard, std::uint32
 
 }  // namespace
 
-JobService::JobService(AdminRequests& requests) : requests_(requests) {
-  requests_.serve(ShardChannel::kJobs,
-                  [this](std::string_view request, const Finish& finish) { serve(request, finish); });
+JobService::JobService(ShardCalls& calls) : calls_(calls) {
+  calls_.handle(this, &JobService::change);
+  calls_.handle(this, &JobService::list);
+  calls_.handle(this, &JobService::place);
+  calls_.handle(&rebalancer_, &Rebalancer::begin);
 }
 
-void JobService::serve(std::string_view request, const Finish& finish) {
-  const std::string_view body = request.substr(1);
-  switch (static_cast<JobRequest>(request.front())) {
-    case JobRequest::kChange:
-      if (const auto decoded = store::decode<JobChange>(body)) return change(*decoded, finish);
-      break;
-    case JobRequest::kList:
-      return finish(CallReply::done(store::encode(list())));
-    case JobRequest::kRebalance:
-      if (const auto decoded = store::decode<ShardWeights>(body)) return rebalancer_.begin(*decoded, finish);
-      break;
-    case JobRequest::kPlaceSlot:
-      if (const auto decoded = store::decode<SlotPlacement>(body)) return place(*decoded, finish);
-      break;
-  }
-  finish(CallReply::malformed());
-}
-
-void JobService::change(const JobChange& change, const Finish& finish) {
-  for (const SlotMove& move : change.moves) {
-    if (requests_.network().has_left(move.target)) {
+void JobService::change(const ChangeJobs& request, const Finish& finish) {
+  for (const SlotMove& move : request.change.moves) {
+    if (calls_.network().has_left(move.target)) {
       return finish(CallReply::failed("ERR The target has left the cluster"));
     }
   }
-  requests_.log(commands::CommandId::kMoveJobs, std::array{store::encode(change)},
-                [finish](std::optional<std::string_view> reply) {
-                  finish(reply ? CallReply::decode(*reply) : CallReply::unknown());
-                });
+  calls_.log(commands::CommandId::kMoveJobs, std::array{store::encode(request.change)},
+             [finish](std::optional<std::string_view> reply) {
+               finish(reply ? CallReply::decode(*reply) : CallReply::unknown());
+             });
 }
 
-JobList JobService::list() const {
-  const std::deque<store::MoveJob>& jobs = requests_.shard().jobs;
-  JobList list;
-  for (auto job = jobs.rbegin(); job != jobs.rend() && list.jobs.size() < store::ShardState::kFinishedJobsMax; ++job) {
-    list.jobs.push_back({*job});
+void JobService::list(const ListJobs& /*request*/, const Finish& finish) {
+  const std::deque<store::MoveJob>& jobs = calls_.shard().jobs;
+  JobList listed;
+  for (auto job = jobs.rbegin(); job != jobs.rend() && listed.jobs.size() < store::ShardState::kFinishedJobsMax;
+       ++job) {
+    listed.jobs.push_back({*job});
   }
-  return list;
+  finish(CallReply::done(store::encode(listed)));
 }
 
 // ---- CLUSTER SETSLOT
 
-void JobService::place(SlotPlacement placement, const Finish& finish) {
-  const store::ShardState& shard = requests_.shard();
+void JobService::place(const SlotPlacement& request, const Finish& finish) {
+  SlotPlacement placement = request;
+  const store::ShardState& shard = calls_.shard();
   if (placement.job == 0 && placement.target != shard.self) {
     const store::MoveJob* const job = job_that_moves(shard, placement.slot);
     if (job != nullptr && job->target == placement.target) placement.job = job->id;
@@ -72,23 +58,21 @@ void JobService::place(SlotPlacement placement, const Finish& finish) {
   if (placement.job == 0 && placement.target != shard.self && shard.slots.serves(placement.slot)) {
     JobChange start{.moves = {{.target = placement.target}}};
     start.moves.front().slots.add(placement.slot);
-    return change(start, [this, placement, finish](const CallReply& reply) mutable {
+    return change({start}, [this, placement, finish](const CallReply& reply) mutable {
       if (!reply.is_done()) return finish(reply);
       placement.job = store::Decoder(reply.text).number();
       place(placement, finish);
     });
   }
-  requests_.poll([this, placement, finish, until_us = requests_.now_us() + kPlacementWait_us] {
-    const std::optional<CallReply> outcome = placement_outcome(placement);
-    if (!outcome && requests_.leads() && requests_.now_us() < until_us) return false;
-    const SlotLocation here{false, requests_.shard().self, placement.epoch, placement.job};
-    finish(outcome.value_or(CallReply::done(store::encode(here))));
-    return true;
+  const auto has_outcome = [this, placement] { return placement_outcome(placement) || !calls_.leads(); };
+  calls_.wait(has_outcome, kPlacementWait_us, [this, placement, finish](bool) {
+    const SlotLocation here{false, calls_.shard().self, placement.epoch, placement.job};
+    finish(placement_outcome(placement).value_or(CallReply::done(store::encode(here))));
   });
 }
 
 std::optional<CallReply> JobService::placement_outcome(const SlotPlacement& placement) const {
-  const store::ShardState& shard = requests_.shard();
+  const store::ShardState& shard = calls_.shard();
   if (!shard.active()) return CallReply::retry();
   const store::SlotTable::Slot& slot = shard.slots.at(placement.slot);
   if (!slot.served) {

@@ -2,9 +2,8 @@
 
 #include <cstdint>
 #include <optional>
-#include <string_view>
 
-#include "server/replica/shards/link/admin_requests.h"
+#include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/shards/moves/job_messages.h"
 #include "server/replica/shards/moves/rebalancer.h"
 
@@ -16,20 +15,19 @@ class JobService {
   // A SlotPlacement is answered within this time, even if the slot is still moving.
   static constexpr std::uint64_t kPlacementWait_us = 1'000'000;
 
-  explicit JobService(AdminRequests& requests);
+  explicit JobService(ShardCalls& calls);
 
  private:
-  using Finish = AdminRequests::Finish;
+  using Finish = ShardCalls::Answer;
 
-  void serve(std::string_view request, const Finish& finish);
-  void change(const JobChange& change, const Finish& finish);
-  [[nodiscard]] JobList list() const;
-  void place(SlotPlacement placement, const Finish& finish);
+  void change(const ChangeJobs& request, const Finish& finish);
+  void list(const ListJobs& request, const Finish& finish);
+  void place(const SlotPlacement& request, const Finish& finish);
   // Returns the reply to a placement, or nothing while the slot is on its way to or from this shard.
   [[nodiscard]] std::optional<CallReply> placement_outcome(const SlotPlacement& placement) const;
 
-  AdminRequests& requests_;
-  Rebalancer rebalancer_{requests_};
+  ShardCalls& calls_;
+  Rebalancer rebalancer_{calls_};
 };
 
 }  // namespace redraft::replica

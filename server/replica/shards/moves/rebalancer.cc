@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <utility>
 
 namespace redraft::replica {
 namespace {
@@ -17,13 +16,13 @@ constexpr std::uint64_t kRebalanceRepeat_us = 1'000'000;
 
 }  // namespace
 
-void Rebalancer::begin(ShardWeights weights, const AdminRequests::Finish& finish) {
-  if (!requests_.leads_home()) return finish(CallReply::retry());
+void Rebalancer::begin(const ShardWeights& weights, const ShardCalls::Answer& finish) {
+  if (!calls_.leads_home()) return finish(CallReply::retry());
   if (run_) return finish(CallReply::failed(kSlotsMovingError));
-  run_ = Run{.weights = std::move(weights),
+  run_ = Run{.weights = weights,
              .finish = finish,
-             .id = requests_.group().next_seed(),
-             .survey_until_us = requests_.now_us() + kSurveysAgreeWithin_us};
+             .id = calls_.group().next_seed(),
+             .survey_until_us = calls_.now_us() + kSurveysAgreeWithin_us};
   survey();
 }
 
@@ -33,20 +32,17 @@ void Rebalancer::ask(const std::map<ShardId, JobChange>& changes, std::uint64_t 
   run_->awaited = changes.size();
   if (changes.empty()) return (this->*next)();
   for (const auto& [shard, change] : changes) {
-    requests_.call({.to = shard,
-                    .request = job_request(JobRequest::kChange, store::encode(change)),
-                    .timeout_us = timeout_us,
-                    .repeat_us = kRebalanceRepeat_us},
-                   [this, from = shard, next](const CallReply& reply) {
-                     run_->replies[from] = reply;
-                     if (run_->replies.size() == run_->awaited) (this->*next)();
-                   });
+    calls_.repeat({shard, ChangeJobs{change}, timeout_us, kRebalanceRepeat_us},
+                  [this, from = shard, next](const CallReply& reply) {
+                    run_->replies[from] = reply;
+                    if (run_->replies.size() == run_->awaited) (this->*next)();
+                  });
   }
 }
 
 void Rebalancer::survey() {
   std::map<ShardId, JobChange> changes;
-  for (const ShardId shard : requests_.network().shards()) changes[shard] = {JobChange::Kind::kSurvey, run_->id};
+  for (const ShardId shard : calls_.network().shards()) changes[shard] = {JobChange::Kind::kSurvey, run_->id};
   ask(changes, kSurveyTimeout_us, &Rebalancer::surveyed);
 }
 
@@ -58,11 +54,11 @@ void Rebalancer::surveyed() {
   for (const auto& [shard, reply] : run_->replies) {
     if (reply.is_failed()) return end(reply);
     if (!reply.is_done()) {
-      const std::optional<ShardNetwork::Endpoint> leader = requests_.network().leader_of(shard);
+      const std::optional<ShardNetwork::Endpoint> leader = calls_.network().leader_of(shard);
       return end(CallReply::failed(fmt::format("CLUSTERDOWN The shard of node {} has no reachable leader",
                                                leader ? leader->node_name : std::string("?"))));
     }
-    const std::optional<SlotSurvey> survey = store::decode<SlotSurvey>(reply.text);
+    const std::optional<SlotSurvey> survey = reply.result<SlotSurvey>();
     if (!survey) return end(CallReply::malformed());
     if (survey->moving) return end(CallReply::failed(kSlotsMovingError));
     overlap = overlap || served.intersects(survey->served);
@@ -73,15 +69,15 @@ void Rebalancer::surveyed() {
   }
   if (!overlap && served == assigned) return start(shards);
   // The surveys were made at different times, and the last step of a job was between two shards.
-  if (requests_.now_us() >= run_->survey_until_us) return end(CallReply::failed(kSlotsMovingError));
-  requests_.retry([this] { survey(); });
+  if (calls_.now_us() >= run_->survey_until_us) return end(CallReply::failed(kSlotsMovingError));
+  calls_.after(ShardCalls::kRetryPause_us, [this] { survey(); });
 }
 
 void Rebalancer::start(const std::vector<WeightedShard>& shards) {
   if (std::ranges::all_of(shards, [](const WeightedShard& shard) { return shard.weight == 0; })) {
     return end(CallReply::failed(kNoWeightError));
   }
-  if (!requests_.leads_home()) return end(CallReply::retry());
+  if (!calls_.leads_home()) return end(CallReply::retry());
   std::map<ShardId, JobChange> changes;
   for (const auto& [source, moves] : plan_rebalance(shards)) {
     for (const SlotMove& move : moves) run_->slots += move.slots.count();
@@ -94,9 +90,7 @@ void Rebalancer::started() {
   StartedJobs jobs{.slots = run_->slots};
   std::size_t refused = 0;
   for (const auto& [shard, reply] : run_->replies) {
-    store::Decoder from(reply.text);
-    const std::uint64_t job = from.number();
-    if (reply.is_done() && from.done()) jobs.last_jobs[shard] = job;
+    if (const auto job = reply.result<std::uint64_t>()) jobs.last_jobs[shard] = *job;
     if (reply.is_failed()) ++refused;
   }
   if (jobs.last_jobs.size() == run_->awaited) return end(CallReply::done(store::encode(jobs)));

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "server/replica/shards/link/admin_requests.h"
+#include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/shards/moves/job_messages.h"
 #include "server/replica/shards/moves/rebalance_plan.h"
 
@@ -19,15 +19,15 @@ class Rebalancer {
   // The longest that a rebalance takes to start its jobs.
   static constexpr std::uint64_t kDurationMax_us = 8'000'000;
 
-  explicit Rebalancer(AdminRequests& requests) : requests_(requests) {}
+  explicit Rebalancer(ShardCalls& calls) : calls_(calls) {}
 
   // The result for `finish` is an encoded StartedJobs.
-  void begin(ShardWeights weights, const AdminRequests::Finish& finish);
+  void begin(const ShardWeights& weights, const ShardCalls::Answer& finish);
 
  private:
   struct Run {
     ShardWeights weights;
-    AdminRequests::Finish finish;
+    ShardCalls::Answer finish;
     std::uint64_t id = 0;
     std::uint64_t survey_until_us = 0;
     std::size_t awaited = 0;
@@ -43,7 +43,7 @@ class Rebalancer {
   void started();
   void end(const CallReply& reply);
 
-  AdminRequests& requests_;
+  ShardCalls& calls_;
   std::optional<Run> run_;
 };
 

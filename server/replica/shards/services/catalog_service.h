@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "server/replica/cluster_id.h"
-#include "server/replica/shards/link/admin_requests.h"
+#include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/state/catalog.h"
 #include "server/replica/state/user_changes.h"
 
@@ -21,7 +21,7 @@ namespace redraft::replica {
 class CatalogService {
  public:
   // All references must outlive this object. `cluster` is this group's Raft cluster id.
-  CatalogService(AdminRequests& requests, Host& host, const ClusterId& cluster);
+  CatalogService(ShardCalls& calls, Host& host, const ClusterId& cluster);
 
   // Makes these changes in this order, from any node. `finish` gets the encoded reply for the client, which is that of
   // the first change that failed or else of the last. Success is reported once all shards and this node have them.
@@ -32,27 +32,27 @@ class CatalogService {
   void turn();
 
  private:
-  using Finish = AdminRequests::Finish;
+  using Finish = ShardCalls::Answer;
+  struct Change;
+  struct Adopt;
 
   // What the home shard's leader knows of another shard's copy.
   struct Copy {
     std::uint64_t index = 0;  // the newest version that the shard has confirmed
-    bool sending = false;
-    std::uint64_t send_at_us = 0;
+    bool sending = false;     // includes the pause after an error
     std::string last_error = {};
   };
 
   [[nodiscard]] Catalog present(bool with_scripts) const;
   [[nodiscard]] bool log_transferred(std::string_view encoded, bool reattaches);
-  void serve(std::string_view request, const Finish& finish);
-  void log_changes(const std::vector<UserChange>& changes, const Finish& finish);
+  void log_changes(const Change& request, const Finish& finish);
   void await_copies(std::string reply, const Finish& finish);
-  void adopt(std::string_view encoded, const Finish& finish);
+  void adopt(const Adopt& request, const Finish& finish);
   [[nodiscard]] bool has_version(const CatalogVersion& version) const;
   void refresh();
   void send(ShardId to);
 
-  AdminRequests& requests_;
+  ShardCalls& calls_;
   Host& host_;
   const ClusterId& cluster_;
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "server/replica/shards/commit/commit_protocol.h"
-#include "server/replica/shards/link/admin_requests.h"
+#include "server/replica/shards/link/shard_calls.h"
 
 namespace redraft::replica {
 
@@ -20,7 +20,7 @@ namespace redraft::replica {
 class IndexChanges {
  public:
   // Both references must outlive this object.
-  IndexChanges(AdminRequests& requests, CommitProtocol& protocol);
+  IndexChanges(ShardCalls& calls, CommitProtocol& protocol);
 
   // Runs a whole command, from any node. `finish` gets the encoded reply for the client.
   void change(std::span<const std::string_view> command, std::function<void(std::string_view reply)> finish);
@@ -28,16 +28,17 @@ class IndexChanges {
   void turn();
 
  private:
+  struct Request;
   struct Change {
     std::vector<std::string> command;
-    AdminRequests::Finish finish;
+    ShardCalls::Answer finish;
     std::uint64_t term = 0;
     std::uint64_t round = 0;  // the read barrier after which the change may be refused without locks
     std::uint64_t give_up_us = 0;
     std::optional<AttemptId> attempt = {};
   };
 
-  void serve(std::string_view request, const AdminRequests::Finish& finish);
+  void serve(const Request& request, const ShardCalls::Answer& finish);
   // These functions return the outcome once the change has ended.
   [[nodiscard]] std::optional<CallReply> advance(Change& change);
   [[nodiscard]] std::optional<CallReply> begin_attempt(Change& change);
@@ -45,9 +46,8 @@ class IndexChanges {
   [[nodiscard]] bool may_commit(const Attempts::Attempt& attempt) const;
   void commit(Change& change);
   void end_attempt(Change& change);
-  [[nodiscard]] bool leads_in(std::uint64_t term) const { return requests_.leads() && requests_.term() == term; }
 
-  AdminRequests& requests_;
+  ShardCalls& calls_;
   CommitProtocol& protocol_;
   std::deque<Change> changes_;  // on the home shard's leader; only the first is in progress
 };

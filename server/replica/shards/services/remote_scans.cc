@@ -27,15 +27,15 @@ std::uint64_t definition_digest(const store::Store& store, std::string_view name
   return stored ? (std::uint64_t{stored->size()} << 32U) | crc32c(*stored) : 0;
 }
 
-RemoteScans::RemoteScans(AdminRequests& requests, SearchScans& scans) : requests_(requests), local_(scans) {
-  requests_.network().serve(ShardChannel::kSearch, [this](std::string_view request, ShardNetwork::Respond respond) {
+RemoteScans::RemoteScans(ShardCalls& calls, SearchScans& scans) : calls_(calls), local_(scans) {
+  calls_.network().serve(ShardChannel::kSearch, [this](std::string_view request, ShardNetwork::Respond respond) {
     serve(request, std::move(respond));
   });
 }
 
 // A scan is valid only in the term in which it arrived, because only that term's leader knows all granted locks.
 void RemoteScans::follow_term() {
-  const std::uint64_t term = requests_.leads() ? requests_.term() : 0;
+  const std::uint64_t term = calls_.leads() ? calls_.term() : 0;
   if (std::exchange(term_, term) == term) return;
   while (!scans_.empty()) drop(scans_.begin());
   pauses_.clear();
@@ -45,7 +45,7 @@ void RemoteScans::serve(std::string_view bytes, ShardNetwork::Respond respond) {
   follow_term();
   std::optional<ScanRequest> request = store::decode<ScanRequest>(bytes);
   if (!request || term_ == 0) return respond(scan_status(ScanResponse::Kind::kLost));
-  if (request->pauses_moves) pauses_[request->search] = requests_.now_us() + kMovePause_us;
+  if (request->pauses_moves) pauses_[request->search] = calls_.now_us() + kMovePause_us;
   if (request->kind == ScanRequest::Kind::kFetch) return fetch(*std::move(request), std::move(respond));
   if (request->kind == ScanRequest::Kind::kEnd) {
     pauses_.erase(request->search);
@@ -62,8 +62,8 @@ void RemoteScans::fetch(ScanRequest request, ShardNetwork::Respond respond) {
     Scan scan{.number = request.scan,
               .definition = request.definition,
               .command = std::move(request.arguments),
-              .arrival_index = requests_.group().state().applied().value,
-              .arrival_us = requests_.now_us()};
+              .arrival_index = calls_.group().state().applied().value,
+              .arrival_us = calls_.now_us()};
     found = scans_.emplace(request.search, std::move(scan)).first;
     start_if_unlocked(found->first, found->second);
   }
@@ -74,15 +74,15 @@ void RemoteScans::fetch(ScanRequest request, ShardNetwork::Respond respond) {
   const bool continues_result = scan.outcome && scan.outcome->term == request.term &&
                                 scan.outcome->serial == request.serial && request.offset < scan.result.size();
   if (request.offset != 0 && !continues_result) return respond(scan_status(ScanResponse::Kind::kLost));
-  scan.asked_us = requests_.now_us();
+  scan.asked_us = calls_.now_us();
   scan.respond = std::move(respond);
   if (scan.outcome && send_piece(scan, request.offset)) drop(found);
 }
 
 // A lock may belong to a write that has been acknowledged on another shard, so the scan must see its result.
 void RemoteScans::start_if_unlocked(const std::string& search, Scan& scan) {
-  if (requests_.shard().locks.blocks_any(scan.arrival_index)) {
-    if (requests_.now_us() < scan.arrival_us + kScanLockWaitMax_us) return;
+  if (calls_.shard().locks.blocks_any(scan.arrival_index)) {
+    if (calls_.now_us() < scan.arrival_us + kScanLockWaitMax_us) return;
     scan.outcome = {.kind = ScanResponse::Kind::kFailed};
     scan.result = kLockedError;
   } else if (check_definition(scan)) {
@@ -95,8 +95,8 @@ void RemoteScans::start_if_unlocked(const std::string& search, Scan& scan) {
 
 // Ends the scan and returns false unless this shard has the coordinator's definition.
 bool RemoteScans::check_definition(Scan& scan) const {
-  if (definition_digest(*requests_.group().state().store(), scan.command[1]) == scan.definition) return true;
-  const bool has_slots = !requests_.shard().slots.served().empty();
+  if (definition_digest(*calls_.group().state().store(), scan.command[1]) == scan.definition) return true;
+  const bool has_slots = !calls_.shard().slots.served().empty();
   scan.outcome = {.kind = has_slots ? ScanResponse::Kind::kOtherDefinition : ScanResponse::Kind::kNoSlots};
   return false;
 }
@@ -105,7 +105,7 @@ void RemoteScans::scanned(const std::string& search, Result<std::string> result,
   const auto found = scans_.find(search);
   Scan& scan = found->second;
   scan.running.reset();
-  if (!requests_.leads() || requests_.term() != term_) {
+  if (!calls_.leads_in(term_)) {
     drop(found);
     return;
   }
@@ -136,7 +136,7 @@ RemoteScans::Scans::iterator RemoteScans::drop(Scans::iterator scan) {
 void RemoteScans::turn() {
   if (scans_.empty() && pauses_.empty()) return;
   follow_term();
-  const std::uint64_t now_us = requests_.now_us();
+  const std::uint64_t now_us = calls_.now_us();
   std::erase_if(pauses_, [now_us](const auto& pause) { return now_us >= pause.second; });
   for (auto next = scans_.begin(); next != scans_.end();) {
     Scan& scan = next->second;

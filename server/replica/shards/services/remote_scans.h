@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "server/replica/group/search_scans.h"
-#include "server/replica/shards/link/admin_requests.h"
+#include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/shards/services/scan_messages.h"
 
 namespace redraft::replica {
@@ -21,7 +21,7 @@ namespace redraft::replica {
 class RemoteScans {
  public:
   // Both references must outlive this object.
-  RemoteScans(AdminRequests& requests, SearchScans& scans);
+  RemoteScans(ShardCalls& calls, SearchScans& scans);
 
   // Call it in each event loop iteration, after committed entries were applied.
   void turn();
@@ -53,7 +53,7 @@ class RemoteScans {
   [[nodiscard]] static bool send_piece(Scan& scan, std::uint64_t offset);
   Scans::iterator drop(Scans::iterator scan);
 
-  AdminRequests& requests_;
+  ShardCalls& calls_;
   SearchScans& local_;
   std::uint64_t term_ = 0;  // in which this node leads, or 0
   std::uint64_t last_serial_ = 0;

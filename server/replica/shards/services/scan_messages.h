@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/replica/shards/link/shard_calls.h"
 #include "server/store/slot_set.h"
 
 namespace redraft::replica {
@@ -13,6 +14,7 @@ namespace redraft::replica {
 // peer protocol.
 
 struct ScanRequest {
+  static constexpr RequestId kId{ShardChannel::kSearch};
   enum class Kind : std::uint8_t {
     kFetch,  // starts the scan unless it is running, and asks for its result from `offset` on
     kRenew,  // only extends the pause of slot moves

@@ -11,8 +11,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kScanCallTimeout_us = 2'000'000;  // a leader responds within half a second
-constexpr std::uint64_t kScanSilenceMax_us = 5'000'000;
-constexpr std::uint64_t kScanRetryDelay_us = 20'000;
+constexpr std::uint64_t kScanSilenceMax_us = 3 * kScanCallTimeout_us;
 constexpr std::uint64_t kPauseRenewal_us = 300'000;
 // A search gives up when it has exceeded both limits. One attempt may take longer than the second limit.
 constexpr std::uint32_t kFailedScansMax = 5;
@@ -30,10 +29,9 @@ Error scan_error(std::string_view line) {
 
 }  // namespace
 
-ShardScans::ShardScans(ShardNetwork& network, const Time& now, std::string id,
-                       std::span<const std::string_view> arguments, std::uint64_t definition, std::uint64_t bytes_max)
-    : network_(network),
-      now_(now),
+ShardScans::ShardScans(ShardCalls& calls, std::string id, std::span<const std::string_view> arguments,
+                       std::uint64_t definition, std::uint64_t bytes_max)
+    : calls_(calls),
       bytes_max_(bytes_max),
       request_{.search = std::move(id), .definition = definition, .arguments = {arguments.begin(), arguments.end()}} {
   begin_attempt(0);
@@ -47,63 +45,61 @@ void ShardScans::end() {
 
 void ShardScans::begin_attempt(std::uint64_t delay_us) {
   parts_.clear();
-  arrivals_->clear();
-  for (const ShardId shard : network_.shards()) {
-    parts_[shard] = {.scan = ++last_scan_, .ask_at_us = now_.monotonic_us + delay_us, .heard_us = now_.monotonic_us};
+  for (const ShardId shard : calls_.network().shards()) {
+    fetch(shard, parts_[shard] = {.scan = ++last_scan_, .heard_us = calls_.now_us()}, delay_us);
   }
 }
 
 // During a rebalance every attempt could meet another move, so all attempts after the first pause the moves.
 Status ShardScans::repeat_attempt(std::string_view error) {
   if (++failed_attempts_ == 1) {
-    first_failure_us_ = now_.monotonic_us;
-    renew_at_us_ = now_.monotonic_us + kPauseRenewal_us;
+    first_failure_us_ = calls_.now_us();
+    renew_at_us_ = calls_.now_us() + kPauseRenewal_us;
     request_.pauses_moves = true;
   }
-  if (failed_attempts_ > kFailedScansMax && now_.monotonic_us >= first_failure_us_ + kFailingScansMax_us) {
+  if (failed_attempts_ > kFailedScansMax && calls_.now_us() >= first_failure_us_ + kFailingScansMax_us) {
     return scan_error(error);
   }
-  begin_attempt(failed_attempts_ > 2 ? kScanRetryDelay_us : 0);
+  begin_attempt(failed_attempts_ > 2 ? ShardCalls::kRetryPause_us : 0);
   return Done{};
 }
 
 Result<search::Progress> ShardScans::advance(const store::SlotTable& table) {
-  if (now_.monotonic_us < next_step_us()) return search::Progress::kMore;
-  for (const Arrival& arrival : std::exchange(*arrivals_, {})) {
-    const auto part = parts_.find(arrival.shard);
-    if (part == parts_.end() || part->second.scan != arrival.scan) continue;
-    if (const Status status = receive(part->second, arrival.response); !status) return status.error();
+  if (calls_.now_us() < next_step_us()) return search::Progress::kMore;
+  std::erase_if(parts_,
+                [this](const auto& one) { return !one.second.ended() && calls_.network().has_left(one.first); });
+  // A reply may begin a new attempt, which replaces all parts.
+  for (auto part = parts_.begin(); part != parts_.end();) {
+    const ShardId shard = part->first;
+    if (part->second.has_reply()) {
+      if (const Status status = receive(shard, part->second); !status) return status.error();
+    }
+    part = parts_.upper_bound(shard);
   }
-  std::erase_if(parts_, [this](const auto& one) { return !one.second.ended() && network_.has_left(one.first); });
-  Result<search::Progress> progress = check_coverage(table);
-  if (!progress || *progress == search::Progress::kDone) return progress;
-  if (const Status status = send_due_requests(); !status) return status.error();
-  return search::Progress::kMore;
+  if (calls_.now_us() >= renew_at_us_) {
+    renew_at_us_ = calls_.now_us() + kPauseRenewal_us;
+    for (const auto& [shard, part] : parts_) notify(shard, ScanRequest::Kind::kRenew);
+  }
+  return check_coverage(table);
 }
 
-Status ShardScans::receive(Part& part, const std::optional<std::string>& bytes) {
-  const std::optional<ScanResponse> response = bytes ? store::decode<ScanResponse>(*bytes) : std::nullopt;
-  part.state = Part::State::kDue;
-  part.ask_at_us = now_.monotonic_us + kScanRetryDelay_us;
-  if (!response) return Done{};  // the same request is repeated, and finds the scan if the leader is the same
-  if (response->kind == ScanResponse::Kind::kLost) {
-    part = {.scan = ++last_scan_, .ask_at_us = part.ask_at_us, .heard_us = part.heard_us};
+Status ShardScans::receive(ShardId shard, Part& part) {
+  const CallReply reply = std::move(**std::exchange(part.reply, nullptr));
+  if (!reply.is_done()) return scan_error(kScanSilenceError);
+  const std::optional<ScanResponse> response = reply.result<ScanResponse>();
+  if (!response || response->kind == ScanResponse::Kind::kLost) {
+    fetch(shard, part = {.scan = ++last_scan_, .heard_us = part.heard_us}, ShardCalls::kRetryPause_us);
     return Done{};
   }
-  part.ask_at_us = part.heard_us = now_.monotonic_us;
-  switch (response->kind) {
-    case ScanResponse::Kind::kPiece:
-      return add_piece(part, *response);
-    case ScanResponse::Kind::kNoSlots:
-      part.state = Part::State::kWithoutResult;
-      return Done{};
-    case ScanResponse::Kind::kOtherDefinition:
-      return repeat_attempt(kScanDefinitionError);
-    case ScanResponse::Kind::kFailed:
-      return scan_error(response->data);
-    default:
-      return Done{};
+  if (response->kind == ScanResponse::Kind::kOtherDefinition) return repeat_attempt(kScanDefinitionError);
+  if (response->kind == ScanResponse::Kind::kFailed) return scan_error(response->data);
+  if (response->kind == ScanResponse::Kind::kNoSlots) part.state = Part::State::kWithoutResult;
+  if (response->kind == ScanResponse::Kind::kPiece) {
+    if (const Status status = add_piece(part, *response); !status) return status.error();
   }
+  part.heard_us = calls_.now_us();
+  if (!part.ended()) fetch(shard, part, 0);
+  return Done{};
 }
 
 Status ShardScans::add_piece(Part& part, const ScanResponse& piece) {
@@ -144,47 +140,40 @@ Result<search::Progress> ShardScans::check_coverage(const store::SlotTable& tabl
   return search::Progress::kMore;
 }
 
-Status ShardScans::send_due_requests() {
-  const bool renews = now_.monotonic_us >= renew_at_us_;
-  if (renews) renew_at_us_ = now_.monotonic_us + kPauseRenewal_us;
-  for (auto& [shard, part] : parts_) {
-    if (renews) notify(shard, ScanRequest::Kind::kRenew);
-    if (part.state != Part::State::kDue || now_.monotonic_us < part.ask_at_us) continue;
-    if (now_.monotonic_us >= part.heard_us + kScanSilenceMax_us) return scan_error(kScanSilenceError);
-    fetch(shard, part);
-  }
-  return Done{};
-}
-
-void ShardScans::fetch(ShardId shard, Part& part) {
-  part.state = Part::State::kAsked;
+// A request that is repeated finds its scan if the leader is the same.
+void ShardScans::fetch(ShardId shard, Part& part, std::uint64_t delay_us) {
   request_.scan = part.scan;
   const ScanRequest next_piece{.search = request_.search,
                                .scan = part.scan,
                                .offset = part.result.size(),
                                .term = part.term,
                                .serial = part.serial};
-  const auto finish = [arrivals = arrivals_, shard, scan = part.scan](std::optional<std::string_view> response) {
-    arrivals->push_back({shard, scan, std::optional<std::string>(response)});
+  part.reply = std::make_shared<std::optional<CallReply>>();
+  const std::weak_ptr<std::optional<CallReply>> awaited = part.reply;
+  const auto is_obsolete = [awaited, shard, &network = calls_.network()] {
+    return awaited.expired() || network.has_left(shard);
   };
-  network_.call(shard, ShardChannel::kSearch, store::encode(part.result.empty() ? request_ : next_piece),
-                kScanCallTimeout_us, finish);
+  calls_.repeat({.to = shard,
+                 .request = part.result.empty() ? request_ : next_piece,
+                 .timeout_us = kScanSilenceMax_us - std::min(kScanSilenceMax_us, calls_.now_us() - part.heard_us),
+                 .resend_us = kScanCallTimeout_us,
+                 .delay_us = delay_us,
+                 .reached = is_obsolete},
+                [awaited](const CallReply& reply) {
+                  if (const auto target = awaited.lock()) *target = reply;
+                });
 }
 
 // These requests may be lost, because a leader ends a pause and drops a scan by itself after a while.
 void ShardScans::notify(ShardId shard, ScanRequest::Kind kind) {
   const ScanRequest request{.kind = kind, .search = request_.search, .pauses_moves = kind == ScanRequest::Kind::kRenew};
-  network_.call(shard, ShardChannel::kSearch, store::encode(request), kPauseRenewal_us,
-                [](std::optional<std::string_view>) {});
+  calls_.send(
+      shard, request, [](const CallReply&) {}, kPauseRenewal_us);
 }
 
 std::uint64_t ShardScans::next_step_us() const {
-  if (!arrivals_->empty() || parts_.empty()) return 0;
-  std::uint64_t at_us = renew_at_us_;
-  for (const auto& [shard, part] : parts_) {
-    if (part.state == Part::State::kDue) at_us = std::min(at_us, part.ask_at_us);
-  }
-  return at_us;
+  const bool has_reply = std::ranges::any_of(parts_, [](const auto& one) { return one.second.has_reply(); });
+  return has_reply || parts_.empty() ? 0 : renew_at_us_;
 }
 
 std::vector<std::string> ShardScans::take_results() {

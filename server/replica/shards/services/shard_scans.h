@@ -10,8 +10,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "server/replica/host.h"
-#include "server/replica/shards/link/shard_network.h"
+#include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/shards/services/scan_messages.h"
 #include "server/search/request.h"
 
@@ -24,10 +23,10 @@ class ShardScans {
  public:
   static constexpr std::uint64_t kResultBytesMax = std::uint64_t{1} << 30;  // of all shards together
 
-  // `network` and `now` must outlive this object. `id` must be unique in the cluster, and `definition` is the digest of
-  // the definition with which `arguments` were parsed. `bytes_max` is the limit that maxmemory sets for the results.
-  ShardScans(ShardNetwork& network, const Time& now, std::string id, std::span<const std::string_view> arguments,
-             std::uint64_t definition, std::uint64_t bytes_max);
+  // `calls` must outlive this object. `id` must be unique in the cluster, and `definition` is the digest of the
+  // definition with which `arguments` were parsed. `bytes_max` is the limit that maxmemory sets for the results.
+  ShardScans(ShardCalls& calls, std::string id, std::span<const std::string_view> arguments, std::uint64_t definition,
+             std::uint64_t bytes_max);
   ShardScans(const ShardScans&) = delete;
   ShardScans& operator=(const ShardScans&) = delete;
 
@@ -44,42 +43,35 @@ class ShardScans {
  private:
   // What one shard has contributed to the current attempt.
   struct Part {
-    enum class State : std::uint8_t { kDue, kAsked, kComplete, kWithoutResult };
+    enum class State : std::uint8_t { kAsked, kComplete, kWithoutResult };
 
-    State state = State::kDue;
+    State state = State::kAsked;
     std::uint64_t scan = 0;
-    std::uint64_t ask_at_us = 0;
     std::uint64_t heard_us = 0;  // when the shard's leader last made progress
     std::uint64_t term = 0;
     std::uint64_t serial = 0;
     std::uint64_t size = 0;  // of the whole result
     store::SlotSet slots = {};
     std::string result = {};
+    // Receives the reply to the call in flight. The call may outlive this object, and is not repeated without it.
+    std::shared_ptr<std::optional<CallReply>> reply = {};
 
+    [[nodiscard]] bool has_reply() const { return reply != nullptr && reply->has_value(); }
     [[nodiscard]] bool ended() const { return state == State::kComplete || state == State::kWithoutResult; }
-  };
-  struct Arrival {
-    ShardId shard = store::kNoShard;
-    std::uint64_t scan = 0;
-    std::optional<std::string> response = {};  // not set if the call has timed out or lost its link
   };
 
   void begin_attempt(std::uint64_t delay_us);
   [[nodiscard]] Status repeat_attempt(std::string_view error);
-  [[nodiscard]] Status receive(Part& part, const std::optional<std::string>& bytes);
+  [[nodiscard]] Status receive(ShardId shard, Part& part);
   [[nodiscard]] Status add_piece(Part& part, const ScanResponse& piece);
   [[nodiscard]] Result<search::Progress> check_coverage(const store::SlotTable& table);
-  [[nodiscard]] Status send_due_requests();
-  void fetch(ShardId shard, Part& part);
+  void fetch(ShardId shard, Part& part, std::uint64_t delay_us);
   void notify(ShardId shard, ScanRequest::Kind kind);
 
-  ShardNetwork& network_;
-  const Time& now_;
+  ShardCalls& calls_;
   std::uint64_t bytes_max_;
   ScanRequest request_;  // for the beginning of a result
   std::map<ShardId, Part> parts_;
-  // The callbacks of the network may run after this object is gone.
-  std::shared_ptr<std::vector<Arrival>> arrivals_ = std::make_shared<std::vector<Arrival>>();
   std::uint64_t last_scan_ = 0;
   std::uint32_t failed_attempts_ = 0;
   std::uint64_t first_failure_us_ = 0;
