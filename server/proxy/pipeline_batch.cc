@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "server/proxy/node_protocol.h"
 #include "server/proxy/reply_scanner.h"
 
@@ -70,6 +71,7 @@ void PipelineBatch::adapt_to_reply(std::size_t reply_bytes) {
 
 bool PipelineBatch::finish() {
   const RequestGroup transaction = std::exchange(transaction_, {});
+  ensure(transaction.replies.size() == transaction.count, "a batch ends when each of its requests has a reply");
   std::string_view reply = transaction.replies.back();
   const bool has_run = reply.starts_with('*');
   if (members_.empty()) {

@@ -69,6 +69,7 @@ bool ProxiedConnection::can_hand_over() const {
 }
 
 ProxiedConnection::Handover ProxiedConnection::hand_over() {
+  ensure(can_hand_over(), "a client is handed over only between requests");
   Handover handover{requests_.substr(done_), std::exchange(to_client_, {}), answered_.take_reply_mode()};
   auto parser = resp::RequestParser::without_limits();
   if (!oldest_.retry_as.empty() && parser.parse(handover.requests) == resp::RequestParser::Outcome::kRequest) {

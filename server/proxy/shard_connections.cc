@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "resp/reply_reader.h"
 #include "resp/request.h"
 #include "server/proxy/node_protocol.h"
@@ -25,6 +26,7 @@ ProxiedConnection& ShardConnections::connection(ShardId shard) {
 }
 
 void ShardConnections::send(ShardId shard, RequestGroup& group, std::string_view requests, std::size_t count) {
+  ensure(count > 0, "requests that are awaited have a reply");
   Peer& peer = peers_.at(shard);
   peer.awaited.push_back({.group = &group, .replies = count});
   peer.proxied->from_client(requests);
@@ -60,6 +62,7 @@ void ShardConnections::take_reply(Peer& peer, std::string reply, Listener& liste
   if (--peer.awaited.front().replies == 0) peer.awaited.pop_front();
   if (awaited.group != nullptr) return listener.on_reply(*awaited.group, std::move(reply));
   if (!awaited.is_sync) return;
+  ensure(syncs_pending_ > 0, "each request that copies the state to a shard was counted");
   --syncs_pending_;
   failed_ = failed_ || reply.starts_with('-');
 }

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "base/check.h"
 #include "server/proxy/node_protocol.h"
 #include "server/proxy/request_kinds.h"
 
@@ -115,6 +116,13 @@ void ShardRouter::advance(std::uint64_t now_ms) {
   send_groups();
   deliver();
   close_if_finished();
+  check_invariants();
+}
+
+void ShardRouter::check_invariants() const {
+  ensure(next_ <= groups_.size() && in_flight_ <= groups_.size(), "a group is kept until the client has its replies");
+  ensure(!groups_.empty() || group_bytes_ == 0, "a group's bytes count only while it is kept");
+  ensure(exclusive_ == nullptr || in_flight_ <= 1, "an exclusive group is in flight alone");
 }
 
 // A client that deletes its own user gets the reply, although the other shards close its connections earlier.
@@ -270,6 +278,8 @@ bool ShardRouter::needs_id(const RequestGroup& group) const {
 }
 
 void ShardRouter::send(RequestGroup& group, ShardId shard) {
+  ensure(group.progress == Progress::kWaiting, "a group is sent again only after its replies have been examined");
+  ensure(exclusive_ == nullptr && !misrouted_, "no group overtakes an exclusive or a refused one");
   const ProxiedConnection& connection = connections_.connection(shard);
   if (in_flight_ == 0) may_be_blocked_ = false;
   if (needs_id(group)) ids_.assign(group, connection, groups_.size() > 1, now_ms_);
@@ -324,6 +334,7 @@ void ShardRouter::send_incomplete() {
 // ---- Replies
 
 void ShardRouter::on_reply(RequestGroup& group, std::string reply) {
+  ensure(group.progress == Progress::kSent && in_flight_ > 0, "a reply belongs to a group that is in flight");
   if (group.replies_to_skip > 0) {
     --group.replies_to_skip;
     return;

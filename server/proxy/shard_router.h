@@ -66,6 +66,7 @@ class ShardRouter final : private ShardConnections::Listener {
   void deliver();
   [[nodiscard]] bool awaits_change_of_users();
   void close_if_finished();
+  void check_invariants() const;
 
   ProxiedConnection& own_;
   ShardRoutes& routes_;
