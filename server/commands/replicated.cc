@@ -9,7 +9,7 @@
 #include "server/commands/effects.h"
 #include "server/commands/serialization.h"
 #include "server/commands/table/cluster.h"
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 #include "server/store/store.h"
 
 // The replication link (REPLICAOF) sends these in addition to the source's own commands:

@@ -6,8 +6,8 @@ target_link_libraries(proxied_connection PUBLIC warnings basics commands resp)
 
 # The routing of one client's requests to several shards, without sockets.
 add_library(proxy_routing
-  ordered_replies.cc pipeline_batch.cc request_groups.cc script_texts.cc shard_connections.cc shard_router.cc
-  shard_routes.cc write_ids.cc)
+  ordered_replies.cc pipeline_batch.cc request_groups.cc script_texts.cc shard_connections.cc request_router.cc
+  shard_directory.cc write_ids.cc)
 target_link_libraries(proxy_routing PUBLIC proxied_connection)
 
 # The proxy port: its thread, its listeners, and its connections to the nodes.

@@ -25,7 +25,7 @@ constexpr std::size_t kLongRun = 128;
 
 }  // namespace
 
-RequestGroup* PipelineBatch::begin(std::deque<RequestGroup>& groups, std::size_t first, const ShardRoutes& routes) {
+RequestGroup* PipelineBatch::begin(std::deque<RequestGroup>& groups, std::size_t first, const ShardDirectory& routes) {
   members_.clear();
   if (permission_ == Permission::kDenied) return nullptr;
   std::size_t reads = 0;

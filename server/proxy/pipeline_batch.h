@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "server/proxy/request_groups.h"
-#include "server/proxy/shard_routes.h"
+#include "server/proxy/shard_directory.h"
 
 namespace redraft::proxy {
 
@@ -14,7 +14,7 @@ namespace redraft::proxy {
 class PipelineBatch {
  public:
   // Returns the transaction to send in place of the groups from `first` on, or null if they are better sent one by one.
-  [[nodiscard]] RequestGroup* begin(std::deque<RequestGroup>& groups, std::size_t first, const ShardRoutes& routes);
+  [[nodiscard]] RequestGroup* begin(std::deque<RequestGroup>& groups, std::size_t first, const ShardDirectory& routes);
   [[nodiscard]] bool is(const RequestGroup& group) const { return &group == &transaction_; }
   // Distributes the transaction's reply. If it has not run, its groups are waiting again and will be sent one by one.
   // Returns false if the commands have run outside a transaction, which leaves their order unknown.

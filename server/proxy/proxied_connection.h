@@ -123,7 +123,7 @@ class ProxiedConnection {
   // Sends the next reads over the client's own connection, so that the leader does not close that connection as idle.
   void use_own_connection() { may_share_ = false; }
 
-  // ---- Several shards. A ShardRouter is then this object's client, and gets `outputs` instead of `to_client`.
+  // ---- Several shards. A RequestRouter is then this object's client, and gets `outputs` instead of `to_client`.
   struct Output {
     enum class Kind : std::uint8_t {
       kReply,  // the whole reply to one request

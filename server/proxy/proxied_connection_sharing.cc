@@ -1,5 +1,5 @@
 // The functions of ProxiedConnection that pass its requests to others: reads to a shared connection, and the whole
-// client to a ShardRouter.
+// client to a RequestRouter.
 
 #include <algorithm>
 #include <utility>

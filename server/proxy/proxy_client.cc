@@ -102,8 +102,8 @@ void ProxyClient::process() noexcept {
 
 void ProxyClient::route_if_sharded() {
   if (!upstream_.routes.sharded() || router_ || !own_.proxied().can_hand_over()) return;
-  router_ = std::make_unique<ShardRouter>(own_.proxied(), static_cast<ShardConnections::Sockets&>(*this),
-                                          upstream_.routes, make_write_ids(upstream_.loop), uv_now(upstream_.loop));
+  router_ = std::make_unique<RequestRouter>(own_.proxied(), static_cast<ShardConnections::Sockets&>(*this),
+                                            upstream_.routes, make_write_ids(upstream_.loop), uv_now(upstream_.loop));
 }
 
 void ProxyClient::hang_up() {

@@ -7,14 +7,14 @@
 
 #include "server/proxy/leader_link.h"
 #include "server/proxy/read_pool.h"
-#include "server/proxy/shard_router.h"
+#include "server/proxy/request_router.h"
 #include "server/proxy/stream.h"
 #include "server/proxy/upstream.h"
 
 namespace redraft::proxy {
 
 // One client of the proxy port: its socket, and its links to leaders. With one shard, the client's bytes go directly to
-// the only link. Once there are several, a ShardRouter stands in between.
+// the only link. Once there are several, a RequestRouter stands in between.
 class ProxyClient final : public Stream::Owner, private LeaderLink::Client, private ShardConnections::Sockets {
  public:
   ProxyClient(net::UniqueStream socket, ClientOrigin origin, Upstream& upstream, ReadPool& pool,
@@ -62,7 +62,7 @@ class ProxyClient final : public Stream::Owner, private LeaderLink::Client, priv
   Stream client_;
   LeaderLink own_;
   std::map<ShardId, std::unique_ptr<LeaderLink>> others_;
-  std::unique_ptr<ShardRouter> router_;
+  std::unique_ptr<RequestRouter> router_;
   std::size_t held_ = 0;  // this client's share of upstream_.held
   std::uint64_t began_ms_ = 0;
   bool scheduled_ = false;

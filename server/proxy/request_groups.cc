@@ -101,7 +101,8 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   group.has_transaction = group.has_transaction || in_transaction_;
   if (!in_transaction_ && (command.id == CommandId::kFtCursorRead || command.id == CommandId::kFtCursorDel)) {
     group.target = Target::kCursor;
-    group.slot = static_cast<std::uint32_t>(resp::parse_uint64(arguments[3]).value_or(0) % ShardRoutes::kCursorShards);
+    group.slot =
+        static_cast<std::uint32_t>(resp::parse_uint64(arguments[3]).value_or(0) % ShardDirectory::kCursorShards);
     group.exclusive = true;
     return true;
   }

@@ -10,7 +10,7 @@
 
 #include "resp/parser.h"
 #include "server/proxy/connection_state.h"
-#include "server/proxy/shard_routes.h"
+#include "server/proxy/shard_directory.h"
 
 namespace redraft::proxy {
 

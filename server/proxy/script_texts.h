@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/proxy/shard_routes.h"
+#include "server/proxy/shard_directory.h"
 
 namespace redraft::proxy {
 

@@ -10,7 +10,7 @@
 
 namespace redraft::proxy {
 
-ShardConnections::ShardConnections(ProxiedConnection& own, Sockets& sockets, const ShardRoutes& routes)
+ShardConnections::ShardConnections(ProxiedConnection& own, Sockets& sockets, const ShardDirectory& routes)
     : sockets_(sockets), routes_(routes) {
   peers_[kOwnShard].proxied = &own;
   spread_state(kOwnShard);

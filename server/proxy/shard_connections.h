@@ -10,7 +10,7 @@
 
 #include "server/proxy/proxied_connection.h"
 #include "server/proxy/request_groups.h"
-#include "server/proxy/shard_routes.h"
+#include "server/proxy/shard_directory.h"
 
 namespace redraft::proxy {
 
@@ -34,7 +34,7 @@ class ShardConnections {
   };
 
   // `own` is the connection to the shard of the proxy's node. It must have been handed over.
-  ShardConnections(ProxiedConnection& own, Sockets& sockets, const ShardRoutes& routes);
+  ShardConnections(ProxiedConnection& own, Sockets& sockets, const ShardDirectory& routes);
 
   // Opens the connection if necessary. Nothing may be sent while `syncing` is true.
   ProxiedConnection& connection(ShardId shard);
@@ -81,7 +81,7 @@ class ShardConnections {
   [[nodiscard]] bool is_wanted_message(std::string_view push) const;
 
   Sockets& sockets_;
-  const ShardRoutes& routes_;
+  const ShardDirectory& routes_;
   std::map<ShardId, Peer> peers_;
   // The shard that has all subscriptions. The others have only those that can match keyspace events.
   std::optional<ShardId> subscriber_;

@@ -10,7 +10,7 @@
 
 #include "server/net/connector.h"
 #include "server/net/shared_settings.h"
-#include "server/proxy/shard_routes.h"
+#include "server/proxy/shard_directory.h"
 #include "server/proxy/stream.h"
 
 namespace redraft::proxy {
@@ -38,7 +38,7 @@ struct Upstream {
   std::optional<KnownLeader> leader;  // unset while this node knows no leader
   bool node_is_busy = false;  // this process's node has not answered LeaderWatch for a while, so `leader` may be old
   const net::SharedSettings& settings;
-  ShardRoutes routes = {};
+  ShardDirectory routes = {};
   std::vector<ProxyClient*> scheduled = {};  // clients that had events in this event loop iteration
 };
 

@@ -17,7 +17,7 @@
 #include "server/commands/rdb/values.h"
 #include "server/redis_link/restore_command.h"
 #include "server/redis_link/search_commands.h"
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 
 namespace redraft::redis_link {
 namespace {
@@ -192,7 +192,7 @@ void AppendOnlyFile::finish_replay() {
     rdb::put_string(pending.value, library.code);
     pending_.push_back(std::move(pending));
   }
-  for (const std::vector<std::string>& command : search::catalog_commands(store_)) {
+  for (const std::vector<std::string>& command : search::registry_commands(store_)) {
     const rdb::IndexRecord record = rdb::read_search_field(rdb::encode_command(command));
     PendingItem& pending = pending_.emplace_back();
     pending.item.kind = RdbItem::Kind::kIndex;

@@ -69,8 +69,8 @@ struct Statistics {
   bool last_save_ok = true;
   bool save_in_progress = false;
   bool save_has_clients = false;  // the save in progress is for SAVE, and not in the background
-  bool save_scheduled = false;    // DumpFile starts a save as soon as none is in progress
-  bool save_cancelled = false;    // BGSAVE CANCEL: DumpFile ends the save in progress
+  bool save_scheduled = false;    // RdbSaver starts a save as soon as none is in progress
+  bool save_cancelled = false;    // BGSAVE CANCEL: RdbSaver ends the save in progress
   std::uint64_t saves = 0;
   std::uint64_t consecutive_save_failures = 0;
   std::uint64_t peak_memory = 0;

@@ -18,6 +18,6 @@ target_link_libraries(search
   PUBLIC json search_expressions search_rows search_vector store
   PRIVATE ${STEMMER_LIBRARY} ${UTF8PROC_LIBRARY})
 
-# The replicated catalog of definitions, and the indexes that a node derives from it.
-add_library(search_indexes catalog.cc indexes.cc)
+# The replicated registry of definitions, and the indexes that a node derives from it.
+add_library(search_indexes registry.cc indexes.cc)
 target_link_libraries(search_indexes PUBLIC search store)

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/out_of_memory.h"
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 #include "server/search/syntax.h"
 #include "server/store/store.h"
 
@@ -35,14 +35,14 @@ std::size_t Indexes::NameHash::operator()(const std::string& name) const {
 
 void Indexes::attach(store::Store& store) {
   store_ = &store;
-  adopt_catalog();
+  adopt_registry();
   rebuild_all();
 }
 
-// ---- The catalog
+// ---- The registry
 
-void Indexes::adopt_catalog() {
-  catalog_changes_ = store_->search_record_changes();
+void Indexes::adopt_registry() {
+  registry_changes_ = store_->search_record_changes();
   std::map<std::string, Entry, std::less<>> before = std::exchange(entries_, {});
   for_each_index(*store_, [&](std::string_view name, std::string_view stored) {
     if (const auto same = before.find(name); same != before.end() && same->second.stored == stored) {
@@ -241,7 +241,7 @@ void Indexes::catch_up() {
   if (store_ == nullptr) return;
   // A failed allocation would leave an index that silently lacks a key.
   const OnOutOfMemory no_recovery(OnOutOfMemory::kAbort);
-  if (catalog_changes_ != store_->search_record_changes()) adopt_catalog();
+  if (registry_changes_ != store_->search_record_changes()) adopt_registry();
   if (all_keys_changed_ || (all_suspended_ && !record_->has_crashes())) rebuild_all();
   if (!changed_.empty()) {
     for (const std::string* const name : change_order_) update(*name);

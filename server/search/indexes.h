@@ -22,7 +22,7 @@
 
 namespace redraft::search {
 
-// This node's search indexes, one for each definition in the store's catalog. They are derived from the store, and
+// This node's search indexes, one for each definition in the store's registry. They are derived from the store, and
 // nothing replicated depends on them. The store's hook only notes the names of changed keys, and `catch_up` indexes
 // them. Work that grows with the keyspace, such as building and freeing an index, is left to `work`.
 class Indexes final : private store::KeyObserver {
@@ -48,7 +48,7 @@ class Indexes final : private store::KeyObserver {
   // Starts to follow `store`, and rebuilds all indexes. The previous store is not touched, and must not change again.
   // `store` must not change after this object is destroyed.
   void attach(store::Store& store);
-  // Adopts the changes of the catalog and of single keys. Call it between commands. It yields to the breather.
+  // Adopts the changes of the registry and of single keys. Call it between commands. It yields to the breather.
   void catch_up();
 
   [[nodiscard]] bool work_is_left() const { return building() || !garbage_.empty(); }
@@ -69,7 +69,7 @@ class Indexes final : private store::KeyObserver {
 
  private:
   struct Entry {
-    std::string stored;            // the definition as the catalog has it
+    std::string stored;            // the definition as the registry has it
     std::unique_ptr<Index> index;  // null if the definition is unreadable
     std::uint64_t definition_id = 0;
     std::uint64_t index_id = 0;
@@ -90,7 +90,7 @@ class Indexes final : private store::KeyObserver {
   void slots_change(const store::SlotSet& slots) override;
   void database_changes() override { all_keys_changed_ = true; }
 
-  void adopt_catalog();
+  void adopt_registry();
   void list_prefixes();
   void rebuild_all();
   void abandon(Entry& entry);
@@ -120,7 +120,7 @@ class Indexes final : private store::KeyObserver {
   std::map<std::string, Entry, std::less<>> entries_;
   std::map<std::string, std::vector<Entry*>, std::less<>> by_prefix_;
   std::vector<std::size_t> prefix_sizes_;  // sorted, without duplicates
-  std::uint64_t catalog_changes_ = 0;      // the store's count when the catalog was last adopted
+  std::uint64_t registry_changes_ = 0;     // the store's count when the registry was last adopted
   std::uint64_t last_id_ = 0;
 
   Names changed_ = Names(0, NameHash{0});

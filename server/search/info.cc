@@ -56,7 +56,7 @@ class InfoScan final : public Scan {
 
  private:
   DocumentId seen_id_ = 0;
-  Encoder result_;
+  RowEncoder result_;
 };
 
 // Writes a map whose size is not known in advance, and ends it when it is destroyed.
@@ -173,7 +173,7 @@ class InfoMerge final : public Merge {
 
   Result<Progress> advance(std::size_t /*steps*/) override {
     for (const std::string& result : std::exchange(results_, {})) {
-      Decoder decoder(result);
+      RowDecoder decoder(result);
       for (std::uint64_t* total : totals_.all()) *total += decoder.count();
       const std::string_view reason = decoder.string();
       const std::string_view key = decoder.string();

@@ -11,7 +11,7 @@ class Store;
 
 namespace redraft::search {
 
-// An option of FT.CONFIG. The catalog stores those that differ from their defaults.
+// An option of FT.CONFIG. The registry stores those that differ from their defaults.
 struct Option {
   std::string_view name;
   std::int64_t initial = 0;

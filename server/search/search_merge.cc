@@ -30,7 +30,7 @@ class SearchMerge final : public Merge {
       if (!decoder_.at_end()) {
         if (!read_row(steps)) return malformed_partial_result();
       } else if (next_result_ < results_.size()) {
-        decoder_ = Decoder(results_[next_result_++]);
+        decoder_ = RowDecoder(results_[next_result_++]);
         total_ += std::min<std::uint64_t>(decoder_.count(), std::uint64_t{1} << 48);
         skipped_ += std::min<std::uint64_t>(decoder_.count(), command_.offset);
         if (!decoder_.ok()) return malformed_partial_result();
@@ -81,7 +81,7 @@ class SearchMerge final : public Merge {
     row.score = decoder_.number();
     row.distance = decoder_.number();
     row.content = decoder_.string();
-    Decoder content(row.content);
+    RowDecoder content(row.content);
     for (; !content.at_end(); ++row.field_count) {
       static_cast<void>(content.string());
       static_cast<void>(content.string());
@@ -135,7 +135,7 @@ class SearchMerge final : public Merge {
     if (begin(command_.with_sort_keys, "sortkey")) write_sort_key(reply, row.rank);
     if (begin(command_.with_content, "extra_attributes")) {
       reply.map(row.field_count);
-      for (Decoder content(row.content); !content.at_end();) reply.bulk(content.string());
+      for (RowDecoder content(row.content); !content.at_end();) reply.bulk(content.string());
     }
   }
 
@@ -148,7 +148,7 @@ class SearchMerge final : public Merge {
   const SearchCommand& command_;
   std::vector<std::string> results_;
   std::size_t next_result_ = 0;
-  Decoder decoder_{std::string_view()};
+  RowDecoder decoder_{std::string_view()};
   std::uint64_t total_ = 0;
   std::uint64_t skipped_ = 0;  // the rows before the first one of `sorted_`
   // Rows move through these three in order. Without KNN they skip the first.

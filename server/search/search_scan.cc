@@ -146,7 +146,7 @@ class SearchScan final : public Scan, private HitSink {
   std::string load_row(const BestHits::Entry& entry) {
     const store::Key* key = find_key(entry.rank.key);
     if (key == nullptr) return {};
-    Encoder row;
+    RowEncoder row;
     store::Steps steps(work_.breather);
     const auto append = [&](std::string_view name, std::string_view value) {
       check_size(row.size() + name.size() + value.size());
@@ -195,7 +195,7 @@ class SearchScan final : public Scan, private HitSink {
   std::uint64_t total_ = 0;
   const store::Store* store_ = nullptr;
   LoadWork work_;
-  Encoder result_;
+  RowEncoder result_;
 };
 
 }  // namespace

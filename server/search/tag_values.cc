@@ -72,7 +72,7 @@ class TagValuesScan final : public Scan {
   std::optional<std::string> last_copied_;
   std::set<std::string> tags_;
   std::size_t bytes_ = 0;
-  Encoder result_;
+  RowEncoder result_;
 };
 
 // Merges the sorted lists of the shards into the items of the reply, which are the same in both protocols.
@@ -111,7 +111,7 @@ class TagValuesMerge final : public Merge {
   }
 
   std::vector<std::string> results_;
-  std::vector<Decoder> decoders_;
+  std::vector<RowDecoder> decoders_;
   std::set<std::pair<std::string_view, std::size_t>> heads_;  // the next tag of each shard
   bool is_sound_ = true;
   std::string_view last_;

@@ -309,7 +309,7 @@ class Store {
   [[nodiscard]] std::uint64_t setting_number(std::string_view name, std::uint64_t otherwise) const;
   void set_setting(std::string_view name, std::string_view value);
 
-  // ---- The records of search/catalog.h. They are stored as settings whose names begin with kSearchRecord.
+  // ---- The records of search/registry.h. They are stored as settings whose names begin with kSearchRecord.
   static constexpr std::string_view kSearchRecord = "search:";
   // The view is valid until the next change of a record.
   [[nodiscard]] std::optional<std::string_view> search_record(std::string_view name) const;

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "server/commands/glob.h"
-#include "server/search/catalog.h"
 #include "server/search/definition.h"
+#include "server/search/registry.h"
 
 namespace redraft::commands {
 namespace {

@@ -1,4 +1,4 @@
-// The FT.* commands that change the catalog. They run on every node, and do not use the derived indexes.
+// The FT.* commands that change the registry. They run on every node, and do not use the derived indexes.
 
 #include "server/commands/search/changes.h"
 #include "server/commands/regex.h"
@@ -10,9 +10,9 @@
 #include "server/commands/keyspace.h"
 #include "server/commands/search/prepared_search.h"
 #include "server/commands/table/search.h"
-#include "server/search/catalog.h"
 #include "server/search/definition.h"
 #include "server/search/key_rules.h"
+#include "server/search/registry.h"
 #include "server/search/schema_check.h"
 
 namespace redraft::commands {
@@ -83,10 +83,10 @@ std::optional<std::vector<std::string>> create_without_skip(Context& context) {
   return search::create_arguments(*definition);
 }
 
-// Changes the catalog and replies. Returns false if the reply is an error.
+// Changes the registry and replies. Returns false if the reply is an error.
 bool apply_index_change(Context& context, search::Arguments command) {
   Status status = check_search_database(context.db, *context.command);
-  if (status) status = search::change_catalog(context.store, command);
+  if (status) status = search::change_registry(context.store, command);
   if (!status) {
     context.reply.error(status.error().message);
     return false;

@@ -13,7 +13,7 @@ class Store;
 
 namespace redraft::commands {
 
-// Returns true for the FT.* commands that change the catalog of indexes.
+// Returns true for the FT.* commands that change the registry of indexes.
 [[nodiscard]] inline bool changes_indexes(const Command& command) {
   return (command.categories & kSearchCategory) != 0 && command.is(kWrite);
 }

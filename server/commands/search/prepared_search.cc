@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "server/commands/transient_memory.h"
-#include "server/search/catalog.h"
 #include "server/search/explain.h"
 #include "server/search/options.h"
+#include "server/search/registry.h"
 
 namespace redraft::commands {
 namespace {

@@ -11,8 +11,8 @@
 #include "server/commands/search/prepared_search.h"
 #include "server/commands/table/search.h"
 #include "server/commands/transient_memory.h"
-#include "server/search/catalog.h"
 #include "server/search/options.h"
+#include "server/search/registry.h"
 #include "server/store/store.h"
 
 namespace redraft::commands {

@@ -2,7 +2,7 @@
 add_library(clients
   administration.cc all_shards.cc applied_replies.cc backpressure.cc backup_locks.cc blocked_clients.cc blocked_reads.cc
   blocking_request.cc client_input.cc client_output.cc client_pause.cc clients.cc closer.cc command_names.cc
-  config_sync.cc cross_shard_commands.cc cross_shard_plan.cc cross_shard_waits.cc dispatcher.cc dump_file.cc events.cc
+  config_sync.cc cross_shard_commands.cc cross_shard_plan.cc cross_shard_waits.cc dispatcher.cc rdb_saver.cc events.cc
   forwarded_changes.cc idempotency.cc inner_runs.cc key_router.cc leader_wait.cc local_commands.cc lost_writes.cc
   memory_admission.cc migrations.cc min_replicas.cc prefetching.cc proposer.cc proxied_clients.cc read_runner.cc
   read_waits.cc reads.cc redirects.cc redis_replicas.cc refusals.cc relay.cc reply_order.cc request_encoding.cc

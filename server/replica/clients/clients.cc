@@ -133,11 +133,11 @@ void Clients::push_events() {
   events_.detect_isolation();
   if (tracking_.any()) tracking_.broadcast();
   redis_replicas_.turn();
-  dump_file_.turn();
+  rdb_saver_.turn();
 }
 
 std::uint64_t Clients::next_step_us() const {
-  const bool polls = redis_replicas_.busy() || dump_file_.polls() || memory_.any_waiting();
+  const bool polls = redis_replicas_.busy() || rdb_saver_.polls() || memory_.any_waiting();
   std::uint64_t next_us = std::min(leader_wait_.next_step_us(), proxied_.next_step_us());
   if (state_.store() != nullptr && state_.store()->shards().active() && !group_.diverged()) {
     const std::uint64_t shards_us = std::min(commit_protocol_.next_step_us(), cross_shard_.next_step_us());
@@ -257,11 +257,11 @@ void Clients::state_replaced() {
 
 void Clients::snapshot_over(const std::optional<Error>& error) {
   redis_replicas_.snapshot_done(error.has_value());
-  dump_file_.snapshot_over(error);
+  rdb_saver_.snapshot_over(error);
 }
 
 void Clients::dumped(const BulkDone& done) {
-  done.kind == BulkRequest::Kind::kDumpFile ? dump_file_.written(done) : redis_replicas_.dumped(done);
+  done.kind == BulkRequest::Kind::kDumpFile ? rdb_saver_.written(done) : redis_replicas_.dumped(done);
 }
 
 void Clients::denied(std::uint32_t db, const commands::Command& command, Arguments arguments, std::string_view where) {

@@ -20,7 +20,6 @@
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/config_sync.h"
 #include "server/replica/clients/dispatcher.h"
-#include "server/replica/clients/dump_file.h"
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/forwarded_changes.h"
 #include "server/replica/clients/idempotency.h"
@@ -32,6 +31,7 @@
 #include "server/replica/clients/min_replicas.h"
 #include "server/replica/clients/proposer.h"
 #include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/rdb_saver.h"
 #include "server/replica/clients/read_runner.h"
 #include "server/replica/clients/read_waits.h"
 #include "server/replica/clients/reads.h"
@@ -122,11 +122,11 @@ class Clients final : public GroupClients {
            cross_shard_.waits().unblock(session, with_error);
   }
   void reset(Session& session);
-  [[nodiscard]] bool awaits_snapshot() const { return dump_file_.has_clients() || redis_replicas_.awaits_snapshot(); }
+  [[nodiscard]] bool awaits_snapshot() const { return rdb_saver_.has_clients() || redis_replicas_.awaits_snapshot(); }
 
   [[nodiscard]] Sessions& sessions() { return sessions_; }
   [[nodiscard]] Users& users() { return users_; }
-  [[nodiscard]] DumpFile& dump_file() { return dump_file_; }
+  [[nodiscard]] RdbSaver& dump_file() { return rdb_saver_; }
   [[nodiscard]] ConfigSync& config_sync() { return config_sync_; }
   [[nodiscard]] PubSub& pubsub() { return pubsub_; }
   [[nodiscard]] Pushes& pushes() { return pushes_; }
@@ -234,7 +234,7 @@ class Clients final : public GroupClients {
   ClientOutput output_;
   const ClientServices services_;
   ConfigSync config_sync_{settings_, host_, group_, services_.peers, users_, self_, now_};
-  DumpFile dump_file_{group_, host_, settings_, statistics_, now_};
+  RdbSaver rdb_saver_{group_, host_, settings_, statistics_, now_};
   RunningCommand running_;
   Closer closer_{services_};
 

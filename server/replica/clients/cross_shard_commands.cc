@@ -15,7 +15,7 @@
 #include "server/replica/shards/commit/whole_shards.h"
 #include "server/replica/state/borrowed_keys.h"
 #include "server/replica/state/map_records.h"
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 
 namespace redraft::replica {
 

@@ -6,8 +6,8 @@
 
 #include "resp/number.h"
 #include "server/commands/letter_case.h"
-#include "server/search/catalog.h"
 #include "server/search/options.h"
+#include "server/search/registry.h"
 
 namespace redraft::replica {
 namespace {

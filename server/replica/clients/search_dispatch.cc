@@ -6,7 +6,7 @@
 
 #include "server/commands/search/changes.h"
 #include "server/replica/state/search_changes.h"
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 
 namespace redraft::replica {
 

@@ -8,7 +8,7 @@
 #include "server/commands/rdb/search_indexes.h"
 #include "server/replica/disk/snapshot_files.h"
 #include "server/replica/version.h"
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 #include "snapshot/snapshot_directory.h"
 
 namespace redraft::replica {
@@ -47,7 +47,7 @@ void SnapshotDump::begin() {
   if (form_ != Form::kFunctions) {
     if (keys_.has(store::Type::kJson)) file_.aux_field(rdb::kModuleField, "ReJSON");
     if (keys_.has(store::Type::kBloom)) file_.aux_field(rdb::kModuleField, "bf");
-    for (const std::vector<std::string>& command : search::catalog_commands(store)) {
+    for (const std::vector<std::string>& command : search::registry_commands(store)) {
       file_.aux_field(rdb::kSearchField, rdb::encode_command(command));
     }
   }

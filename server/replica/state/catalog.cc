@@ -9,7 +9,7 @@
 #include "server/replica/state/map_records.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/replies.h"
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 
 namespace redraft::replica {
 namespace {
@@ -95,7 +95,7 @@ Catalog Catalog::of(const store::Store& store, CatalogVersion version, bool with
   for (const auto& [name, user] : store.users()) catalog.users.push_back({name, user.id, user.rules});
   if (!with_scripts) return catalog;
   store.scripts().encode(catalog.scripts);
-  catalog.indexes = search::encode_catalog(store);
+  catalog.indexes = search::encode_registry(store);
   return catalog;
 }
 
@@ -163,7 +163,7 @@ void adopt_catalog(commands::Context& context, commands::AclUsers& users, Replie
     if (auto scripts = decode_catalog_scripts(catalog->scripts)) {
       store.scripts() = *std::move(scripts);
       // If this release cannot read the definitions, searches report that the shards disagree once it has slots.
-      static_cast<void>(search::replace_catalog(store, catalog->indexes));
+      static_cast<void>(search::replace_registry(store, catalog->indexes));
     }
   } else if (home_shard(store.shards()) == store.shards().self) {
     return;  // a late copy from the previous home

@@ -48,7 +48,7 @@ struct Catalog {
   std::vector<std::pair<std::string, std::string>> settings = {};
   std::vector<User> users = {};
   std::string scripts = {};  // encoded store::Scripts; only a shard that joins or is reattached adopts them
-  std::string indexes = {};  // the definitions of search indexes (search/catalog.h), which go with `scripts`
+  std::string indexes = {};  // the definitions of search indexes (search/registry.h), which go with `scripts`
 
   [[nodiscard]] static Catalog of(const store::Store& store, CatalogVersion version, bool with_scripts = false);
   void fields(auto& codec) { codec(version, settings, users, scripts, store::if_set(indexes)); }

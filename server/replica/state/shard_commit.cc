@@ -11,7 +11,7 @@
 #include "server/replica/state/shard_entries.h"
 #include "server/replica/state/split_replies.h"
 #include "server/replica/state/state_machine.h"
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 
 namespace redraft::replica {
 

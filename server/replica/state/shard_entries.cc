@@ -11,7 +11,7 @@
 #include "server/commands/shard_access.h"
 #include "server/replica/state/map_records.h"
 #include "server/replica/state/state_machine.h"
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 
 namespace redraft::replica {
 
@@ -227,7 +227,7 @@ Status ShardEntries::adopt_slots(const PartWork& work, const store::Lock& lock) 
   // lock keeps its own: the lock may be for a change that the source has already applied. Unreadable definitions make
   // searches fail, but lose no slots.
   if (shards().slots.served().empty() && !shards().locks.blocks_any()) {
-    static_cast<void>(search::replace_catalog(*state_.store(), work.values));
+    static_cast<void>(search::replace_registry(*state_.store(), work.values));
   }
   state_.store()->adopt_staged_slots(lock.slots);
   for (std::size_t i = 0; i < slots.size(); ++i) shards().slots.serve(slots[i], work.epochs[i], state_.applied().value);
@@ -248,7 +248,7 @@ StepOutcome ShardEntries::hand_over(commands::Context& context, const ShardStep&
   job->updated_ms = applied_wall_ms(*state_.store());
   if (job->remaining.empty()) job->state = store::MoveJob::State::kSuccess;
 
-  PartWork work{.kind = PartWork::Kind::kSlots, .values = search::encode_catalog(*state_.store())};
+  PartWork work{.kind = PartWork::Kind::kSlots, .values = search::encode_registry(*state_.store())};
   for (const std::uint32_t slot : slots.slots()) work.epochs.push_back(shards().slots.at(slot).epoch);
   record_decision(step.id, {.parts = {{job->target, {step.index, store::encode(work)}}}});
 

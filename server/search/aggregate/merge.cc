@@ -68,7 +68,7 @@ class RowMerge final : public Merge {
       --results_read_;
       return true;
     }
-    Decoder decoder(record->payload);
+    RowDecoder decoder(record->payload);
     Row row = decoder.row();
     budget_.charge(2 + row.size(), record->payload.size());
     if (!decoder.ok() || !decoder.at_end() || row.size() != plan_.scan_width) budget_.fail(kMalformedResult);

@@ -7,7 +7,7 @@
 namespace redraft::search::aggregate {
 
 void PartialWriter::add(DocumentId id, std::string_view sort_key, std::string_view row) {
-  Encoder entry;
+  RowEncoder entry;
   entry.count(id);
   entry.string(sort_key);
   entry.string(row);
@@ -57,8 +57,8 @@ PartialReader::PartialReader(std::string_view bytes, Budget& budget) : budget_(b
     budget.fail(kMalformedResult);
     return;
   }
-  rows_ = Decoder(bytes.substr(0, rows_size_));
-  removals_ = Decoder(bytes.substr(rows_size_));
+  rows_ = RowDecoder(bytes.substr(0, rows_size_));
+  removals_ = RowDecoder(bytes.substr(rows_size_));
 }
 
 bool PartialReader::read_into(Sorter& rows) {

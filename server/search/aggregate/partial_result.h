@@ -32,7 +32,7 @@ class PartialWriter {
 
   std::string rows_;
   std::string larger_;  // a prefix of rows_ in the buffer that will replace it
-  Encoder removals_;
+  RowEncoder removals_;
 };
 
 inline constexpr std::string_view kMalformedResult = "ERR A shard sent a malformed result for the aggregation";
@@ -48,8 +48,8 @@ class PartialReader {
 
  private:
   Budget& budget_;
-  Decoder rows_{std::string_view()};
-  Decoder removals_{std::string_view()};
+  RowDecoder rows_{std::string_view()};
+  RowDecoder removals_{std::string_view()};
   std::uint64_t rows_size_ = 0;
   std::uint64_t total_ = 0;
   std::map<DocumentId, std::uint64_t> removed_;  // the offset of each id's last removal

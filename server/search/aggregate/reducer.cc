@@ -130,7 +130,7 @@ class Sorting final : public Reducer {
     if (reduce_.kind == Kind::kQuantile) {
       if (!record) return reset(Value());
       const double rank = std::ceil(reduce_.parameter * static_cast<double>(sorter_.size()));
-      if (++count_ >= rank) return reset(Decoder(record->payload).value());
+      if (++count_ >= rank) return reset(RowDecoder(record->payload).value());
       return std::nullopt;
     }
     if (!record || (reduce_.kind == Kind::kSample && count_ >= reduce_.parameter)) {
@@ -139,7 +139,7 @@ class Sorting final : public Reducer {
     if (std::exchange(previous_key_, record->key) == record->key) return std::nullopt;
     ++count_;
     if (reduce_.kind != Kind::kCountDistinct) {
-      const std::size_t bytes = items_.emplace_back(Decoder(record->payload).value()).memory();
+      const std::size_t bytes = items_.emplace_back(RowDecoder(record->payload).value()).memory();
       budget_.charge(1, bytes);
       budget_.hold(bytes);
       budget_.check_row_size(item_bytes_ += bytes);
@@ -156,7 +156,7 @@ class Sorting final : public Reducer {
     } else {
       append_sort_key(key, value);
     }
-    Encoder payload;
+    RowEncoder payload;
     if (reduce_.kind != Kind::kCountDistinct) payload.value(value);
     sorter_.add({key, payload.take()});
   }

@@ -110,7 +110,7 @@ class RowScan final : public Scan, private HitSink {
     if (first_rows_) ++total_;
     if (first_rows_ && !first_rows_->wants(sort_key)) return;
 
-    Encoder encoded;
+    RowEncoder encoded;
     encoded.row(row);
     budget_.charge(2, sort_key.size() + encoded.size());
     if (first_rows_) return first_rows_->add(hit.id, std::move(sort_key), encoded.take());

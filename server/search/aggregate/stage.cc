@@ -62,7 +62,7 @@ class CountStage final : public Stage {
 };
 
 Row decode_held_row(std::string_view payload, Budget& budget) {
-  Row row = Decoder(payload).row();
+  Row row = RowDecoder(payload).row();
   budget.charge(2 + row.size(), payload.size());
   return row;
 }
@@ -75,7 +75,7 @@ class SortStage final : public Stage {
   void push(Row row) override {
     std::string key = step_.key_of(row);
     append_position(key, sorter_.size());
-    Encoder payload;
+    RowEncoder payload;
     payload.row(row);
     sorter_.add({key, payload.take()});
   }
@@ -113,7 +113,7 @@ class GroupStage final : public Stage {
     std::vector<std::size_t> choices(step_.slots.size());
     do {
       std::string key;
-      Encoder payload;
+      RowEncoder payload;
       payload.count(step_.slots.size() + inputs_.size());
       for (std::size_t i = 0; i < choices.size(); ++i) {
         const Value& value = row.at(step_.slots[i]);

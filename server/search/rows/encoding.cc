@@ -7,38 +7,38 @@
 
 namespace redraft::search {
 
-void Encoder::count(std::uint64_t count) {
+void RowEncoder::count(std::uint64_t count) {
   char text[kVarintMax];
   bytes_.append(text, static_cast<std::size_t>(put_varint(text, count) - text));
 }
 
-void Encoder::number(double number) {
+void RowEncoder::number(double number) {
   append_little(bytes_, number);
 }
 
-void Encoder::string(std::string_view string) {
+void RowEncoder::string(std::string_view string) {
   count(string.size());
   bytes_.append(string);
 }
 
-void Encoder::value(const Value& value) {
+void RowEncoder::value(const Value& value) {
   bytes_.push_back(static_cast<char>(value.kind()));
   if (value.is_number()) number(value.number());
   if (value.is_string()) string(value.string());
   if (value.is_array()) row(value.array());
 }
 
-void Encoder::row(const Row& row) {
+void RowEncoder::row(const Row& row) {
   count(row.size());
   for (const Value& item : row) value(item);
 }
 
-void Decoder::reject() {
+void RowDecoder::reject() {
   ok_ = false;
   rest_ = {};
 }
 
-std::string_view Decoder::take(std::uint64_t size) {
+std::string_view RowDecoder::take(std::uint64_t size) {
   if (size > rest_.size()) {
     reject();
     return {};
@@ -48,30 +48,30 @@ std::string_view Decoder::take(std::uint64_t size) {
   return bytes;
 }
 
-std::uint64_t Decoder::count() {
+std::uint64_t RowDecoder::count() {
   std::uint64_t result = 0;
   if (take_varint(rest_, result)) return result;
   reject();
   return 0;
 }
 
-std::size_t Decoder::item_count() {
+std::size_t RowDecoder::item_count() {
   const std::uint64_t items = count();
   if (items <= rest_.size()) return items;
   reject();
   return 0;
 }
 
-double Decoder::number() {
+double RowDecoder::number() {
   const std::string_view bytes = take(sizeof(double));
   return ok_ ? load_little<double>(bytes.data()) : 0;
 }
 
-std::string_view Decoder::string() {
+std::string_view RowDecoder::string() {
   return take(count());
 }
 
-Value Decoder::nested_value(std::size_t depth) {
+Value RowDecoder::nested_value(std::size_t depth) {
   const std::string_view tag = take(1);
   if (!ok_) return {};
   const auto kind = static_cast<Value::Kind>(tag[0]);
@@ -82,7 +82,7 @@ Value Decoder::nested_value(std::size_t depth) {
   return {};
 }
 
-Row Decoder::values(std::size_t depth) {
+Row RowDecoder::values(std::size_t depth) {
   constexpr std::size_t kReservedMax = 1024;  // a corrupt count must not cause a large allocation
   const std::size_t items = item_count();
   Row result;

@@ -11,7 +11,7 @@ namespace redraft::search {
 
 // Builds a partial result (request.h). A count is a varint, a number is a little-endian double, and a string is a count
 // and bytes. A value is its Kind as one byte and its contents. An array or a row is a count and that many values.
-class Encoder {
+class RowEncoder {
  public:
   void count(std::uint64_t count);
   void number(double number);
@@ -26,11 +26,11 @@ class Encoder {
   std::string bytes_;
 };
 
-// Reads what an Encoder wrote, and accepts any bytes. After the first malformed item, `ok` is false and every function
-// returns zero or an empty result, so a caller may check once for each row. The bytes must outlive the decoder.
-class Decoder {
+// Reads what a RowEncoder wrote, and accepts any bytes, which must outlive it. After the first malformed item, `ok` is
+// false and every function returns zero or an empty result, so a caller may check once for each row.
+class RowDecoder {
  public:
-  explicit Decoder(std::string_view bytes) : rest_(bytes) {}
+  explicit RowDecoder(std::string_view bytes) : rest_(bytes) {}
 
   [[nodiscard]] std::uint64_t count();
   // Reads the count of the items that follow, and fails if fewer bytes than items are left.

@@ -1,10 +1,10 @@
-// The catalog, and the changes to a store that no client's command makes: staged databases and moving slots.
+// The registry, and the changes to a store that no client's command makes: staged databases and moving slots.
 
 #include "server/search/indexes.h"
 
 #include "base/random.h"
-#include "server/search/catalog.h"
 #include "server/search/index_data.h"
+#include "server/search/registry.h"
 #include "server/store/store.h"
 #include "tests/replica/search/replies.h"
 
@@ -13,7 +13,7 @@ namespace {
 
 Status change(store::Store& store, const std::string& line) {
   const std::vector<std::string> words = testing::words_of(line);
-  return change_catalog(store, std::vector<std::string_view>(words.begin(), words.end()));
+  return change_registry(store, std::vector<std::string_view>(words.begin(), words.end()));
 }
 
 class DerivedIndexes : public ::testing::Test {
@@ -87,21 +87,21 @@ TEST_F(DerivedIndexes, KeysThatChangeDuringABuildAreIndexed) {
   EXPECT_EQ(indexes_.memory(), 0U);
 }
 
-TEST_F(DerivedIndexes, ACatalogIsCopiedAsBytesOrAsCommands) {
+TEST_F(DerivedIndexes, ARegistryIsCopiedAsBytesOrAsCommands) {
   ASSERT_TRUE(change(store_, "FT.ALTER i SCHEMA ADD n NUMERIC SORTABLE").ok());
   ASSERT_TRUE(change(store_, "FT.ALIASADD a i").ok());
-  const std::string bytes = encode_catalog(store_);
+  const std::string bytes = encode_registry(store_);
   store::Store copy({.databases = 2, .hash_seed = 1});
   EXPECT_NE(copy.digest(nobody_), store_.digest(nobody_));
-  for (const std::vector<std::string>& words : catalog_commands(store_)) {
-    EXPECT_TRUE(change_catalog(copy, std::vector<std::string_view>(words.begin(), words.end())).ok());
+  for (const std::vector<std::string>& words : registry_commands(store_)) {
+    EXPECT_TRUE(change_registry(copy, std::vector<std::string_view>(words.begin(), words.end())).ok());
   }
-  EXPECT_EQ(encode_catalog(copy), bytes);
+  EXPECT_EQ(encode_registry(copy), bytes);
 
   const std::uint64_t index_id = settled().index_id;
-  EXPECT_FALSE(replace_catalog(store_, bytes.substr(0, bytes.size() - 1)).ok());
-  EXPECT_EQ(encode_catalog(store_), bytes);
-  EXPECT_TRUE(replace_catalog(store_, bytes).ok());
+  EXPECT_FALSE(replace_registry(store_, bytes.substr(0, bytes.size() - 1)).ok());
+  EXPECT_EQ(encode_registry(store_), bytes);
+  EXPECT_TRUE(replace_registry(store_, bytes).ok());
   EXPECT_EQ(settled().index_id, index_id);
 }
 
@@ -154,8 +154,8 @@ TEST_F(DerivedIndexes, AKeyInManyIndexesYields) {
   EXPECT_GT(counter.breaths, 0);
 }
 
-TEST_F(DerivedIndexes, TheCatalogIsLimited) {
-  const std::string alias(kCatalogBytesMax / 2, 'a');
+TEST_F(DerivedIndexes, TheRegistryIsLimited) {
+  const std::string alias(kRegistryBytesMax / 2, 'a');
   EXPECT_TRUE(change(store_, "FT.ALIASADD " + alias + "1 i").ok());
   EXPECT_FALSE(change(store_, "FT.ALIASADD " + alias + "2 i").ok());
   EXPECT_TRUE(change(store_, "FT.ALIASUPDATE " + alias + "1 i").ok());

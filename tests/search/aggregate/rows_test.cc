@@ -73,13 +73,13 @@ TEST(Encoding, RestoresRowsAndRefusesTheirPrefixes) {
   Random random(2);
   for (int round = 0; round < 500; ++round) {
     const Row row = {random_value(random), random_value(random), random_value(random)};
-    Encoder encoder;
+    RowEncoder encoder;
     encoder.row(row);
     const std::string bytes = encoder.take();
-    Decoder whole(bytes);
+    RowDecoder whole(bytes);
     ASSERT_TRUE(whole.row() == row && whole.ok() && whole.at_end());
     for (std::size_t size = 0; size < bytes.size(); ++size) {
-      Decoder cut(std::string_view(bytes).substr(0, size));
+      RowDecoder cut(std::string_view(bytes).substr(0, size));
       ASSERT_TRUE(cut.row().empty() && !cut.ok());
     }
   }
@@ -89,14 +89,14 @@ TEST(Encoding, RefusesDeepNestingAndUnknownKinds) {
   Value nested;
   for (std::size_t depth = 1; depth <= Value::kDepthMax + 1; ++depth) {
     nested = Value(Row{nested});
-    Encoder encoder;
+    RowEncoder encoder;
     encoder.value(nested);
     const std::string bytes = encoder.take();
-    Decoder decoder(bytes);
+    RowDecoder decoder(bytes);
     EXPECT_EQ(decoder.value() == nested, depth <= Value::kDepthMax);
     EXPECT_EQ(decoder.ok(), depth <= Value::kDepthMax);
   }
-  Decoder unknown("\x04");
+  RowDecoder unknown("\x04");
   EXPECT_TRUE(unknown.value().is_null() && !unknown.ok());
 }
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 #include "server/store/store.h"
 
 namespace redraft::sim::shards {

@@ -4,7 +4,7 @@
 
 #include "base/crc32c.h"
 #include "server/replica/state/shard_steps.h"
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 
 namespace redraft::replica {
 

@@ -1,4 +1,4 @@
-#include "server/proxy/shard_router.h"
+#include "server/proxy/request_router.h"
 
 #include <algorithm>
 #include <map>
@@ -53,12 +53,13 @@ void answer_with(RequestGroup& group, std::string_view reply) {
 
 }  // namespace
 
-ShardRouter::ShardRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardRoutes& routes, WriteIds ids,
-                         std::uint64_t now_ms)
-    : ShardRouter(own, own.hand_over(), sockets, routes, ids, now_ms) {}
+RequestRouter::RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes,
+                             WriteIds ids, std::uint64_t now_ms)
+    : RequestRouter(own, own.hand_over(), sockets, routes, ids, now_ms) {}
 
-ShardRouter::ShardRouter(ProxiedConnection& own, ProxiedConnection::Handover handover,
-                         ShardConnections::Sockets& sockets, ShardRoutes& routes, WriteIds ids, std::uint64_t now_ms)
+RequestRouter::RequestRouter(ProxiedConnection& own, ProxiedConnection::Handover handover,
+                             ShardConnections::Sockets& sockets, ShardDirectory& routes, WriteIds ids,
+                             std::uint64_t now_ms)
     : own_(own),
       routes_(routes),
       replies_(std::move(handover.replies), handover.reply_mode),
@@ -74,30 +75,30 @@ ShardRouter::ShardRouter(ProxiedConnection& own, ProxiedConnection::Handover han
 
 // ---- The client's side
 
-void ShardRouter::from_client(std::string_view bytes, std::uint64_t now_ms) {
+void RequestRouter::from_client(std::string_view bytes, std::uint64_t now_ms) {
   if (replies_.size() < ProxiedConnection::kWholeMax) bytes_in_since_read_ = 0;
   bytes_in_since_read_ += bytes.size();
   input_ms_ = active_ms_ = now_ms;
   grouper_.append(bytes);
 }
 
-void ShardRouter::hang_up(std::uint64_t now_ms) {
+void RequestRouter::hang_up(std::uint64_t now_ms) {
   half_closed_ = true;
   gave_up_ = now_ms > input_ms_ + ProxiedConnection::kImmediateClose_ms;
 }
 
-bool ShardRouter::full(std::size_t bytes_max) const {
+bool RequestRouter::full(std::size_t bytes_max) const {
   if (incomplete_bytes_sent_ > 0) return connections_.backlog(incomplete_shard_) > bytes_max;
   return grouper_.rest().size() + group_bytes_ > bytes_max && (!groups_.empty() || connections_.syncing());
 }
 
 // Held messages do not count, because they wait for a reply that has yet to be read.
-bool ShardRouter::unread() const {
+bool RequestRouter::unread() const {
   const std::size_t readable = replies_.size() - replies_.held_push_bytes();
   return readable > std::max<std::uint64_t>(ProxiedConnection::kUnreadMax, bytes_in_since_read_);
 }
 
-void ShardRouter::advance(std::uint64_t now_ms) {
+void RequestRouter::advance(std::uint64_t now_ms) {
   if (over_) return;
   now_ms_ = now_ms;
   connections_.collect(*this);
@@ -119,19 +120,19 @@ void ShardRouter::advance(std::uint64_t now_ms) {
   check_invariants();
 }
 
-void ShardRouter::check_invariants() const {
+void RequestRouter::check_invariants() const {
   ensure(next_ <= groups_.size() && in_flight_ <= groups_.size(), "a group is kept until the client has its replies");
   ensure(!groups_.empty() || group_bytes_ == 0, "a group's bytes count only while it is kept");
   ensure(exclusive_ == nullptr || in_flight_ <= 1, "an exclusive group is in flight alone");
 }
 
 // A client that deletes its own user gets the reply, although the other shards close its connections earlier.
-bool ShardRouter::awaits_change_of_users() {
+bool RequestRouter::awaits_change_of_users() {
   return exclusive_ != nullptr && exclusive_->progress == Progress::kSent &&
          exclusive_->command->name.starts_with("acl|") && !connections_.connection(exclusive_->shard).over();
 }
 
-void ShardRouter::close_if_finished() {
+void RequestRouter::close_if_finished() {
   if (!groups_.empty() || connections_.subscribed() || own_.state().monitors()) active_ms_ = now_ms_;
   const std::uint64_t timeout_ms = routes_.idle_timeout_ms();
   if (timeout_ms != 0 && now_ms_ > active_ms_ + timeout_ms) over_ = true;
@@ -153,7 +154,7 @@ void ShardRouter::close_if_finished() {
 
 // ---- Sending
 
-void ShardRouter::form_groups() {
+void RequestRouter::form_groups() {
   if (groups_.empty()) {
     const std::optional<ShardId> prepared = connections_.prepared_shard();
     grouper_.set_in_transaction(prepared && connections_.state(*prepared).in_transaction());
@@ -174,11 +175,11 @@ void ShardRouter::form_groups() {
 }
 
 // The connections to other shards take the id that the own shard gives the client. They go without if it has no leader.
-bool ShardRouter::awaits_client_id() const {
+bool RequestRouter::awaits_client_id() const {
   return !own_.open() && !own_.searching() && now_ms_ < created_ms_ + kClientIdWait_ms;
 }
 
-void ShardRouter::send_groups() {
+void RequestRouter::send_groups() {
   if (awaits_client_id()) return;
   while (exclusive_ == nullptr && !misrouted_ && !connections_.syncing() && !unread() && now_ms_ >= resend_ms_) {
     while (next_ < groups_.size() && groups_[next_].progress != Progress::kWaiting) ++next_;
@@ -190,13 +191,13 @@ void ShardRouter::send_groups() {
 }
 
 // A transaction would end the client's WATCH, and its reads on other shards would not be tracked.
-bool ShardRouter::may_batch() const {
+bool RequestRouter::may_batch() const {
   return in_flight_ == 0 && groups_[next_].batchable && next_ + 1 < groups_.size() && routes_.orders_across_shards() &&
          own_.state().reads_plainly() && !connections_.subscribed() && !connections_.shard_of_watches() &&
          !connections_.prepared_shard();
 }
 
-bool ShardRouter::try_send(RequestGroup& group) {
+bool RequestRouter::try_send(RequestGroup& group) {
   // The connections' state is that of the answered requests. Only exclusive groups change it for longer.
   const std::optional<ShardId> prepared = in_flight_ == 0 ? connections_.prepared_shard() : std::nullopt;
   const bool ends_all = group.command->id == CommandId::kReset;
@@ -223,7 +224,7 @@ bool ShardRouter::try_send(RequestGroup& group) {
   return true;
 }
 
-bool ShardRouter::try_send_to_all(RequestGroup& group) {
+bool RequestRouter::try_send_to_all(RequestGroup& group) {
   for (const auto& [shard, leader] : routes_.others()) connections_.connection(shard);
   if (connections_.syncing()) return false;
   send(group, kOwnShard);
@@ -233,7 +234,7 @@ bool ShardRouter::try_send_to_all(RequestGroup& group) {
   return true;
 }
 
-ShardId ShardRouter::shard_for(const RequestGroup& group) const {
+ShardId RequestRouter::shard_for(const RequestGroup& group) const {
   if (group.pinned) return group.shard;
   if (group.command->id == CommandId::kReset) return kOwnShard;
   // In RESP2 a subscriber may send few commands, and only that shard refuses the others.
@@ -260,7 +261,7 @@ ShardId ShardRouter::shard_for(const RequestGroup& group) const {
 }
 
 // A leader keeps the order of one connection. After a misrouted command it refuses those that use data, but no others.
-bool ShardRouter::may_follow(const RequestGroup& group, ShardId shard) const {
+bool RequestRouter::may_follow(const RequestGroup& group, ShardId shard) const {
   // A script that only reads stores no id. If it were resent, it would see the effect of a write after it.
   if (last_is_lone_script_) return false;
   if (group.target == Target::kChannels && last_target_ != Target::kChannels) return false;
@@ -271,13 +272,13 @@ bool ShardRouter::may_follow(const RequestGroup& group, ShardId shard) const {
 
 // An exclusive group may change the connection's state, which a stored reply would not repeat. After a blocking
 // command, an id could become too old before its write runs.
-bool ShardRouter::needs_id(const RequestGroup& group) const {
+bool RequestRouter::needs_id(const RequestGroup& group) const {
   if (!routes_.retries_writes() || !group.may_write || group.target != Target::kSlot) return false;
   if (group.has_client_id || group.command->id == CommandId::kMigrate) return false;
   return batch_.is(group) || (!group.exclusive && !may_be_blocked_ && in_flight_ < kGroupsWithIdsMax);
 }
 
-void ShardRouter::send(RequestGroup& group, ShardId shard) {
+void RequestRouter::send(RequestGroup& group, ShardId shard) {
   ensure(group.progress == Progress::kWaiting, "a group is sent again only after its replies have been examined");
   ensure(exclusive_ == nullptr && !misrouted_, "no group overtakes an exclusive or a refused one");
   const ProxiedConnection& connection = connections_.connection(shard);
@@ -316,7 +317,7 @@ void ShardRouter::send(RequestGroup& group, ShardId shard) {
 }
 
 // Forwards an incomplete request that may exceed a leader's limits, or that is malformed. The leader reports the error.
-void ShardRouter::send_incomplete() {
+void RequestRouter::send_incomplete() {
   const std::string_view begun = grouper_.rest();
   if (begun.size() <= incomplete_bytes_sent_) return;
   if (incomplete_bytes_sent_ == 0) {
@@ -333,7 +334,7 @@ void ShardRouter::send_incomplete() {
 
 // ---- Replies
 
-void ShardRouter::on_reply(RequestGroup& group, std::string reply) {
+void RequestRouter::on_reply(RequestGroup& group, std::string reply) {
   ensure(group.progress == Progress::kSent && in_flight_ > 0, "a reply belongs to a group that is in flight");
   if (group.replies_to_skip > 0) {
     --group.replies_to_skip;
@@ -359,7 +360,7 @@ void ShardRouter::on_reply(RequestGroup& group, std::string reply) {
   next_ = 0;
 }
 
-void ShardRouter::finish_exclusive() {
+void RequestRouter::finish_exclusive() {
   RequestGroup& group = *std::exchange(exclusive_, nullptr);
   if (batch_.is(group)) {
     WriteIds::conclude(group);
@@ -377,7 +378,7 @@ void ShardRouter::finish_exclusive() {
 // normally been refused too, or have only read, and are sent again with it. A write among them can have run only if the
 // shard's leader has changed in between. The refused group then fails, because it must not take effect after that
 // write. The error of a resent write is final too, because later writes may have run before the leader changed.
-void ShardRouter::reroute() {
+void RequestRouter::reroute() {
   misrouted_ = false;
   next_ = 0;
   const auto refused = [](const RequestGroup& group) { return std::ranges::any_of(group.replies, is_misrouted); };
@@ -407,7 +408,7 @@ void ShardRouter::reroute() {
   }
 }
 
-void ShardRouter::redirect(RequestGroup& group, bool overtaken) {
+void RequestRouter::redirect(RequestGroup& group, bool overtaken) {
   scripts_.forget(group.shard);
   const std::optional<Misrouted> hint = parse_misrouted(group.replies.back());
   const bool is_exec = group.command->id == CommandId::kExec;
@@ -436,7 +437,7 @@ void ShardRouter::redirect(RequestGroup& group, bool overtaken) {
 }
 
 // The reply to a command that changes the state waits until all shards have that state.
-void ShardRouter::deliver() {
+void RequestRouter::deliver() {
   if (connections_.syncing() && !connections_.failed()) return;
   while (!groups_.empty() && groups_.front().progress == Progress::kAnswered) {
     if (misrouted_ && std::ranges::any_of(groups_.front().replies, is_misrouted)) break;

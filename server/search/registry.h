@@ -14,14 +14,14 @@ namespace redraft::store {
 class Store;
 }
 
-// The catalog is the replicated part of search: index definitions, aliases and the values of FT.CONFIG. It lives in the
+// The registry is the replicated part of search: index definitions, aliases and the values of FT.CONFIG. It is in the
 // store's search records, so snapshots and digests include it. Error messages are complete error lines for the client.
 namespace redraft::search {
 
 struct Definition;
 
 inline constexpr std::size_t kIndexesMax = 10'000;
-inline constexpr std::size_t kCatalogBytesMax = std::size_t{4} << 20;
+inline constexpr std::size_t kRegistryBytesMax = std::size_t{4} << 20;
 // Client libraries recognize a missing index by the exact text, which differs between commands.
 inline constexpr std::string_view kUnknownIndexError = "Unknown index name";
 
@@ -45,18 +45,18 @@ void for_each_index(const store::Store& store,
 [[nodiscard]] Status check_documents_known(const store::Store& store, std::span<const std::string_view> command);
 
 // `command` is a whole FT.CREATE, FT.ALTER, FT.DROP, FT.DROPINDEX, FT.CONFIG SET or a command for aliases.
-// `check_change` returns what `change_catalog` would. A failed change changes nothing. Neither deletes any key.
+// `check_change` returns what `change_registry` would. A failed change changes nothing. Neither deletes any key.
 [[nodiscard]] Status check_change(const store::Store& store, std::span<const std::string_view> command);
-[[nodiscard]] Status change_catalog(store::Store& store, std::span<const std::string_view> command);
+[[nodiscard]] Status change_registry(store::Store& store, std::span<const std::string_view> command);
 // Drops all indexes and aliases, as FLUSHALL does.
 void drop_indexes(store::Store& store);
 
-// Returns the FT.CREATE and FT.ALIASADD commands that create the catalog's indexes and aliases again.
-[[nodiscard]] std::vector<std::vector<std::string>> catalog_commands(const store::Store& store);
+// Returns the FT.CREATE and FT.ALIASADD commands that create the registry's indexes and aliases again.
+[[nodiscard]] std::vector<std::vector<std::string>> registry_commands(const store::Store& store);
 
-// The whole catalog as bytes, which are empty for an empty catalog. Equal catalogs have equal bytes.
-[[nodiscard]] std::string encode_catalog(const store::Store& store);
-// Replaces the catalog. An index whose definition stays the same is not rebuilt. Malformed bytes change nothing.
-[[nodiscard]] Status replace_catalog(store::Store& store, std::string_view bytes);
+// The whole registry as bytes, which are empty for an empty registry. Equal registries have equal bytes.
+[[nodiscard]] std::string encode_registry(const store::Store& store);
+// Replaces the registry. An index whose definition stays the same is not rebuilt. Malformed bytes change nothing.
+[[nodiscard]] Status replace_registry(store::Store& store, std::string_view bytes);
 
 }  // namespace redraft::search

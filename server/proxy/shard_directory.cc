@@ -1,4 +1,4 @@
-#include "server/proxy/shard_routes.h"
+#include "server/proxy/shard_directory.h"
 
 #include <algorithm>
 #include <utility>
@@ -8,7 +8,7 @@
 
 namespace redraft::proxy {
 
-void ShardRoutes::update(std::string_view text) {
+void ShardDirectory::update(std::string_view text) {
   others_.clear();
   const std::vector<ShardId> previous = std::exchange(owners_, {});
   home_ = kOwnShard;
@@ -34,14 +34,14 @@ void ShardRoutes::update(std::string_view text) {
   if (owners_ != previous) ++version_;
 }
 
-ShardId ShardRoutes::owner_of_cursor(std::uint32_t remainder) const {
+ShardId ShardDirectory::owner_of_cursor(std::uint32_t remainder) const {
   for (const auto& [shard, leader] : others_) {
     if (shard % kCursorShards == remainder) return shard;
   }
   return kOwnShard;
 }
 
-ShardId ShardRoutes::learn(std::uint32_t slot, ShardId owner) {
+ShardId ShardDirectory::learn(std::uint32_t slot, ShardId owner) {
   if (slot < owners_.size()) owners_[slot] = renumbered(owner);
   ++version_;
   return renumbered(owner);

@@ -17,7 +17,7 @@ inline constexpr ShardId kOwnShard = 0;
 
 // What a proxy port knows about the cluster's shards. Its node reports it ten times a second. The owners of slots are
 // only hints: a leader refuses a request that belongs to another shard.
-class ShardRoutes {
+class ShardDirectory {
  public:
   // The id of a cursor of FT.AGGREGATE equals the number of its shard modulo this.
   static constexpr std::uint32_t kCursorShards = 65536;

@@ -1,4 +1,4 @@
-#include "server/search/catalog.h"
+#include "server/search/registry.h"
 
 #include <algorithm>
 #include <map>
@@ -20,13 +20,13 @@ constexpr std::string_view kIndexRecord = "index:";
 constexpr std::string_view kAliasRecord = "alias:";
 
 // The records that a change writes. A record without a value is deleted.
-using CatalogEdits = std::vector<std::pair<std::string, std::optional<std::string>>>;
+using RegistryEdits = std::vector<std::pair<std::string, std::optional<std::string>>>;
 
-Error catalog_error(std::string_view message) {
+Error registry_error(std::string_view message) {
   return {ErrorCode::kInvalid, std::string(message)};
 }
 
-bool is_catalog_word(std::string_view word, std::string_view capitals) {
+bool is_registry_word(std::string_view word, std::string_view capitals) {
   return std::ranges::equal(word, capitals, [](char a, char b) { return (a >= 'a' && a <= 'z' ? a - 32 : a) == b; });
 }
 
@@ -46,75 +46,75 @@ std::optional<std::vector<std::string_view>> stored_words(std::string_view store
   return words;
 }
 
-Result<CatalogEdits> plan_definition(const Result<Definition>& definition) {
+Result<RegistryEdits> plan_definition(const Result<Definition>& definition) {
   if (!definition) return definition.error();
   store::Encoder to;
   for (const std::string& word : create_arguments(*definition)) to.bytes(word);
-  return CatalogEdits{{index_record(definition->name), to.take()}};
+  return RegistryEdits{{index_record(definition->name), to.take()}};
 }
 
-Result<CatalogEdits> plan_create(const store::Store& store, Arguments command) {
-  if (resolve_index(store, command[1])) return catalog_error("Index already exists");
+Result<RegistryEdits> plan_create(const store::Store& store, Arguments command) {
+  if (resolve_index(store, command[1])) return registry_error("Index already exists");
   return plan_definition(parse_create(command));
 }
 
-Result<CatalogEdits> plan_alter(const store::Store& store, Arguments command) {
+Result<RegistryEdits> plan_alter(const store::Store& store, Arguments command) {
   const std::optional<std::string> name = resolve_index(store, command[1]);
-  if (!name) return catalog_error(kUnknownIndexError);
+  if (!name) return registry_error(kUnknownIndexError);
   const Result<Definition> definition = load_definition(store, *name);
   if (!definition) return definition.error();
   return plan_definition(apply_alter(*definition, command));
 }
 
 // redis-py up to 5.2 sends an empty word when it does not want the option.
-Result<CatalogEdits> plan_drop(const store::Store& store, Arguments command, std::string_view option) {
+Result<RegistryEdits> plan_drop(const store::Store& store, Arguments command, std::string_view option) {
   const std::optional<std::string> name = resolve_index(store, command[1]);
-  if (!name) return catalog_error("Unknown Index name");
-  if (command.size() > 3 || (command.size() == 3 && !command[2].empty() && !is_catalog_word(command[2], option))) {
-    return catalog_error("ERR syntax error");
+  if (!name) return registry_error("Unknown Index name");
+  if (command.size() > 3 || (command.size() == 3 && !command[2].empty() && !is_registry_word(command[2], option))) {
+    return registry_error("ERR syntax error");
   }
-  CatalogEdits edits{{index_record(*name), std::nullopt}};
+  RegistryEdits edits{{index_record(*name), std::nullopt}};
   store.for_each_search_record(kAliasRecord, [&](std::string_view record, std::string_view target) {
     if (target == *name) edits.emplace_back(record, std::nullopt);
   });
   return edits;
 }
 
-Result<CatalogEdits> plan_alias(const store::Store& store, Arguments command, bool replaces) {
+Result<RegistryEdits> plan_alias(const store::Store& store, Arguments command, bool replaces) {
   if (!store.search_record(index_record(command[2]))) {
-    return catalog_error("Unknown index name (or name is an alias itself)");
+    return registry_error("Unknown index name (or name is an alias itself)");
   }
   if (store.search_record(index_record(command[1])))
-    return catalog_error("Alias conflicts with an existing index name");
-  if (!replaces && store.search_record(alias_record(command[1]))) return catalog_error("Alias already exists");
-  return CatalogEdits{{alias_record(command[1]), std::string(command[2])}};
+    return registry_error("Alias conflicts with an existing index name");
+  if (!replaces && store.search_record(alias_record(command[1]))) return registry_error("Alias already exists");
+  return RegistryEdits{{alias_record(command[1]), std::string(command[2])}};
 }
 
-Result<CatalogEdits> plan_alias_deletion(const store::Store& store, std::string_view alias) {
-  if (!store.search_record(alias_record(alias))) return catalog_error("Alias does not exist");
-  return CatalogEdits{{alias_record(alias), std::nullopt}};
+Result<RegistryEdits> plan_alias_deletion(const store::Store& store, std::string_view alias) {
+  if (!store.search_record(alias_record(alias))) return registry_error("Alias does not exist");
+  return RegistryEdits{{alias_record(alias), std::nullopt}};
 }
 
-Result<CatalogEdits> plan_option(std::string_view name, std::string_view text) {
+Result<RegistryEdits> plan_option(std::string_view name, std::string_view text) {
   const auto* const option =
-      std::ranges::find_if(kOptions, [name](const Option& one) { return is_catalog_word(name, one.name); });
-  if (option == kOptions.end()) return catalog_error("Invalid option");
+      std::ranges::find_if(kOptions, [name](const Option& one) { return is_registry_word(name, one.name); });
+  if (option == kOptions.end()) return registry_error("Invalid option");
   if (!option->only_word.empty()) {
-    if (is_word(text, option->only_word)) return CatalogEdits{{option_record(*option), std::nullopt}};
-    return catalog_error(std::string("ERR ").append(option->name).append(" can only be ").append(option->only_word));
+    if (is_word(text, option->only_word)) return RegistryEdits{{option_record(*option), std::nullopt}};
+    return registry_error(std::string("ERR ").append(option->name).append(" can only be ").append(option->only_word));
   }
   const std::optional<std::int64_t> value = resp::parse_int64(text);
   if (!value || *value < option->min || *value > option->max) {
-    return catalog_error("ERR " + std::string(option->name) + " must be an integer from " +
-                         std::to_string(option->min) + " to " + std::to_string(option->max));
+    return registry_error("ERR " + std::string(option->name) + " must be an integer from " +
+                          std::to_string(option->min) + " to " + std::to_string(option->max));
   }
-  if (*value == option->initial) return CatalogEdits{{option_record(*option), std::nullopt}};
-  return CatalogEdits{{option_record(*option), std::to_string(*value)}};
+  if (*value == option->initial) return RegistryEdits{{option_record(*option), std::nullopt}};
+  return RegistryEdits{{option_record(*option), std::to_string(*value)}};
 }
 
-Result<CatalogEdits> plan_unbounded(const store::Store& store, Arguments command) {
+Result<RegistryEdits> plan_unbounded(const store::Store& store, Arguments command) {
   const auto is = [command](std::string_view name, std::size_t words) {
-    return command.size() >= words && is_catalog_word(command[0], name);
+    return command.size() >= words && is_registry_word(command[0], name);
   };
   if (is("FT.CREATE", 2)) return plan_create(store, command);
   if (is("FT.ALTER", 2)) return plan_alter(store, command);
@@ -123,12 +123,12 @@ Result<CatalogEdits> plan_unbounded(const store::Store& store, Arguments command
   if (is("FT.ALIASADD", 3)) return plan_alias(store, command, false);
   if (is("FT.ALIASUPDATE", 3)) return plan_alias(store, command, true);
   if (is("FT.ALIASDEL", 2)) return plan_alias_deletion(store, command[1]);
-  if (is("FT.CONFIG", 4) && is_catalog_word(command[1], "SET")) return plan_option(command[2], command[3]);
-  return catalog_error("ERR The command does not change search indexes");
+  if (is("FT.CONFIG", 4) && is_registry_word(command[1], "SET")) return plan_option(command[2], command[3]);
+  return registry_error("ERR The command does not change search indexes");
 }
 
-Result<CatalogEdits> plan_change(const store::Store& store, Arguments command) {
-  Result<CatalogEdits> edits = plan_unbounded(store, command);
+Result<RegistryEdits> plan_change(const store::Store& store, Arguments command) {
+  Result<RegistryEdits> edits = plan_unbounded(store, command);
   if (!edits || !edits->front().second) return edits;
   // A change that writes a record writes only that one.
   const std::string& written = edits->front().first;
@@ -139,8 +139,8 @@ Result<CatalogEdits> plan_change(const store::Store& store, Arguments command) {
     bytes += record.size() + value.size();
     if (record.starts_with(kIndexRecord)) ++indexes;
   });
-  if (indexes > kIndexesMax) return catalog_error("ERR There can be at most 10000 indexes");
-  if (bytes > kCatalogBytesMax) return catalog_error("ERR Index definitions and aliases are limited to 4 MB in all");
+  if (indexes > kIndexesMax) return registry_error("ERR There can be at most 10000 indexes");
+  if (bytes > kRegistryBytesMax) return registry_error("ERR Index definitions and aliases are limited to 4 MB in all");
   return edits;
 }
 
@@ -151,9 +151,9 @@ void delete_records(store::Store& store, std::string_view prefix) {
   for (const std::string& record : records) store.set_search_record(record, std::nullopt);
 }
 
-using CatalogRecords = std::map<std::string_view, std::string_view>;
+using RegistryRecords = std::map<std::string_view, std::string_view>;
 
-bool is_valid_record(const CatalogRecords& records, std::string_view record, std::string_view value) {
+bool is_valid_record(const RegistryRecords& records, std::string_view record, std::string_view value) {
   if (record.starts_with(kAliasRecord)) return records.contains(index_record(value));
   if (record.starts_with(kOptionRecord)) return plan_option(record.substr(kOptionRecord.size()), value).ok();
   const Result<Definition> definition = decode_definition(value);
@@ -193,14 +193,14 @@ Result<Definition> decode_definition(std::string_view stored) {
 
 Result<Definition> load_definition(const store::Store& store, std::string_view name) {
   const std::optional<std::string_view> stored = stored_definition(store, name);
-  if (!stored) return catalog_error(kUnknownIndexError);
+  if (!stored) return registry_error(kUnknownIndexError);
   return decode_definition(*stored);
 }
 
 bool drops_documents(Arguments command) {
   const std::string_view option = command.size() > 2 ? command[2] : std::string_view();
-  if (is_catalog_word(command[0], "FT.DROP")) return !is_catalog_word(option, "KEEPDOCS");
-  return is_catalog_word(command[0], "FT.DROPINDEX") && is_catalog_word(option, "DD");
+  if (is_registry_word(command[0], "FT.DROP")) return !is_registry_word(option, "KEEPDOCS");
+  return is_registry_word(command[0], "FT.DROPINDEX") && is_registry_word(option, "DD");
 }
 
 Status check_documents_known(const store::Store& store, Arguments command) {
@@ -208,19 +208,19 @@ Status check_documents_known(const store::Store& store, Arguments command) {
   if (!name) return Done{};
   const Result<Definition> definition = load_definition(store, *name);
   if (!definition || !definition->skip_initial_scan) return Done{};
-  return catalog_error(
+  return registry_error(
       "ERR The documents of an index with SKIPINITIALSCAN cannot be told from older keys. Drop the index without its "
       "documents, and delete the keys separately");
 }
 
 Status check_change(const store::Store& store, Arguments command) {
-  const Result<CatalogEdits> edits = plan_change(store, command);
+  const Result<RegistryEdits> edits = plan_change(store, command);
   if (!edits) return edits.error();
   return Done{};
 }
 
-Status change_catalog(store::Store& store, Arguments command) {
-  const Result<CatalogEdits> edits = plan_change(store, command);
+Status change_registry(store::Store& store, Arguments command) {
+  const Result<RegistryEdits> edits = plan_change(store, command);
   if (!edits) return edits.error();
   for (const auto& [record, value] : *edits) store.set_search_record(record, value);
   return Done{};
@@ -231,7 +231,7 @@ void drop_indexes(store::Store& store) {
   delete_records(store, kIndexRecord);
 }
 
-std::vector<std::vector<std::string>> catalog_commands(const store::Store& store) {
+std::vector<std::vector<std::string>> registry_commands(const store::Store& store) {
   std::vector<std::vector<std::string>> commands;
   for_each_index(store, [&](std::string_view, std::string_view stored) {
     if (const auto words = stored_words(stored)) commands.emplace_back(words->begin(), words->end());
@@ -242,23 +242,23 @@ std::vector<std::vector<std::string>> catalog_commands(const store::Store& store
   return commands;
 }
 
-std::string encode_catalog(const store::Store& store) {
+std::string encode_registry(const store::Store& store) {
   store::Encoder to;
   store.for_each_search_record("",
                                [&](std::string_view record, std::string_view value) { to.bytes(record).bytes(value); });
   return to.take();
 }
 
-Status replace_catalog(store::Store& store, std::string_view bytes) {
+Status replace_registry(store::Store& store, std::string_view bytes) {
   store::Decoder from(bytes);
-  CatalogRecords records;
+  RegistryRecords records;
   while (from.more()) {
     const std::string_view record = from.bytes();
     records[record] = from.bytes();
   }
   const auto is_valid = [&](const auto& record) { return is_valid_record(records, record.first, record.second); };
   if (!from.done() || !std::ranges::all_of(records, is_valid)) {
-    return Error{ErrorCode::kCorrupt, "ERR The catalog of search indexes is malformed"};
+    return Error{ErrorCode::kCorrupt, "ERR The registry of search indexes is malformed"};
   }
   delete_records(store, "");
   for (const auto& [record, value] : records) store.set_search_record(record, value);

@@ -21,12 +21,12 @@ struct BulkDone;
 // which begins after the request. If the directive is set, a requested save first waits until this node has all
 // acknowledged writes, and snapshots are converted to `dbfilename` in `dir`. That file is for other programs; this node
 // never reads it.
-class DumpFile {
+class RdbSaver {
  public:
   using Saved = std::function<void(const std::optional<Error>&)>;
 
   // All arguments must outlive this object.
-  DumpFile(Group& group, Host& host, const Settings& settings, Statistics& statistics, const Time& now)
+  RdbSaver(Group& group, Host& host, const Settings& settings, Statistics& statistics, const Time& now)
       : group_(group), host_(host), settings_(settings), statistics_(statistics), now_(now) {}
 
   // Begins a save in the background. Requires that none is in progress.

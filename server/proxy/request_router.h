@@ -11,7 +11,7 @@
 #include "server/proxy/request_groups.h"
 #include "server/proxy/script_texts.h"
 #include "server/proxy/shard_connections.h"
-#include "server/proxy/shard_routes.h"
+#include "server/proxy/shard_directory.h"
 #include "server/proxy/write_ids.h"
 
 namespace redraft::proxy {
@@ -19,11 +19,11 @@ namespace redraft::proxy {
 // Passes the requests of one client to the shards that serve them, so that they take effect in order and the client
 // sees one Redis (docs/internals/decisions/0027-proxy-and-shards.md). Each shard's ProxiedConnection handles that
 // shard's failovers. Like it, this class has no sockets or clock.
-class ShardRouter final : private ShardConnections::Listener {
+class RequestRouter final : private ShardConnections::Listener {
  public:
   // Takes over the client of `own`, for which `can_hand_over` must be true.
-  ShardRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardRoutes& routes, WriteIds ids,
-              std::uint64_t now_ms);
+  RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes, WriteIds ids,
+                std::uint64_t now_ms);
 
   void from_client(std::string_view bytes, std::uint64_t now_ms);
   // Records that the client has half-closed its connection.
@@ -43,8 +43,8 @@ class ShardRouter final : private ShardConnections::Listener {
   using Progress = RequestGroup::Progress;
   using Target = RequestGroup::Target;
 
-  ShardRouter(ProxiedConnection& own, ProxiedConnection::Handover handover, ShardConnections::Sockets& sockets,
-              ShardRoutes& routes, WriteIds ids, std::uint64_t now_ms);
+  RequestRouter(ProxiedConnection& own, ProxiedConnection::Handover handover, ShardConnections::Sockets& sockets,
+                ShardDirectory& routes, WriteIds ids, std::uint64_t now_ms);
 
   void form_groups();
   void send_groups();
@@ -69,7 +69,7 @@ class ShardRouter final : private ShardConnections::Listener {
   void check_invariants() const;
 
   ProxiedConnection& own_;
-  ShardRoutes& routes_;
+  ShardDirectory& routes_;
   RequestGrouper grouper_;
   OrderedReplies replies_;
   ShardConnections connections_;

@@ -1,4 +1,4 @@
-#include "server/replica/clients/dump_file.h"
+#include "server/replica/clients/rdb_saver.h"
 
 #include <fmt/core.h>
 
@@ -21,7 +21,7 @@ Error save_cancelled_error() {
 
 }  // namespace
 
-void DumpFile::save_in_background() {
+void RdbSaver::save_in_background() {
   ensure(stage_ == Stage::kNone, "BGSAVE is refused while a save is in progress");
   if (has_clients()) {  // `turn` has yet to answer the last save, or to begin the next
     statistics_.save_scheduled = true;
@@ -30,15 +30,15 @@ void DumpFile::save_in_background() {
   begin_save(writes_rdb());
 }
 
-void DumpFile::save(Saved saved) {
+void RdbSaver::save(Saved saved) {
   next_clients_.push_back(std::move(saved));
 }
 
-bool DumpFile::polls() const {
+bool RdbSaver::polls() const {
   return stage_ == Stage::kCatchingUp || stage_ == Stage::kWaiting || (stage_ == Stage::kNone && has_clients());
 }
 
-void DumpFile::turn() {
+void RdbSaver::turn() {
   if (group_.raft() == nullptr) return;
   // No entry is applied between this call and the beginning of an automatic snapshot.
   if (!group_.snapshots().taking()) snapshot_changes_ = all_changes();
@@ -55,14 +55,14 @@ void DumpFile::turn() {
   if (stage_ != Stage::kNone) advance_save();
 }
 
-void DumpFile::begin_save(bool catches_up) {
+void RdbSaver::begin_save(bool catches_up) {
   stage_ = catches_up ? Stage::kCatchingUp : Stage::kWaiting;
   barrier_ = SnapshotBarrier(now_.monotonic_us);
   statistics_.save_in_progress = true;
   statistics_.save_has_clients = !clients_.empty();
 }
 
-void DumpFile::advance_save() {
+void RdbSaver::advance_save() {
   if (statistics_.save_cancelled && stage_ < Stage::kSnapshot) return end_save(save_cancelled_error());
   if (statistics_.save_cancelled && stage_ == Stage::kSnapshot)
     return group_.snapshots().cancel(save_cancelled_error());
@@ -82,7 +82,7 @@ void DumpFile::advance_save() {
   ensure(group_.snapshots().begin(now_).ok(), "a snapshot can begin when none is being taken");
 }
 
-void DumpFile::end_save(const std::optional<Error>& error) {
+void RdbSaver::end_save(const std::optional<Error>& error) {
   stage_ = Stage::kNone;
   outcome_ = error;
   statistics_.save_in_progress = statistics_.save_has_clients = statistics_.save_cancelled = false;
@@ -90,7 +90,7 @@ void DumpFile::end_save(const std::optional<Error>& error) {
 
 // Updates LASTSAVE and the fields of INFO. A client that has sent BGSAVE takes a change of LASTSAVE for the end of its
 // save, so an earlier snapshot that is completed meanwhile does not count.
-void DumpFile::note_outcome(const Source& source, const std::optional<Error>& error) {
+void RdbSaver::note_outcome(const Source& source, const std::optional<Error>& error) {
   // A save that was cancelled has not failed.
   if (error && !statistics_.save_cancelled) {
     statistics_.last_save_ok = false;
@@ -107,7 +107,7 @@ void DumpFile::note_outcome(const Source& source, const std::optional<Error>& er
   if (source.ends_save) end_save(error);
 }
 
-bool DumpFile::due() const {
+bool RdbSaver::due() const {
   const std::uint64_t now_s = now_.wall_ms / 1000;
   if (now_s < tried_s_ + kRetry_s) return false;
   return std::ranges::any_of(settings_.values().save_points, [&](const Values::SavePoint& point) {
@@ -115,7 +115,7 @@ bool DumpFile::due() const {
   });
 }
 
-void DumpFile::snapshot_over(const std::optional<Error>& error) {
+void RdbSaver::snapshot_over(const std::optional<Error>& error) {
   Source source{group_.snapshots().index().value, snapshot_changes_, stage_ == Stage::kSnapshot};
   if (error || !writes_rdb()) return note_outcome(source, error);
   if (source.ends_save) stage_ = Stage::kConverting;
@@ -125,7 +125,7 @@ void DumpFile::snapshot_over(const std::optional<Error>& error) {
   if (!converting_) write_next_piece();
 }
 
-void DumpFile::write_next_piece() {
+void RdbSaver::write_next_piece() {
   if (!converting_) converting_ = std::exchange(next_, std::nullopt);
   BulkRequest next{.kind = BulkRequest::Kind::kDumpFile};
   next.index = converting_->index;
@@ -134,11 +134,11 @@ void DumpFile::write_next_piece() {
   host_.submit(std::move(next));
 }
 
-std::string DumpFile::path() const {
+std::string RdbSaver::path() const {
   return settings_.values().dir + "/" + *settings_.find("dbfilename");
 }
 
-void DumpFile::written(const BulkDone& done) {
+void RdbSaver::written(const BulkDone& done) {
   std::optional<Error> error = done.error;
   if (!error && !done.last) {
     if (!statistics_.save_cancelled || !converting_->ends_save) return write_next_piece();
