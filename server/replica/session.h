@@ -215,7 +215,7 @@ class Session {
   resp::RequestParser parser;
   Input input;
 
-  // ---- Requests, which the parts of `Clients` write
+  // ---- Requests, which the parts of `ClientLayer` write
 
   [[nodiscard]] bool held() const { return holds_ != 0; }
   [[nodiscard]] bool held(Hold hold) const { return (holds_ & static_cast<std::uint16_t>(hold)) != 0; }

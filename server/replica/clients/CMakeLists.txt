@@ -1,7 +1,7 @@
 # From a client's bytes to the group or to the node's own commands, and back.
 add_library(clients
   administration.cc all_shards.cc applied_replies.cc backpressure.cc backup_locks.cc blocked_clients.cc blocked_reads.cc
-  blocking_request.cc client_input.cc client_output.cc client_pause.cc clients.cc closer.cc command_names.cc
+  blocking_request.cc client_input.cc client_output.cc client_pause.cc client_layer.cc closer.cc command_names.cc
   config_sync.cc cross_shard_commands.cc cross_shard_plan.cc cross_shard_waits.cc dispatcher.cc rdb_saver.cc events.cc
   forwarded_changes.cc idempotency.cc inner_runs.cc key_router.cc leader_wait.cc local_commands.cc lost_writes.cc
   memory_admission.cc migrations.cc min_replicas.cc prefetching.cc proposer.cc proxied_clients.cc read_runner.cc

@@ -9,9 +9,9 @@
 
 namespace redraft::replica {
 
-// The objects that most components of `Clients` need. A component's constructor copies the references that it uses from
-// this struct, and takes the other components that it calls as further arguments. All of these objects must outlive the
-// component.
+// The objects that most components of `ClientLayer` need. A component's constructor copies the references that it uses
+// from this struct, and takes the other components that it calls as further arguments. All of these objects must
+// outlive the component.
 struct ClientServices {
   const Settings& settings;
   Host& host;

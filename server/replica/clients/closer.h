@@ -5,7 +5,7 @@
 namespace redraft::replica {
 
 // Closes client connections. The host completes each close later, so a session stays valid until the host calls
-// `Clients::closed`.
+// `ClientLayer::closed`.
 class Closer {
  public:
   explicit Closer(const ClientServices& services);

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "raft/membership.h"
-#include "server/replica/clients/clients.h"
+#include "server/replica/clients/client_layer.h"
 #include "server/replica/group/group.h"
 #include "server/replica/host.h"
 #include "server/replica/peers/membership.h"
@@ -23,7 +23,7 @@ class ClusterMember final : public Membership::Node, public GroupChange::Node {
  public:
   // All arguments must outlive this object. The constructor only stores them, so they may be constructed later.
   ClusterMember(const Settings& settings, Host& host, Peers& peers, Membership& membership, Group& group,
-                Clients& clients)
+                ClientLayer& clients)
       : settings_(settings), host_(host), peers_(peers), membership_(membership), group_(group), clients_(clients) {}
 
   // The node's identity and the cluster id are all zero while the data directory is loading.
@@ -79,7 +79,7 @@ class ClusterMember final : public Membership::Node, public GroupChange::Node {
   Peers& peers_;
   Membership& membership_;
   Group& group_;
-  Clients& clients_;
+  ClientLayer& clients_;
 
   Self self_;
   raft::Incarnation incarnation_;

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/replica/clients/clients.h"
+#include "server/replica/clients/client_layer.h"
 #include "server/replica/local/shard_commands.h"
 #include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/shards/map/control_plane.h"
@@ -18,7 +18,7 @@ namespace redraft::replica {
 // the client is connected to.
 class JobCommands final : public local::ShardCommands {
  public:
-  JobCommands(ShardCalls& calls, Clients& clients, const ControlPlane& control_plane)
+  JobCommands(ShardCalls& calls, ClientLayer& clients, const ControlPlane& control_plane)
       : calls_(calls), clients_(clients), control_plane_(control_plane) {}
 
   // local::ShardCommands
@@ -48,7 +48,7 @@ class JobCommands final : public local::ShardCommands {
   void ask_owner(SessionId session, ShardId owner, SlotPlacement placement);
 
   ShardCalls& calls_;
-  Clients& clients_;
+  ClientLayer& clients_;
   const ControlPlane& control_plane_;
 };
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "raft/membership.h"
-#include "server/replica/clients/clients.h"
+#include "server/replica/clients/client_layer.h"
 #include "server/replica/disk/storage.h"
 #include "server/replica/group/group.h"
 #include "server/replica/metrics/timings.h"
@@ -67,7 +67,7 @@ class Node final : public Peers::Listener {
   [[nodiscard]] ControlPlane& control_plane() { return control_plane_; }
   [[nodiscard]] ShardNetwork& shard_network() { return control_plane_.network(); }
   [[nodiscard]] CommitProtocol& commit_protocol() { return commit_protocol_; }
-  [[nodiscard]] Clients& clients() { return clients_; }
+  [[nodiscard]] ClientLayer& clients() { return clients_; }
   [[nodiscard]] ShardServices& shard_services() { return shard_services_; }
   [[nodiscard]] SkipRequests& skip_requests() { return skip_requests_; }
 
@@ -133,7 +133,7 @@ class Node final : public Peers::Listener {
   ControlPlane control_plane_{settings_,         host_,          peers_, membership_, group_, member_,
                               member_.cluster(), member_.self(), now_};
   CommitProtocol commit_protocol_{settings_, host_, group_, control_plane_.network(), now_};
-  Clients clients_;
+  ClientLayer clients_;
   LeaderPriority leader_priority_;
   Maintenance maintenance_{*this, actions_};
   SkipRequests skip_requests_{group_.poison(), clients_};

@@ -5,7 +5,7 @@
 #include <span>
 #include <string_view>
 
-#include "server/replica/clients/clients.h"
+#include "server/replica/clients/client_layer.h"
 #include "server/replica/clients/other_shards.h"
 #include "server/replica/clients/relay.h"
 #include "server/replica/node/job_commands.h"

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "server/replica/apply_record.h"
-#include "server/replica/clients/clients.h"
+#include "server/replica/clients/client_layer.h"
 #include "server/replica/group/poison_recovery.h"
 
 namespace redraft::replica {
@@ -15,7 +15,7 @@ namespace redraft::replica {
 class SkipRequests {
  public:
   // Both arguments must outlive this object.
-  SkipRequests(PoisonRecovery& recovery, Clients& clients) : recovery_(recovery), clients_(clients) {}
+  SkipRequests(PoisonRecovery& recovery, ClientLayer& clients) : recovery_(recovery), clients_(clients) {}
 
   // Handles CLUSTER POISON SKIP for the command in entry `index`. Replies with an error at once if the request is
   // invalid, and otherwise holds the session until `turn` answers it.
@@ -33,7 +33,7 @@ class SkipRequests {
   };
 
   PoisonRecovery& recovery_;
-  Clients& clients_;
+  ClientLayer& clients_;
   std::vector<Request> requests_;
 };
 

@@ -1,4 +1,4 @@
-#include "server/replica/clients/clients.h"
+#include "server/replica/clients/client_layer.h"
 
 #include <algorithm>
 #include <utility>
@@ -10,9 +10,9 @@
 
 namespace redraft::replica {
 
-Clients::Clients(Settings& settings, Host& host, Group& group, Peers& peers, CommitProtocol& commit_protocol,
-                 local::Actions& actions, Statistics& statistics, Timings& timings, const Self& self, const Time& now,
-                 std::function<std::string()> no_leader_reason)
+ClientLayer::ClientLayer(Settings& settings, Host& host, Group& group, Peers& peers, CommitProtocol& commit_protocol,
+                         local::Actions& actions, Statistics& statistics, Timings& timings, const Self& self,
+                         const Time& now, std::function<std::string()> no_leader_reason)
     : settings_(settings),
       host_(host),
       group_(group),
@@ -30,7 +30,7 @@ Clients::Clients(Settings& settings, Host& host, Group& group, Peers& peers, Com
 
 // ---- Called by the host
 
-Session& Clients::connected(ClientAddress address) {
+Session& ClientLayer::connected(ClientAddress address) {
   ++statistics_.connections_received;
   Session& session = sessions_.open(std::move(address));
   session.connected_ms = session.active_ms = now_.monotonic_us / 1000;
@@ -40,13 +40,13 @@ Session& Clients::connected(ClientAddress address) {
   return session;
 }
 
-void Clients::output_taken(Session& session) {
+void ClientLayer::output_taken(Session& session) {
   session.release(Hold::kSlowReader);
   reply_order_.drain(session);
   input_.process(session);
 }
 
-void Clients::closed(Session& session) {
+void ClientLayer::closed(Session& session) {
   while (pubsub_.forget_some(session)) host_.pump();
   tracking_.disable(session);
   monitors_.remove(session);
@@ -62,24 +62,24 @@ void Clients::closed(Session& session) {
 }
 
 // Admits a few local connections beyond maxclients, so that an operator can always connect.
-bool Clients::admit_admin(const ClientAddress& address) const {
+bool ClientLayer::admit_admin(const ClientAddress& address) const {
   constexpr std::size_t kAdminClients = 4;
   return (address.loopback || address.unix_socket) && sessions_.count() < settings_.values().maxclients + kAdminClients;
 }
 
-void Clients::call_done(const ServerCallDone& done) {
+void ClientLayer::call_done(const ServerCallDone& done) {
   if (Session* const answered = migrations_.call_done(done)) reply_order_.drain(*answered);
 }
 
 // ---- Called by the node
 
-void Clients::reach_other_shards(OtherShards& shards) {
+void ClientLayer::reach_other_shards(OtherShards& shards) {
   other_shards_ = &shards;
   events_.reach_other_shards(shards);
   config_sync_.reach_other_shards(shards);
 }
 
-void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) {
+void ClientLayer::start(std::span<const UserChange> user_changes, bool has_cluster) {
   events_.attach_store();
   searches_.indexes().use_record(state_.record().indexing());
   searches_.scans().attach(*state_.store());
@@ -93,18 +93,18 @@ void Clients::start(std::span<const UserChange> user_changes, bool has_cluster) 
   }
 }
 
-void Clients::run_reads() {
+void ClientLayer::run_reads() {
   searches_.indexes().catch_up();
   blocked_reads_.wake();
   reads_.serve_passed_rounds();
   search_dispatch_.release();
 }
 
-void Clients::release_leader_wait() {
+void ClientLayer::release_leader_wait() {
   leader_wait_.release((group_.leading() || group_.leader_known()) && !config_sync_.withholds_data());
 }
 
-void Clients::end_waits() {
+void ClientLayer::end_waits() {
   if (blocked_.doubt_is_due()) end_blocked_in_doubt();
   forwarded_changes_.time_out();
   blocked_reads_.time_out();
@@ -122,13 +122,13 @@ void Clients::end_waits() {
   if (is_sharded) commit_protocol_.turn();
 }
 
-void Clients::serve_while_loading() {
+void ClientLayer::serve_while_loading() {
   events_.publish_relayed();
   startup_wait_.release();
   input_.process_resumed();
 }
 
-void Clients::push_events() {
+void ClientLayer::push_events() {
   events_.publish_relayed();
   events_.detect_isolation();
   if (tracking_.any()) tracking_.broadcast();
@@ -136,7 +136,7 @@ void Clients::push_events() {
   rdb_saver_.turn();
 }
 
-std::uint64_t Clients::next_step_us() const {
+std::uint64_t ClientLayer::next_step_us() const {
   const bool polls = redis_replicas_.busy() || rdb_saver_.polls() || memory_.any_waiting();
   std::uint64_t next_us = std::min(leader_wait_.next_step_us(), proxied_.next_step_us());
   if (state_.store() != nullptr && state_.store()->shards().active() && !group_.diverged()) {
@@ -146,7 +146,7 @@ std::uint64_t Clients::next_step_us() const {
   return polls ? std::min(next_us, now_.monotonic_us + 1000) : next_us;
 }
 
-void Clients::follow(bool led) {
+void ClientLayer::follow(bool led) {
   if (led) events_.forget_tracked();
   cancel_reads();
   lost_writes_.cancel_fragments();
@@ -163,7 +163,7 @@ void Clients::follow(bool led) {
   });
 }
 
-void Clients::lead() {
+void ClientLayer::lead() {
   proxied_.term_began();
   cancel_reads();  // cancels the ReadIndex rounds that this node began as a follower
   // Fragments of an earlier term remain if this node lost and regained leadership within one event loop iteration.
@@ -173,37 +173,37 @@ void Clients::lead() {
 // Answers the waiting clients of a node that was removed from its cluster. A blocked client can be served only by an
 // entry of the term in which this node led. So if this node has applied its whole log, the clients that are still
 // blocked were not served and can be redirected. Otherwise they get -INDOUBT.
-void Clients::leave() {
+void ClientLayer::leave() {
   const bool applied_all = group_.raft() != nullptr && state_.applied() == group_.raft()->last_index();
   applied_all ? restart_blocked() : end_blocked_in_doubt();
   leader_wait_.release(true);
 }
 
-void Clients::close_all() {
+void ClientLayer::close_all() {
   closer_.begin_shutdown();
   reads_.cancel();
   closer_.kill_all();
 }
 
-void Clients::cancel_reads() {
+void ClientLayer::cancel_reads() {
   reads_.cancel();
   searches_.scans().rounds_cancelled();
   search_dispatch_.rounds_cancelled();
 }
 
-void Clients::restart_blocked() {
+void ClientLayer::restart_blocked() {
   blocked_reads_.restart();
   blocked_.restart();
 }
 
-void Clients::end_blocked_in_doubt() {
+void ClientLayer::end_blocked_in_doubt() {
   blocked_reads_.restart();
   blocked_.end_in_doubt();
 }
 
 // ---- Called by node-local commands
 
-void Clients::answer_later(SessionId session_id, const std::function<void(resp::Writer&)>& write) {
+void ClientLayer::answer_later(SessionId session_id, const std::function<void(resp::Writer&)>& write) {
   Session* session = sessions_.find(session_id);
   if (session == nullptr) return;
   write(session->writer());
@@ -212,7 +212,7 @@ void Clients::answer_later(SessionId session_id, const std::function<void(resp::
   if (std::exchange(session->awaits_catalog, false) && session->closing) closer_.close_after_replies(*session);
 }
 
-void Clients::reset(Session& session) {
+void ClientLayer::reset(Session& session) {
   watched_keys_.end_transaction(session);
   monitors_.remove(session);
   while (pubsub_.forget_some(session)) host_.pump();
@@ -224,7 +224,7 @@ void Clients::reset(Session& session) {
 // ---- Called by the group and its state machine
 
 // Updates the state that this node derives from the cluster's settings.
-void Clients::settings_changed() {
+void ClientLayer::settings_changed() {
   const std::uint32_t databases = state_.store()->database_count();
   if (databases < std::exchange(databases_, databases)) {
     sessions_.for_each([&](Session& session) {
@@ -240,11 +240,11 @@ void Clients::settings_changed() {
   });
 }
 
-void Clients::caught_up() {
+void ClientLayer::caught_up() {
   if (!users_.settled()) users_.settle(*state_.store());
 }
 
-void Clients::state_replaced() {
+void ClientLayer::state_replaced() {
   events_.attach_store();
   searches_.scans().attach(*state_.store());
   watched_keys_.state_replaced();
@@ -255,28 +255,29 @@ void Clients::state_replaced() {
   end_blocked_in_doubt();
 }
 
-void Clients::snapshot_over(const std::optional<Error>& error) {
+void ClientLayer::snapshot_over(const std::optional<Error>& error) {
   redis_replicas_.snapshot_done(error.has_value());
   rdb_saver_.snapshot_over(error);
 }
 
-void Clients::dumped(const BulkDone& done) {
+void ClientLayer::dumped(const BulkDone& done) {
   done.kind == BulkRequest::Kind::kDumpFile ? rdb_saver_.written(done) : redis_replicas_.dumped(done);
 }
 
-void Clients::denied(std::uint32_t db, const commands::Command& command, Arguments arguments, std::string_view where) {
+void ClientLayer::denied(std::uint32_t db, const commands::Command& command, Arguments arguments,
+                         std::string_view where) {
   users_.note_denial(sessions_.find(running_.session), command, arguments, state_.acl_databases(db), state_.store(),
                      where, now_);
 }
 
-void Clients::users_replaced(const std::set<std::string>& names) {
+void ClientLayer::users_replaced(const std::set<std::string>& names) {
   users_.all_changed(names);
   config_sync_.acl_load_applied();
 }
 
 // Passes the reply of an applied change to settings or users to its requester on this node: ConfigSync, or a client
 // whose change was forwarded to the leader. The command's first argument is the id of the requesting node.
-void Clients::change_applied(const commands::Context& context, std::string_view reply) {
+void ClientLayer::change_applied(const commands::Context& context, std::string_view reply) {
   if (context.arguments[0] == kAdminRequester) return other_shards_->admin_entry_applied(context.origin, reply);
   if (context.arguments[0] != std::to_string(self_.node)) return;
   config_sync_.applied(context.origin, reply);
@@ -285,7 +286,7 @@ void Clients::change_applied(const commands::Context& context, std::string_view 
   if (session != nullptr) forwarded_changes_.answer(session->id(), context.origin.number, reply);
 }
 
-void Clients::redirect_to_slot(const Caller& caller, std::uint32_t slot, resp::Writer& reply) {
+void ClientLayer::redirect_to_slot(const Caller& caller, std::uint32_t slot, resp::Writer& reply) {
   Session* const session = find_caller(self_, sessions_, caller);
   if (session == nullptr || session->pending.empty()) return reply.error("TRYAGAIN");  // no client reads this reply
   const Pending& request = session->pending.front();
@@ -295,13 +296,13 @@ void Clients::redirect_to_slot(const Caller& caller, std::uint32_t slot, resp::W
 }
 
 // This node no longer sees what happens to the slots' keys and channels.
-void Clients::slots_left(const store::SlotSet& slots) {
+void ClientLayer::slots_left(const store::SlotSet& slots) {
   slots_have_left_ = true;
   events_.forget_tracked();
   pubsub_.end_shard_channels([&](std::string_view name) { return slots.contains(store::slot_of(name)); });
 }
 
-void Clients::poisoned(Arguments arguments) {
+void ClientLayer::poisoned(Arguments arguments) {
   const std::optional<DebugPoison> poison = DebugPoison::parse(arguments);
   if (!poison || poison->spared_node == self_.node || (poison->on_replay && !state_.replaying())) return;
   if (poison->read_word) return group_.poison().reads().set_trap(*poison->read_word, poison->kind);

@@ -65,15 +65,15 @@ namespace redraft::replica {
 //
 // A request goes from ClientInput to the Dispatcher, and from there to Writes, Reads, Transactions, Scripts or
 // LocalCommands. AppliedReplies and LostWrites answer writes, and ReplyOrder keeps each connection's replies in order.
-class Clients final : public GroupClients {
+class ClientLayer final : public GroupClients {
  public:
   using Arguments = std::span<const std::string_view>;
 
   // All references must outlive this object. `actions` is the interface for node-local commands. `no_leader_reason`
   // completes the sentence "The cluster ..." of a -CLUSTERDOWN error, or returns an empty string.
-  Clients(Settings& settings, Host& host, Group& group, Peers& peers, CommitProtocol& commit_protocol,
-          local::Actions& actions, Statistics& statistics, Timings& timings, const Self& self, const Time& now,
-          std::function<std::string()> no_leader_reason);
+  ClientLayer(Settings& settings, Host& host, Group& group, Peers& peers, CommitProtocol& commit_protocol,
+              local::Actions& actions, Statistics& statistics, Timings& timings, const Self& self, const Time& now,
+              std::function<std::string()> no_leader_reason);
 
   // ---- Called by the host, through Replica
   [[nodiscard]] Session& connected(ClientAddress address);
