@@ -1,5 +1,5 @@
 // The FT.* commands that read. A client's own search does not come here, because the node runs it in slices
-// (server/replica/clients/searches.h). These handlers serve transactions and scripts.
+// (server/replica/clients/search/searches.h). These handlers serve transactions and scripts.
 
 #include <algorithm>
 #include <string>

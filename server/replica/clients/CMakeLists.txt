@@ -1,12 +1,16 @@
 # From a client's bytes to the group or to the node's own commands, and back.
 add_library(clients
-  administration.cc all_shards.cc applied_replies.cc backpressure.cc backup_locks.cc blocked_clients.cc blocked_reads.cc
-  blocking_request.cc client_input.cc client_output.cc client_pause.cc client_layer.cc closer.cc command_names.cc
-  config_sync.cc cross_shard_commands.cc cross_shard_plan.cc cross_shard_waits.cc dispatcher.cc rdb_saver.cc events.cc
-  forwarded_changes.cc idempotency.cc inner_runs.cc key_router.cc leader_wait.cc local_commands.cc lost_writes.cc
-  memory_admission.cc migrations.cc min_replicas.cc prefetching.cc proposer.cc proxied_clients.cc read_runner.cc
-  read_waits.cc reads.cc redirects.cc redis_replicas.cc refusals.cc relay.cc reply_order.cc request_encoding.cc
-  search_cursors.cc search_dispatch.cc searches.cc snapshot_barrier.cc
-  scripts.cc shard_gate.cc split_plan.cc startup_wait.cc transactions.cc unblocking.cc users.cc watched_keys.cc
-  watches.cc writes.cc)
+  administration.cc backpressure.cc client_input.cc client_layer.cc client_output.cc client_pause.cc closer.cc
+  command_names.cc config_sync.cc dispatcher.cc events.cc inner_runs.cc leader_wait.cc local_commands.cc
+  proxied_clients.cc rdb_saver.cc redirects.cc redis_replicas.cc refusals.cc relay.cc scripts.cc startup_wait.cc
+  users.cc
+  writes/applied_replies.cc writes/forwarded_changes.cc writes/idempotency.cc writes/lost_writes.cc
+  writes/memory_admission.cc writes/migrations.cc writes/min_replicas.cc writes/proposer.cc writes/request_encoding.cc
+  writes/transactions.cc writes/watched_keys.cc writes/watches.cc writes/writes.cc
+  reads/prefetching.cc reads/read_runner.cc reads/reads.cc reads/reply_order.cc reads/snapshot_barrier.cc
+  blocking/blocked_clients.cc blocking/blocked_reads.cc blocking/read_waits.cc blocking/unblocking.cc
+  cross_shard/all_shards.cc cross_shard/backup_locks.cc cross_shard/blocking_request.cc
+  cross_shard/cross_shard_commands.cc cross_shard/cross_shard_plan.cc cross_shard/cross_shard_waits.cc
+  cross_shard/key_router.cc cross_shard/shard_gate.cc cross_shard/split_plan.cc
+  search/search_cursors.cc search/search_dispatch.cc search/searches.cc)
 target_link_libraries(clients PUBLIC group shards subscribers local PRIVATE fmt::fmt)

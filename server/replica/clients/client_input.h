@@ -9,9 +9,9 @@
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/dispatcher.h"
 #include "server/replica/clients/leader_wait.h"
-#include "server/replica/clients/memory_admission.h"
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/clients/scripts.h"
+#include "server/replica/clients/writes/memory_admission.h"
 
 namespace redraft::replica {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/replica/clients/other_shards.h"
-#include "server/replica/clients/request_encoding.h"
+#include "server/replica/clients/cross_shard/other_shards.h"
+#include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/state/call_reply.h"
 #include "server/replica/state/debug_poison.h"
 

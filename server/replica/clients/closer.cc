@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "server/replica/clients/unblocking.h"
+#include "server/replica/clients/blocking/unblocking.h"
 
 namespace redraft::replica {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/replica/clients/other_shards.h"
+#include "server/replica/clients/cross_shard/other_shards.h"
 #include "server/replica/state/connection_id.h"
 #include "server/replica/state/entry_payload.h"
 

@@ -3,8 +3,8 @@
 #include <fmt/core.h>
 
 #include "server/commands/scripts.h"
+#include "server/replica/clients/cross_shard/other_shards.h"
 #include "server/replica/clients/keyspace_events.h"
-#include "server/replica/clients/other_shards.h"
 #include "server/replica/slice.h"
 
 namespace redraft::replica {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "server/replica/clients/snapshot_barrier.h"
+#include "server/replica/clients/reads/snapshot_barrier.h"
 #include "server/replica/host.h"
 #include "server/replica/settings.h"
 #include "server/replica/statistics.h"

@@ -10,11 +10,11 @@
 
 #include "resp/writer.h"
 #include "server/commands/effects.h"
-#include "server/replica/clients/backup_locks.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
+#include "server/replica/clients/cross_shard/backup_locks.h"
+#include "server/replica/clients/reads/snapshot_barrier.h"
 #include "server/replica/clients/replication_backlog.h"
-#include "server/replica/clients/snapshot_barrier.h"
 #include "server/replica/host.h"
 #include "server/replica/local/actions.h"
 #include "server/replica/session.h"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "server/replica/clients/request_encoding.h"
+#include "server/replica/clients/writes/request_encoding.h"
 
 namespace redraft::replica {
 

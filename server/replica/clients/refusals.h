@@ -3,8 +3,8 @@
 #include <string_view>
 
 #include "server/replica/clients/client_services.h"
-#include "server/replica/clients/idempotency.h"
-#include "server/replica/clients/watched_keys.h"
+#include "server/replica/clients/writes/idempotency.h"
+#include "server/replica/clients/writes/watched_keys.h"
 
 namespace redraft::replica {
 

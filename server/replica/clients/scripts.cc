@@ -6,7 +6,7 @@
 
 #include "base/out_of_memory.h"
 #include "server/commands/scripts.h"
-#include "server/replica/clients/request_encoding.h"
+#include "server/replica/clients/writes/request_encoding.h"
 
 namespace redraft::replica {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/replica/clients/search_gatherer.h"
+#include "server/replica/clients/search/search_gatherer.h"
 #include "server/replica/shards/services/index_changes.h"
 #include "server/replica/shards/services/remote_scans.h"
 #include "server/replica/shards/services/shard_scans.h"

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "server/replica/clients/client_layer.h"
-#include "server/replica/clients/other_shards.h"
+#include "server/replica/clients/cross_shard/other_shards.h"
 #include "server/replica/clients/relay.h"
 #include "server/replica/node/job_commands.h"
 #include "server/replica/node/leader_spread.h"

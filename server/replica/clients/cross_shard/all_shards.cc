@@ -1,0 +1,85 @@
+#include "server/replica/clients/cross_shard/all_shards.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+
+#include "resp/reply_reader.h"
+#include "server/commands/letter_case.h"
+#include "server/commands/scripts.h"
+#include "server/commands/shard_access.h"
+#include "server/replica/state/entry_payload.h"
+
+namespace redraft::replica {
+
+namespace {
+
+bool info_names_section(std::span<const std::string_view> arguments, std::string_view section) {
+  return std::ranges::any_of(arguments.subspan(1),
+                             [&](std::string_view word) { return commands::equals_ignoring_case(word, section); });
+}
+
+}  // namespace
+
+Reach reach_of(const commands::Command& command, std::span<const std::string_view> arguments) {
+  if (command.range.first != 0 || command.find_keys != nullptr) return Reach::kOneShard;
+  if (commands::changes_scripts(command) || command.name == "script|exists") return Reach::kScripts;
+  const bool uses_all = command.name == "info"
+                            ? is_general_info(command, arguments) || info_names_section(arguments, "keyspace")
+                            : commands::uses_all_keys(command) && !command.name.ends_with("scan");
+  const bool changes_functions = command.name.starts_with("function|") && command.is(commands::kWrite);
+  return uses_all || changes_functions ? Reach::kWholeShards : Reach::kOneShard;
+}
+
+Reach reach_of_queued(std::string_view queued) {
+  Reach reach = Reach::kOneShard;
+  CommandReader reader(queued);
+  std::vector<std::string_view> arguments;
+  for (CommandHeader header; reader.next(header, arguments);) {
+    const commands::Command* const command = commands::find_command(header.id);
+    if (command == nullptr || header.number != 0) continue;
+    reach = std::max(reach, command->name == "scan" ? Reach::kWholeShards : reach_of(*command, arguments));
+  }
+  return reach;
+}
+
+bool drops_indexes(const commands::Command& command, std::span<const std::string_view> arguments, std::uint32_t db) {
+  if (command.name != "flushall" && (command.name != "flushdb" || db != 0)) return false;
+  return arguments.size() == 1 || (arguments.size() == 2 && (commands::equals_ignoring_case(arguments[1], "sync") ||
+                                                             commands::equals_ignoring_case(arguments[1], "async")));
+}
+
+bool is_general_info(const commands::Command& command, std::span<const std::string_view> arguments) {
+  return command.name == "info" &&
+         (arguments.size() == 1 || info_names_section(arguments, "default") || info_names_section(arguments, "all") ||
+          info_names_section(arguments, "everything"));
+}
+
+std::string with_keyspace_of(std::span<const ShardReply> counts, std::string info, bool with_field_ttls) {
+  constexpr std::string_view kHeading = "# Keyspace\r\n";
+  const std::size_t begin = info.find(kHeading);
+  if (begin == std::string::npos) return info;
+  const std::size_t next = info.find("\r\n# ", begin);  // the empty line before the next section
+  if (counts.empty()) return info.erase(begin, next == std::string::npos ? next : next + 2 - begin);
+
+  std::map<std::int64_t, std::array<std::int64_t, 3>> sums;
+  for (const ShardReply& one : counts) {
+    const std::vector<resp::Reply> numbers = resp::read_reply(one.text).reply.elements;
+    for (std::size_t at = 0; at + 4 <= numbers.size(); at += 4) {
+      for (std::size_t i = 0; i < 3; ++i) sums[numbers[at].integer][i] += numbers[at + 1 + i].integer;
+    }
+  }
+  const bool shows_fields =
+      with_field_ttls && std::ranges::any_of(sums, [](const auto& db) { return db.second[2] != 0; });
+  std::string section(kHeading);
+  for (const auto& [db, sum] : sums) {
+    section += fmt::format("db{}:keys={},expires={},avg_ttl=0", db, sum[0], sum[1]);
+    if (shows_fields) section += fmt::format(",subexpiry={}", sum[2]);
+    section += "\r\n";
+  }
+  return info.replace(begin, next == std::string::npos ? next : next - begin, section);
+}
+
+}  // namespace redraft::replica

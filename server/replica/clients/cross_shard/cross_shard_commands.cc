@@ -1,0 +1,556 @@
+#include "server/replica/clients/cross_shard/cross_shard_commands.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <utility>
+
+#include "base/planted.h"
+#include "resp/reply_reader.h"
+#include "server/commands/scripts.h"
+#include "server/commands/shard_access.h"
+#include "server/replica/clients/cross_shard/shard_gate.h"
+#include "server/replica/clients/writes/request_encoding.h"
+#include "server/replica/shards/commit/fetched_values.h"
+#include "server/replica/shards/commit/whole_shards.h"
+#include "server/replica/state/borrowed_keys.h"
+#include "server/replica/state/map_records.h"
+#include "server/search/registry.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+using commands::CommandId;
+using Form = CrossShardPlan::Form;
+
+namespace {
+
+constexpr std::uint32_t kLockFreeReadsMax = 2;  // after this many failures a read takes locks
+constexpr std::uint64_t kStaleMapPause_us = 5'000;
+// An attempt whose session does not continue within this time, for example during CLIENT PAUSE, releases its locks.
+constexpr std::uint64_t kIdleAttemptMax_us = 200'000;
+constexpr std::uint64_t kKeysPatience_us = 10'000'000;  // KEYS can keep a large shard busy for seconds
+
+constexpr std::string_view kUnsplittableError =
+    "CROSSSLOT A command for all shards cannot be combined with CLIENT ONCE, scripts, SORT, node-local commands or a "
+    "command that needs values of several shards, and SCAN and INFO cannot be part of a transaction";
+constexpr std::string_view kSlotsInFluxError = "TRYAGAIN The shards did not agree on who serves which slot";
+constexpr std::string_view kTooLargeError =
+    "CROSSSLOT The values that the command needs from other shards exceed cross-shard-max-bytes";
+
+// Returns true for a script that declares no-writes or allow-oom.
+bool is_script_for_full_memory(const Command& command, std::span<const std::string_view> arguments,
+                               StateMachine& state) {
+  if (!commands::is_script_call(command)) return false;
+  const store::Store& store = *state.store();
+  return commands::script_declares_writes(command, arguments, store, state.scripts())
+             ? !commands::script_needs_memory(command, arguments, store, state.scripts())
+             : commands::script_path(command, arguments, store, state.scripts()) == commands::ScriptPath::kRead;
+}
+
+std::uint64_t fetched_bytes(const Attempts::Attempt& attempt) {
+  std::uint64_t bytes = 0;
+  for (const auto& [shard, part] : attempt.parts) bytes += part.request.fetch ? part.answer->data.size() : 0;
+  return bytes;
+}
+
+// Returns true if all shards have confirmed in the first round of a read, and the coordinator's keys are still the
+// same.
+bool is_confirmed_early(const Attempts::Attempt& attempt, ShardId self, const StateMachine& state) {
+  const auto has_confirmed = [&](const auto& one) {
+    const auto& [shard, part] = one;
+    return shard == self ? !state.watched_changed(part.request.watched) : part.answer->last;
+  };
+  return attempt.parts.contains(self) && std::ranges::all_of(attempt.parts, has_confirmed);
+}
+
+// Returns how long a committed request waits for the replies of the other shards. Each of them must first receive, log
+// and apply its share, so a large request gets more time.
+std::uint64_t delivery_patience_us(const SplitPlan& plan, const Attempts::Attempt& attempt) {
+  constexpr std::uint64_t kSlowestBytesPerUs = 2;
+  std::uint64_t bytes = 0;
+  for (const auto& [shard, part] : attempt.parts) bytes += plan.commands_of(shard).size();
+  return Group::kDoubtAfter_us + bytes / kSlowestBytesPerUs;
+}
+
+}  // namespace
+
+CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready,
+                                       Events& events, WatchedKeys& watched_keys, Idempotency& idempotency,
+                                       Refusals& refusals, Writes& writes, Reads& reads, LocalCommands& local_commands,
+                                       ProxiedClients& proxied)
+    : settings_(services.settings),
+      host_(services.host),
+      group_(services.group),
+      state_(services.state),
+      now_(services.now),
+      sessions_(services.sessions),
+      output_(services.output),
+      protocol_(protocol),
+      attempts_(protocol.attempts()),
+      ready_(ready),
+      events_(events),
+      watched_keys_(watched_keys),
+      idempotency_(idempotency),
+      refusals_(refusals),
+      writes_(writes),
+      reads_(reads),
+      local_commands_(local_commands),
+      waits_(services, protocol, ready, refusals, proxied) {}
+
+bool CrossShardCommands::means_all_shards(const Session& session, const Command& command, Arguments arguments) const {
+  if (!state_.store()->shards().several || !group_.leading()) return false;
+  if (session.proxy.active) return reach_of_request(session, command, arguments) != Reach::kOneShard;
+  return commands::uses_all_keys(command) && drops_indexes(command, arguments, session.db) &&
+         !search::index_names(*state_.store()).empty();
+}
+
+bool CrossShardCommands::in_progress(const Session& session) const {
+  if (waits_.in_progress(session)) return true;
+  const auto request = requests_.find(session.id());
+  return request != requests_.end() && request->second.number == session.command_number && request->second.attempt;
+}
+
+bool CrossShardCommands::dispatch(Session& session, const Command& command, Arguments arguments,
+                                  const RequestKeys& keys) {
+  if (!session.pending.empty()) {
+    session.hold(Hold::kOrder);
+    return false;
+  }
+  const bool blocks = BlockingRequest::may_block(command, arguments) && !idempotency_.awaits_reply(session);
+  if (blocks) {
+    const CrossShardWaits::Step step = waits_.advance(session, command, arguments);
+    if (step != CrossShardWaits::Step::kTry) return step == CrossShardWaits::Step::kAnswered;
+  }
+  Request& request = requests_[session.id()];
+  if (request.number != session.command_number) {
+    end_attempt(request);
+    waits_.tried(session.id(), request.number);
+    request = {session.command_number, &command, session.silent, now_.monotonic_us + ShardGate::kWaitMax_us};
+    request.blocks = blocks;
+    request.general_info = is_general_info(command, arguments);
+    if (request.general_info) request.give_up_us = now_.monotonic_us + Attempts::kPatience_us;
+  }
+  return advance(session, request, arguments, keys);
+}
+
+bool CrossShardCommands::advance(Session& session, Request& request, Arguments arguments, const RequestKeys& keys) {
+  request.wake_us = 0;
+  if (!request.attempt) return start(session, request, arguments, keys);
+  const Attempts::Attempt& attempt = attempts_.at(*request.attempt);
+  if (attempt.state == Attempts::State::kAsking) {
+    session.hold(Hold::kShards);
+    return false;
+  }
+  if (attempt.state == Attempts::State::kRefused) return handle_refusal(session, request, attempt.refusal);
+  if (attempt.state == Attempts::State::kSilent || !protocol_.serving()) return handle_refusal(session, request, {});
+  if (request.plan.reach == Reach::kWholeShards && !covers_all_slots(attempt, state_.store()->shards().slots)) {
+    return retry(session, request, kStaleMapPause_us, kSlotsInFluxError);
+  }
+  if (request.plan.form == Form::kQuery) return answer_query(session, request, arguments);
+  if (request.plan.reach != Reach::kOneShard && !covers_all_shards(attempt, protocol_.network())) {
+    return retry(session, request, kStaleMapPause_us, kShardDownError);
+  }
+  if (fetched_bytes(attempt) > cross_shard_max_bytes(*state_.store())) return fail(session, request, kTooLargeError);
+  if (request.plan.form == Form::kWatch) return finish_watch(session, request, arguments);
+  if (request.blocks) return commit_blocking(session, request, arguments, keys);
+  if (request.plan.form != Form::kRead) return commit(session, request, arguments);
+  return request.read_reply ? answer_read(session, request, arguments) : run_read(session, request, arguments);
+}
+
+bool CrossShardCommands::start(Session& session, Request& request, Arguments arguments, const RequestKeys& keys) {
+  const Command& command = *request.command;
+  if (const std::string_view why = CrossShardPlan::restriction(session, command, keys); !why.empty()) {
+    return fail(session, request, why);
+  }
+  if (!protocol_.serving()) return retry(session, request, kStaleMapPause_us, kShardDownError);
+  if (idempotency_.awaits_reply(session)) return retry(session, request, kStaleMapPause_us, kUndeliveredError);
+  const bool may_write = command.id != CommandId::kWatch && !command.is(commands::kReadonly) && command.name != "info";
+  if (may_write && !group_.takes_writes()) {
+    if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+    end(session);
+    return refusals_.refuse_write(session, command);
+  }
+  const auto watched_shard_has_left = [this](const Watched& key) { return protocol_.network().has_left(key.shard); };
+  if (command.id == CommandId::kExec && std::ranges::any_of(session.watched, watched_shard_has_left)) {
+    return answer_nil(session, request);
+  }
+  const std::vector<ShardId> all =
+      means_all_shards(session, command, arguments) ? protocol_.network().shards() : std::vector<ShardId>();
+  request.plan = CrossShardPlan::of(session, command, arguments, keys, *state_.store(),
+                                    command.id == CommandId::kExec ? watched_keys_.encode(session) : std::string(),
+                                    request.read_failures < kLockFreeReadsMax, all);
+  if (!all.empty() && request.plan.form == Form::kGather) return fail(session, request, kUnsplittableError);
+  if (is_script_for_full_memory(command, arguments, state_)) request.plan.needs_memory = false;
+  const bool locks_all = request.plan.reach == Reach::kWholeShards && request.plan.form == Form::kSplit;
+  if (locks_all && !first_awaited_shard(state_.store()->shards()).empty()) {
+    return retry(session, request, kStaleMapPause_us, kAwaitedShardError);
+  }
+  if (request.blocks) plan_blocking(session, request);
+  if (request.plan.shares.contains(store::kNoShard)) return fail(session, request, kUnassignedSlotError);
+  Attempts::Requests requests = request.plan.requests(*state_.store(), session.db, request.contended);
+  if (request.plan.form == Form::kRead && request.read_failures == 0) {
+    const std::vector<std::string>& own_keys = request.plan.shares.at(state_.store()->shards().self).keys;
+    protocol_.remote_reads().ask_for_early_confirmation(requests, own_keys, session.db);
+  }
+  request.attempt = attempts_.begin(session.id(), std::move(requests),
+                                    command.name == "keys" ? kKeysPatience_us : Attempts::kPatience_us);
+  session.hold(Hold::kShards);
+  return false;
+}
+
+// The grants tell which keys are ready. Only then can the command be split.
+void CrossShardCommands::plan_blocking(const Session& session, Request& request) {
+  BlockingRequest& blocking = waits_.of(session).request;
+  request.plan.split.reset();
+  request.plan.form = blocking.moves() ? Form::kGather : Form::kSplit;
+  for (auto& [shard, probes] : blocking.probes(state_.store()->shards())) {
+    request.plan.shares[shard].probes = std::move(probes);
+  }
+}
+
+bool CrossShardCommands::commit_blocking(Session& session, Request& request, Arguments arguments,
+                                         const RequestKeys& keys) {
+  CrossShardWaits::Wait& wait = waits_.of(session);
+  wait.request.take_answers(attempts_.at(*request.attempt));
+  std::optional<SplitPlan> split = wait.request.plan(wait.has_blocked);
+  if (!split) {  // another client was faster
+    const Command& command = *request.command;
+    waits_.found_nothing(session);
+    end(session);
+    return dispatch(session, command, arguments, keys);
+  }
+  if (request.plan.form == Form::kSplit) request.plan.split = std::move(split);
+  return commit(session, request, wait.request.arguments());
+}
+
+// `refusal` is not set if a shard has not answered.
+bool CrossShardCommands::handle_refusal(Session& session, Request& request, std::optional<StepOutcome> refusal) {
+  // After a silence, the lock that an attempt meets is usually that of the previous attempt.
+  request.met_silence = request.met_silence || (!refusal && !request.contended);
+  const std::string_view timeout_error = request.met_silence ? kShardDownError : kLockedError;
+  if (!refusal) return retry(session, request, 0, timeout_error);
+  switch (*refusal) {
+    case StepOutcome::kOutOfMemory:
+      return fail(session, request, "OOM command not allowed when used memory > 'maxmemory'.");
+    case StepOutcome::kTooLarge:
+      return fail(session, request, kTooLargeError);
+    case StepOutcome::kForeign:
+      return retry(session, request, kStaleMapPause_us, kShardDownError);
+    default:
+      break;
+  }
+  if (request.plan.form == Form::kRead) {
+    ++request.read_failures;
+  } else if (*refusal == StepOutcome::kChanged && !idempotency_.has_run(session)) {
+    return answer_nil(session, request);
+  } else {
+    request.contended = true;
+  }
+  return retry(session, request, 0, timeout_error);
+}
+
+// The request is dispatched again from the start, because its slots or this node's role may have changed.
+bool CrossShardCommands::retry(Session& session, Request& request, std::uint64_t pause_us, std::string_view error) {
+  if (now_.monotonic_us >= request.give_up_us) return fail(session, request, error);
+  end_attempt(request);
+  request.wake_us = now_.monotonic_us + pause_us;
+  session.hold(Hold::kShards);
+  return false;
+}
+
+bool CrossShardCommands::fail(Session& session, Request& request, std::string_view error) {
+  if (request.general_info) return answer_info(session, request, {});
+  const Command& command = *request.command;
+  if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+  end(session);
+  refusals_.answer_error(session, command, error);
+  return true;
+}
+
+bool CrossShardCommands::answer_nil(Session& session, Request& request) {
+  output_.count(session, *request.command);
+  watched_keys_.end_transaction(session);
+  end(session);
+  output_.answer(session, [](resp::Writer& reply) { reply.null_array(); });
+  return true;
+}
+
+// ---- Writes, and reads that take locks
+
+bool CrossShardCommands::commit(Session& session, Request& request, Arguments arguments) {
+  const Command& command = *request.command;
+  const bool is_transaction = command.id == CommandId::kExec;
+  const bool is_mset = request.plan.split && command.name == "mset";
+  CommitPlan plan{.id = *request.attempt,
+                  .form = is_mset              ? CommitPlan::Form::kSplitMset
+                          : request.plan.split ? CommitPlan::Form::kSplit
+                                               : CommitPlan::Form::kGather,
+                  .command = is_transaction ? CommandId::kTransaction : command.id,
+                  .resp3 = session.writer().resp3(),
+                  .drops_indexes = request.plan.split && request.plan.split->flushes_indexes()};
+  if (plan.form == CommitPlan::Form::kSplit && !session.idempotency_key.empty()) {
+    plan.reply_layout = store::encode(request.plan.split->replies());
+  }
+  for (const auto& [shard, part] : attempts_.at(plan.id).parts) {
+    CommitPlan::Part& planned = plan.parts[shard];
+    planned = {part.answer->index, part.answer->token, part.answer->shift_ms};
+    planned.data = request.plan.split ? request.plan.split->commands_of(shard) : part.answer->data;
+    if (part.request.fetch) planned.keys = part.request.keys;
+  }
+
+  std::vector<std::string_view> replaced;
+  const std::array<std::string_view, 3> transaction{arguments[0], "", session.transaction.commands};
+  Arguments inner = is_transaction ? Arguments(transaction) : arguments;
+  if (commands::is_script_call(command)) inner = script_for_log(state_, command, arguments, plan.command, replaced);
+  const std::string encoded = store::encode(plan);
+  std::vector<std::string_view> logged{"commit", encoded};
+  if (!request.plan.split) logged.insert(logged.end(), inner.begin(), inner.end());
+
+  if (request.plan.split && session.tracking != nullptr) {
+    request.tracked_commands = is_transaction ? session.transaction.commands : std::string();
+    if (command.is(commands::kReadonly)) append_command(request.tracked_commands, {.id = command.id}, arguments);
+    request.caching = session.tracking->caching;
+  }
+  request.wake_us = now_.monotonic_us + kIdleAttemptMax_us;
+  if (!writes_.propose(session, is_transaction ? CommandId::kTransaction : command.id, command, inner, logged)) {
+    return false;
+  }
+  if (is_transaction) watched_keys_.end_transaction(session);
+  if (session.writes.pending == 0) {  // it was refused
+    end(session);
+    return true;
+  }
+  attempts_.mark_committing(plan.id, is_mset);
+  request.earlier_write_index = session.writes.last_index;
+  request.wake_us = 0;
+  session.hold(Hold::kShards);
+  return true;
+}
+
+// The commit is the session's pending write. When that has ended, the client has its reply, except after the commit of
+// a split request.
+bool CrossShardCommands::follow_commit(Session& session, Request& request) {
+  if (!session.pending.empty()) return false;
+  const bool was_applied = session.writes.last_index != request.earlier_write_index;  // rather than reported as lost
+  const bool has_committed = attempts_.at(*request.attempt).state == Attempts::State::kCommitted;
+  if (was_applied && has_committed && request.plan.split && request.command->name != "mset") {
+    const auto has_replies = [](const auto& part) { return part.second.replies.has_value(); };
+    if (request.wake_us == 0)
+      request.wake_us = now_.monotonic_us + delivery_patience_us(*request.plan.split, attempts_.at(*request.attempt));
+    const bool complete = std::ranges::all_of(attempts_.at(*request.attempt).parts, has_replies);
+    if (!complete && now_.monotonic_us < request.wake_us) return false;
+    join_replies(session, request);
+    invalidate_split_reads(session, request);
+  }
+  invalidate_foreign_keys(session, request);
+  ready_.resume(session, Hold::kShards);
+  return true;
+}
+
+void CrossShardCommands::join_replies(Session& session, const Request& request) {
+  PartReplies replies;
+  for (const auto& [shard, part] : attempts_.at(*request.attempt).parts) {
+    if (part.replies) replies[shard] = *part.replies;
+  }
+  const ClientOutput::Reply written(output_, session, request.silent);
+  if (!request.plan.split->replies().join(replies, group_.next_seed(), session.writer())) {
+    session.writer().error(kUndeliveredError);
+  }
+}
+
+// A client must not cache what a split request has read. Other shards run their parts without knowing the client,
+// and this shard's keys may have changed, and been invalidated, while the reply waited for those parts.
+void CrossShardCommands::invalidate_split_reads(Session& session, const Request& request) {
+  if (session.tracking == nullptr || session.tracking->broadcast || request.tracked_commands.empty()) return;
+  CommandReader reader(request.tracked_commands);
+  std::vector<std::string_view> arguments;
+  for (CommandHeader header; reader.next(header, arguments);) {
+    const Command* const command = commands::find_command(header.id);
+    if (command != nullptr) events_.remember_read(session, *command, arguments, request.caching);
+  }
+  // `invalidate_foreign_keys` does the same for the other shards.
+  for (const std::string& key : request.plan.shares.at(request.attempt->shard).keys) {
+    events_.invalidate(key);
+  }
+}
+
+// This node does not see changes to other shards' keys, so a client must not cache what it has read of them.
+void CrossShardCommands::invalidate_foreign_keys(const Session& session, const Request& request) {
+  if (session.tracking == nullptr) return;
+  for (const auto& [shard, share] : request.plan.shares) {
+    if (shard == request.attempt->shard) continue;
+    for (const std::string& key : share.keys) events_.invalidate(key);
+  }
+}
+
+// ---- Reads and WATCH
+
+// Runs the command on the fetched values and this shard's own, and asks all shards to confirm that nothing has changed.
+// All values were then current at one instant between the two rounds. There is no second round if the first one has
+// confirmed all values.
+bool CrossShardCommands::run_read(Session& session, Request& request, Arguments arguments) {
+  store::Store& store = *state_.store();
+  const AttemptId id = *request.attempt;
+  const bool is_confirmed = is_confirmed_early(attempts_.at(id), id.shard, state_);
+  Attempts::Requests confirmations;
+  confirmations[id.shard] = {.type = ShardStep::Type::kConfirm,
+                             .last = true,
+                             .watched = describe_for_watch(store, request.plan.shares.at(id.shard).keys, session.db,
+                                                           store.clock_ms(), state_.applied().value)};
+  std::string reply;
+  resp::Writer writer(reply, session.writer().protocol());
+  Random random(group_.next_seed());
+  commands::Context context = state_.context(writer, random);
+  context.command = request.command;
+  context.arguments = arguments;
+  context.db = session.db;
+  context.clock_ms = store.clock_ms();
+  context.user = session.login.user_id;
+  context.may_block = false;
+  {
+    BorrowedKeys borrowed(store, context.surroundings, state_.breather());
+    for (const auto& [shard, part] : attempts_.at(id).parts) {
+      if (shard == id.shard) continue;
+      if (!borrowed.borrow(part.request.keys, part.answer->data, part.answer->shift_ms)) {
+        return handle_refusal(session, request, StepOutcome::kChanged);
+      }
+      confirmations[shard] = {.type = ShardStep::Type::kConfirm, .last = true, .watched = part.answer->watched};
+    }
+    store.begin_read(context.clock_ms);
+    try {
+      const RunningRead read(group_.poison().reads(), request.command->id, session.db, arguments);
+      read.refused() ? writer.error(PoisonReads::kError) : commands::execute(context);
+    } catch (const std::exception& error) {  // a read has changed nothing except this reply
+      reply.clear();
+      writer.error(std::string("ERR ") + error.what());
+    }
+    static_cast<void>(store.end_read());
+  }
+  request.read_reply = std::move(reply);
+  if (is_confirmed || planted::is(planted::Bug::kReadWithoutConfirmation)) {
+    return answer_read(session, request, arguments);
+  }
+  attempts_.ask_again(id, std::move(confirmations));
+  session.hold(Hold::kShards);
+  return false;
+}
+
+bool CrossShardCommands::answer_read(Session& session, Request& request, Arguments arguments) {
+  const Command& command = *request.command;
+  output_.count(session, command);
+  output_.executed(session, command, arguments, host_.measure_ns(), *request.read_reply);
+  output_.answer(session, [&](resp::Writer& reply) { reply.raw(*request.read_reply); });
+  if (session.tracking != nullptr) events_.remember_read(session, command, arguments, session.consume_caching());
+  invalidate_foreign_keys(session, request);
+  end(session);
+  return true;
+}
+
+bool CrossShardCommands::answer_query(Session& session, Request& request, Arguments arguments) {
+  const Command& command = *request.command;
+  std::vector<ShardReply> replies;
+  for (const auto& [shard, part] : attempts_.at(*request.attempt).parts) {
+    replies.push_back({part.answer->data, part.answer->index});
+  }
+  if (command.name == "info") return answer_info(session, request, replies);
+  output_.count(session, command);
+  output_.answer(session, [&](resp::Writer& reply) {
+    const std::size_t begin = reply.out().size();
+    merge_replies(command, replies, group_.next_seed(), reply);
+    output_.executed(session, command, arguments, host_.measure_ns(), std::string_view(reply.out()).substr(begin));
+  });
+  end(session);
+  return true;
+}
+
+bool CrossShardCommands::answer_info(Session& session, Request& request, std::span<const ShardReply> counts) {
+  const Arguments arguments = session.parser.arguments();
+  const std::uint64_t begin_ns = host_.measure_ns();
+  std::string own;
+  resp::Writer writer(own, resp::Writer::Protocol::kResp2);
+  local_commands_.run_queued(&session, *request.command, arguments, writer);
+  const bool with_field_ttls = strverscmp(settings_.find("redis-version")->c_str(), "7.4") >= 0;
+  const std::string text = with_keyspace_of(counts, resp::read_reply(own).reply.text, with_field_ttls);
+  output_.count(session, *request.command);
+  output_.executed(session, *request.command, arguments, begin_ns, own);
+  output_.answer(session, [&](resp::Writer& reply) { reply.verbatim("txt", text); });
+  end(session);
+  return true;
+}
+
+// The keys of this shard are watched in the usual way, after a read barrier.
+bool CrossShardCommands::finish_watch(Session& session, Request& request, Arguments arguments) {
+  std::vector<std::string_view> key;
+  for (const auto& [shard, part] : attempts_.at(*request.attempt).parts) {
+    CommandReader reader(part.answer->watched);
+    for (CommandHeader seen; reader.next(seen, key);) {
+      session.watched.push_back(
+          {std::string(key[0]),
+           {.db = seen.db, .absent = seen.details[0] != 0, .deadline_ms = seen.details[1], .index = seen.number},
+           shard});
+    }
+  }
+  std::vector<std::string_view> own{arguments[0]};
+  const std::vector<std::string>& own_keys = request.plan.shares.at(request.attempt->shard).keys;
+  own.insert(own.end(), own_keys.begin(), own_keys.end());
+  reads_.add(session, *request.command, own);
+  if (!session.pending.empty()) session.hold(Hold::kOrder);
+  end(session);
+  return true;
+}
+
+// ---- Each event loop iteration
+
+void CrossShardCommands::end_attempt(Request& request) {
+  if (request.attempt) attempts_.end(*std::exchange(request.attempt, std::nullopt));
+  request.read_reply.reset();
+}
+
+void CrossShardCommands::end(const Session& session) {
+  Request& request = requests_.at(session.id());
+  end_attempt(request);
+  waits_.tried(session.id(), request.number);
+  requests_.erase(session.id());
+}
+
+void CrossShardCommands::turn() {
+  for (const SessionId id : attempts_.take_changed()) {
+    waits_.attempt_changed(id);
+    const auto request = requests_.find(id);
+    Session* const session = sessions_.find(id);
+    if (request == requests_.end() || session == nullptr || request->second.number <= session->command_number) continue;
+    request->second.wake_us = now_.monotonic_us + kIdleAttemptMax_us;
+    ready_.resume(*session, Hold::kShards);
+  }
+  for (auto next = requests_.begin(); next != requests_.end();) {
+    Request& request = next->second;
+    Session* const session = sessions_.find(next->first);
+    const bool commits = request.attempt && attempts_.at(*request.attempt).state >= Attempts::State::kCommitting;
+    // A request that the dispatcher has consumed without a commit was refused, redirected, or ran on this shard alone.
+    const bool ended =
+        session == nullptr || (commits ? follow_commit(*session, request) : request.number <= session->command_number);
+    const bool is_due = !ended && !commits && request.wake_us != 0 && now_.monotonic_us >= request.wake_us;
+    if (ended || is_due) end_attempt(request);
+    if (is_due) {
+      request.wake_us = 0;
+      ready_.resume(*session, Hold::kShards);
+    }
+    if (ended) waits_.tried(next->first, request.number);
+    next = ended ? requests_.erase(next) : std::next(next);
+  }
+  waits_.turn();
+}
+
+std::uint64_t CrossShardCommands::next_step_us() const {
+  std::uint64_t at_us = attempts_.any_changed() ? 0 : waits_.next_step_us();
+  for (const auto& [id, request] : requests_) {
+    const Session* const session = sessions_.find(id);
+    const bool is_consumed =
+        session == nullptr || (request.number <= session->command_number && session->pending.empty());
+    if (request.wake_us != 0 || is_consumed) at_us = std::min(at_us, request.wake_us);
+  }
+  return at_us;
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,117 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/cross_shard/cross_shard_plan.h"
+#include "server/replica/clients/cross_shard/cross_shard_waits.h"
+#include "server/replica/clients/events.h"
+#include "server/replica/clients/local_commands.h"
+#include "server/replica/clients/reads/reads.h"
+#include "server/replica/clients/ready_queue.h"
+#include "server/replica/clients/refusals.h"
+#include "server/replica/clients/writes/idempotency.h"
+#include "server/replica/clients/writes/watched_keys.h"
+#include "server/replica/clients/writes/writes.h"
+#include "server/replica/shards/commit/commit_protocol.h"
+
+namespace redraft::replica {
+
+// Runs the commands and transactions of this leader's clients that have keys on other shards or mean all shards
+// (docs/internals/shards.md, "Cross-shard commands").
+//
+// Such a request is the only one of its connection. It stays in the input buffer while the other shards are asked, and
+// is dispatched again whenever they have answered. It therefore passes all the usual checks just before it commits.
+class CrossShardCommands {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  CrossShardCommands(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready, Events& events,
+                     WatchedKeys& watched_keys, Idempotency& idempotency, Refusals& refusals, Writes& writes,
+                     Reads& reads, LocalCommands& local_commands, ProxiedClients& proxied);
+
+  // Returns true if this node leads, and the request of a proxied client has to run on all shards, as DBSIZE does.
+  // At the main port, only a flush that drops search indexes does.
+  [[nodiscard]] bool means_all_shards(const Session& session, const commands::Command& command,
+                                      Arguments arguments) const;
+  // Returns true if the request that is being dispatched has an attempt in progress, or is blocked.
+  [[nodiscard]] bool in_progress(const Session& session) const;
+  // Starts or continues the request. Returns true if it is consumed, and false if the session is held.
+  bool dispatch(Session& session, const commands::Command& command, Arguments arguments, const RequestKeys& keys);
+  // Resumes the sessions whose attempts have news, and answers the commands that have committed.
+  void turn();
+  // Returns the time at which `turn` has work, or UINT64_MAX.
+  [[nodiscard]] std::uint64_t next_step_us() const;
+  [[nodiscard]] CrossShardWaits& waits() { return waits_; }
+
+ private:
+  struct Request {
+    std::uint64_t number = 0;  // on its connection
+    const commands::Command* command = nullptr;
+    bool silent = false;
+    std::uint64_t give_up_us = 0;
+    std::uint64_t wake_us = 0;  // when to try again, or to give up an attempt that the session does not continue
+    bool blocks = false;        // it has an entry in `waits_`
+    bool general_info = false;  // it is answered without the keyspace section if a shard does not answer
+    std::uint32_t read_failures = 0;
+    bool contended = false;    // an attempt has met a lock, so the next ones wait for their locks
+    bool met_silence = false;  // a shard has not answered an attempt that did not wait for locks
+    std::optional<AttemptId> attempt = {};
+    CrossShardPlan plan = {};
+    std::optional<std::string> read_reply = {};  // waits for the second round of a read
+    std::uint64_t earlier_write_index = 0;       // the connection's newest applied write when the commit was proposed
+    // The queued commands of a tracking client's split transaction, and whether CLIENT CACHING came before it.
+    std::string tracked_commands = {};
+    bool caching = false;
+  };
+
+  bool advance(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
+  bool start(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
+  void plan_blocking(const Session& session, Request& request);
+  bool commit_blocking(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
+  bool handle_refusal(Session& session, Request& request, std::optional<StepOutcome> refusal);
+  bool retry(Session& session, Request& request, std::uint64_t pause_us, std::string_view error);
+  bool commit(Session& session, Request& request, Arguments arguments);
+  bool run_read(Session& session, Request& request, Arguments arguments);
+  bool answer_read(Session& session, Request& request, Arguments arguments);
+  bool answer_query(Session& session, Request& request, Arguments arguments);
+  bool answer_info(Session& session, Request& request, std::span<const ShardReply> counts);
+  bool finish_watch(Session& session, Request& request, Arguments arguments);
+  bool fail(Session& session, Request& request, std::string_view error);
+  bool answer_nil(Session& session, Request& request);
+  // Returns true if the request has ended.
+  [[nodiscard]] bool follow_commit(Session& session, Request& request);
+  void join_replies(Session& session, const Request& request);
+  void invalidate_split_reads(Session& session, const Request& request);
+  void invalidate_foreign_keys(const Session& session, const Request& request);
+  void end_attempt(Request& request);
+  void end(const Session& session);
+
+  const Settings& settings_;
+  Host& host_;
+  Group& group_;
+  StateMachine& state_;
+  const Time& now_;
+  Sessions& sessions_;
+  ClientOutput& output_;
+  CommitProtocol& protocol_;
+  Attempts& attempts_;
+  ReadyQueue& ready_;
+  Events& events_;
+  WatchedKeys& watched_keys_;
+  Idempotency& idempotency_;
+  Refusals& refusals_;
+  Writes& writes_;
+  Reads& reads_;
+  LocalCommands& local_commands_;
+  CrossShardWaits waits_;
+  std::map<SessionId, Request> requests_;
+};
+
+}  // namespace redraft::replica

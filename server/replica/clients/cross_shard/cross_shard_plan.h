@@ -1,0 +1,67 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/replica/clients/cross_shard/all_shards.h"
+#include "server/replica/clients/cross_shard/split_plan.h"
+#include "server/replica/session.h"
+#include "server/replica/shards/commit/attempts.h"
+#include "server/replica/state/request_keys.h"
+
+namespace redraft::replica {
+
+inline constexpr std::string_view kShardDownError = "CLUSTERDOWN A shard that serves one of the keys does not answer";
+inline constexpr std::string_view kUnassignedSlotError = "CLUSTERDOWN Hash slot not served";
+
+// How one attempt runs a cross-shard request: its form, and which keys it needs from which shard.
+struct CrossShardPlan {
+  using Arguments = std::span<const std::string_view>;
+
+  enum class Form : std::uint8_t {
+    kWatch,   // asks the other shards for the state of their keys
+    kRead,    // fetches values without locks, and has them confirmed
+    kQuery,   // asks all shards the same command, without locks
+    kSplit,   // locks the keys, and lets each shard run its share
+    kGather,  // locks the keys, runs the request on fetched values, and sends the new values back
+  };
+  struct Share {
+    std::vector<std::string> keys;  // sorted, without duplicates
+    std::string watched;            // encoded as in a logged EXEC
+    std::string probes;             // see ShardStep
+  };
+
+  Form form = Form::kGather;
+  std::map<ShardId, Share> shares;  // always includes the coordinator's shard
+  std::optional<SplitPlan> split;
+  bool needs_memory = false;
+  Reach reach = Reach::kOneShard;
+
+  // Returns the -CROSSSLOT error if the request cannot run on several shards, and otherwise an empty string.
+  [[nodiscard]] static std::string_view restriction(const Session& session, const commands::Command& command,
+                                                    const RequestKeys& keys);
+  // `own_watched` describes the keys that the session has watched on this shard. With `may_read`, a command that only
+  // reads takes no locks. A key whose slot has no known owner is assigned to kNoShard. `all` lists the shards if the
+  // request means all of them, and is empty otherwise.
+  [[nodiscard]] static CrossShardPlan of(const Session& session, const commands::Command& command, Arguments arguments,
+                                         const RequestKeys& keys, const store::Store& store, std::string own_watched,
+                                         bool may_read, const std::vector<ShardId>& all);
+
+  // Returns the first request to each shard.
+  [[nodiscard]] Attempts::Requests requests(const store::Store& store, std::uint32_t db, bool wait) const;
+};
+
+// Returns what a request of a proxied client needs of the shards.
+[[nodiscard]] Reach reach_of_request(const Session& session, const commands::Command& command,
+                                     CrossShardPlan::Arguments arguments);
+// Returns the shard that serves the slot as far as this shard knows, or kNoShard.
+[[nodiscard]] ShardId owner_of_slot(const store::ShardState& shards, std::uint32_t slot);
+// Returns the value of cross-shard-max-bytes.
+[[nodiscard]] std::uint64_t cross_shard_max_bytes(const store::Store& store);
+
+}  // namespace redraft::replica

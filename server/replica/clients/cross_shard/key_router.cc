@@ -1,0 +1,199 @@
+#include "server/replica/clients/cross_shard/key_router.h"
+
+#include <algorithm>
+
+#include "base/planted.h"
+#include "server/commands/shard_access.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+using commands::CommandId;
+
+// A proxy can repeat a transaction at another shard only up to 16 MiB of RESP, so a long one is coordinated here.
+constexpr std::size_t kMovableTransactionMax = std::size_t{2} << 20;
+
+constexpr std::string_view kNotJoinedError = "CLUSTERDOWN The shard of this node has not joined its cluster yet";
+constexpr std::string_view kOvertakenError =
+    "ERR The command had no effect, and its reply was lost with the connection to the leader";
+
+namespace {
+
+// Returns true for a command without keys whose client expects it to act on the whole cluster.
+bool speaks_for_cluster(const Session& session, const Command& command) {
+  if ((command.categories & commands::kSearchCategory) != 0) return true;
+  if (!session.proxy.active || command.id == CommandId::kClientOnce) return false;
+  const bool changes_catalog = command.id == CommandId::kAclSetuser || command.id == CommandId::kAclDeluser ||
+                               command.id == CommandId::kAclLoad || command.id == CommandId::kConfigSet;
+  const bool uses_data =
+      command.where != commands::Where::kLocal && command.range.first == 0 && command.find_keys == nullptr;
+  return changes_catalog || uses_data;
+}
+
+}  // namespace
+
+KeyRouter::KeyRouter(const ClientServices& services, Redirects& redirects, WatchedKeys& watched_keys,
+                     Idempotency& idempotency, Refusals& refusals, ShardGate& gate, CrossShardCommands& cross_shard)
+    : settings_(services.settings),
+      group_(services.group),
+      state_(services.state),
+      output_(services.output),
+      redirects_(redirects),
+      watched_keys_(watched_keys),
+      idempotency_(idempotency),
+      refusals_(refusals),
+      gate_(gate),
+      cross_shard_(cross_shard) {}
+
+// A group that has left its cluster, or has yet to join it, counts no other shards. It must not answer for them.
+std::string_view KeyRouter::outsider_error(const Session& session, const Command& command) const {
+  const store::ShardState& shards = state_.store()->shards();
+  if (shards.several) return {};
+  if (commands::is_removed_shard(shards)) {
+    const bool changes_users = command.id == CommandId::kAclSetuser || command.id == CommandId::kAclDeluser;
+    return changes_users || speaks_for_cluster(session, command) ? commands::kRemovedShardError : std::string_view();
+  }
+  const bool waits_to_join = shards.phase == store::ShardState::Phase::kJoining ||
+                             (shards.slots.served().empty() && !settings_.values().meet.empty());
+  return waits_to_join && speaks_for_cluster(session, command) ? kNotJoinedError : std::string_view();
+}
+
+std::optional<bool> KeyRouter::route(Session& session, const Command& command, Arguments arguments) {
+  session.proxy.sharded = session.proxy.active && state_.store()->shards().several;
+  if (const std::string_view why = outsider_error(session, command); !why.empty()) {
+    return refusals_.refuse(session, &command, why);
+  }
+  if (gate_.hold_behind_reads(session)) return false;
+  const store::SlotTable& slots = state_.store()->shards().slots;
+  Transaction& transaction = session.transaction;
+  const bool is_exec = command.id == CommandId::kExec;
+  if (is_exec ? !transaction.open || transaction.aborted : command.id == CommandId::kWatch && transaction.open) {
+    return std::nullopt;  // an error
+  }
+  if (command.id == CommandId::kSunsubscribe) return std::nullopt;
+  const bool all_shards = cross_shard_.means_all_shards(session, command, arguments);
+  const bool uses_data =
+      command.where == commands::Where::kLeader || is_exec || command.id == CommandId::kWatch || all_shards;
+  // The proxy keeps shard channels with all other channels, and moves a transaction to its shard at EXEC.
+  if (session.proxy.active && (!uses_data || (transaction.open && !is_exec))) return std::nullopt;
+  collect_keys(session, command, arguments);
+  const RequestKeys::Key* const first = keys_.first();
+  if (session.proxy.misrouted) return refuse_after_misrouted(session, command);
+  if (transaction.open && !is_exec) {
+    if (first == nullptr || transaction.has_key || !session.watched.empty()) return std::nullopt;
+    // A slot that is about to arrive is locked. EXEC will wait for it.
+    const bool is_foreign = !slots.serves(first->slot) && !state_.store()->shards().locks.blocks_part_of(first->slot);
+    transaction.has_key = !is_foreign;
+    return is_foreign ? std::optional(redirect(session, command, first->slot)) : std::nullopt;
+  }
+  if (all_shards) return cross_shard_.dispatch(session, command, arguments, keys_);
+  if (uses_data) return route_data(session, command, arguments);
+
+  // Shard channels
+  if (!keys_.any_foreign(slots)) return std::nullopt;
+  if (!slots.serves(first->slot)) return redirect(session, command, first->slot);
+  return refusals_.refuse(session, &command, "CROSSSLOT Keys in request don't hash to the same slot");
+}
+
+// A write that was refused, or a script that failed without writing, has left its id unused. If that reply was lost and
+// a later write of the pipeline has run, the resent request must not run either, here or at another shard.
+std::optional<bool> KeyRouter::keep_resent_order(Session& session, const Command& command) {
+  const bool runs = session.transaction.open ? command.id == CommandId::kExec && !session.transaction.aborted
+                                             : command.where == commands::Where::kLeader;
+  if (!runs || !group_.leading() || !Idempotency::is_resent(session)) return std::nullopt;
+  if (gate_.hold_for_earlier_attempts(session)) return false;
+  if (!idempotency_.is_overtaken(session)) return std::nullopt;
+  if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+  refusals_.answer_error(session, command, kOvertakenError);
+  return true;
+}
+
+void KeyRouter::collect_keys(const Session& session, const Command& command, Arguments arguments) {
+  keys_.clear();
+  if (command.id != CommandId::kExec) return keys_.add_command(command, arguments);
+  keys_.add_queued(session.transaction.commands);
+  for (const Watched& watched : session.watched) {
+    if (watched.shard == store::kNoShard) keys_.add_watched_key(watched.key);
+  }
+}
+
+std::optional<bool> KeyRouter::route_data(Session& session, const Command& command, Arguments arguments) {
+  const store::ShardState& shards = state_.store()->shards();
+  if (group_.leading() && cross_shard_.in_progress(session)) return continue_cross_shard(session, command, arguments);
+  const bool is_exec = command.id == CommandId::kExec;
+  const auto is_elsewhere = [](const Watched& watched) { return watched.shard != store::kNoShard; };
+  const bool watches_elsewhere = is_exec && std::ranges::any_of(session.watched, is_elsewhere);
+  if (!watches_elsewhere && !keys_.any_foreign(shards.slots)) return pass_gate(session, command);
+
+  const RequestKeys::Key* const first = keys_.first();
+  const bool is_long = is_exec && session.proxy.active && session.transaction.commands.size() > kMovableTransactionMax;
+  const bool is_chosen = is_long || ((is_exec || command.id == CommandId::kWatch) && !session.watched.empty());
+  if (!is_chosen && !shards.slots.serves(first->slot)) {
+    if (shards.locks.blocks_part_of(first->slot)) return pass_gate(session, command);
+    return redirect(session, command, first->slot);
+  }
+  if (!group_.leading()) {
+    // The usual path redirects EXEC and WATCH. It would run a read here after READONLY.
+    if (is_exec || command.id == CommandId::kWatch) return std::nullopt;
+    return redirects_.redirect_or_hold(session, command, arguments);
+  }
+  if (!session.idempotency_key.empty() && idempotency_.has_run(session) && !command.is(commands::kReadonly) &&
+      !idempotency_.awaits_reply(session)) {
+    return answer_locked(session, command);  // which repeats the stored reply instead
+  }
+  return cross_shard_.dispatch(session, command, arguments, keys_);
+}
+
+// A blocked request stays here when its keys move, unless it has a CLIENT ONCE id. A retry looks for that id at the
+// shard of the first key, and may have used it while this request was waiting.
+bool KeyRouter::continue_cross_shard(Session& session, const Command& command, Arguments arguments) {
+  if (!session.idempotency_key.empty() && !command.is(commands::kReadonly) &&
+      cross_shard_.waits().in_progress(session)) {
+    if (idempotency_.has_run(session)) return answer_locked(session, command);  // which repeats the stored reply
+    const std::uint32_t slot = keys_.first()->slot;
+    if (!state_.store()->shards().slots.serves(slot)) return redirect(session, command, slot);
+  }
+  return cross_shard_.dispatch(session, command, arguments, keys_);
+}
+
+std::optional<bool> KeyRouter::pass_gate(Session& session, const Command& command) {
+  if (keys_.keys().empty() && !keys_.uses_all_keys()) return std::nullopt;
+  if (planted::is(planted::Bug::kReadOfLockedKey) && command.is(commands::kReadonly)) return std::nullopt;
+  const ShardGate::Passage passage = gate_.admit(session, keys_);
+  if (passage == ShardGate::Passage::kWait) return false;
+  if (passage != ShardGate::Passage::kTimedOut) return std::nullopt;
+  return answer_locked(session, command);
+}
+
+bool KeyRouter::answer_locked(Session& session, const Command& command) {
+  if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+  refusals_.answer_error(session, command, kLockedError);
+  return true;
+}
+
+// The proxy sends the request again once it has passed the misrouted one to its shard.
+bool KeyRouter::refuse_after_misrouted(Session& session, const Command& command) {
+  if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+  session.consume_caching();
+  output_.answer(session, [](resp::Writer& reply) {
+    reply.raw(kNodeSpeaks);
+    reply.error(kMisrouted);
+  });
+  return true;
+}
+
+// A single command with a CLIENT ONCE id gets -INDOUBT, because its client would follow a redirect without sending the
+// id. A client repeats a redirected transaction as a whole.
+bool KeyRouter::redirect(Session& session, const Command& command, std::uint32_t slot) {
+  const bool has_id = !session.idempotency_key.empty() && !session.idempotency_key.refused() &&
+                      !command.is(commands::kReadonly) && !session.transaction.open && !session.proxy.active;
+  session.consume_caching();
+  if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
+  if (session.transaction.open) session.transaction.aborted = true;
+  output_.answer(session, [&](resp::Writer& reply) {
+    has_id ? reply.error(Redirects::kRetryWithId) : redirects_.redirect_to_slot(session, slot, reply);
+  });
+  return true;
+}
+
+}  // namespace redraft::replica

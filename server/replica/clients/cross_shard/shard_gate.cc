@@ -1,0 +1,135 @@
+#include "server/replica/clients/cross_shard/shard_gate.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/planted.h"
+
+namespace redraft::replica {
+
+namespace {
+
+// Waiting requests are also tried again at this interval, which notices timeouts and changes of leader.
+constexpr std::uint64_t kGateRetry_us = 50'000;
+// A command on the whole keyspace stops new locks for this long each time that it finds some.
+constexpr std::uint64_t kLockPause_us = 200'000;
+
+// The HTTP port checks with DBSIZE that the node serves reads. One lock that stays must not make a shard unready.
+bool is_health_check(const Session& session, const RequestKeys& keys) {
+  return session.address().own_process && !session.proxy.active && keys.keys().empty() && !keys.writes_all_keys();
+}
+
+}  // namespace
+
+ShardGate::ShardGate(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready, Redirects& redirects)
+    : group_(services.group),
+      state_(services.state),
+      now_(services.now),
+      sessions_(services.sessions),
+      protocol_(protocol),
+      ready_(ready),
+      redirects_(redirects) {}
+
+// A request that may write must also wait for the locks that are not applied yet: those that this leader has proposed,
+// and those in the entries of earlier terms.
+ShardGate::Passage ShardGate::decide(const RequestKeys& keys, ShardWait::Start& wait, std::uint64_t request,
+                                     bool may_write) {
+  if (wait.request != request) wait = {request, now_.monotonic_us, state_.applied().value};
+  const store::ShardState& shards = state_.store()->shards();
+  const RequestKeys::Verdict verdict = keys.check(shards, wait.index);
+  bool locked = verdict == RequestKeys::Verdict::kLocked;
+  if (locked) protocol_.participant().lock_was_met();
+  if (may_write && shards.several && group_.leading()) {
+    const store::LockTable& proposed = protocol_.participant().proposed();
+    const bool only_reads_all = keys.keys().empty() && !keys.writes_all_keys();
+    locked = locked || !protocol_.serving() || (!only_reads_all && keys.any_locked(proposed, 0));
+  }
+  const bool waits = locked && now_.monotonic_us < wait.time_us + kWaitMax_us;
+  if (keys.writes_all_keys()) protocol_.participant().pause_until(waits ? now_.monotonic_us + kLockPause_us : 0);
+  if (locked) return waits ? Passage::kWait : Passage::kTimedOut;
+  return verdict == RequestKeys::Verdict::kForeign ? Passage::kForeign : Passage::kPass;
+}
+
+ShardGate::Passage ShardGate::admit(Session& session, const RequestKeys& keys) {
+  if (is_health_check(session, keys)) return Passage::kPass;
+  const Passage passage = decide(keys, session.shard_wait.next, session.command_number, true);
+  if (passage == Passage::kWait) {
+    session.hold(Hold::kShards);
+    held_.push_back(session.id());
+  }
+  return passage;
+}
+
+bool ShardGate::hold_behind_reads(Session& session) {
+  const std::uint64_t locks_proposed = protocol_.participant().proposed_count();
+  if (session.pending.size() == session.writes.pending) session.shard_wait.locks_proposed = locks_proposed;
+  if (session.shard_wait.locks_proposed == locks_proposed) return false;
+  session.hold(Hold::kOrder);
+  return true;
+}
+
+bool ShardGate::hold_for_earlier_attempts(Session& session) {
+  const std::uint64_t index = std::min(session.proxy.link->inherited_index, group_.raft()->last_index().value);
+  if (state_.applied_term() == group_.raft()->term() && state_.applied().value >= index) return false;
+  session.shard_wait.next = {session.command_number, now_.monotonic_us, state_.applied().value};
+  session.hold(Hold::kShards);
+  held_.push_back(session.id());
+  return true;
+}
+
+ShardGate::Passage ShardGate::admit_sharded_read(Session& session, const Pending& read, Arguments arguments) {
+  read_keys_.clear();
+  if (read.command->id == commands::CommandId::kExec) {
+    read_keys_.add_watched(arguments[1]);
+    read_keys_.add_queued(arguments[2]);
+  } else {
+    read_keys_.add_command(*read.command, arguments);
+  }
+  // A leader has applied every lock that it has granted, so a read of the whole keyspace has waited for all the locks
+  // that matter when it was dispatched.
+  if ((read_keys_.keys().empty() && read.settled) || is_health_check(session, read_keys_)) return Passage::kPass;
+  ShardWait::Start& wait = session.shard_wait.read;
+  Passage passage = decide(read_keys_, wait, read.number, read.tries);
+  const bool is_locked = passage == Passage::kWait || passage == Passage::kTimedOut;
+  if (is_locked && planted::is(planted::Bug::kReadOfLockedKey)) passage = Passage::kPass;
+  if (passage == Passage::kWait && read.settled) passage = Passage::kTimedOut;
+  if (passage == Passage::kWait) {
+    readers_.push_back(session.id());
+    return passage;
+  }
+  wait = {};  // a blocked XREAD runs again later, and then starts a new wait
+  if (passage == Passage::kTimedOut) session.writer().error(kLockedError);
+  if (passage == Passage::kForeign) redirects_.redirect_to_slot(session, read_keys_.first()->slot, session.writer());
+  return passage;
+}
+
+bool ShardGate::holds_search(Session& session, const Pending& search) {
+  const store::LockTable& locks = state_.store()->shards().locks;
+  if (locks.empty()) return false;
+  ShardWait::Start& wait = session.shard_wait.read;
+  if (wait.request != search.number) wait = {search.number, now_.monotonic_us, state_.applied().value};
+  if (!has_wider_lock(locks, wait.index) || now_.monotonic_us >= wait.time_us + kWaitMax_us) return false;
+  readers_.push_back(session.id());
+  return true;
+}
+
+void ShardGate::release(const std::function<void(Session&)>& run_reads) {
+  const bool due = work_is_left() || (any_waiting() && now_.monotonic_us >= released_us_ + kGateRetry_us);
+  lock_changes_ = protocol_.lock_changes();
+  if (!due) return;
+  released_us_ = now_.monotonic_us;
+  std::vector<SessionId> readers = std::exchange(readers_, {});
+  std::ranges::sort(readers);
+  readers.erase(std::unique(readers.begin(), readers.end()), readers.end());
+  for (const SessionId id : readers) {
+    if (Session* const session = sessions_.find(id)) run_reads(*session);
+  }
+  for (const SessionId id : std::exchange(held_, {})) {
+    Session* const session = sessions_.find(id);
+    // If the request has been consumed meanwhile, the hold is that of a cross-shard command which is committing.
+    const bool still_waits = session != nullptr && session->shard_wait.next.request > session->command_number;
+    if (still_waits) ready_.resume(*session, Hold::kShards);
+  }
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,104 @@
+#include "server/replica/clients/reads/reply_order.h"
+
+#include <array>
+#include <cstddef>
+
+namespace redraft::replica {
+namespace {
+
+// Yield to Raft after this many replies or reply bytes, because one megabyte of pipelined input can request tens of
+// thousands of values.
+constexpr std::size_t kReadsPerPump = 128;
+constexpr std::size_t kBytesPerPump = std::size_t{1} << 20;
+
+// After a large pipeline, a connection's buffers are shrunk if their capacity exceeds these limits.
+constexpr std::size_t kArenaKept = std::size_t{64} << 10;
+constexpr std::size_t kPendingKept = 1024;  // requests
+
+}  // namespace
+
+ReplyOrder::ReplyOrder(const ClientServices& services, Closer& closer, ReadyQueue& ready, Backpressure& backpressure,
+                       ReadRunner& read_runner)
+    : host_(services.host),
+      group_(services.group),
+      sessions_(services.sessions),
+      output_(services.output),
+      closer_(closer),
+      ready_(ready),
+      backpressure_(backpressure),
+      read_runner_(read_runner) {}
+
+void ReplyOrder::drain(Session& session) {
+  std::size_t pumped_at = session.output().size();
+  for (std::size_t served = 0; !session.pending.empty(); ++served) {
+    if (served % kReadsPerPump == kReadsPerPump - 1 || session.output().size() >= pumped_at + kBytesPerPump) {
+      host_.pump();
+      pumped_at = session.output().size();
+    }
+    Pending& head = session.pending.front();
+    if (head.kind == Pending::Kind::kWrite) return;
+    if (head.kind == Pending::Kind::kRead) {
+      const bool passed =
+          head.batch != 0 ? head.batch <= group_.resolved_batch() : head.round <= group_.reads().passed();
+      if (head.cancelled && read_awaits_write(session)) return;
+      if (head.blocked || (!head.cancelled && (!passed || backpressure_.hold_slow_reader(session)))) return;
+      if (!head.prefetched && !head.cancelled && session.pending.size() > 1) {
+        read_runner_.prefetch(std::array{session.id()});
+      }
+      if (!read_runner_.run(session)) return;
+      session.end_blocked_read();
+    } else {
+      const ClientOutput::Reply written(output_, session, head.silent);
+      session.output().append(session.arena, head.offset, head.size);
+    }
+    session.pending.pop_front();
+  }
+  session.arena.clear();
+  if (session.arena.capacity() > kArenaKept) session.arena.shrink_to_fit();
+  session.pending.trim(kPendingKept);
+  if (session.held(Hold::kOrder)) ready_.resume(session, Hold::kOrder);
+  if (session.closing) closer_.close_now(session);
+}
+
+void ReplyOrder::drain_all(std::span<const SessionId> sessions) {
+  for (const SessionId id : sessions) {
+    if (Session* session = sessions_.find(id)) drain(*session);
+  }
+}
+
+void ReplyOrder::answer_before_write(Session& session) {
+  while (!session.pending.empty() && session.pending.front().kind != Pending::Kind::kWrite) {
+    Pending& head = session.pending.front();
+    if (head.kind == Pending::Kind::kRead) {
+      head.batch = 0;
+      head.round = 0;
+      head.settled = true;
+      head.cancelled = head.cancelled && !session.proxy.active;
+      if (!read_runner_.run(session)) fail("a read that its own connection's write overtakes needs no later clock");
+    } else {
+      const ClientOutput::Reply written(output_, session, head.silent);
+      session.output().append(session.arena, head.offset, head.size);
+    }
+    session.pending.pop_front();
+  }
+}
+
+void ReplyOrder::answered_write(Session& session, std::uint64_t index) {
+  const Pending done = session.pending.front();
+  session.pending.pop_front();
+  session.writes.last_index = index;
+  settled_write(session, done.may_wait);
+  drain(session);
+}
+
+void ReplyOrder::settled_write(Session& session, bool might_wait) {
+  --session.writes.pending;
+  if (might_wait) ready_.resume(session, Hold::kBlocked);
+  if (session.held(Hold::kFragments)) ready_.resume(session, Hold::kFragments);
+}
+
+bool ReplyOrder::read_awaits_write(const Session& session) {
+  return session.proxy.active && session.writes.pending > 0 && session.pending.front().kind == Pending::Kind::kRead;
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,66 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <span>
+#include <string_view>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/refusals.h"
+#include "server/replica/clients/writes/proposer.h"
+#include "server/replica/slice.h"
+
+namespace redraft::replica {
+
+// Decides whether a write fits under maxmemory. A write that does not fit together with the writes in flight is held
+// (Hold::kMemory) until those writes are applied and eviction has caught up. Held writes are then proposed in order of
+// arrival, or refused if they still do not fit.
+class MemoryAdmission {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  MemoryAdmission(const ClientServices& services, Refusals& refusals, Proposer& proposer);
+
+  // Returns true if the command must be refused with -OOM because nothing more can be evicted.
+  [[nodiscard]] bool out_of_memory(const Session& session, const commands::Command& command);
+  // Returns the error for a write that no amount of eviction would make fit, and otherwise an empty string.
+  [[nodiscard]] std::string_view size_error(const commands::MemoryDemand& demand, std::size_t encoded_bytes,
+                                            bool is_transaction) const;
+  // Decides whether the write is proposed, has to wait or is refused. Holds the session if the write has to wait, and
+  // sends the error reply if it is refused.
+  [[nodiscard]] Group::Admission admit(Session& session, const commands::Command& command, Arguments arguments,
+                                       const commands::MemoryDemand& demand);
+  [[nodiscard]] bool any_waiting() const { return !waiting_.empty(); }
+
+  // Calls `process` for the sessions that wait for memory, oldest first. A session stays at the front of the queue
+  // until one of its commands has been dispatched, so that a large write is not starved.
+  template <class Process>
+  void release(Process process) {
+    if (waiting_.empty()) return;
+    const Slice slice(host_);
+    do {
+      const SessionId id = waiting_.front();
+      if (Session* const session = sessions_.find(id)) {
+        const std::uint64_t dispatched = session->command_number;
+        session->release(Hold::kMemory);
+        process(*session);
+        if (session->held(Hold::kMemory) && session->command_number == dispatched) return;
+        if (session->held(Hold::kMemory)) waiting_.push_back(id);
+      }
+      waiting_.pop_front();
+    } while (!waiting_.empty() && !slice.over());
+  }
+
+ private:
+  Host& host_;
+  Group& group_;
+  StateMachine& state_;
+  Sessions& sessions_;
+  Refusals& refusals_;
+  Proposer& proposer_;
+
+  std::deque<SessionId> waiting_;
+};
+
+}  // namespace redraft::replica

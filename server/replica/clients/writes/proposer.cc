@@ -1,0 +1,95 @@
+#include "server/replica/clients/writes/proposer.h"
+
+#include "server/replica/clients/writes/request_encoding.h"
+
+namespace redraft::replica {
+
+using commands::MemoryDemand;
+
+Proposer::Proposer(const ClientServices& services)
+    : host_(services.host), group_(services.group), self_(services.self), sessions_(services.sessions) {}
+
+void Proposer::log_for(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments) {
+  if (Pipeline::fits(encoded_size(header, arguments))) {
+    add_write(session, pending, header, arguments);
+  } else {
+    Pieces pieces(host_, header.connection, header.number, header, arguments);
+    session.pending.push_back(pending);
+    ++session.writes.pending;
+    send_in_fragments(session, std::move(pieces));
+  }
+}
+
+void Proposer::propose_for(Session& session, commands::CommandId id, const commands::Command& command,
+                           Arguments arguments) {
+  CommandHeader header{.id = id, .connection = connection_of(self_, session), .number = session.command_number};
+  header.db = session.db;
+  Pending pending{
+      .kind = Pending::Kind::kWrite, .silent = session.silent, .command = &command, .number = header.number};
+  log_for(session, pending, header, arguments);
+}
+
+void Proposer::log_again(Session& session, const CommandHeader& header, Arguments arguments) {
+  if (Pipeline::fits(encoded_size(header, arguments))) {
+    session.pending.back().batch = log(header, arguments, &session);
+  } else {
+    send_in_fragments(session, Pieces(host_, header.connection, header.number, header, arguments));
+  }
+}
+
+std::uint64_t Proposer::log(const CommandHeader& header, Arguments arguments, Session* writer) {
+  if (writer == nullptr) return group_.log(header, arguments);
+  return writer->writes.last_batch = group_.log(header, arguments, writer->id());
+}
+
+// Adds a write to the session's pending requests and to the open batch. The two must always agree, so this function is
+// noexcept.
+void Proposer::add_write(Session& session, const Pending& pending, const CommandHeader& header,
+                         Arguments arguments) noexcept {
+  session.pending.push_back(pending);
+  ++session.writes.pending;
+  session.pending.back().batch = log(header, arguments, &session);
+}
+
+// A fragmented command reserves its memory with the last fragment, in `propose_fragments`.
+void Proposer::reserve_memory(const Session& session, const MemoryDemand& demand) {
+  const bool fragmented = !fragmenting_.empty() && fragmenting_.back().session == session.id();
+  if (fragmented) {
+    fragmenting_.back().demand = demand;
+  } else {
+    group_.reserve_memory(session.writes.last_batch, demand);
+  }
+}
+
+// Starts proposing the session's newest request in fragments, as backpressure allows.
+void Proposer::send_in_fragments(Session& session, Pieces pieces) {
+  fragmenting_.push_back({session.id(), std::move(pieces)});
+  session.writes.last_batch = 0;
+  session.hold(Hold::kFragments);
+  propose_fragments();
+}
+
+void Proposer::propose_fragments() {
+  while (!fragmenting_.empty() && group_.may_close() && group_.room_for(Pieces::kSizeMax)) {
+    Fragmented& sending = fragmenting_.front();
+    Session* session = sessions_.find(sending.session);
+    if (session != nullptr && session->pending.empty()) session = nullptr;
+    const Pieces::Piece piece = sending.pieces.take();
+    const bool last = sending.pieces.empty();
+    const std::uint64_t batch = log(piece.header, piece.arguments, last ? session : nullptr);
+    if (last) {
+      if (session != nullptr) session->pending.back().batch = batch;
+      if (sending.demand.any()) group_.reserve_memory(batch, sending.demand);
+      fragmenting_.pop_front();
+    }
+    host_.pump();
+  }
+}
+
+std::uint64_t Proposer::unproposed_bytes() const {
+  std::uint64_t bytes = 0;
+  for (const Fragmented& sending : fragmenting_) bytes += sending.demand.bytes + sending.demand.open_ended_bytes;
+  return bytes;
+}
+
+}  // namespace redraft::replica

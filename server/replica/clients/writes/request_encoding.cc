@@ -1,0 +1,48 @@
+#include "server/replica/clients/writes/request_encoding.h"
+
+#include "server/commands/scripts.h"
+#include "server/replica/group/pieces.h"
+#include "server/replica/state/connection_id.h"
+#include "server/replica/state/once.h"
+
+namespace redraft::replica {
+
+std::uint64_t connection_of(const Self& self, const Session& session) {
+  return ConnectionId{static_cast<std::uint32_t>(self.boot), static_cast<std::uint32_t>(session.id())}.in_log();
+}
+
+Session* find_caller(const Self& self, Sessions& sessions, const Caller& caller) {
+  const ConnectionId id = ConnectionId::from_log(caller.connection);
+  const bool ours = caller.node == self.node && id.boot == static_cast<std::uint32_t>(self.boot);
+  return ours ? sessions.find_numbered(id.number) : nullptr;
+}
+
+void keep_arguments(Host& host, Session& session, Pending& pending, const CommandHeader& header,
+                    std::span<const std::string_view> arguments) {
+  pending.offset = session.arena.size();
+  append_in_pieces(host, session.arena, header, arguments);
+  pending.size = session.arena.size() - pending.offset;
+}
+
+std::span<const std::string_view> append_id(const Session& session, Pending& pending, CommandHeader& header,
+                                            std::span<const std::string_view> arguments,
+                                            std::vector<std::string_view>& with_id) {
+  pending.has_id = true;
+  with_id.assign(arguments.begin(), arguments.end());
+  add_id({session.idempotency_key.id(), session.writer().resp3()}, header, with_id);
+  return with_id;
+}
+
+std::span<const std::string_view> script_for_log(StateMachine& state, const commands::Command& command,
+                                                 std::span<const std::string_view> arguments, commands::CommandId& id,
+                                                 std::vector<std::string_view>& replaced) {
+  const std::string_view body = commands::body_for_log(command, arguments, *state.store(), state.scripts());
+  if (body.empty()) return arguments;
+  replaced.assign(arguments.begin(), arguments.end());
+  replaced[0] = "eval";
+  replaced[1] = body;
+  id = commands::CommandId::kEval;
+  return replaced;
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,170 @@
+#include "server/replica/clients/writes/writes.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <vector>
+
+#include "server/commands/streams.h"
+#include "server/replica/clients/writes/request_encoding.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+using commands::CommandId;
+
+namespace {
+
+// A client's next write waits while the client has this many unanswered requests, because growing the queue of pending
+// requests copies all of them.
+constexpr std::size_t kPendingMax = 32768;
+
+constexpr std::string_view kDivergedError =
+    "MISCONF The nodes' copies of the data differ and no majority agrees: see their logs";
+
+// Returns true if the pending requests may produce a large volume of replies, in which case the next write must wait.
+// The reason is that applying a write answers it and all reads before it, even if the client is not reading its socket.
+// The estimate is based on the connection's recent replies; a new connection is assumed to have large ones.
+bool expects_large_replies(const Session& session) {
+  constexpr std::size_t kFew = 16;
+  constexpr std::size_t kSmall = 64;  // bytes
+  const std::size_t asked = session.pending.size();
+  if (asked < kFew) return false;
+  if (session.traffic.commands() < asked + kFew) return true;
+  return session.traffic.recent_reply() > kSmall && session.traffic.recent_reply() * asked > Backpressure::kUnsentMax;
+}
+
+}  // namespace
+
+Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redirects& redirects,
+               MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, Proposer& proposer,
+               MemoryAdmission& memory)
+    : host_(services.host),
+      group_(services.group),
+      state_(services.state),
+      self_(services.self),
+      output_(services.output),
+      backpressure_(backpressure),
+      redirects_(redirects),
+      min_replicas_(min_replicas),
+      idempotency_(idempotency),
+      refusals_(refusals),
+      proposer_(proposer),
+      memory_(memory) {}
+
+bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments, Arguments commit) {
+  // Wait if an earlier script may still turn into a write, an earlier search may need several slices, or the pending
+  // requests are too many or may have large replies.
+  if (session.writes.undecided != 0 || expects_large_replies(session) || session.pending.size() >= kPendingMax) {
+    session.hold(Hold::kOrder);
+    return false;
+  }
+  if (state_.disputed()) {
+    refusals_.answer_error(session, command, kDivergedError);
+    return true;
+  }
+  CommandHeader header{.id = id, .connection = connection_of(self_, session), .number = session.command_number};
+  header.db = session.db;
+  header.user = session.login.user_id;
+  if (!group_.takes_writes()) return refusals_.refuse_write(session, command);
+  if (!group_.room_for(std::min(encoded_size(header, arguments), kPayloadMax))) {
+    backpressure_.hold_for_log(session);
+    return false;
+  }
+  commands::MemoryDemand demand;
+  if (group_.limits_memory()) {
+    demand = id == CommandId::kTransaction ? session.transaction.demand : commands::memory_demand(command, arguments);
+    const Group::Admission admission = memory_.admit(session, command, arguments, demand);
+    if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
+    if (demand.open_ended != 0) {
+      if (commit.empty() && group_.feature_level() >= commands::kFourthLevel) demand.count_all_as_open_ended();
+      group_.grant_memory(demand.bytes);
+    }
+  }
+  output_.count(session, command);
+  Pending pending{
+      .kind = Pending::Kind::kWrite, .silent = session.silent, .command = &command, .number = header.number};
+  pending.db = session.db;
+  pending.caching = session.consume_caching();
+  if (!commit.empty()) {
+    header.id = CommandId::kShardCommit;
+    arguments = commit;
+  }
+  std::vector<std::string_view> with_id;
+  if (!session.idempotency_key.empty()) {
+    arguments = append_id(session, pending, header, arguments, with_id);
+    idempotency_.proposed(session.idempotency_key.id());
+  }
+  pending.may_wait = commit.empty() && command.is(commands::kBlocking) &&
+                     (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));
+  if (pending.may_wait) {
+    // Keep the arguments, so that the command can be logged again and block again if its entry's term ends.
+    keep_arguments(host_, session, pending, header, arguments);
+    session.hold(Hold::kBlocked);
+  }
+  proposer_.log_for(session, pending, header, arguments);
+  if (demand.any()) proposer_.reserve_memory(session, demand);
+  return true;
+}
+
+bool Writes::accepts_script(const Session& session) const {
+  return group_.leading() && group_.takes_writes() && !group_.lacks_memory() && !min_replicas_.refuses(session) &&
+         !state_.disputed();
+}
+
+bool Writes::promote_script(Session& session, Pending& head, Arguments arguments, const Once& once) {
+  if (!head.tries) {
+    // The function had the no-writes flag when it was called, but has since been replaced by one that writes. Later
+    // writes of the connection may already be proposed, so this call cannot enter the log in request order.
+    session.writer().error("TRYAGAIN The function was replaced by one that may write");
+    return true;
+  }
+  if (!group_.leading()) {
+    redirects_.redirect(session, head, arguments, session.writer());
+    return true;
+  }
+  if (group_.disk_full()) {
+    session.writer().error("MISCONF Errors writing to the log: No space left on device");
+    return true;
+  }
+  if (min_replicas_.refuses(session)) {
+    session.writer().error(MinReplicas::kError);
+    return true;
+  }
+  if (state_.disputed()) {
+    session.writer().error(kDivergedError);
+    return true;
+  }
+  if (once.id == IdempotencyKey::kRefused) {
+    session.writer().error(Idempotency::kIdRefusedError);
+    return true;
+  }
+  std::vector<std::string_view> replaced;
+  CommandId id = head.command->id;
+  Arguments logged = script_for_log(state_, *head.command, arguments, id, replaced);
+  if (id == CommandId::kExec) id = CommandId::kTransaction;
+  CommandHeader header{.id = id, .connection = connection_of(self_, session), .number = head.number};
+  header.db = head.db;
+  header.user = session.login.user_id;
+  std::vector<std::string_view> with_id;
+  if (!once.id.empty()) {
+    with_id.assign(logged.begin(), logged.end());
+    add_id(once, header, with_id);
+    logged = with_id;
+  }
+  if (!Pipeline::fits(encoded_size(header, logged))) {
+    session.writer().error("ERR The script is too large for EVALSHA to be replicated: send it with EVAL");
+    return true;
+  }
+  idempotency_.proposed(once.id);
+  head.kind = Pending::Kind::kWrite;
+  head.tries = false;
+  --session.writes.undecided;
+  head.round = 0;
+  group_.grant_memory(0);
+  head.batch = proposer_.log(header, logged, &session);
+  if (group_.limits_memory()) group_.reserve_memory(head.batch, {.open_ended_bytes = head.size, .open_ended = 1});
+  ++session.writes.pending;
+  return false;
+}
+
+}  // namespace redraft::replica

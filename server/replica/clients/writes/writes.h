@@ -1,0 +1,52 @@
+#pragma once
+
+#include <span>
+#include <string_view>
+
+#include "server/replica/clients/backpressure.h"
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/redirects.h"
+#include "server/replica/clients/refusals.h"
+#include "server/replica/clients/writes/idempotency.h"
+#include "server/replica/clients/writes/memory_admission.h"
+#include "server/replica/clients/writes/min_replicas.h"
+#include "server/replica/clients/writes/proposer.h"
+#include "server/replica/state/once.h"
+
+namespace redraft::replica {
+
+// Decides whether a client's write may enter the log now, and proposes it.
+class Writes {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  Writes(const ClientServices& services, Backpressure& backpressure, Redirects& redirects, MinReplicas& min_replicas,
+         Idempotency& idempotency, Refusals& refusals, Proposer& proposer, MemoryAdmission& memory);
+
+  // Proposes or refuses the write and returns true, or holds the session and returns false. `id` is the command that is
+  // logged, which differs from `command` for EXEC and for some EVALSHA.
+  // For a cross-shard command, `commit` has the arguments of the kShardCommit that is logged in its place.
+  bool propose(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments,
+               Arguments commit = {});
+  // Turns the read at the front of the session into a write, because its script wants to write. Returns true if the
+  // request was answered with an error instead.
+  bool promote_script(Session& session, Pending& head, Arguments arguments, const Once& once);
+  // Returns true if nothing about this node's state would refuse a script that is logged now.
+  [[nodiscard]] bool accepts_script(const Session& session) const;
+
+ private:
+  Host& host_;
+  Group& group_;
+  StateMachine& state_;
+  const Self& self_;
+  ClientOutput& output_;
+  Backpressure& backpressure_;
+  Redirects& redirects_;
+  MinReplicas& min_replicas_;
+  Idempotency& idempotency_;
+  Refusals& refusals_;
+  Proposer& proposer_;
+  MemoryAdmission& memory_;
+};
+
+}  // namespace redraft::replica
