@@ -61,8 +61,7 @@ struct LogFilter {
     if (line.words.size() == 2 && line.words[0] == tools::kCrossShardWrite) return matches(line.words[1]);
     const commands::Command* command = line.db ? commands::find_command(line.words) : nullptr;
     if (command == nullptr || !commands::arity_fits(*command, line.words.size())) return false;
-    if (command->name == "flushall" || command->name == "flushdb" || command->name == "swapdb") return true;
-    if (command->name == "ft.drop" || command->name == "ft.dropindex") return true;
+    if (command->has(commands::kDeletesUnnamedKeys)) return true;
     std::vector<std::uint32_t> positions;
     commands::find_key_positions(*command, line.words, positions);
     return std::ranges::any_of(positions, [&](std::uint32_t position) { return matches(line.words[position]); });

@@ -3,7 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
+
 #include <charconv>
 
 #include "base/plain_text.h"
@@ -15,6 +15,8 @@
 
 namespace redraft::admin {
 namespace {
+
+using commands::CommandId;
 
 constexpr std::size_t kObstaclesMax = 100;
 constexpr std::size_t kFetchedKeysMax = 10'000;
@@ -47,8 +49,10 @@ std::vector<std::string> monitored_words(std::string_view text) {
 }
 
 std::string script_name(const commands::Command& command, std::string_view argument) {
-  if (command.name.starts_with("fcall")) return "The function " + plain_text(argument.substr(0, kExampleMax));
-  if (command.name.starts_with("evalsha")) return "The script " + plain_text(argument.substr(0, kExampleMax));
+  if (command.id == CommandId::kFcall || command.id == CommandId::kFcallRo)
+    return "The function " + plain_text(argument.substr(0, kExampleMax));
+  if (command.id == CommandId::kEvalsha || command.id == CommandId::kEvalshaRo)
+    return "The script " + plain_text(argument.substr(0, kExampleMax));
   const scripting::Sha1Hex digest = scripting::sha1_hex(argument);
   return "The script " + std::string(digest.data(), digest.size());
 }
@@ -84,15 +88,14 @@ void TrafficAnalysis::add_line(std::string_view line) {
 }
 
 void TrafficAnalysis::add_client_call(const std::string& client, const Call& call) {
-  const std::string_view name = call.command->name;
+  const CommandId id = call.command->id;
   if (call.command->where == commands::Where::kLeader) ++commands;
   check_sort(call);
   std::set<std::uint32_t> slots;
-  constexpr std::array<std::string_view, 4> kFetchNothing{"mset", "del", "unlink", "watch"};
+  const bool fetches = call.command->split == commands::Split::kNever && id != CommandId::kWatch;
   for (const std::string_view key : call.keys) {
     slots.insert(store::slot_of(key));
-    if (store::slot_of(key) != store::slot_of(call.keys.front()) && fetched_keys.size() < kFetchedKeysMax &&
-        std::ranges::count(kFetchNothing, name) == 0) {
+    if (store::slot_of(key) != store::slot_of(call.keys.front()) && fetched_keys.size() < kFetchedKeysMax && fetches) {
       fetched_keys.emplace(call.db, key);
     }
   }
@@ -100,20 +103,20 @@ void TrafficAnalysis::add_client_call(const std::string& client, const Call& cal
     script_ = {script_name(*call.command, call.words[1]), {call.keys.begin(), call.keys.end()}, std::nullopt};
     if (!call.keys.empty()) script_->slot = store::slot_of(call.keys.front());
   }
-  if (name == "migrate" && slots.size() > 1) {
+  if (id == CommandId::kMigrate && slots.size() > 1) {
     add_obstacle("MIGRATE names keys of several slots.", kMigrateAdvice, call.keys.front());
   }
-  if (name == "multi") transactions_[client] = {};
+  if (id == CommandId::kMulti) transactions_[client] = {};
   const auto open = transactions_.find(client);
   if (open == transactions_.end()) {
     if (slots.size() > 1) ++cross_slot_commands;
-  } else if (name == "exec" || name == "discard") {
+  } else if (id == CommandId::kExec || id == CommandId::kDiscard) {
     end_transaction(open->second);
     transactions_.erase(open);
   } else {
     open->second.slots.merge(slots);
-    open->second.migrates = open->second.migrates || name == "migrate";
-    if (commands::uses_all_keys(*call.command)) open->second.whole_keyspace_command = name;
+    open->second.migrates = open->second.migrates || id == CommandId::kMigrate;
+    if (commands::uses_all_keys(*call.command)) open->second.whole_keyspace_command = call.command->name;
   }
 }
 
@@ -147,7 +150,7 @@ void TrafficAnalysis::add_script_call(const Call& call) {
 }
 
 void TrafficAnalysis::check_sort(const Call& call) {
-  if (!call.command->name.starts_with("sort")) return;
+  if (!call.command->has(commands::kReadsKeysByPattern)) return;
   const auto is = [&](std::size_t i, std::string_view word) {
     return commands::equals_ignoring_case(call.words[i], word);
   };

@@ -350,10 +350,10 @@ AclVerdict check_channels(const AclSelector& selector, const Command& command,
 // Returns the positions of the arguments that name a database.
 std::vector<std::size_t> database_positions(const Command& command, std::span<const std::string_view> arguments) {
   if (command.id == CommandId::kSelect) return {1};
-  if (command.name == "swapdb") return {1, 2};
-  if (command.name == "move") return {2};
+  if (command.id == CommandId::kSwapdb) return {1, 2};
+  if (command.id == CommandId::kMove) return {2};
   std::vector<std::size_t> positions;
-  if (command.name != "copy") return positions;
+  if (command.id != CommandId::kCopy) return positions;
   for (std::size_t i = 3; i + 1 < arguments.size(); ++i) {
     if (equals_ignoring_case(arguments[i], "db")) positions.push_back(++i);
   }
@@ -361,7 +361,7 @@ std::vector<std::size_t> database_positions(const Command& command, std::span<co
 }
 
 bool uses_selected_database(const Command& command) {
-  if (command.name == "swapdb") return false;
+  if (command.id == CommandId::kSwapdb) return false;
   return (command.categories & (kKeyspace | kRead | kWriteCategory)) != 0 || is_script_call(command) ||
          command.id == CommandId::kWatch;
 }
@@ -369,7 +369,7 @@ bool uses_selected_database(const Command& command) {
 AclVerdict check_databases(const AclSelector& selector, const Command& command,
                            std::span<const std::string_view> arguments, AclDatabases databases) {
   if (selector.all_databases) return {};
-  if (command.name == "flushall") return {AclDenial::kDatabase, 0};
+  if (command.id == CommandId::kFlushall) return {AclDenial::kDatabase, 0};
   for (const std::size_t position : database_positions(command, arguments)) {
     const std::int64_t db = position < arguments.size() ? resp::parse_int64(arguments[position]).value_or(-1) : -1;
     if (db < 0 || static_cast<std::uint64_t>(db) >= databases.count) continue;  // the command itself refuses it

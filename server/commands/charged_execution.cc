@@ -44,7 +44,7 @@ Outline outline_of(Context& context, const KeyNames& names) {
     if (key == nullptr) continue;
     const std::uint64_t value = key->object() == nullptr ? key->size() : nominal_outline(context, *key->object());
     outline.bytes += static_cast<std::int64_t>(kNominalKeyBytes + name.size() + value);
-    outline.has_collection = outline.has_collection || !is_sized_in_bytes(key->type());
+    outline.has_collection = outline.has_collection || !store::record_of(key->type()).sized_in_bytes;
   }
   return outline;
 }
@@ -55,7 +55,7 @@ void execute_at_third_level(Context& context) {
   if (demand.open_ended != 0) return execute(context);
   if (command.id == CommandId::kXreadgroup) demand.bytes = kNominalPendingBytes;
   const KeyNames names = distinct_keys(command, context.arguments);
-  if (command.name == "del" || command.name == "unlink") {
+  if (command.id == CommandId::kDel || command.id == CommandId::kUnlink) {
     const std::int64_t freed = size_of_keys(context, names);
     execute(context);
     return context.budget->charge(-freed);
@@ -74,13 +74,6 @@ void execute_at_third_level(Context& context) {
 }
 
 // ---- Feature level 4
-
-// Redis allows these writes when memory is full, but in a loop they can add any number of pending entries, consumers or
-// long key names.
-bool grows_although_allowed(const Command& command) {
-  return command.name == "xreadgroup" || command.name == "xclaim" || command.name == "xautoclaim" ||
-         command.name == "rename" || command.name == "renamenx";
-}
 
 std::int64_t size_of_databases(Context& context, std::uint32_t first, std::uint32_t end) {
   std::uint64_t bytes = 0;
@@ -103,15 +96,15 @@ void execute_at_fourth_level(Context& context) {
   const Command& command = *context.command;
   if (context.from_script) {
     const std::uint64_t bytes =
-        grows_although_allowed(command) ? kNominalPendingBytes : memory_demand(command, context.arguments).bytes;
+        command.growth == Growth::kUnchecked ? kNominalPendingBytes : memory_demand(command, context.arguments).bytes;
     if (bytes != 0 && !demand_fits(context, bytes)) return;
   }
   // These two can write to another database. COPY claims its exact growth itself, and MOVE has none.
-  if (command.name == "copy" || command.name == "move") return execute(context);
-  if (command.name == "flushdb") {
+  if (command.id == CommandId::kCopy || command.id == CommandId::kMove) return execute(context);
+  if (command.id == CommandId::kFlushdb) {
     return execute_measured(context, [&] { return size_of_databases(context, context.db, context.db + 1); });
   }
-  if (command.name == "flushall") {
+  if (command.id == CommandId::kFlushall) {
     return execute_measured(context, [&] { return size_of_databases(context, 0, context.store.database_count()); });
   }
   const KeyNames names = distinct_keys(command, context.arguments);

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/commands/command_facts.h"
 #include "server/commands/command_id.h"
 
 namespace redraft::commands {
@@ -103,8 +104,17 @@ struct Command {
   FindKeys find_keys = nullptr;
   bool is_container = false;
   std::uint8_t level = 0;  // of features: before it, nobody may use the command
+  Effect effect = Effect::kValues;
+  Growth growth = Growth::kUndeclared;
+  Split split = Split::kNever;
+  Merge merge = Merge::kFirst;
+  Reach reach = Reach::kKeys;
+  std::uint8_t traits = 0;
+  CommandId container = CommandId::kNone;  // the container of a subcommand
 
   [[nodiscard]] bool is(Flag flag) const { return (flags & flag) != 0; }
+  [[nodiscard]] bool has(Trait trait) const { return (traits & trait) != 0; }
+  [[nodiscard]] bool changes_subscriptions() const { return has(kSubscribes) || has(kUnsubscribes); }
 };
 
 // All commands, sorted by name. One table for the process: it is constant data.

@@ -483,7 +483,7 @@ std::vector<FoundKey> find_keys_with_flags(const Command& command, Arguments arg
   if (command.id == CommandId::kSet) return {{1, flags_of_set(arguments)}};
   if (command.id == CommandId::kDelex) return {{1, flags_of_delex(arguments)}};
   if (command.id == CommandId::kBitfield) return {{1, flags_of_bitfield(arguments)}};
-  if (command.name == "pfmerge" && arguments.size() == 2) return {{1, specs.front().flags}};  // no source keys
+  if (command.id == CommandId::kPfmerge && arguments.size() == 2) return {{1, specs.front().flags}};  // no source keys
   std::vector<FoundKey> keys;
   if (follow_key_specs(specs, arguments, keys)) return keys;
   keys.clear();
@@ -502,7 +502,7 @@ std::span<const std::pair<Category, std::string_view>> category_names() {
 }
 
 bool is_command_command(const Command& command) {
-  return command.name == "command" || command.name.starts_with("command|");
+  return command.id == CommandId::kCommand || command.name.starts_with("command|");
 }
 
 void answer_command_command(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply,

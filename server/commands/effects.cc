@@ -1,6 +1,5 @@
 #include "server/commands/effects.h"
 
-#include <algorithm>
 #include <array>
 
 #include "resp/number.h"
@@ -11,171 +10,6 @@
 
 namespace redraft::commands {
 namespace {
-
-enum class Form : std::uint8_t {
-  kValues,  // send the keys' new values
-  kSame,    // send unchanged: the command depends only on its key, or overwrites its destination entirely
-  kAlways,  // send unchanged even if no key changed (FUNCTION commands)
-  kExpiry,  // send the keys' new expiry times
-  kString,  // as kValues, unless the handler has called `add_effect`; a missing key has expired
-  kPopped,  // send the non-blocking pop, on the key that was chosen
-  kPoppedMany,
-  kMoved,
-  kRandom,         // send SREM of the members in the reply
-  kFloat,          // send the sum as text, because a replica might round it differently
-  kFields,         // send the new values of the named fields
-  kDeletedFields,  // send HDEL of those named fields that no longer exist
-  kHyperLogLog,    // send unchanged if the replica will choose the same HyperLogLog encoding
-  kEntry,
-  kTrimmed,
-  kRead,
-  kClaimed,
-  kFromHandler,   // send the commands that the handler passed to `add_effect`
-  kDroppedIndex,  // send FT.DROPINDEX without DD, and then the deletions
-};
-
-struct CommandForm {
-  std::string_view name;
-  Form form;
-};
-
-constexpr auto kForms = std::to_array<CommandForm>({
-    {"append", Form::kSame},
-    {"ardel", Form::kSame},
-    {"ardelrange", Form::kSame},
-    {"arinsert", Form::kSame},
-    {"armset", Form::kSame},
-    {"arring", Form::kSame},
-    {"arseek", Form::kSame},
-    {"arset", Form::kSame},
-    {"bf.add", Form::kSame},
-    {"bf.insert", Form::kSame},
-    {"bf.loadchunk", Form::kSame},
-    {"bf.madd", Form::kSame},
-    {"bf.reserve", Form::kSame},
-    {"bitfield", Form::kSame},
-    {"blmove", Form::kMoved},
-    {"blmpop", Form::kPoppedMany},
-    {"blpop", Form::kPopped},
-    {"brpop", Form::kPopped},
-    {"brpoplpush", Form::kMoved},
-    {"bzmpop", Form::kPoppedMany},
-    {"bzpopmax", Form::kPopped},
-    {"bzpopmin", Form::kPopped},
-    {"copy", Form::kSame},
-    {"decr", Form::kSame},
-    {"decrby", Form::kSame},
-    {"expire", Form::kExpiry},
-    {"expireat", Form::kExpiry},
-    {"flushall", Form::kSame},
-    {"flushdb", Form::kSame},
-    {"ft.aliasadd", Form::kAlways},
-    {"ft.aliasdel", Form::kAlways},
-    {"ft.aliasupdate", Form::kAlways},
-    {"ft.alter", Form::kAlways},
-    {"ft.create", Form::kAlways},
-    {"ft.drop", Form::kDroppedIndex},
-    {"ft.dropindex", Form::kDroppedIndex},
-    {"function|delete", Form::kAlways},
-    {"function|flush", Form::kAlways},
-    {"function|load", Form::kAlways},
-    {"function|restore", Form::kAlways},
-    {"geoadd", Form::kSame},
-    {"getex", Form::kExpiry},
-    {"hdel", Form::kSame},
-    {"hexpire", Form::kDeletedFields},
-    {"hexpireat", Form::kDeletedFields},
-    {"hgetdel", Form::kDeletedFields},
-    {"hgetex", Form::kDeletedFields},
-    {"hincrby", Form::kFields},
-    {"hincrbyfloat", Form::kFloat},
-    {"hmset", Form::kSame},
-    {"hpersist", Form::kDeletedFields},
-    {"hpexpire", Form::kDeletedFields},
-    {"hpexpireat", Form::kDeletedFields},
-    {"hset", Form::kSame},
-    {"hsetex", Form::kFields},
-    {"hsetnx", Form::kFields},
-    {"incr", Form::kSame},
-    {"incrby", Form::kSame},
-    {"increx", Form::kString},
-    {"json.arrappend", Form::kSame},
-    {"json.arrinsert", Form::kSame},
-    {"json.arrpop", Form::kSame},
-    {"json.arrtrim", Form::kSame},
-    {"json.clear", Form::kSame},
-    {"json.del", Form::kSame},
-    {"json.forget", Form::kSame},
-    {"json.merge", Form::kSame},
-    {"json.mset", Form::kSame},
-    {"json.numincrby", Form::kSame},
-    {"json.nummultby", Form::kSame},
-    {"json.set", Form::kSame},
-    {"json.strappend", Form::kSame},
-    {"json.toggle", Form::kSame},
-    {"linsert", Form::kSame},
-    {"lmove", Form::kSame},
-    {"lmpop", Form::kPoppedMany},
-    {"lpop", Form::kSame},
-    {"lpush", Form::kSame},
-    {"lpushx", Form::kSame},
-    {"lrem", Form::kSame},
-    {"lset", Form::kSame},
-    {"ltrim", Form::kSame},
-    {"move", Form::kSame},
-    {"mset", Form::kSame},
-    {"persist", Form::kExpiry},
-    {"pexpire", Form::kExpiry},
-    {"pexpireat", Form::kExpiry},
-    {"pfadd", Form::kHyperLogLog},
-    {"pfcount", Form::kHyperLogLog},
-    {"pfdebug", Form::kAlways},
-    {"rename", Form::kSame},
-    {"renamenx", Form::kSame},
-    {"rpop", Form::kSame},
-    {"rpoplpush", Form::kSame},
-    {"rpush", Form::kSame},
-    {"rpushx", Form::kSame},
-    {"sadd", Form::kSame},
-    {"set", Form::kString},
-    {"setbit", Form::kSame},
-    {"setrange", Form::kSame},
-    {"smove", Form::kSame},
-    {"spop", Form::kRandom},
-    {"srem", Form::kSame},
-    {"swapdb", Form::kSame},
-    {"xack", Form::kAlways},
-    {"xackdel", Form::kFromHandler},
-    {"xadd", Form::kEntry},
-    {"xautoclaim", Form::kClaimed},
-    {"xclaim", Form::kClaimed},
-    {"xdel", Form::kSame},
-    {"xdelex", Form::kFromHandler},
-    {"xgroup|create", Form::kAlways},
-    {"xgroup|createconsumer", Form::kAlways},
-    {"xgroup|delconsumer", Form::kAlways},
-    {"xgroup|destroy", Form::kAlways},
-    {"xgroup|setid", Form::kAlways},
-    {"xnack", Form::kFromHandler},
-    {"xreadgroup", Form::kRead},
-    {"xsetid", Form::kAlways},
-    {"xtrim", Form::kTrimmed},
-    {"zadd", Form::kSame},
-    {"zincrby", Form::kSame},
-    {"zmpop", Form::kPoppedMany},
-    {"zpopmax", Form::kSame},
-    {"zpopmin", Form::kSame},
-    {"zrem", Form::kSame},
-    {"zremrangebylex", Form::kFromHandler},
-    {"zremrangebyrank", Form::kSame},
-    {"zremrangebyscore", Form::kSame},
-});
-static_assert(std::ranges::is_sorted(kForms, {}, &CommandForm::name));
-
-Form form_of(const Command& command) {
-  const auto* const found = std::ranges::lower_bound(kForms, command.name, {}, &CommandForm::name);
-  return found != kForms.end() && found->name == command.name ? found->form : Form::kValues;
-}
 
 std::string_view pop_of(std::string_view name, std::string_view side) {
   if (name == "blpop") return "LPOP";
@@ -230,58 +64,58 @@ void Effects::put_handler_effects() {
 }
 
 bool Effects::put_command(Context& context, std::string_view reply) {
-  Form form = form_of(*context.command);
-  if (form == Form::kHyperLogLog) {
+  Effect effect = context.command->effect;
+  if (effect == Effect::kHyperLogLog) {
     // GET exposes a HyperLogLog's encoding, which depends on hll-sparse-max-bytes. A replica is assumed to have Redis's
     // default for that setting.
     constexpr std::uint64_t kRedisDefault = 3000;
     const bool is_default = context.store.setting_number("hll-sparse-max-bytes", kRedisDefault) == kRedisDefault;
-    form = is_default ? Form::kSame : Form::kValues;
+    effect = is_default ? Effect::kSame : Effect::kValues;
   }
   // PFDEBUG SIMD changes nothing, and Redis 7 does not know it.
-  if (context.command->name == "pfdebug" && option_is(context, 1, "simd")) return true;
-  if (form == Form::kDroppedIndex) put_same(context, "ft.dropindex", 2);
-  if (form == Form::kValues || form == Form::kDroppedIndex) return false;
-  if (form == Form::kFromHandler || (form == Form::kString && !handler_effects_.empty())) {
+  if (context.command->id == CommandId::kPfdebug && option_is(context, 1, "simd")) return true;
+  if (effect == Effect::kDroppedIndex) put_same(context, "ft.dropindex", 2);
+  if (effect == Effect::kValues || effect == Effect::kDroppedIndex) return false;
+  if (effect == Effect::kFromHandler || (effect == Effect::kString && !handler_effects_.empty())) {
     return put_handler_effects(), true;
   }
   const bool changed = flushed_ || !touched_.empty();
-  if (form == Form::kAlways || (form == Form::kSame && changed)) {
+  if (effect == Effect::kAlways || (effect == Effect::kSame && changed)) {
     put_same(context, context.command->name, context.argument_count());
     put_handler_effects();
     return true;
   }
-  if (form == Form::kRead) return put_read(context, resp::read_reply(reply).reply), true;
-  if (form == Form::kClaimed) return put_claimed(context, resp::read_reply(reply).reply), true;
+  if (effect == Effect::kRead) return put_read(context, resp::read_reply(reply).reply), true;
+  if (effect == Effect::kClaimed) return put_claimed(context, resp::read_reply(reply).reply), true;
   if (!changed) return true;
-  switch (form) {
-    case Form::kExpiry:
+  switch (effect) {
+    case Effect::kExpiry:
       for (const Key& key : touched_) put_expiry(key);
       return true;
-    case Form::kString:
+    case Effect::kString:
       for (const Key& key : touched_) put_value(key, expiry_command_);
       return true;
-    case Form::kMoved:
+    case Effect::kMoved:
       put_same(context, context.command->name.substr(1), context.argument_count() - 1);
       return true;
-    case Form::kTrimmed:
+    case Effect::kTrimmed:
       put_length(context);
       return true;
-    case Form::kFields:
+    case Effect::kFields:
       put_fields(context);
       return true;
-    case Form::kDeletedFields:
+    case Effect::kDeletedFields:
       put_deleted_fields(context);
       return true;
     default:
       break;
   }
   const resp::Reply read = resp::read_reply(reply).reply;
-  if (form == Form::kEntry) put_entry(context, read);
-  if (form == Form::kPopped) put(context.db, {pop_of(context.command->name, {}), touched_.begin()->second});
-  if (form == Form::kPoppedMany) put_popped_many(context, read);
-  if (form == Form::kRandom) put_popped(context, read);
-  if (form == Form::kFloat) put(context.db, {"HSET", context.argument(1), context.argument(2), read.text});
+  if (effect == Effect::kEntry) put_entry(context, read);
+  if (effect == Effect::kPopped) put(context.db, {pop_of(context.command->name, {}), touched_.begin()->second});
+  if (effect == Effect::kPoppedMany) put_popped_many(context, read);
+  if (effect == Effect::kRandom) put_popped(context, read);
+  if (effect == Effect::kFloat) put(context.db, {"HSET", context.argument(1), context.argument(2), read.text});
   return true;
 }
 

@@ -43,7 +43,7 @@ void Effects::put_field(const Context& context, const store::Hash* hash, std::st
 
 void Effects::put_fields(const Context& context) {
   const store::Hash* const hash = hash_at(context);
-  if (context.command->name != "hsetex") return put_field(context, hash, context.argument(2));
+  if (context.command->id != CommandId::kHsetex) return put_field(context, hash, context.argument(2));
   const Words pairs = fields_of(context, 2);
   for (std::size_t i = 0; i < pairs.size(); i += 2) put_field(context, hash, pairs[i]);
 }

@@ -78,7 +78,7 @@ void Effects::put_read(const Context& context, const resp::Reply& reply) {
 // ids of entries that had been deleted.
 void Effects::put_claimed(const Context& context, const resp::Reply& reply) {
   std::vector<std::string_view> ids;
-  if (context.command->name == "xclaim") {
+  if (context.command->id == CommandId::kXclaim) {
     ids.assign(context.arguments.begin() + 5, context.arguments.end());
   } else if (reply.elements.size() == 3) {
     ids = ids_of(reply.elements[1]);

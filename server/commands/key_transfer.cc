@@ -70,22 +70,8 @@ std::unique_ptr<store::Object> load_expiring_hash(store::Store& store, std::stri
 }
 
 std::unique_ptr<store::Object> make_small_object(store::Store& store, store::Type type) {
-  switch (type) {
-    case store::Type::kList:
-      return store.make_object<store::List>();
-    case store::Type::kSet:
-      return store.make_object<store::Set>();
-    case store::Type::kHash:
-      return store.make_object<store::Hash>();
-    case store::Type::kSortedSet:
-      return store.make_object<store::SortedSet>();
-    case store::Type::kArray:
-      return store.make_object<store::Array>();
-    case store::Type::kBloom:
-      return store.make_object<store::Bloom>();
-    default:
-      return nullptr;
-  }
+  const store::TypeRecord* const record = store::find_type(static_cast<std::uint8_t>(type));
+  return record != nullptr && record->moves_encoded ? store.make_object(*record) : nullptr;
 }
 
 std::unique_ptr<store::Object> load_transferred_object(store::Store& store, TransferForm form, std::string_view bytes,

@@ -1,51 +1,15 @@
 #include "server/commands/memory_demand.h"
 
 #include <algorithm>
-#include <array>
-#include <cstddef>
-#include <initializer_list>
 
-#include "base/check.h"
 #include "server/store/store.h"
 
 namespace redraft::commands {
 namespace {
 
-enum class Growth : std::uint8_t {
-  kByArguments,
-  kOverwrites,  // the command stores its arguments, which replace the strings that its keys held
-  kOpenEnded,   // the command can add any amount: it is a script, or its handler calls claim_memory
-  // JSON.SET of a whole document. It overwrites, but is also open-ended, because the stored text can be almost four
-  // times as long as the argument: 1e15 becomes 1000000000000000.0. With another path the command is kOpenEnded.
-  kSetsDocument,
-};
-
 Growth growth_of(const Command& command, std::span<const std::string_view> arguments) {
-  static const auto kById = [] {
-    std::array<Growth, kCommandIdsEnd> by_id{};
-    const auto mark = [&](Growth growth, std::initializer_list<std::string_view> names) {
-      for (const std::string_view name : names) {
-        const Command* const found = find_command(std::span(&name, 1));
-        ensure(found != nullptr, "the commands that are named here are in the table");
-        by_id[static_cast<std::size_t>(found->id)] = growth;
-      }
-    };
-    mark(Growth::kOverwrites, {"getset", "mset", "msetex", "psetex", "set", "setex"});
-    mark(Growth::kOpenEnded, {"eval", "evalsha", "fcall"});
-    mark(Growth::kOpenEnded, {"bf.add", "bf.insert", "bf.loadchunk", "bf.madd", "bf.reserve"});
-    mark(Growth::kOpenEnded, {"bitfield", "bitop", "pfmerge", "setbit", "setrange"});
-    mark(Growth::kOpenEnded, {"copy", "restore", "restore-asking", "sort"});
-    mark(Growth::kOpenEnded, {"sdiffstore", "sinterstore", "sunionstore"});
-    mark(Growth::kOpenEnded, {"zdiffstore", "zinterstore", "zrangestore", "zunionstore"});
-    mark(Growth::kOpenEnded, {"georadius", "georadiusbymember", "geosearchstore"});
-    mark(Growth::kOpenEnded, {"json.arrappend", "json.arrinsert", "json.merge", "json.mset", "json.strappend"});
-    mark(Growth::kOpenEnded, {"json.numincrby", "json.nummultby"});
-    mark(Growth::kSetsDocument, {"json.set"});
-    return by_id;
-  }();
-  const Growth growth = kById[static_cast<std::size_t>(command.id)];
-  if (growth != Growth::kSetsDocument) return growth;
-  return arguments.size() > 2 && (arguments[2] == "$" || arguments[2] == ".") ? growth : Growth::kOpenEnded;
+  if (command.growth != Growth::kSetsDocument) return command.growth;
+  return arguments.size() > 2 && (arguments[2] == "$" || arguments[2] == ".") ? command.growth : Growth::kOpenEnded;
 }
 
 }  // namespace

@@ -13,7 +13,7 @@ constexpr std::uint64_t kNominalGroupBytes = 256;
 constexpr std::uint64_t kNominalConsumerBytes = 128;
 
 std::uint64_t nominal_element_bytes(store::Type type) {
-  if (is_sized_in_bytes(type)) return 1;
+  if (store::record_of(type).sized_in_bytes) return 1;
   return type == store::Type::kList ? kNominalListElementBytes : kNominalElementBytes;
 }
 
@@ -61,10 +61,6 @@ std::uint64_t visited_content_bytes(Context& context, const store::Object& value
 }
 
 }  // namespace
-
-bool is_sized_in_bytes(store::Type type) {
-  return type == store::Type::kString || type == store::Type::kJson || type == store::Type::kBloom;
-}
 
 std::uint64_t nominal_outline(Context& context, const store::Object& value) {
   const std::uint64_t bytes = value.size() * nominal_element_bytes(value.type());

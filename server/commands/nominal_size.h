@@ -20,7 +20,5 @@ inline constexpr std::uint64_t kNominalPendingBytes = 64;  // for each pending e
 
 // Returns the nominal size of a value without the contents of its elements.
 [[nodiscard]] std::uint64_t nominal_outline(Context& context, const store::Object& value);
-// Returns whether the size of such a value counts bytes, and not elements.
-[[nodiscard]] bool is_sized_in_bytes(store::Type type);
 
 }  // namespace redraft::commands

@@ -53,6 +53,13 @@ struct Record {
   std::string_view keys = {};    // see KeySpec in docs.h
   FindKeys find_keys = nullptr;  // set if `keys` alone does not determine the key positions
   AnyHandler handler;
+  // See command_facts.h. A write must declare the first two.
+  Effect effect = Effect::kUndeclared;
+  Growth growth = Growth::kUndeclared;
+  Split split = Split::kNever;
+  Merge merge = Merge::kFirst;
+  Reach reach = Reach::kKeys;
+  std::uint8_t traits = 0;
   std::string_view since;  // the Redis version that introduced the command
   std::string_view summary;
   std::string_view complexity = {};

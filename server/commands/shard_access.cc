@@ -11,7 +11,7 @@ namespace redraft::commands {
 bool uses_whole_slots(const Command& command, std::span<const std::string_view> arguments) {
   if (command.find_keys == nullptr) return false;
   if (is_script_call(command)) return true;
-  return command.name.starts_with("sort") && std::ranges::any_of(arguments.subspan(2), [](std::string_view word) {
+  return command.has(kReadsKeysByPattern) && std::ranges::any_of(arguments.subspan(2), [](std::string_view word) {
            return word.find('*') != std::string_view::npos;
          });
 }

@@ -14,8 +14,7 @@ namespace redraft::commands {
 
 // Returns true for a command without keys that reads or changes the whole keyspace, such as DBSIZE and FLUSHALL.
 [[nodiscard]] inline bool uses_all_keys(const Command& command) {
-  return (command.categories & kKeyspace) != 0 && command.where == Where::kLeader && command.range.first == 0 &&
-         command.find_keys == nullptr && command.name != "object|help";
+  return command.reach == Reach::kKeyspace;
 }
 
 // With several shards, FT.CREATE and the other changes of search indexes run on all of them and on their own.

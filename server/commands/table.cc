@@ -83,7 +83,13 @@ constexpr Command to_command(const Record& record) {
           .handler = record.handler.on_data,
           .find_keys = record.find_keys,
           .is_container = record.handler.is_container,
-          .level = record.level};
+          .level = record.level,
+          .effect = record.effect == Effect::kUndeclared ? Effect::kValues : record.effect,
+          .growth = record.growth,
+          .split = record.split,
+          .merge = record.merge,
+          .reach = record.reach,
+          .traits = record.traits};
 }
 
 constexpr CommandDocs to_docs(const Record& record, std::string_view group) {
@@ -121,6 +127,11 @@ consteval std::array<Line, kCount> sorted_lines() {
 consteval std::array<Command, kCount> make_commands() {
   std::array<Command, kCount> commands;
   std::ranges::transform(sorted_lines(), commands.begin(), [](const Line& line) { return to_command(*line.record); });
+  for (Command& command : commands) {
+    const std::size_t bar = command.name.find('|');
+    if (bar == std::string_view::npos) continue;
+    command.container = std::ranges::lower_bound(commands, command.name.substr(0, bar), {}, &Command::name)->id;
+  }
   return commands;
 }
 constexpr auto kCommands = make_commands();
@@ -146,6 +157,16 @@ static_assert(each_record([](const Record& record) {
                 return places_of(record.keys).movable == (record.find_keys != nullptr);
               }),
               "a command has `find_keys` if and only if its `keys` do not tell all positions");
+static_assert(each_record([](const Record& record) {
+                return (record.flags & kWrite) == 0 ||
+                       (record.effect != Effect::kUndeclared && record.growth != Growth::kUndeclared);
+              }),
+              "a write does not declare its `effect` and its `growth`");
+static_assert(each_record([](const Record& record) {
+                const bool is_checked = record.growth > Growth::kUnchecked;
+                return (record.flags & kWrite) == 0 || is_checked == ((record.flags & kDenyOom) != 0);
+              }),
+              "a write has kDenyOom if and only if its `growth` is checked");
 
 consteval bool families_are_sorted() {
   return std::ranges::all_of(

@@ -25,7 +25,7 @@ bool may_change_state(const commands::Command& command) {
   constexpr std::uint32_t kCategories =
       commands::kConnection | commands::kPubsubCategory | commands::kTransactionCategory;
   if ((command.categories & kCategories) != 0) return command.id != CommandId::kPing;
-  return command.is(commands::kAdmin) ? command.id == CommandId::kMonitor || command.name == "replconf"
+  return command.is(commands::kAdmin) ? command.id == CommandId::kMonitor || command.id == CommandId::kReplconf
                                       : &command == &kUnknownCommand;
 }
 
@@ -36,10 +36,10 @@ bool has_word(ConnectionState::Arguments arguments, std::string_view word) {
 }  // namespace
 
 std::string ConnectionState::substitute(const commands::Command& command, Arguments arguments) {
-  if (command.name == "client|reply" && (has_word(arguments, "off") || has_word(arguments, "skip"))) {
+  if (command.id == CommandId::kClientReply && (has_word(arguments, "off") || has_word(arguments, "skip"))) {
     return resp::encode_request({"CLIENT", "REPLY", "ON"});
   }
-  if (command.name != "replconf" || arguments.size() % 2 == 0) return {};
+  if (command.id != CommandId::kReplconf || arguments.size() % 2 == 0) return {};
   for (std::size_t i = 1; i < arguments.size(); i += 2) {
     if (equals_ignoring_case(arguments[i], "ack")) return resp::encode_request(arguments.first(i));
   }
@@ -88,7 +88,7 @@ std::vector<ConnectionState::Change> ConnectionState::begin_exec() {
 
 void ConnectionState::run(const commands::Command& command, Arguments arguments) {
   if (!transaction_.open && command.id != CommandId::kMulti) forget_id();
-  if (command.name.starts_with("client|")) return client(command.name.substr(7), arguments);
+  if (command.container == CommandId::kClient) return client(command, arguments);
   const Arguments names = arguments.subspan(1);
   switch (command.id) {
     case CommandId::kAuth:
@@ -131,7 +131,7 @@ void ConnectionState::run(const commands::Command& command, Arguments arguments)
     default:
       break;
   }
-  if (command.name == "replconf" && substitute(command, arguments).empty()) {
+  if (command.id == CommandId::kReplconf && substitute(command, arguments).empty()) {
     remember(replication_, resp::encode_request(arguments));
   }
   incomplete_ = incomplete_ || &command == &kUnknownCommand;
@@ -139,7 +139,7 @@ void ConnectionState::run(const commands::Command& command, Arguments arguments)
 
 void ConnectionState::end_request(const commands::Command& command) {
   skips_this_ = std::exchange(skips_next_, false);
-  if (!transaction_.open && !command.name.starts_with("client|")) caching_.clear();
+  if (!transaction_.open && command.container != CommandId::kClient) caching_.clear();
 }
 
 void ConnectionState::hello(Arguments arguments) {
@@ -157,30 +157,31 @@ void ConnectionState::hello(Arguments arguments) {
   settings_["setname"] = resp::encode_request({"HELLO", resp3_ ? "3" : "2", "SETNAME", *name_from_hello_});
 }
 
-void ConnectionState::client(std::string_view subcommand, Arguments arguments) {
-  if (subcommand == "reply") {
+void ConnectionState::client(const commands::Command& command, Arguments arguments) {
+  if (command.id == CommandId::kClientReply) {
     if (equals_ignoring_case(arguments[2], "on")) replies_off_ = skips_this_ = false;
     if (equals_ignoring_case(arguments[2], "off")) replies_off_ = true;
     if (equals_ignoring_case(arguments[2], "skip") && !replies_off_) skips_next_ = true;
-  } else if (subcommand == "once") {
+  } else if (command.id == CommandId::kClientOnce) {
     has_id_ = true;
     once_ = resp::encode_request(arguments);
-  } else if (subcommand == "tracking") {
+  } else if (command.id == CommandId::kClientTracking) {
     track(arguments);
-  } else if (subcommand == "caching") {
+  } else if (command.id == CommandId::kClientCaching) {
     caching_ = resp::encode_request(arguments);
-  } else if (subcommand == "id" || subcommand == "info") {
+  } else if (command.id == CommandId::kClientId || command.id == CommandId::kClientInfo) {
     knows_its_id_ = true;
-  } else if (subcommand == "capa") {
+  } else if (command.id == CommandId::kClientCapa) {
     if (has_word(arguments, "redirect")) settings_["capa"] = resp::encode_request({"CLIENT", "CAPA", "REDIRECT"});
-  } else if (subcommand == "import-source") {
+  } else if (command.id == CommandId::kClientImportSource) {
     import_source_ = equals_ignoring_case(arguments[2], "on");
-  } else if (subcommand == "setinfo") {
+  } else if (command.id == CommandId::kClientSetinfo) {
     settings_[commands::lowercase(arguments[2])] = resp::encode_request(arguments);
-  } else if (subcommand == "setname" || subcommand == "no-evict" || subcommand == "no-touch") {
-    settings_[std::string(subcommand)] = resp::encode_request(arguments);
-    if (subcommand == "setname") name_from_hello_.reset();
-    if (subcommand == "no-touch") no_touch_ = equals_ignoring_case(arguments[2], "on");
+  } else if (command.id == CommandId::kClientSetname || command.id == CommandId::kClientNoEvict ||
+             command.id == CommandId::kClientNoTouch) {
+    settings_[std::string(command.name.substr(command.name.find('|') + 1))] = resp::encode_request(arguments);
+    if (command.id == CommandId::kClientSetname) name_from_hello_.reset();
+    if (command.id == CommandId::kClientNoTouch) no_touch_ = equals_ignoring_case(arguments[2], "on");
   }
 }
 

@@ -160,7 +160,7 @@ class ConnectionState {
 
   [[nodiscard]] std::vector<std::string_view> event_subscriptions(Kind kind) const;
   void hello(Arguments arguments);
-  void client(std::string_view subcommand, Arguments arguments);
+  void client(const commands::Command& command, Arguments arguments);
   void track(Arguments arguments);
   void watch(Arguments arguments);
   void reset();

@@ -141,8 +141,8 @@ ProxiedConnection::Request ProxiedConnection::describe(Arguments arguments, std:
                                   commands::may_block(*command) || sent_.transaction_has_script();
   }
   if (sent_.concerns(*command)) {
-    request.has_parts = ReplyMatcher::splits(sent_, *command) ? !request.discards
-                                                              : !request.queued && command->name.ends_with("subscribe");
+    request.has_parts =
+        ReplyMatcher::splits(sent_, *command) ? !request.discards : !request.queued && command->changes_subscriptions();
     sent_.apply(*command, arguments);
   } else {
     request.quick_read = is_quick_read(*command);
@@ -444,7 +444,7 @@ void ProxiedConnection::note_leader(std::string_view refusal) {
 
 // Returns true if losing the connection to the leader now would force the proxy to close the client's connection.
 bool ProxiedConnection::ends_with_leader() const {
-  const auto shuts_down = [](const Request& request) { return request.command->name == "shutdown"; };
+  const auto shuts_down = [](const Request& request) { return request.command->id == CommandId::kShutdown; };
   const bool misjudged = sent_is_stale_ && !queue_.empty();  // a request that seemed queued by MULTI may have run
   const bool reply_is_cut = passing_ || matcher_.incomplete();
   return over_ || raw_ || reply_is_cut || sent_all() || misjudged || std::ranges::any_of(queue_, shuts_down);
@@ -560,7 +560,7 @@ void ProxiedConnection::give_up(std::string_view why) {
   while (!over_ && parser.parse(std::string_view(requests_).substr(done_)) == resp::RequestParser::Outcome::kRequest) {
     const Request& request = queue_.emplace_back(describe(parser.arguments(), parser.consumed()));
     // redis-cli --pipe ends its pipeline with an ECHO, and waits until it gets the echoed text.
-    const bool echoes = has_refused_ && request.command->name == "echo" && !answered_.subscribed();
+    const bool echoes = has_refused_ && request.command->id == CommandId::kEcho && !answered_.subscribed();
     has_refused_ = true;
     std::string echo;
     if (echoes) resp::Writer(echo, resp::Writer::Protocol::kResp2).bulk(parser.arguments()[1]);

@@ -22,27 +22,24 @@ constexpr std::size_t kIdleInputCapacityMax = std::size_t{64} << 10;
 // The ids of proxied clients are at least 2^48 and mean the same on all shards. Each node counts the other ids itself.
 bool names_main_port_client(const commands::Command& command, std::span<const std::string_view> arguments) {
   const auto is_per_node = [](std::string_view id) { return resp::parse_uint64(id).value_or(UINT64_MAX) >> 48 == 0; };
-  if (command.name == "client|unblock") return is_per_node(arguments[2]);
-  for (std::size_t i = 2; command.name == "client|kill" && i + 1 < arguments.size(); i += 2) {
+  if (command.id == CommandId::kClientUnblock) return is_per_node(arguments[2]);
+  for (std::size_t i = 2; command.id == CommandId::kClientKill && i + 1 < arguments.size(); i += 2) {
     if (commands::equals_ignoring_case(arguments[i], "id") && is_per_node(arguments[i + 1])) return true;
   }
   return false;
 }
 
-bool concerns_every_leader(const commands::Command& command, std::span<const std::string_view> arguments) {
-  constexpr std::array<std::string_view, 6> kNames{"client|kill",    "client|unblock", "client|pause",
-                                                   "client|unpause", "script|kill",    "function|kill"};
-  const auto is_events = [](auto word) { return commands::equals_ignoring_case(word, "notify-keyspace-events"); };
-  if (command.name == "config|set") return std::ranges::any_of(arguments, is_events);
-  return std::ranges::find(kNames, command.name) != kNames.end() && !names_main_port_client(command, arguments);
-}
-
 Target target_without_key(const commands::Command& command, std::span<const std::string_view> arguments) {
-  if (command.id == CommandId::kPing || command.name == "echo") return Target::kAnyShard;
+  using commands::Reach;
+  if (command.reach == Reach::kAnyShard) return Target::kAnyShard;
+  if (command.reach == Reach::kChannels) return Target::kChannels;
+  if (command.reach == Reach::kLastWrite) return Target::kLastWrite;
   if (command.id == CommandId::kUnwatch) return Target::kWatches;
-  if (command.is(commands::kPubsub) || command.name.starts_with("pubsub|")) return Target::kChannels;
-  if (commands::may_block(command) || command.name == "client|lastindex") return Target::kLastWrite;
-  return concerns_every_leader(command, arguments) ? Target::kEveryShard : Target::kLocalShard;
+  const auto is_events = [](auto word) { return commands::equals_ignoring_case(word, "notify-keyspace-events"); };
+  const bool is_for_all = command.id == CommandId::kConfigSet
+                              ? std::ranges::any_of(arguments, is_events)
+                              : command.reach == Reach::kEveryLeader && !names_main_port_client(command, arguments);
+  return is_for_all ? Target::kEveryShard : Target::kLocalShard;
 }
 
 std::optional<ReplyMode> reply_mode_named(std::string_view word) {
@@ -55,10 +52,6 @@ std::optional<ReplyMode> reply_mode_named(std::string_view word) {
 // RESET goes to the own shard whatever precedes it, so it is always a group of its own.
 bool is_reset(std::span<const std::string_view> arguments) {
   return arguments.size() == 1 && commands::equals_ignoring_case(arguments[0], "reset");
-}
-
-bool splits_by_shard(const commands::Command& command) {
-  return command.name == "mset" || command.name == "del" || command.name == "unlink";
 }
 
 }  // namespace
@@ -90,7 +83,7 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   const bool valid = found != nullptr && commands::arity_fits(*found, arguments.size());
   const commands::Command& command = valid ? *found : kUnknownCommand;
   // The proxy implements CLIENT REPLY for all shards together, so their connections always get ON.
-  const bool sets_replies = command.name == "client|reply";
+  const bool sets_replies = command.id == CommandId::kClientReply;
   const std::string substitute = sets_replies ? ConnectionState::substitute(command, arguments) : std::string();
   group.bytes.append(substitute.empty() ? raw : substitute);
   group.command = &command;
@@ -120,7 +113,8 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
     if (command.id == CommandId::kReset) group.reply_mode = ReplyMode::kOn;
     return true;
   }
-  if (command.id == CommandId::kMulti || command.id == CommandId::kClientOnce || command.name == "client|caching") {
+  if (command.id == CommandId::kMulti || command.id == CommandId::kClientOnce ||
+      command.id == CommandId::kClientCaching) {
     return false;
   }
   if (valid && (command.where == commands::Where::kLeader || command.id == CommandId::kWatch)) {
@@ -149,14 +143,14 @@ void RequestGrouper::add_data_command(RequestGroup& group, Arguments arguments) 
     if (std::exchange(group.target, Target::kSlot) != Target::kSlot) group.slot = slot;
     group.spans_shards = group.spans_shards || slot != group.slot;
   }
-  if (command.name == "scan" && !in_transaction_) {
+  if (command.id == CommandId::kScan && !in_transaction_) {
     group.target = Target::kSlot;
     group.slot = store::ScanCursor::from(resp::parse_uint64(arguments[1]).value_or(0)).slot % store::kSlotCount;
   }
   group.exclusive = group.exclusive || is_watch || positions_.empty();
   const bool is_simple = !is_script && !command.is(commands::kBlocking) && command.id != CommandId::kMigrate &&
-                         !command.name.starts_with("sort");
-  group.batchable = is_simple && !group.exclusive && (!group.spans_shards || splits_by_shard(command));
+                         !command.has(commands::kReadsKeysByPattern);
+  group.batchable = is_simple && !group.exclusive && (!group.spans_shards || command.split != commands::Split::kNever);
 }
 
 std::size_t RequestGrouper::size_of_incomplete() const {

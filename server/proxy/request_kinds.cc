@@ -12,7 +12,7 @@ namespace redraft::proxy {
 using commands::CommandId;
 
 bool asks_for_stream(const commands::Command& command) {
-  return command.is(commands::kAdmin) && (command.name == "sync" || command.name == "psync");
+  return command.has(commands::kStartsReplication);
 }
 
 bool is_repeatable(const commands::Command& command) {
@@ -20,7 +20,7 @@ bool is_repeatable(const commands::Command& command) {
   if (command.is(commands::kReadonly) || command.id == CommandId::kClientOnce) return true;
   if (command.where != commands::Where::kLocal || command.is(commands::kWrite)) return command.id == CommandId::kWatch;
   if (!command.is(commands::kAdmin) || (command.categories & commands::kConnection) != 0) return true;
-  return asks_for_stream(command) || command.name == "replconf" || command.id == CommandId::kMonitor;
+  return asks_for_stream(command) || command.id == CommandId::kReplconf || command.id == CommandId::kMonitor;
 }
 
 bool is_quick_read(const commands::Command& command) {
@@ -52,7 +52,7 @@ bool is_valid_in(const ConnectionState& state, const commands::Command& command)
 bool is_relied_on(const commands::Command& command) {
   using enum commands::CommandId;
   return command.id == kSelect || command.id == kAuth || command.id == kHello || command.id == kReset ||
-         command.id == kQuit || command.name == "client|reply";
+         command.id == kQuit || command.id == CommandId::kClientReply;
 }
 
 bool is_error_without_effect(const commands::Command& command, std::string_view reply) {

@@ -129,7 +129,8 @@ void RequestRouter::check_invariants() const {
 // A client that deletes its own user gets the reply, although the other shards close its connections earlier.
 bool RequestRouter::awaits_change_of_users() {
   return exclusive_ != nullptr && exclusive_->progress == Progress::kSent &&
-         exclusive_->command->name.starts_with("acl|") && !connections_.connection(exclusive_->shard).over();
+         exclusive_->command->container == commands::CommandId::kAcl &&
+         !connections_.connection(exclusive_->shard).over();
 }
 
 void RequestRouter::close_if_finished() {
@@ -341,9 +342,7 @@ void RequestRouter::on_reply(RequestGroup& group, std::string reply) {
     return;
   }
   // The last messages of a subscription must precede the reply that ends it.
-  const std::string_view name = group.command->name;
-  const bool subscribes = name.ends_with("subscribe") && !name.ends_with("unsubscribe");
-  if (&group == exclusive_ && !subscribes) replies_.release_pushes();
+  if (&group == exclusive_ && !group.command->has(commands::kSubscribes)) replies_.release_pushes();
   if (shards_to_answer_ > 0) {
     if (group.replies.empty() || rank_of_reply(reply) > rank_of_reply(group.replies[0])) group.replies = {reply};
     if (--shards_to_answer_ > 0) return;

@@ -24,16 +24,18 @@ std::string ScriptTexts::prepare(std::string_view requests, ShardId shard) {
     const std::span<const std::string_view> arguments = parser.arguments();
     const commands::Command* const command = commands::find_command(arguments);
     const bool valid = command != nullptr && commands::arity_fits(*command, arguments.size());
-    const std::string_view name = valid ? command->name : "";
-    if (name == "script|flush") clear();
-    if (name == "eval" || name == "eval_ro") remember(arguments[1], shard);
-    const auto script = name.starts_with("evalsha") ? scripts_.find(commands::lowercase(arguments[1])) : scripts_.end();
+    using enum commands::CommandId;
+    const commands::CommandId id = valid ? command->id : kNone;
+    if (id == kScriptFlush) clear();
+    if (id == kEval || id == kEvalRo) remember(arguments[1], shard);
+    const auto script =
+        id == kEvalsha || id == kEvalshaRo ? scripts_.find(commands::lowercase(arguments[1])) : scripts_.end();
     if (script == scripts_.end() || !script->second.shards.insert(shard).second) {
       prepared.append(requests.substr(0, parser.consumed()));
       continue;
     }
     std::vector<std::string_view> words(arguments.begin(), arguments.end());
-    words[0] = name == "evalsha" ? "EVAL" : "EVAL_RO";
+    words[0] = id == kEvalsha ? "EVAL" : "EVAL_RO";
     words[1] = script->second.text;
     prepared += resp::encode_request(words);
   }

@@ -25,30 +25,6 @@ T load(const char* from) {
 
 }  // namespace
 
-std::string_view type_name(Type type) {
-  switch (type) {
-    case Type::kString:
-      return "string";
-    case Type::kList:
-      return "list";
-    case Type::kSet:
-      return "set";
-    case Type::kHash:
-      return "hash";
-    case Type::kSortedSet:
-      return "zset";
-    case Type::kArray:
-      return "array";
-    case Type::kJson:
-      return "ReJSON-RL";
-    case Type::kBloom:
-      return "MBbloom--";
-    case Type::kStream:
-      break;
-  }
-  return "stream";
-}
-
 void put_part(std::string& to, std::uint64_t object, std::string_view body) {
   std::string record;
   put_number(record, object);

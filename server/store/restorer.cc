@@ -3,38 +3,17 @@
 
 #include "base/check.h"
 #include "server/json/parse.h"
-#include "server/store/array.h"
-#include "server/store/bloom.h"
+
 #include "server/store/json.h"
 #include "server/store/store.h"
-#include "server/store/stream.h"
+#include "server/store/value_types.h"
 
 namespace redraft::store {
 namespace {
 
 std::unique_ptr<Object> make_object(std::uint8_t type, Shared& shared) {
-  switch (static_cast<Type>(type)) {
-    case Type::kString:
-      return std::make_unique<LongString>(shared);
-    case Type::kList:
-      return std::make_unique<List>(shared);
-    case Type::kSet:
-      return std::make_unique<Set>(shared);
-    case Type::kHash:
-      return std::make_unique<Hash>(shared);
-    case Type::kSortedSet:
-      return std::make_unique<SortedSet>(shared);
-    case Type::kBloom:
-      return std::make_unique<Bloom>(shared);
-    case Type::kStream:
-      return std::make_unique<Stream>(shared);
-    case Type::kArray:
-      return std::make_unique<Array>(shared);
-    case Type::kJson:
-      return std::make_unique<Json>(shared);
-    default:
-      return nullptr;
-  }
+  const TypeRecord* const record = find_type(type);
+  return record == nullptr ? nullptr : record->make(shared);
 }
 
 }  // namespace

@@ -31,6 +31,7 @@
 #include "server/store/shard_state.h"
 #include "server/store/slot.h"
 #include "server/store/sorted_set.h"
+#include "server/store/value_types.h"
 #include "server/store/waiters.h"
 #include "server/store/watch_table.h"
 
@@ -172,6 +173,7 @@ class Store {
   [[nodiscard]] std::unique_ptr<T> make_object() {
     return std::make_unique<T>(shared_);
   }
+  [[nodiscard]] std::unique_ptr<Object> make_object(const TypeRecord& type) { return type.make(shared_); }
   // In the place of whatever the name held. A short JSON document moves into its key, and its object is destroyed.
   void put_object(std::uint32_t db, std::string_view name, std::unique_ptr<Object> object, std::uint64_t deadline_ms);
   // Replaces whatever the name held with a JSON document. The text must be canonical, as json::parse returns it.

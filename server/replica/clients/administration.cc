@@ -17,10 +17,6 @@
 namespace redraft::replica {
 namespace {
 
-constexpr auto kChanges = std::to_array<std::string_view>(
-    {"acl|deluser", "acl|load", "acl|save", "acl|setuser", "cluster|demote", "cluster|failover", "cluster|forget",
-     "cluster|meet", "cluster|promote", "config|resetstat", "config|rewrite", "config|set", "shutdown"});
-
 // Returns whether an ACL SETUSER rule grants or revokes permissions, judging by its first character or the whole word.
 bool is_right(std::string_view rule) {
   constexpr std::string_view kMarks = "+-~%&(";
@@ -49,7 +45,7 @@ std::string command_name(std::string_view name) {
 
 void log_administration(Host& host, const Session& session, const commands::Command& command,
                         std::span<const std::string_view> arguments) {
-  if (!command.is(commands::kAdmin) || !std::ranges::binary_search(kChanges, command.name)) return;
+  if (!command.is(commands::kAdmin) || !command.has(commands::kInServerLog)) return;
   std::vector<std::string_view> shown;
   for (std::size_t i = command.name.find('|') == std::string_view::npos ? 1 : 2; i < arguments.size(); ++i) {
     shown.push_back(may_be_read(command, arguments, i) ? arguments[i] : "(redacted)");

@@ -53,7 +53,7 @@ bool is_proxy_handshake(Dispatcher::Arguments arguments) {
 }
 
 bool asks_whether_loading(const commands::Command& command, Dispatcher::Arguments arguments) {
-  if (command.name != "info") return false;
+  if (command.id != CommandId::kInfo) return false;
   return arguments.size() == 1 || commands::equals_ignoring_case(arguments[1], "persistence");
 }
 
@@ -247,7 +247,7 @@ std::string Dispatcher::check(Session& session, const Command* command, Argument
     if (std::string why = users_.check(session, *command, arguments, databases, now_); !why.empty()) return why;
   }
   if (command->is(commands::kProtected) && !debug_allowed(session)) {
-    return std::string(command->name.starts_with("debug") ? "ERR DEBUG" : "ERR MODULE") +
+    return std::string(command->id == commands::CommandId::kDebug ? "ERR DEBUG" : "ERR MODULE") +
            " command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local "
            "connection, otherwise you need to set this option in the configuration file, and then restart the server.";
   }

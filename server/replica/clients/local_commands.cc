@@ -60,7 +60,7 @@ bool LocalCommands::dispatch(Session& session, const Command& command, Arguments
     session.hold(Hold::kOrder);
     return false;
   }
-  if (!command.name.starts_with("client|")) session.consume_caching();
+  if (command.container != CommandId::kClient) session.consume_caching();
   session.blocking.for_replicas = command.id == CommandId::kWait || command.id == CommandId::kWaitaof;
   run(session, command, arguments, session.writer());
   // Count the command after it has run, so that INFO does not include itself and CONFIG RESETSTAT is the first command

@@ -32,11 +32,10 @@ constexpr std::uint64_t kMovesMax_us = 2'000'000;
 constexpr std::uint64_t kUnranked = ~std::uint64_t{0};
 
 bool concerns_other_connections(const commands::Command& command, ProxiedClients::Arguments arguments) {
-  if (command.name == "client|tracking") {
+  if (command.id == commands::CommandId::kClientTracking) {
     return std::ranges::any_of(arguments, [](auto word) { return commands::equals_ignoring_case(word, "redirect"); });
   }
-  return command.where == commands::Where::kForward || command.name.starts_with("pubsub|") ||
-         command.name == "client|kill" || command.name == "client|unblock" || command.name == "client|list";
+  return command.where == commands::Where::kForward || command.has(commands::kSeesOtherClients);
 }
 
 // Returns true if notes (push messages for the proxy) may be sent on this connection. A proxied Redis replica gets

@@ -44,7 +44,7 @@ std::optional<store::SlotSet> slots_to_add(LocalContext& context, bool as_ranges
 }
 
 void add_slots(LocalContext& context, const NodeView& view) {
-  const auto slots = slots_to_add(context, context.command.name.ends_with("range"));
+  const auto slots = slots_to_add(context, context.command.id == commands::CommandId::kClusterAddslotsrange);
   if (!slots) return;
   if (!view.sharded) return context.reply.error(slot_is_busy(slots->ranges().front().first));
   if (context.in_transaction) return context.reply.error(kNotInTransaction);
@@ -107,7 +107,9 @@ void cluster_refuse(LocalContext& context) {
   using Id = commands::CommandId;
   const NodeView view = view_for(context);
   if (!view.cluster_enabled) return context.reply.error(kNoClusterSupport);
-  if (context.command.name.starts_with("cluster|addslots")) return add_slots(context, view);
+  if (context.command.id == commands::CommandId::kClusterAddslots ||
+      context.command.id == commands::CommandId::kClusterAddslotsrange)
+    return add_slots(context, view);
   switch (context.command.id) {
     case Id::kClusterReplicate:
       if (!view.sharded || context.in_transaction) return context.reply.error(kMembersAreRafts);

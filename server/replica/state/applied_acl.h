@@ -15,7 +15,7 @@ namespace redraft::replica {
                                                            const commands::Command& command,
                                                            std::span<const std::string_view> arguments) {
   const bool is_unchecked = level < commands::kThirdLevel && verdict.denial == commands::AclDenial::kKey &&
-                            command.name == "pfmerge" && arguments.size() == 2;
+                            command.id == commands::CommandId::kPfmerge && arguments.size() == 2;
   return is_unchecked ? commands::AclVerdict{} : verdict;
 }
 

@@ -73,15 +73,15 @@ std::vector<std::string_view> elements_of_array(std::string_view array) {
 
 void merge_replies(const commands::Command& command, std::span<const ShardReply> replies, std::uint64_t random,
                    resp::Writer& reply) {
-  if (replies.size() == 1 && command.name != "randomkey") return reply.raw(replies.front().text);
+  using commands::Merge;
+  if (replies.size() == 1 && command.merge != Merge::kRandom) return reply.raw(replies.front().text);
   for (const ShardReply& one : replies) {
     if (one.text.starts_with('-')) return reply.raw(one.text);
   }
-  const std::string_view name = command.name;
-  if (name == "keys" || name == "xread" || name == "xreadgroup") return concatenate_replies(replies, reply);
-  if (name == "randomkey") return choose_random_reply(replies, random, reply);
-  if (name == "script|exists") return intersect_script_flags(replies, reply);
-  if (name != "del" && name != "unlink" && name != "dbsize") return reply.raw(replies.front().text);
+  if (command.merge == Merge::kConcatenate) return concatenate_replies(replies, reply);
+  if (command.merge == Merge::kRandom) return choose_random_reply(replies, random, reply);
+  if (command.merge == Merge::kAllOf) return intersect_script_flags(replies, reply);
+  if (command.merge == Merge::kFirst) return reply.raw(replies.front().text);
   std::int64_t sum = 0;
   for (const ShardReply& one : replies) sum += resp::read_reply(one.text).reply.integer;
   reply.integer(sum);

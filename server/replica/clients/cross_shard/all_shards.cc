@@ -23,36 +23,37 @@ bool info_names_section(std::span<const std::string_view> arguments, std::string
 
 }  // namespace
 
-Reach reach_of(const commands::Command& command, std::span<const std::string_view> arguments) {
-  if (command.range.first != 0 || command.find_keys != nullptr) return Reach::kOneShard;
-  if (commands::changes_scripts(command) || command.name == "script|exists") return Reach::kScripts;
-  const bool uses_all = command.name == "info"
+ShardScope reach_of(const commands::Command& command, std::span<const std::string_view> arguments) {
+  using commands::Reach;
+  if (command.reach == Reach::kScripts) return ShardScope::kScripts;
+  const bool uses_all = command.id == commands::CommandId::kInfo
                             ? is_general_info(command, arguments) || info_names_section(arguments, "keyspace")
-                            : commands::uses_all_keys(command) && !command.name.ends_with("scan");
-  const bool changes_functions = command.name.starts_with("function|") && command.is(commands::kWrite);
-  return uses_all || changes_functions ? Reach::kWholeShards : Reach::kOneShard;
+                            : command.reach == Reach::kKeyspace && command.id != commands::CommandId::kScan;
+  return uses_all || command.reach == Reach::kFunctions ? ShardScope::kWholeShards : ShardScope::kOneShard;
 }
 
-Reach reach_of_queued(std::string_view queued) {
-  Reach reach = Reach::kOneShard;
+ShardScope reach_of_queued(std::string_view queued) {
+  ShardScope reach = ShardScope::kOneShard;
   CommandReader reader(queued);
   std::vector<std::string_view> arguments;
   for (CommandHeader header; reader.next(header, arguments);) {
     const commands::Command* const command = commands::find_command(header.id);
     if (command == nullptr || header.number != 0) continue;
-    reach = std::max(reach, command->name == "scan" ? Reach::kWholeShards : reach_of(*command, arguments));
+    reach = std::max(
+        reach, command->id == commands::CommandId::kScan ? ShardScope::kWholeShards : reach_of(*command, arguments));
   }
   return reach;
 }
 
 bool drops_indexes(const commands::Command& command, std::span<const std::string_view> arguments, std::uint32_t db) {
-  if (command.name != "flushall" && (command.name != "flushdb" || db != 0)) return false;
+  if (command.id != commands::CommandId::kFlushall && (command.id != commands::CommandId::kFlushdb || db != 0))
+    return false;
   return arguments.size() == 1 || (arguments.size() == 2 && (commands::equals_ignoring_case(arguments[1], "sync") ||
                                                              commands::equals_ignoring_case(arguments[1], "async")));
 }
 
 bool is_general_info(const commands::Command& command, std::span<const std::string_view> arguments) {
-  return command.name == "info" &&
+  return command.id == commands::CommandId::kInfo &&
          (arguments.size() == 1 || info_names_section(arguments, "default") || info_names_section(arguments, "all") ||
           info_names_section(arguments, "everything"));
 }

@@ -14,15 +14,15 @@ namespace redraft::replica {
 // The commands without keys that mean all shards when they come through the proxy port.
 
 // The shards and locks that a command needs. The values are ordered from the narrowest scope to the widest.
-enum class Reach : std::uint8_t {
+enum class ShardScope : std::uint8_t {
   kOneShard,
   kScripts,      // the script caches of all shards
   kWholeShards,  // the keys or functions of all shards
 };
 
-[[nodiscard]] Reach reach_of(const commands::Command& command, std::span<const std::string_view> arguments);
+[[nodiscard]] ShardScope reach_of(const commands::Command& command, std::span<const std::string_view> arguments);
 // Returns the widest reach of a transaction's queued commands. SCAN counts here, although alone it asks one shard.
-[[nodiscard]] Reach reach_of_queued(std::string_view queued);
+[[nodiscard]] ShardScope reach_of_queued(std::string_view queued);
 // Returns true for a well-formed FLUSHALL, or FLUSHDB of database 0, which also drops all search indexes.
 [[nodiscard]] bool drops_indexes(const commands::Command& command, std::span<const std::string_view> arguments,
                                  std::uint32_t db);

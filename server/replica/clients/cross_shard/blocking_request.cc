@@ -27,6 +27,11 @@ std::uint64_t block_option_of(std::span<const std::string> options) {
   return timeout_ms;
 }
 
+// Returns true for BLMPOP and BZMPOP, whose timeout and number of keys precede the keys.
+bool has_key_count(const commands::Command& command) {
+  return command.effect == commands::Effect::kPoppedMany;
+}
+
 }  // namespace
 
 bool BlockingRequest::may_block(const commands::Command& command, Arguments arguments) {
@@ -40,7 +45,7 @@ BlockingRequest::BlockingRequest(const commands::Command& command, Arguments arg
 }
 
 bool BlockingRequest::moves() const {
-  return command_->name == "blmove" || command_->name == "brpoplpush";
+  return command_->effect == commands::Effect::kMoved;
 }
 
 // Runs the handler with a key of another shard in the place of every key. It finds nothing there and changes nothing.
@@ -58,13 +63,13 @@ std::optional<std::uint64_t> BlockingRequest::validate(commands::Context& contex
   commands::run_alone(context);
   if (context.reply.out().starts_with("-ERR")) return std::nullopt;
   if (reads_streams()) return block_option_of(std::span(words_).first(positions_.front()));
-  return commands::timeout_argument(context, command_->name.ends_with("mpop") ? 1 : words.size() - 1);
+  return commands::timeout_argument(context, has_key_count(*command_) ? 1 : words.size() - 1);
 }
 
 std::vector<std::string_view> BlockingRequest::command_for(std::size_t key) const {
   if (moves()) return arguments();
   std::vector<std::string_view> words(words_.begin(), words_.begin() + positions_.front());
-  if (command_->name.ends_with("mpop")) words.back() = "1";
+  if (has_key_count(*command_)) words.back() = "1";
   words.push_back(words_[positions_[key]]);
   if (reads_streams()) {
     words.push_back(words_[id_position(key)]);

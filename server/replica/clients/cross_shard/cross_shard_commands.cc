@@ -100,7 +100,7 @@ CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitPro
 
 bool CrossShardCommands::means_all_shards(const Session& session, const Command& command, Arguments arguments) const {
   if (!state_.store()->shards().several || !group_.leading()) return false;
-  if (session.proxy.active) return reach_of_request(session, command, arguments) != Reach::kOneShard;
+  if (session.proxy.active) return reach_of_request(session, command, arguments) != ShardScope::kOneShard;
   return commands::uses_all_keys(command) && drops_indexes(command, arguments, session.db) &&
          !search::index_names(*state_.store()).empty();
 }
@@ -144,11 +144,11 @@ bool CrossShardCommands::advance(Session& session, Request& request, Arguments a
   }
   if (attempt.state == Attempts::State::kRefused) return handle_refusal(session, request, attempt.refusal);
   if (attempt.state == Attempts::State::kSilent || !protocol_.serving()) return handle_refusal(session, request, {});
-  if (request.plan.reach == Reach::kWholeShards && !covers_all_slots(attempt, state_.store()->shards().slots)) {
+  if (request.plan.reach == ShardScope::kWholeShards && !covers_all_slots(attempt, state_.store()->shards().slots)) {
     return retry(session, request, kStaleMapPause_us, kSlotsInFluxError);
   }
   if (request.plan.form == Form::kQuery) return answer_query(session, request, arguments);
-  if (request.plan.reach != Reach::kOneShard && !covers_all_shards(attempt, protocol_.network())) {
+  if (request.plan.reach != ShardScope::kOneShard && !covers_all_shards(attempt, protocol_.network())) {
     return retry(session, request, kStaleMapPause_us, kShardDownError);
   }
   if (fetched_bytes(attempt) > cross_shard_max_bytes(*state_.store())) return fail(session, request, kTooLargeError);
@@ -165,7 +165,8 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
   }
   if (!protocol_.serving()) return retry(session, request, kStaleMapPause_us, kShardDownError);
   if (idempotency_.awaits_reply(session)) return retry(session, request, kStaleMapPause_us, kUndeliveredError);
-  const bool may_write = command.id != CommandId::kWatch && !command.is(commands::kReadonly) && command.name != "info";
+  const bool may_write =
+      command.id != CommandId::kWatch && !command.is(commands::kReadonly) && command.id != CommandId::kInfo;
   if (may_write && !group_.takes_writes()) {
     if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
     end(session);
@@ -182,7 +183,7 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
                                     request.read_failures < kLockFreeReadsMax, all);
   if (!all.empty() && request.plan.form == Form::kGather) return fail(session, request, kUnsplittableError);
   if (is_script_for_full_memory(command, arguments, state_)) request.plan.needs_memory = false;
-  const bool locks_all = request.plan.reach == Reach::kWholeShards && request.plan.form == Form::kSplit;
+  const bool locks_all = request.plan.reach == ShardScope::kWholeShards && request.plan.form == Form::kSplit;
   if (locks_all && !first_awaited_shard(state_.store()->shards()).empty()) {
     return retry(session, request, kStaleMapPause_us, kAwaitedShardError);
   }
@@ -194,7 +195,7 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
     protocol_.remote_reads().ask_for_early_confirmation(requests, own_keys, session.db);
   }
   request.attempt = attempts_.begin(session.id(), std::move(requests),
-                                    command.name == "keys" ? kKeysPatience_us : Attempts::kPatience_us);
+                                    command.id == CommandId::kKeys ? kKeysPatience_us : Attempts::kPatience_us);
   session.hold(Hold::kShards);
   return false;
 }
@@ -281,7 +282,7 @@ bool CrossShardCommands::answer_nil(Session& session, Request& request) {
 bool CrossShardCommands::commit(Session& session, Request& request, Arguments arguments) {
   const Command& command = *request.command;
   const bool is_transaction = command.id == CommandId::kExec;
-  const bool is_mset = request.plan.split && command.name == "mset";
+  const bool is_mset = request.plan.split && command.split == commands::Split::kByPair;
   CommitPlan plan{.id = *request.attempt,
                   .form = is_mset              ? CommitPlan::Form::kSplitMset
                           : request.plan.split ? CommitPlan::Form::kSplit
@@ -334,7 +335,7 @@ bool CrossShardCommands::follow_commit(Session& session, Request& request) {
   if (!session.pending.empty()) return false;
   const bool was_applied = session.writes.last_index != request.earlier_write_index;  // rather than reported as lost
   const bool has_committed = attempts_.at(*request.attempt).state == Attempts::State::kCommitted;
-  if (was_applied && has_committed && request.plan.split && request.command->name != "mset") {
+  if (was_applied && has_committed && request.plan.split && request.command->split != commands::Split::kByPair) {
     const auto has_replies = [](const auto& part) { return part.second.replies.has_value(); };
     if (request.wake_us == 0)
       request.wake_us = now_.monotonic_us + delivery_patience_us(*request.plan.split, attempts_.at(*request.attempt));
@@ -453,7 +454,7 @@ bool CrossShardCommands::answer_query(Session& session, Request& request, Argume
   for (const auto& [shard, part] : attempts_.at(*request.attempt).parts) {
     replies.push_back({part.answer->data, part.answer->index});
   }
-  if (command.name == "info") return answer_info(session, request, replies);
+  if (command.id == CommandId::kInfo) return answer_info(session, request, replies);
   output_.count(session, command);
   output_.answer(session, [&](resp::Writer& reply) {
     const std::size_t begin = reply.out().size();

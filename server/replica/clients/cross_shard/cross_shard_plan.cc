@@ -48,14 +48,14 @@ std::optional<SplitPlan> split_of(const Session& session, const Command& command
   return SplitPlan::of_transaction(session.transaction.commands, session.db, store.database_count(), layout);
 }
 
-LockScope lock_scope_of(Reach reach) {
-  if (reach == Reach::kOneShard) return LockScope::kKeys;
-  return reach == Reach::kScripts ? LockScope::kScripts : LockScope::kWholeShard;
+LockScope lock_scope_of(ShardScope reach) {
+  if (reach == ShardScope::kOneShard) return LockScope::kKeys;
+  return reach == ShardScope::kScripts ? LockScope::kScripts : LockScope::kWholeShard;
 }
 
 }  // namespace
 
-Reach reach_of_request(const Session& session, const Command& command, CrossShardPlan::Arguments arguments) {
+ShardScope reach_of_request(const Session& session, const Command& command, CrossShardPlan::Arguments arguments) {
   return command.id == CommandId::kExec ? reach_of_queued(session.transaction.commands) : reach_of(command, arguments);
 }
 

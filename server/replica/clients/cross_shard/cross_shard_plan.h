@@ -40,7 +40,7 @@ struct CrossShardPlan {
   std::map<ShardId, Share> shares;  // always includes the coordinator's shard
   std::optional<SplitPlan> split;
   bool needs_memory = false;
-  Reach reach = Reach::kOneShard;
+  ShardScope reach = ShardScope::kOneShard;
 
   // Returns the -CROSSSLOT error if the request cannot run on several shards, and otherwise an empty string.
   [[nodiscard]] static std::string_view restriction(const Session& session, const commands::Command& command,
@@ -57,8 +57,8 @@ struct CrossShardPlan {
 };
 
 // Returns what a request of a proxied client needs of the shards.
-[[nodiscard]] Reach reach_of_request(const Session& session, const commands::Command& command,
-                                     CrossShardPlan::Arguments arguments);
+[[nodiscard]] ShardScope reach_of_request(const Session& session, const commands::Command& command,
+                                          CrossShardPlan::Arguments arguments);
 // Returns the shard that serves the slot as far as this shard knows, or kNoShard.
 [[nodiscard]] ShardId owner_of_slot(const store::ShardState& shards, std::uint32_t slot);
 // Returns the value of cross-shard-max-bytes.

@@ -44,9 +44,11 @@ SplitPlan SplitPlan::of_pieces(const commands::Command& command, std::span<const
 
 bool SplitPlan::add(const commands::Command& command, Arguments arguments, const Layout& layout) {
   // Scripts and SORT check permissions as they run, which only the coordinator can do. SCAN has no shard.
-  if (commands::is_script_call(command) || command.name.starts_with("sort") || command.name == "scan") return false;
+  if (commands::is_script_call(command) || command.has(commands::kReadsKeysByPattern) ||
+      command.id == commands::CommandId::kScan)
+    return false;
   replies_.sources.push_back({command.id});
-  if (!layout.all.empty() && reach_of(command, arguments) != Reach::kOneShard) {
+  if (!layout.all.empty() && reach_of(command, arguments) != ShardScope::kOneShard) {
     for (const store::ShardId shard : layout.all) append(shard, command.id, arguments);
     flushes_indexes_ = flushes_indexes_ || drops_indexes(command, arguments, db_);
     return true;
@@ -61,9 +63,8 @@ bool SplitPlan::add(const commands::Command& command, Arguments arguments, const
     append(by_shard.empty() ? layout.home : by_shard.begin()->first, command.id, arguments);
     return true;
   }
-  const bool deletes = command.name == "del" || command.name == "unlink";
-  const bool has_values = command.name == "mset" && arguments.size() % 2 == 1;
-  if (!deletes && !has_values) return false;
+  const bool has_values = command.split == commands::Split::kByPair;
+  if (command.split == commands::Split::kNever || (has_values && arguments.size() % 2 == 0)) return false;
   for (const auto& [shard, own] : by_shard) {
     std::vector<std::string_view> words{arguments[0]};
     for (const std::uint32_t position : own) {

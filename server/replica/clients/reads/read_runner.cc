@@ -177,7 +177,7 @@ bool ReadRunner::execute(Session& session, Pending& head, Arguments arguments, c
   context.db = head.db;
   context.clock_ms = clock_ms;
   context.may_block = false;
-  context.scans_all_shards = session.proxy.sharded && head.command->name == "scan";
+  context.scans_all_shards = session.proxy.sharded && head.command->id == commands::CommandId::kScan;
   commands::ReadWait wait;
   if (head.command->is(commands::kBlocking) && !head.settled) context.read_wait = &wait;
   context.migration = migrations_.wanted();

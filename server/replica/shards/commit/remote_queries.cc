@@ -32,9 +32,10 @@ void write_database_counts(const store::Store& store, resp::Writer& reply) {
 }
 
 void run_query(commands::Context& context, PoisonReads& poison_reads) {
-  const std::string_view name = context.command->name;
-  if (name == "info") return write_database_counts(context.store, context.reply);
-  if (name != "dbsize" && name != "keys" && name != "randomkey" && name != "script|exists") {
+  if (context.command->id == commands::CommandId::kInfo) return write_database_counts(context.store, context.reply);
+  const commands::Command& command = *context.command;
+  const bool is_for_all = command.reach == commands::Reach::kKeyspace || command.reach == commands::Reach::kScripts;
+  if (!is_for_all || command.merge == commands::Merge::kFirst) {
     return context.reply.error("ERR This command cannot be asked of another shard");
   }
   try {
@@ -121,7 +122,7 @@ bool RemoteQueries::answer_query(Waiting& waiting) {
     waiting.until_us = ~std::uint64_t{0};
     return false;
   }
-  if (context.command->name == "keys") listed_keys_.push_back(step.id);
+  if (context.command->id == commands::CommandId::kKeys) listed_keys_.push_back(step.id);
   if (listed_keys_.size() > kListedKeysKept) listed_keys_.pop_front();
   channel_.send(step.id.shard, answer);
   return true;

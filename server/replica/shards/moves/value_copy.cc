@@ -230,8 +230,7 @@ class StreamCopy final : public ValueCopy {
 bool ValueCopy::supports(const store::Object& value) {
   if (value.type() == store::Type::kStream) return !static_cast<const store::Stream&>(value).has_redis8_state();
   if (value.type() == store::Type::kList) return true;
-  if (value.type() == store::Type::kJson || value.type() == store::Type::kBloom) return false;
-  return value.type() != store::Type::kArray && !value.expires() && !value.small();
+  return store::record_of(value.type()).moves_in_parts && !value.expires() && !value.small();
 }
 
 std::unique_ptr<ValueCopy> ValueCopy::of(const store::Object& value) {

@@ -1,0 +1,84 @@
+#pragma once
+
+#include <cstdint>
+
+// The facts in a command's record (record.h) that are redraft's own, and that COMMAND does not report.
+
+namespace redraft::commands {
+
+// What a Redis replica is sent for a write (effects.h).
+enum class Effect : std::uint8_t {
+  kUndeclared,  // only for commands that do not write
+  kValues,      // send the keys' new values
+  kSame,        // send unchanged: the command depends only on its key, or overwrites its destination entirely
+  kAlways,      // send unchanged even if no key changed (FUNCTION commands)
+  kExpiry,      // send the keys' new expiry times
+  kString,      // as kValues, unless the handler has called `add_effect`; a missing key has expired
+  kPopped,      // send the non-blocking pop, on the key that was chosen
+  kPoppedMany,
+  kMoved,
+  kRandom,         // send SREM of the members in the reply
+  kFloat,          // send the sum as text, because a replica might round it differently
+  kFields,         // send the new values of the named fields
+  kDeletedFields,  // send HDEL of those named fields that no longer exist
+  kHyperLogLog,    // send unchanged if the replica will choose the same HyperLogLog encoding
+  kEntry,
+  kTrimmed,
+  kRead,
+  kClaimed,
+  kFromHandler,   // send the commands that the handler passed to `add_effect`
+  kDroppedIndex,  // send FT.DROPINDEX without DD, and then the deletions
+};
+
+// How far a write can grow the data, for maxmemory (memory_demand.h). Entries from feature level 3 depend on it.
+enum class Growth : std::uint8_t {
+  kUndeclared,   // only for commands that do not write
+  kNone,         // at most by a small amount for each existing element, so it is allowed when memory is full
+  kUnchecked,    // it is allowed when memory is full, but a script's loop could add any amount with it
+  kByArguments,  // it stores its arguments
+  kOverwrites,   // it stores its arguments, which replace the strings that its keys held
+  kOpenEnded,    // by any amount: it is a script, or its handler calls claim_memory
+  // JSON.SET. With the root path it overwrites, but is also open-ended, because the stored text can be almost four
+  // times as long as the argument: 1e15 becomes 1000000000000000.0. With another path it is kOpenEnded.
+  kSetsDocument,
+};
+
+// How a command with keys on several shards is divided among them.
+enum class Split : std::uint8_t {
+  kNever,   // one shard fetches the values of all keys, and runs the command
+  kByKey,   // each shard runs the command with its own keys
+  kByPair,  // each shard runs the command with its own keys, each followed by its value
+};
+
+// How the replies of several shards become one.
+enum class Merge : std::uint8_t {
+  kFirst,
+  kSum,
+  kConcatenate,
+  kRandom,  // one of the replies that are not null
+  kAllOf,   // arrays of flags; a flag is set if it is set on all shards
+};
+
+// Which shards a command reaches.
+enum class Reach : std::uint8_t {
+  kKeys,         // the shards of its keys, or the client's own shard if it has none
+  kAnyShard,     // any shard can answer
+  kLastWrite,    // the shard of the connection's last write
+  kChannels,     // the shard that holds the connection's subscriptions
+  kEveryLeader,  // the clients or the running script of every leader
+  kScripts,      // the script caches of all shards
+  kFunctions,    // the function libraries of all shards
+  kKeyspace,     // the keys of all shards
+};
+
+enum Trait : std::uint8_t {
+  kSubscribes = 1u << 0,
+  kUnsubscribes = 1u << 1,
+  kStartsReplication = 1u << 2,   // the connection then carries the replication stream
+  kReadsKeysByPattern = 1u << 3,  // it can read keys that it does not name
+  kDeletesUnnamedKeys = 1u << 4,
+  kSeesOtherClients = 1u << 5,  // its result depends on other connections of the same node, or changes them
+  kInServerLog = 1u << 6,       // it administers the node, so the server log records who ran it
+};
+
+}  // namespace redraft::commands
