@@ -1,8 +1,6 @@
 #include "server/replica/peers/peers.h"
 
 #include <fmt/core.h>
-#include <openssl/crypto.h>
-#include <openssl/hmac.h>
 
 #include <algorithm>
 #include <array>
@@ -68,7 +66,7 @@ void Peers::set_configuration(const raft::Configuration& configuration, const ra
   update_keepalives();
 }
 
-// ---- Links and handshake
+// ---- Links
 
 // Repeats the handshake on the existing links.
 void Peers::announce() {
@@ -114,47 +112,6 @@ void Peers::advance(Time now) {
   addresses_.tick();
   if (own_address_.switch_if_unreachable(table_, now)) announce();
   bootstrap_.warn_if_waiting(now);
-}
-
-void Peers::send_handshake(PeerLink& link, bool with_proof) {
-  raft::Handshake own;
-  own.features.highest = commands::kNewestLevel;
-  own.cluster_id = cluster_hex(identity_);
-  own.group = link_purpose(link);
-  own.node = raft::NodeId{identity_.node_id};
-  own.expected_peer = raft::NodeId{link.dialled_node < kContactBase ? link.dialled_node : 0};
-  own.incarnation = raft::Incarnation{identity_.incarnation};
-  own.boot = identity_.boot;
-  own.address = to_text(own_address());
-  own.hostname = settings_.values().announce_hostname;
-  own.nonce = link.nonce;
-  if (with_proof) {
-    own.proof =
-        link.between_shards ? shard_proof(link, true) : proof_of(link.peer_nonce, link.nonce, identity_.node_id);
-  }
-  Frame frame;
-  frame.header.push_back(with_proof ? kProof : (link.lane == Lane::kControl ? kHelloControl : kHelloBulk));
-  frame.header += raft::encode_handshake(own);
-  host_.send(link.id, std::move(frame));
-}
-
-std::string Peers::proof_of(const std::string& to_nonce, const std::string& from_nonce, std::uint64_t node) const {
-  std::string text = "redraft-peer-1";
-  text += to_nonce;
-  text += from_nonce;
-  append_little<std::uint64_t>(text, node);
-  return sign(text);
-}
-
-std::string Peers::sign(const std::string& text) const {
-  const std::string& secret = settings_.values().cluster_secret;
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-  unsigned int size = 0;
-  const auto* bytes = reinterpret_cast<const unsigned char*>(text.data());
-  const unsigned char* done =
-      HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()), bytes, text.size(), digest.data(), &size);
-  ensure(done != nullptr, "an HMAC over a short text succeeds");
-  return {reinterpret_cast<const char*>(digest.data()), size};
 }
 
 void Peers::link_input(LinkId id, SharedBytes frame, Time now) {
@@ -234,142 +191,6 @@ void Peers::receive_status(const PeerLink& link, const PeerStatus& status) {
     }
   }
   listener_.peer_status(link.node, status);
-}
-
-void Peers::receive_hello(PeerLink& link, std::string_view bytes) {
-  Result<raft::Handshake> peer = raft::decode_handshake(bytes);
-  if (!peer) return refuse(link, "sent a malformed handshake");
-  link.peer = std::move(*peer);
-  link.peer_nonce = link.peer.nonce;
-  if (receive_shard_hello(link)) return;
-  if (const std::string reason = admission_.check_handshake(link.peer); !reason.empty()) {
-    // Answer before closing, so that the node that dialled can see the mismatch in this node's handshake.
-    if (link.dialled_node == 0) send_handshake(link, false);
-    refuse(link, reason);
-    return;
-  }
-  const std::uint64_t wanted = link.dialled_node < kContactBase ? link.dialled_node : 0;
-  if (wanted != 0 && link.peer.node.value != 0 && link.peer.node.value != wanted) {
-    return refuse(link, fmt::format("answers at the address of node {}", wanted));
-  }
-  if (link.dialled_node == 0) send_handshake(link, false);
-  send_handshake(link, true);
-}
-
-void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
-  Result<raft::Handshake> peer = raft::decode_handshake(bytes);
-  if (!peer || link.peer_nonce.empty() || peer->nonce != link.peer_nonce || peer->node != link.peer.node ||
-      peer->cluster_id != link.peer.cluster_id || peer->incarnation != link.peer.incarnation) {
-    return refuse(link, "sent an authentication frame that does not match its handshake");
-  }
-  const std::string expected =
-      link.between_shards ? shard_proof(link, false) : proof_of(link.nonce, link.peer_nonce, peer->node.value);
-  if (peer->proof.size() != expected.size() ||
-      CRYPTO_memcmp(peer->proof.data(), expected.data(), expected.size()) != 0) {
-    return refuse(link, "has a different cluster-secret");
-  }
-  if (link.between_shards) {
-    link.proven = true;
-    return shard_link_ready(link);
-  }
-  if (const std::string reason = admission_.check_handshake(*peer); !reason.empty()) return refuse(link, reason);
-  link.proven = true;
-  if (const auto rejection = admission_.check_membership(*peer)) {
-    return refuse(link, rejection->code, rejection->reason);
-  }
-  if (const std::string reason = admission_.check_duplicate(link); !reason.empty()) {
-    return refuse(link, Refusal::kOther, reason);
-  }
-  become_ready(link, now);
-}
-
-void Peers::become_ready(PeerLink& link, Time now) {
-  if (link.dialled_node >= kContactBase) return channel_.contact_ready(link);
-  link.node = link.peer.node.value;
-  if (link.node == 0) return;  // a peer without an id wants to join, and will send a join request
-  Peer& peer = table_.peers[link.node];
-  if (peer.incarnation != link.peer.incarnation) peer.boot = 0;
-  peer.incarnation = link.peer.incarnation;
-  peer.boot = std::max(peer.boot, link.peer.boot);
-  peer.features = link.peer.features.highest;
-  peer.cluster_id = link.peer.cluster_id;
-  peer.address = link.peer.address;
-  peer.hostname = link.peer.hostname;
-  if (link.dialled_node == 0) peer.seen_at = host_.remote_host(link.id);
-  if (link.dialled_node != 0) errors_.reached(link.node);
-  link.ready = has_cluster() && link.peer.cluster_id == cluster_hex(identity_);
-  if (!has_cluster()) {
-    if (const auto cluster = bootstrap_.try_create()) listener_.cluster_agreed(cluster->id, cluster->configuration);
-    return;
-  }
-  if (link.dialled_node == 0) {
-    addresses_.adopt(link);
-    return;
-  }
-  if (!link.ready) {
-    offer_cluster(link);
-    return;
-  }
-  (link.lane == Lane::kControl ? peer.control : peer.bulk) = link.id;
-  update_keepalives();
-  if (link.lane == Lane::kControl) {
-    peer.since_ms = now.wall_ms;
-    peer.was_ready = true;
-    addresses_.share_addresses(link.node);
-    listener_.peer_ready(link.node);
-  } else {
-    listener_.relay_ready(link.node);
-  }
-}
-
-void Peers::receive_cluster(PeerLink& link, std::string_view bytes) {
-  ClusterId cluster;
-  if (bytes.size() != cluster.size()) return refuse(link, "sent a malformed cluster id");
-  if (has_cluster()) return;
-  std::copy(bytes.begin(), bytes.end(), reinterpret_cast<char*>(cluster.data()));
-  listener_.cluster_agreed(cluster, {});
-}
-
-// Sends the cluster id to a member that has no cluster yet, once the initial configuration is durable on this node.
-void Peers::offer_cluster(PeerLink& link) {
-  if (link.node == 0 || link.dialled_node == 0 || !link.peer.cluster_id.empty()) return;
-  const bool unchecked = planted::is(planted::Bug::kIncarnationUnchecked);
-  if (!admission_.configuration().is_recorded(link.peer.node, link.peer.incarnation) && !unchecked) return;
-  const ClusterId& cluster = identity_.cluster_id;
-  table_.send(link.id, kCluster, {reinterpret_cast<const char*>(cluster.data()), cluster.size()});
-}
-
-void Peers::log_refusal(const PeerLink& link, const std::string& reason) {
-  // CLUSTER REPLICATE adds a node as a learner just before it changes groups, so the first links to it are refused.
-  const raft::Configuration& durable = admission_.configuration();
-  const raft::NodeId dialled{link.dialled_node < kContactBase && !durable.empty() ? link.dialled_node : 0};
-  const bool adds = dialled > durable.highest_id() || (durable.contains(dialled) && durable.find(dialled)->promote);
-  const bool is_added = link.dialled_node == 0 && link.peer.expected_peer.value != 0 && addresses_.members().empty() &&
-                        *settings_.find("initial-slots") == "none";
-  const std::string& group = link.peer.cluster_id;
-  if ((adds || is_added) && has_cluster() && !group.empty() && group != cluster_hex(identity_)) {
-    return host_.log(LogLevel::kVerbose, fmt::format("Peer link refused: node {} {}", link.peer.node.value, reason));
-  }
-  errors_.refused(link, reason, identity_.node_id == 0, has_cluster());
-}
-
-void Peers::refuse(PeerLink& link, Refusal why, const std::string& reason) {
-  std::string body(1, static_cast<char>(why));
-  body += fmt::format("node {} {}", link.peer.node.value, reason);
-  table_.send(link.id, kRefusal, body);
-  refuse(link, reason);
-}
-
-void Peers::refuse(PeerLink& link, const std::string& reason, bool timed_out) {
-  log_refusal(link, reason);
-  const LinkId id = link.id;
-  const std::uint64_t dialled = link.dialled_node;
-  addresses_.dial_failed(dialled);
-  link.dialled_node = 0;  // keeps link_down from also reporting the closed contact, without the reason
-  host_.close_link(id);
-  link_down(id, false);
-  shard_links_.link_closed(id, dialled);
-  channel_.contact_closed(dialled, "it " + reason, !timed_out);
 }
 
 void Peers::link_down(LinkId id, bool garbled) {
