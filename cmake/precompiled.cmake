@@ -23,12 +23,12 @@ set(standard <algorithm> <array> <charconv> <chrono> <cmath> <deque> <functional
 set(node ${standard} server/replica/group/group.h server/replica/local/actions.h server/replica/replica.h)
 
 precompiled(standard_headers HEADERS ${standard}
-  FOR basics commands proxied_connection fault_file_system http http_answers log net_tls node_link proxy raft
+  FOR basics commands proxied_connection proxy_routing regex fault_file_system http http_answers log net_tls node_link proxy raft
       raft_cluster redis_link resp scripting settings snapshot store wal
       json json_commands bloom_commands rdb_modules regex search search_aggregate search_commands search_expressions
       search_indexes search_rows search_vector)
 precompiled(node_headers HEADERS ${node}
-  FOR alter_snapshot clients disk group subscribers local metrics net net_transport peers redraft-server redraft-sim
+  FOR alter_snapshot clients disk generator group subscribers local metrics net net_transport peers redraft-server redraft-sim
       replica shard_map shards sim sim_runner sim_shards state tools)
 
 if(NOT BUILD_TESTING)

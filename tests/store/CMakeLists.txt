@@ -4,9 +4,8 @@ redraft_test(store_test
   shard_state_test.cc
   LINK store basics)
 # Not a test: prints what a key costs in memory and time.
-add_executable(store_memory_bench memory_bench.cc)
+add_executable(store_memory_bench EXCLUDE_FROM_ALL memory_bench.cc)
 target_link_libraries(store_memory_bench PRIVATE store basics ${JEMALLOC_LIBRARY})
 # As above, for hashes and sorted sets.
-add_executable(store_containers_bench containers_bench.cc)
+add_executable(store_containers_bench EXCLUDE_FROM_ALL containers_bench.cc)
 target_link_libraries(store_containers_bench PRIVATE store basics ${JEMALLOC_LIBRARY})
-not_sanitized(store_memory_bench store_containers_bench)
