@@ -29,6 +29,11 @@ LAST_LINE = re.compile(r"^(\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTIL
 logging.getLogger("redis").addHandler(logging.NullHandler())
 
 
+def cpu_seconds():
+    """Returns the CPU time of this process and of the servers that it has stopped."""
+    return sum(os.times()[:4])
+
+
 class Result(unittest.TestResult):
     """Prints one line per test, and everything about a failure when it happens. The suite's time limit starts here."""
 
@@ -62,6 +67,7 @@ class Result(unittest.TestResult):
         super().startTest(test)
         self.sanitizers_are_silent(f"{self.suite}, before {test.id()}")
         self.started, self.running = time.monotonic(), test.id()
+        self.cpu_before = cpu_seconds()
 
     def stopTest(self, test):
         super().stopTest(test)
@@ -71,7 +77,8 @@ class Result(unittest.TestResult):
         if not self.sanitizers_are_silent(test.id()):
             return
         self.passed += 1
-        print(f"  {test.id()} ({time.monotonic() - self.started:.1f} s)", flush=True)
+        print(f"  {test.id()} ({time.monotonic() - self.started:.1f} s, {cpu_seconds() - self.cpu_before:.1f} s of CPU)",
+              flush=True)
 
     def addFailure(self, test, error):
         self.failed += 1
