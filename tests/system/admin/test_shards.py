@@ -200,7 +200,7 @@ class Operation(unittest.TestCase):
             self.assertEqual([(node["shard"], node["address"]) for node in nodes],
                              [(1 + i // 3, f"127.0.0.1:{port}") for i, port in enumerate(tls_ports)])
             self.assertEqual([node["feature_level_max"] for node in secure("upgrade", "status")["nodes"]], [3] * 6)
-            secure("upgrade", "finalize")
+            secure("upgrade", "finalize", "--yes")
             self.assertEqual([node["feature_level_max"] for node in secure("upgrade", "status")["nodes"]], [0] * 6)
             secure("report", directory / "report")
             self.assertIn("Node 3 of shard 2", (directory / "report").read_text())

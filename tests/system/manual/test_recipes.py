@@ -59,7 +59,8 @@ NOT_RUN = {
         "dump.rdb.indexes": "import/test_modules.py runs it",
     },
     "performance.md": {"redis-cli --pipe": "names a client", "bench/compare": "the stage bench of runtests runs it"},
-    "poison-commands.md": {"redis-cli --pipe": "names a client"},
+    "poison-commands.md": {"redis-cli --pipe": "names a client",
+                           "READ bomb": "tests/faults/test_poison_reads.py runs it"},
     "retries.md": {"func once(": "a Go function without a program around it"},
     "security.md": {
         "openssl rand": "does not involve redraft",

@@ -229,7 +229,7 @@ class Upgrade(Case):
         cls.servers = [unpack_server(release, directory) for release in RELEASES]
 
     def test_an_old_directory_has_no_record(self):
-        for old in self.servers:
+        for old in self.servers[:2]:  # 0.3.0 is the first release that keeps a record
             cluster = self.cluster(lines=["requirepass one"], server=old)
             node, = cluster.nodes
             cluster.restart(node, "requirepass two", "maxmemory 100mb", server=SERVER)
