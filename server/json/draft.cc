@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -32,6 +33,12 @@ bool reads_root(std::span<const Segment> segments) {
   const auto in_filter = [](const Selector& one) { return one.filter != nullptr && reads_root(*one.filter); };
   return std::ranges::any_of(segments,
                              [&](const Segment& one) { return std::ranges::any_of(one.selectors, in_filter); });
+}
+
+bool has_only_names_and_indexes(const Segment& segment) {
+  return !segment.descends && std::ranges::all_of(segment.selectors, [](const Selector& one) {
+    return one.type == Selector::Type::kName || one.type == Selector::Type::kIndex;
+  });
 }
 
 Error draft_error(std::string_view message) {
@@ -143,7 +150,11 @@ Result<bool> Draft::set(const Path& path, const Parsed& value) {
     node = child != nullptr ? child : &add_member(*node, selector.name);
   }
   if (depth < segments.size()) {
-    if (Status done = set_matches(*node, depth, path.without_first(depth), value); !done) return done.error();
+    const std::span<const Segment> rest = segments.subspan(depth);
+    const Status done = std::ranges::all_of(rest, has_only_names_and_indexes)
+                            ? set_named(*node, depth, rest, value)
+                            : set_matches(*node, depth, path.without_first(depth), value);
+    if (!done) return done.error();
   } else {
     if (depth + value.depth > kDepthMax) return draft_error(kTooDeep);
     assign(*node, value.text);
@@ -161,6 +172,28 @@ Status Draft::select(const Path& path, std::vector<Value>& matches) {
   }
   if (budget_.exhausted()) return too_many_steps();
   if (node != nullptr) matches.push_back(node->value());
+  return Done{};
+}
+
+// As `set_matches`, for segments that have only names and indexes. Copies no value.
+Status Draft::set_named(Node& node, std::size_t depth, std::span<const Segment> rest, const Parsed& value) {
+  std::vector<Node*> matches{&node};
+  for (const Segment& segment : rest) {
+    std::vector<Node*> children;
+    std::set<const Node*> seen;
+    for (Node* const parent : matches) {
+      for (const Selector& selector : segment.selectors) {
+        Node* const child = find_child(*parent, selector);
+        if (budget_.exhausted()) return too_many_steps();
+        if (memory_ > memory_max_) return too_much_memory();
+        if (child != nullptr && seen.insert(child).second) children.push_back(child);
+      }
+    }
+    matches = std::move(children);
+  }
+  if (matches.empty()) return draft_error(kNotStatic);
+  if (depth + rest.size() + value.depth > kDepthMax) return draft_error(kTooDeep);
+  for (Node* const match : matches) assign(*match, value.text);
   return Done{};
 }
 

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,8 +23,9 @@ inline constexpr std::string_view kNoSuchElement = "array index out of range";
 
 // A document with a sequence of assignments, each of which sees those before it. The document itself is not changed.
 //
-// The draft is a tree of only those values that the paths pass through, so a static path costs about its own length,
-// however large the document is. Any other path also copies the value at the end of its leading names and indexes.
+// The draft is a tree of only those values that the paths pass through, so a path of names and indexes, also in unions,
+// costs about its own length, however large the document is. Any other path also copies the value at the end of its
+// leading names and indexes.
 class Draft {
  public:
   // The document, the budget and the texts of the assigned values must outlive this object and its results.
@@ -55,6 +57,7 @@ class Draft {
   [[nodiscard]] Node* find_child(Node& parent, const Selector& selector);
   [[nodiscard]] Node& add_member(Node& object, const std::string& name);
   void assign(Node& node, std::string_view text);
+  [[nodiscard]] Status set_named(Node& node, std::size_t depth, std::span<const Segment> rest, const Parsed& value);
   [[nodiscard]] Status set_matches(Node& node, std::size_t depth, const Path& rest, const Parsed& value);
   [[nodiscard]] Result<std::string_view> text_of(Node& node, std::string& scratch);
   [[nodiscard]] Status add_edits(Node& node, Edits& edits);
