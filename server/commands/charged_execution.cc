@@ -1,5 +1,6 @@
 #include "server/commands/charged_execution.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <string_view>
 #include <vector>
@@ -84,12 +85,21 @@ std::int64_t size_of_databases(Context& context, std::uint32_t first, std::uint3
   return static_cast<std::int64_t>(bytes);
 }
 
-// Runs the command, and charges the change in `measure()` in place of whatever the command's handler has claimed.
-template <class Measure>
-void execute_measured(Context& context, Measure measure) {
-  const std::int64_t offset = context.budget->charged() - measure();
-  execute(context);
-  context.budget->charge(offset + measure() - context.budget->charged());
+// Calls `run`, and returns by how much the command's growth exceeds what was charged meanwhile.
+std::int64_t uncharged_growth(Context& context, void (*run)(Context&)) {
+  const CommandId id = context.command->id;
+  const std::uint32_t db = context.db;
+  const KeyNames names = distinct_keys(*context.command, context.arguments);
+  const auto measure = [&]() -> std::int64_t {
+    // These two can write to another database. COPY claims its exact growth itself, and MOVE has none.
+    if (id == CommandId::kCopy || id == CommandId::kMove) return 0;
+    if (id == CommandId::kFlushdb) return size_of_databases(context, db, db + 1) - context.budget->charged();
+    if (id != CommandId::kFlushall) return size_of_keys(context, names) - context.budget->charged();
+    return size_of_databases(context, 0, context.store.database_count()) - context.budget->charged();
+  };
+  const std::int64_t before = measure();
+  run(context);
+  return measure() - before;
 }
 
 void execute_at_fourth_level(Context& context) {
@@ -99,16 +109,7 @@ void execute_at_fourth_level(Context& context) {
         command.growth == Growth::kUnchecked ? kNominalPendingBytes : memory_demand(command, context.arguments).bytes;
     if (bytes != 0 && !demand_fits(context, bytes)) return;
   }
-  // These two can write to another database. COPY claims its exact growth itself, and MOVE has none.
-  if (command.id == CommandId::kCopy || command.id == CommandId::kMove) return execute(context);
-  if (command.id == CommandId::kFlushdb) {
-    return execute_measured(context, [&] { return size_of_databases(context, context.db, context.db + 1); });
-  }
-  if (command.id == CommandId::kFlushall) {
-    return execute_measured(context, [&] { return size_of_databases(context, 0, context.store.database_count()); });
-  }
-  const KeyNames names = distinct_keys(command, context.arguments);
-  execute_measured(context, [&] { return size_of_keys(context, names); });
+  context.budget->charge(uncharged_growth(context, execute));
 }
 
 }  // namespace
@@ -120,6 +121,11 @@ MemoryBudget* net_growth_budget(const Context& context) {
 void execute_charged(Context& context) {
   if (!context.command->is(kWrite) || !is_charged(context)) return execute(context);
   context.level >= kFourthLevel ? execute_at_fourth_level(context) : execute_at_third_level(context);
+}
+
+void run_refunding(Context& context, void (*run)(Context&)) {
+  if (!context.command->is(kWrite) || net_growth_budget(context) == nullptr) return run(context);
+  context.budget->charge(std::min<std::int64_t>(uncharged_growth(context, run), 0));
 }
 
 }  // namespace redraft::commands

@@ -14,4 +14,8 @@ namespace redraft::commands {
 // fit, because the leader could not check it before logging the script.
 void execute_charged(Context& context);
 
+// Calls `run` for any other logged command, while MemoryBudget::refunds_ordinary_writes. Refunds what the command
+// frees. What it adds is not charged, because the leader has subtracted that from its grants.
+void run_refunding(Context& context, void (*run)(Context&));
+
 }  // namespace redraft::commands

@@ -48,7 +48,7 @@ void MemoryBudget::load(const store::Store& store) {
   *this = {};
   extended_ceiling_ = extended_ceiling;
   limit_ = MemoryLimit::of(store);
-  ceiling_ = ceiling_for(limit_.with_margin());
+  grant_.ceiling = ceiling_for(limit_.with_margin());
   const std::optional<std::string> saved = store.setting(store::Store::kMemoryBudget);
   if (!saved) return;
   std::string_view rest = *saved;
@@ -58,29 +58,37 @@ void MemoryBudget::load(const store::Store& store) {
   ensure(store::take_number(rest, for_limit) && store::take_number(rest, charged) && store::take_number(rest, ceiling),
          "the saved memory budget has three numbers");
   charged_ = static_cast<std::int64_t>(charged);
-  ceiling_ = for_limit == limit_.bytes ? static_cast<std::int64_t>(ceiling) : ceiling_for(limit_.with_margin());
+  grant_.ceiling = for_limit == limit_.bytes ? static_cast<std::int64_t>(ceiling) : ceiling_for(limit_.with_margin());
   if (for_limit != limit_.bytes || rest.empty()) return;
-  ensure(store::take_number(rest, per_write_), "the saved memory budget ends with a number");
+  std::uint64_t per_write = 0;
+  std::uint64_t refunds_above = 0;
+  ensure(store::take_number(rest, per_write) && store::take_number(rest, refunds_above),
+         "a saved memory budget of level 4 has five numbers");
+  grant_.per_write = static_cast<std::int64_t>(per_write);
+  grant_.refunds_above = static_cast<std::int64_t>(refunds_above);
 }
 
 void MemoryBudget::write(store::Store& store) {
   std::string saved;
   store::put_number(saved, limit_.bytes);
   store::put_number(saved, static_cast<std::uint64_t>(charged_));
-  store::put_number(saved, static_cast<std::uint64_t>(ceiling_));
-  if (per_write_ != 0) store::put_number(saved, per_write_);
+  store::put_number(saved, static_cast<std::uint64_t>(grant_.ceiling));
+  if (grant_.per_write != 0 || grant_.refunds_above != Grant::kNever) {
+    store::put_number(saved, static_cast<std::uint64_t>(grant_.per_write));
+    store::put_number(saved, static_cast<std::uint64_t>(grant_.refunds_above));
+  }
   store.set_setting(store::Store::kMemoryBudget, saved);
   changed_ = false;
 }
 
 std::int64_t MemoryBudget::remaining() const {
   if (extended_ceiling_) return std::max<std::int64_t>(*extended_ceiling_ - charged_, 0);
-  return std::max(ceiling_ - charged_, overdrawn() ? 0 : static_cast<std::int64_t>(per_write_));
+  return std::max(grant_.ceiling - charged_, overdrawn() ? 0 : grant_.per_write);
 }
 
 void MemoryBudget::stop_evicting() {
-  changed_ = changed_ || per_write_ != 0;
-  per_write_ = 0;
+  changed_ = changed_ || grant_.per_write != 0;
+  grant_.per_write = 0;
 }
 
 void MemoryBudget::charge(std::int64_t bytes) {
@@ -88,10 +96,9 @@ void MemoryBudget::charge(std::int64_t bytes) {
   changed_ = changed_ || bytes != 0;
 }
 
-void MemoryBudget::grant(std::uint64_t for_limit, std::int64_t ceiling, std::uint64_t per_write) {
+void MemoryBudget::grant(std::uint64_t for_limit, const Grant& grant) {
   if (for_limit != limit_.bytes) return;
-  ceiling_ = ceiling;
-  per_write_ = per_write;
+  grant_ = grant;
   changed_ = true;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <optional>
 
 namespace redraft::store {
@@ -41,6 +42,16 @@ struct MemoryLimit {
 // the leader measured its memory are charged against the same ceiling.
 class MemoryBudget {
  public:
+  // The values of a kGrantMemory command. The last two exist from feature level 4.
+  struct Grant {
+    static constexpr std::int64_t kNever = std::numeric_limits<std::int64_t>::max();
+    std::int64_t ceiling = 0;
+    // If it is not 0, the policy evicts, and each write may add this many bytes whatever the others have added.
+    std::int64_t per_write = 0;
+    // While the sum of all charges is above this value, ordinary writes are measured too (`refunds_ordinary_writes`).
+    std::int64_t refunds_above = kNever;
+  };
+
   // While an object of this class exists, one script or transaction may add MemoryLimit::kExtraMargin more than
   // remained when it began. A nested object, for a script in a transaction, has no effect.
   class ExtraMargin {
@@ -68,18 +79,20 @@ class MemoryBudget {
   // Returns how many bytes the running command may add.
   [[nodiscard]] std::int64_t remaining() const;
   // Returns true if earlier writes have added more than the leader expected, so that a new write must not begin.
-  [[nodiscard]] bool overdrawn() const { return charged_ > ceiling_ && !extended_ceiling_; }
+  [[nodiscard]] bool overdrawn() const { return charged_ > grant_.ceiling && !extended_ceiling_; }
+  // Returns true while open-ended writes have added a noticeable amount that the leader had not seen at its last grant.
+  // A DEL or LTRIM that frees it again must then be refunded. Otherwise ordinary writes save the cost of measuring.
+  [[nodiscard]] bool refunds_ordinary_writes() const { return charged_ > grant_.refunds_above; }
   [[nodiscard]] bool has_extra_margin() const { return extended_ceiling_.has_value(); }
   // Returns true if an overdraft is paid back by evicting keys at apply (evict.h), and not by refusing writes.
-  [[nodiscard]] bool evicts() const { return per_write_ != 0; }
+  [[nodiscard]] bool evicts() const { return grant_.per_write != 0; }
   // Call it when no key is left to evict. Writes are then refused until the next grant.
   void stop_evicting();
 
   // Charges `bytes` to the budget. A negative value is a refund.
   void charge(std::int64_t bytes);
-  // Sets the ceiling from a logged kGrantMemory command, unless the leader computed it for a different maxmemory. If
-  // `per_write` is not 0, the policy evicts, and each write may add that many bytes whatever the others have added.
-  void grant(std::uint64_t for_limit, std::int64_t ceiling, std::uint64_t per_write = 0);
+  // Adopts a logged grant, unless the leader computed it for a different maxmemory.
+  void grant(std::uint64_t for_limit, const Grant& grant);
   // Returns the ceiling at which commands may add `bytes` to what has been charged so far.
   [[nodiscard]] std::int64_t ceiling_for(std::uint64_t bytes) const;
 
@@ -88,8 +101,7 @@ class MemoryBudget {
 
   MemoryLimit limit_;
   std::int64_t charged_ = 0;
-  std::int64_t ceiling_ = 0;
-  std::uint64_t per_write_ = 0;                   // always 0 below feature level 4
+  Grant grant_;
   std::optional<std::int64_t> extended_ceiling_;  // set only during a command, by ExtraMargin
   bool changed_ = false;
 };

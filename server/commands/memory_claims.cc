@@ -65,10 +65,17 @@ bool claim_string_growth(Context& context, std::string_view key, std::uint64_t s
 }
 
 void grant_memory(Context& context) {
-  const std::optional<std::int64_t> ceiling = resp::parse_int64(context.argument(2));
-  ensure(ceiling.has_value(), "a memory grant has a ceiling");
-  const std::uint64_t per_write = context.argument_count() > 3 ? entry_number(context, 3) : 0;
-  if (context.budget != nullptr) context.budget->grant(entry_number(context, 1), *ceiling, per_write);
+  const auto number = [&](std::size_t position) {
+    const std::optional<std::int64_t> value = resp::parse_int64(context.argument(position));
+    ensure(value.has_value(), "a memory grant consists of numbers");
+    return *value;
+  };
+  MemoryBudget::Grant grant{.ceiling = number(2)};
+  if (context.argument_count() == 5) {
+    grant.per_write = number(3);
+    grant.refunds_above = number(4);
+  }
+  if (context.budget != nullptr) context.budget->grant(entry_number(context, 1), grant);
   context.reply.ok();
 }
 

@@ -30,8 +30,8 @@ inline constexpr std::string_view kOverBudget = "OOM command not allowed when us
 // Claims memory for a string that is created with, or grows to, at least `size` bytes.
 [[nodiscard]] bool claim_string_growth(Context& context, std::string_view key, std::uint64_t size);
 
-// Applies the internal command kGrantMemory. Its arguments are its name, the maxmemory that the leader knew, the
-// memory budget's new ceiling, and optionally the amount for each write (MemoryBudget::grant).
+// Applies the internal command kGrantMemory. Its arguments are its name, the maxmemory that the leader knew, and the
+// values of a MemoryBudget::Grant.
 void grant_memory(Context& context);
 
 }  // namespace redraft::commands

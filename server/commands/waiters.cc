@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "resp/number.h"
 #include "server/commands/arguments.h"
+#include "server/commands/charged_execution.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/shard_access.h"
 #include "server/commands/streams.h"
@@ -95,7 +96,9 @@ void serve(Context& context, const store::Waiter& waiter, resp::Writer& reply) {
   served.level = context.level;
   served.applying = true;
   served.may_block = false;
-  run_alone(served);
+  if (context.budget == nullptr || !context.budget->refunds_ordinary_writes()) return run_alone(served);
+  served.budget = context.budget;
+  run_refunding(served, run_alone);
 }
 
 void serve(Context& context, const store::Waiter& waiter) {

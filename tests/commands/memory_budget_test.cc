@@ -56,7 +56,7 @@ class BudgetedStore {
     return out;
   }
   void allow(std::uint64_t bytes) {
-    budget_.grant(kBudgetLimit, budget_.ceiling_for(bytes));
+    budget_.grant(kBudgetLimit, {.ceiling = budget_.ceiling_for(bytes)});
     budget_.save(*store_);
   }
   void restart_from_snapshot() {
@@ -282,7 +282,7 @@ TEST(MemoryBudget, ADeletedValueThatASnapshotStillNeedsIsNotCounted) {
 TEST(MemoryBudget, AGrantForAnotherLimitIsIgnored) {
   BudgetedStore node;
   node.allow(10);
-  node.budget().grant(2 * kBudgetLimit, node.budget().ceiling_for(1000));
+  node.budget().grant(2 * kBudgetLimit, {.ceiling = node.budget().ceiling_for(1000)});
   EXPECT_EQ(node.budget().remaining(), 10);
   node.store().set_setting("maxmemory", std::to_string(8 * kBudgetLimit));
   node.budget().load(node.store());

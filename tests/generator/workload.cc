@@ -170,8 +170,8 @@ void Workload::add_settings() {
 void Workload::add_memory_grant() {
   const std::uint64_t ceiling = requests_ * choices_.pick(std::array<std::uint64_t, 4>{1000, 100, 20, 2});
   Words words{"grant", kMaxMemory, std::to_string(ceiling)};
-  // With an amount for each write, the nodes evict keys instead.
-  if (level_ >= commands::kFourthLevel && choices_.one_in(2)) words.emplace_back("10000");
+  // With an amount for each write, the nodes evict keys instead. The last number makes ordinary writes refund.
+  if (level_ >= commands::kFourthLevel) words.insert(words.end(), {choices_.pick({"0", "10000"}), "-100000"});
   log_internal(CommandId::kGrantMemory, 0, words);
 }
 

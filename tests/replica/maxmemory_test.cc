@@ -179,6 +179,33 @@ TEST_F(MaxmemoryTest, WritesAfterAnOverdraftAreRefusedBeforeTheyHaveAnyEffect) {
   expect_equal_nodes();
 }
 
+TEST_F(MaxmemoryTest, WhatOrdinaryWritesFreeIsRefundedToThePipelinedScripts) {
+  begin(3);
+  const std::vector<std::vector<Command>> removals{{{"DEL", "big"}},
+                                                   {{"SET", "big", "x"}},
+                                                   {{"PEXPIRE", "big", "0"}},
+                                                   transaction({{"RENAME", "big", "b"}, {"UNLINK", "b"}})};
+  for (const std::string policy : {"noeviction", "allkeys-lru"}) {
+    limit_to(kMegabyte, policy);
+    pipe(sets(50, 10 * kKilobyte));
+    for (const std::vector<Command>& removal : removals) {
+      teach_small_scripts();
+      std::vector<Command> commands;
+      for (int i = 0; i < 60; ++i) {
+        commands.push_back({"EVAL", kGrow, "1", "big", "200000"});
+        commands.insert(commands.end(), removal.begin(), removal.end());
+      }
+      EXPECT_FALSE(has_oom(pipe(commands))) << policy << " " << removal[0][0];
+      EXPECT_GT(used(), 500 * kKilobyte) << "nothing was evicted";
+    }
+  }
+  pipe(setranges(1, 300'000));
+  expect_equal_nodes();
+  commands::MemoryBudget budget;
+  budget.load(*leader().replica().store());
+  EXPECT_FALSE(budget.refunds_ordinary_writes()) << "the leader ends the measuring after the last open-ended write";
+}
+
 TEST_F(MaxmemoryTest, ABurstOfUnexpectedlyLargeWritesEvictsInsteadOfFailing) {
   Plan plan = plan_of(3);
   plan.snapshot_entries = 7;

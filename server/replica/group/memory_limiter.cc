@@ -46,6 +46,11 @@ void MemoryLimiter::make_room(std::uint64_t wanted) {
     reservations_.release_all();
     if (eviction_.under_way()) eviction_.forget();
   }
+  // Once no open-ended write is in flight, a new grant spares the ordinary writes from being measured.
+  if (state_.memory_budget().refunds_ordinary_writes() && !reservations_.has_open_ended() && !group_.applying() &&
+      !eviction_is_suspended() && !group_.disk_full()) {
+    grant(0);
+  }
   for (int slice = 0; slice < kFreeSlicesMax && store.garbage() > 0 && eviction_.over(store, wanted); ++slice) {
     store.free_some(kFreeBeforeEvicting);
   }
@@ -99,15 +104,24 @@ void MemoryLimiter::grant(std::uint64_t uncharged) {
   const std::uint64_t bytes = available - std::min(available, reservations_.uncharged_bytes() + uncharged);
   const std::int64_t ceiling = state_.memory_budget().ceiling_for(bytes);
   const auto tolerance = static_cast<std::int64_t>(limit.margin() / 16);
-  const bool evicts = eviction_.evicts() && group_.feature_level() >= commands::kFourthLevel;
-  const auto per_write = static_cast<std::int64_t>(evicts ? available : 0);
-  const auto is_close = [&](std::int64_t granted, std::int64_t wanted) {
-    return granted <= wanted && granted >= wanted - tolerance;
+  Grant wanted{.ceiling = ceiling};
+  const bool is_fourth_level = group_.feature_level() >= commands::kFourthLevel;
+  if (is_fourth_level) {
+    wanted.per_write = eviction_.evicts() ? static_cast<std::int64_t>(available) : 0;
+    wanted.refunds_above = state_.memory_budget().charged() + tolerance;
+  }
+  // A grant is half the tolerance below the wanted values, so that it stays valid while they vary.
+  const auto is_close = [&](std::int64_t Grant::*value) {
+    return (*granted_).*value <= wanted.*value && (*granted_).*value >= wanted.*value - tolerance;
   };
-  if (granted_ && is_close(granted_->ceiling, ceiling) && is_close(granted_->per_write, per_write)) return;
-  granted_ = Grant{.ceiling = ceiling - tolerance / 2, .per_write = evicts ? per_write - tolerance / 2 : 0};
+  if (granted_ && is_close(&Grant::ceiling) && is_close(&Grant::per_write) && is_close(&Grant::refunds_above)) return;
+  granted_ = Grant{.ceiling = wanted.ceiling - tolerance / 2,
+                   .per_write = std::max<std::int64_t>(wanted.per_write - tolerance / 2, 0),
+                   .refunds_above = wanted.refunds_above - tolerance / 2};
   std::vector<std::string> words{"grant", std::to_string(limit.bytes), std::to_string(granted_->ceiling)};
-  if (evicts) words.push_back(std::to_string(granted_->per_write));
+  if (is_fourth_level) {
+    words.insert(words.end(), {std::to_string(granted_->per_write), std::to_string(granted_->refunds_above)});
+  }
   group_.log(commands::CommandId::kGrantMemory, words);
 }
 

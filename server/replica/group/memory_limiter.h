@@ -68,10 +68,7 @@ class MemoryLimiter {
   void reset_budget();
 
  private:
-  struct Grant {  // the arguments of commands::MemoryBudget::grant
-    std::int64_t ceiling = 0;
-    std::int64_t per_write = 0;
-  };
+  using Grant = commands::MemoryBudget::Grant;
 
   [[nodiscard]] bool eviction_is_suspended() const;
 

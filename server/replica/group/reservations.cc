@@ -37,6 +37,10 @@ void Reservations::applied(std::uint64_t batch, std::int64_t charged) {
   }
 }
 
+bool Reservations::has_open_ended() const {
+  return std::ranges::any_of(batches_, [](const Reserved& one) { return one.demand.open_ended != 0; });
+}
+
 void Reservations::release_all() {
   batches_.clear();
   expected_bytes_ = uncharged_bytes_ = 0;

@@ -26,6 +26,7 @@ class Reservations {
   [[nodiscard]] std::uint64_t expected_bytes() const { return expected_bytes_; }
   // Returns the bytes reserved for ordinary writes, which are not charged to the memory budget when they are applied.
   [[nodiscard]] std::uint64_t uncharged_bytes() const { return uncharged_bytes_; }
+  [[nodiscard]] bool has_open_ended() const;
 
  private:
   struct Reserved {

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/out_of_memory.h"
+#include "server/commands/charged_execution.h"
 #include "server/commands/evict.h"
 #include "server/commands/feature_level.h"
 #include "server/commands/memory_claims.h"
@@ -270,7 +271,11 @@ void StateMachine::execute_for_client(commands::Context& context, CommandId id, 
     context.reply.error(why);
     return;
   }
-  commands::execute(context);
+  if (memory_budget_.refunds_ordinary_writes()) [[unlikely]] {
+    commands::run_refunding(context, commands::execute);
+  } else {
+    commands::execute(context);
+  }
   ran.waits = context.blocked;
   ran.timeout_ms = context.block_timeout_ms;
 }

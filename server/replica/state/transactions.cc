@@ -213,7 +213,13 @@ void StateMachine::run_queued(commands::Context& context, const Command& command
   context.arguments = arguments;
   context.may_block = false;
   const std::size_t begin = context.reply.out().size();
-  memory_budget_.has_extra_margin() ? commands::execute_charged(context) : commands::execute(context);
+  if (memory_budget_.has_extra_margin()) {
+    commands::execute_charged(context);
+  } else if (memory_budget_.refunds_ordinary_writes()) {
+    commands::run_refunding(context, commands::execute);
+  } else {
+    commands::execute(context);
+  }
   if (context.from_source && std::string_view(context.reply.out()).substr(begin).starts_with('-')) {
     commands::count_left_out(*store_);
   }

@@ -44,6 +44,7 @@ CHURN = [
     [("APPEND", "appended", "$"), ("RENAME", "appended", "string")],
     [("SADD", "members", "$"), ("SUNIONSTORE", "union", "members"), ("PEXPIRE", "members", 0)],
 ]
+REMOVALS = [("DEL", "burst"), ("LPOP", "burst"), ("LTRIM", "burst", 1, 0), ("PEXPIRE", "burst", 0)]
 READS = [("LRANGE", "list", 0, -1), ("SCARD", "set"), ("HGET", "hash", "field"), ("HLEN", "hash"),
          ("ZRANGE", "zset", 0, -1), ("XLEN", "stream"), ("GET", "string"), ("SMEMBERS", "union"), ("LLEN", "jobs"),
          ("DBSIZE",)]
@@ -97,6 +98,10 @@ class Generated(unittest.TestCase):
                     steps.append(requests_for(rng.choice(["script", "function"]), commands, 6000 * KB // size, size))
                     # Redis counts the queued commands toward maxmemory, so a transaction must stay small there.
                     steps.append(requests_for(rng.choice(["transaction", "pipeline"]), commands, 8, size))
+                # Scripts write and ordinary commands remove, in a burst that the leader does not expect.
+                steps += [requests_for("script", [("DEL", "none")], 1, 0)] * 20
+                push = requests_for("script", [("RPUSH", "burst", "$")], 1, 50 * KB)
+                steps.append([request for _ in range(200) for request in (*push, rng.choice(REMOVALS))])
                 for requests in steps:
                     self.assertEqual(errors_of(ours, requests), errors_of(theirs, requests), requests[0][3:])
                     for read in READS:

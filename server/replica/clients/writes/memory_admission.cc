@@ -10,17 +10,6 @@ using commands::Command;
 using commands::CommandId;
 using commands::MemoryDemand;
 
-namespace {
-
-// Returns the bytes for which a write needs space in advance. A transaction may free most of what it adds, as with
-// LPUSH and LTRIM, so only the amount beyond its extra margin counts.
-std::uint64_t bytes_needed(const MemoryDemand& demand, bool is_transaction) {
-  const std::uint64_t bytes = demand.bytes + demand.stored_bytes;
-  return is_transaction ? bytes - std::min(bytes, commands::MemoryLimit::kExtraMargin) : bytes;
-}
-
-}  // namespace
-
 MemoryAdmission::MemoryAdmission(const ClientServices& services, Refusals& refusals, Proposer& proposer)
     : host_(services.host),
       group_(services.group),
@@ -42,6 +31,15 @@ bool MemoryAdmission::out_of_memory(const Session& session, const Command& comma
   if (!needs_memory) return false;
   group_.make_room();
   return group_.lacks_memory();
+}
+
+// Returns the bytes for which a write needs space in advance. A transaction may free most of what it adds, as with
+// LPUSH and LTRIM, so only the amount beyond its extra margin counts. Below level 4, a script in it would not get that
+// margin at apply, and would stop halfway.
+std::uint64_t MemoryAdmission::bytes_needed(const MemoryDemand& demand, bool is_transaction) const {
+  const std::uint64_t bytes = demand.bytes + demand.stored_bytes;
+  const bool has_margin = is_transaction && group_.feature_level() >= commands::kFourthLevel;
+  return has_margin ? bytes - std::min(bytes, commands::MemoryLimit::kExtraMargin) : bytes;
 }
 
 std::string_view MemoryAdmission::size_error(const MemoryDemand& demand, std::size_t encoded_bytes,

@@ -53,6 +53,8 @@ class MemoryAdmission {
   }
 
  private:
+  [[nodiscard]] std::uint64_t bytes_needed(const commands::MemoryDemand& demand, bool is_transaction) const;
+
   Host& host_;
   Group& group_;
   StateMachine& state_;
