@@ -5,12 +5,15 @@ and is still unanswered, when that leader is killed.
 """
 
 import contextlib
+import os
+import re
 import signal
 import socket
 import socketserver
 import tempfile
 import threading
 import unittest
+from pathlib import Path
 
 from cluster import PEER_PORT_OFFSET, SLOWDOWN, RedisServer, free_ports, wait_for
 from resp import Connection, command
@@ -115,6 +118,13 @@ def index_of(node, name):
         return int(connection.info("raft")[f"raft_{name}_index"])
 
 
+def peer_port(node, descriptor):
+    """Returns the remote port of a node's socket. CLIENT LIST shows the address of the proxy's client instead."""
+    inode = os.readlink(f"/proc/{node.pid}/fd/{descriptor}").removeprefix("socket:[").removesuffix("]")
+    sockets = (line.split() for line in Path(f"/proc/{node.pid}/net/tcp").read_text().splitlines())
+    return next((int(fields[2].split(":")[1], 16) for fields in sockets if fields[9] == inode), None)
+
+
 def fill(node, key):
     wait_for(lambda: str(call(node, "RPUSH", key, "x" * (MEGABYTE // 2))).startswith("-OOM"), "full shard", step=0)
 
@@ -167,8 +177,8 @@ class LostReplies(unittest.TestCase):
                 client.ask("CLIENT", "SETNAME", name)
                 client.ask("GET", keys[0][0])
                 lines = ask(self.leader, "CLIENT", "LIST").decode().splitlines()
-            return any(f" name={name} " in line and f" addr=127.0.0.1:{port} " in line
-                       for line in lines for port in set(self.relay.source_ports))
+                return any(peer_port(self.leader, re.search(r" fd=(\d+)", line)[1]) in self.relay.source_ports
+                           for line in lines if f" name={name} " in line)
         wait_for(uses_relay, "connection through the relay")
         self.writers = [Writer(self.enterContext(self.connect()), own, name) for own, name in zip(keys, names)]
         self.late_writer = self.writers.pop()
