@@ -105,7 +105,7 @@ TEST_F(ModuleValues, JsonIsReadFromTextAndTreesAndWrittenAsText) {
 TEST_F(ModuleValues, ReadingJsonStopsWhenItsTextExceedsMaxmemory) {
   node_.store->set_setting("maxmemory", "100000");
   node_.budget.load(*node_.store);
-  node_.budget.grant(100'000, 100'000);
+  node_.budget.grant(100'000, {.ceiling = 100'000});
   // Each of these 40,000 half-precision numbers takes 2 bytes as CBOR and 21 as text.
   EXPECT_TRUE(json_of(cbor_value(repeated("0100", 40'000).insert(0, "d8545a00013880"))).starts_with("-OOM"));
   EXPECT_LT(node_.breaths, 10'000u / 256);
@@ -118,7 +118,7 @@ TEST_F(ModuleValues, ReadingJsonStopsWhenItsTextExceedsMaxmemory) {
 TEST_F(ModuleValues, SubFiltersCountTowardMaxmemory) {
   node_.store->set_setting("maxmemory", "100000");
   node_.budget.load(*node_.store);
-  node_.budget.grant(100'000, 150'000);
+  node_.budget.grant(100'000, {.ceiling = 150'000});
   const std::string layers = repeated(" 1 0.5 1 1.5 8 0 'x 0", 1000).insert(0, "0 1000 5 2");
   EXPECT_EQ(node_.restore("a", module_value("MBbloom--", 4, layers)), "+OK\r\n");
   EXPECT_TRUE(node_.restore("b", module_value("MBbloom--", 4, layers)).starts_with("-OOM"));

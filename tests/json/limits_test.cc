@@ -206,7 +206,7 @@ TEST(JsonLimits, AWriteToManyMatchesRespectsMaxmemory) {
   node.store->set_setting("maxmemory", "1000000");
   commands::MemoryBudget budget;
   budget.load(*node.store);
-  budget.grant(1'000'000, 10'000);
+  budget.grant(1'000'000, {.ceiling = 10'000});
   node.budget = &budget;
   const std::string value = std::string("\"").append(100, 'x').append("\"");
   for (const char* command : {"JSON.SET", "JSON.MSET", "JSON.MERGE", "JSON.ARRAPPEND"}) {
@@ -223,7 +223,7 @@ TEST(JsonLimits, NumbersCountWithTheirStoredText) {
   node.store->set_setting("maxmemory", "1000000");
   commands::MemoryBudget budget;
   budget.load(*node.store);
-  budget.grant(1'000'000, 90);
+  budget.grant(1'000'000, {.ceiling = 90});
   node.budget = &budget;
   const std::string numbers = "[1e15,1e15,1e15,1e15,1e15,1e15]";  // 115 bytes when it is stored
   for (const char* command : {"JSON.SET", "JSON.MSET", "JSON.MERGE"}) {
@@ -251,7 +251,7 @@ class JsonWorkingMemory : public testing::Test {
   JsonWorkingMemory() {
     node_.store->set_setting("maxmemory", "1000000");
     budget_.load(*node_.store);
-    budget_.grant(1'000'000, 2'000'000);
+    budget_.grant(1'000'000, {.ceiling = 2'000'000});
     node_.budget = &budget_;
   }
 
