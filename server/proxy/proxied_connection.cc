@@ -44,9 +44,6 @@ bool ProxiedConnection::sent_all() const {
 }
 
 bool ProxiedConnection::full(std::size_t bytes_max) const {
-  // Without a leader, all complete requests may be refused at once. Some clients, such as redis-cli --pipe, need
-  // quadratic time for a large backlog of replies.
-  constexpr std::size_t kLeaderlessMax = std::size_t{256} << 10;
   const std::string_view unanswered = std::string_view(requests_).substr(done_);
   if (searching_ && unanswered.size() > kLeaderlessMax &&
       resp::RequestParser::without_limits().parse(unanswered) == resp::RequestParser::Outcome::kRequest) {

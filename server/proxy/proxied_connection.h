@@ -38,6 +38,9 @@ class ProxiedConnection {
  public:
   static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
   static constexpr std::size_t kUnreadMax = std::size_t{1} << 20;
+  // The read-ahead without a leader, when all complete requests may be refused at once. Some clients, such as
+  // redis-cli --pipe, need quadratic time for a large backlog of replies.
+  static constexpr std::size_t kLeaderlessMax = std::size_t{256} << 10;
   // A client that disconnects within this time of its last request is assumed not to have waited for a reply.
   static constexpr std::uint64_t kImmediateClose_ms = 20;
 
