@@ -13,7 +13,7 @@ from resp import Connection, command
 
 FIRST_SEED = int(os.environ.get("REDRAFT_SEED", "1"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + (20 if os.environ.get("REDRAFT_LONG") else 1))
-KB = 1024
+KB, MB = 1 << 10, 1 << 20
 # Runs the commands in ARGV[3...], each after its number of words, ARGV[1] times. "$" stands for a distinct value of
 # ARGV[2] bytes, and "<" for the previous reply.
 BODY = """
@@ -82,14 +82,16 @@ class Generated(unittest.TestCase):
                 connection.ask("CONFIG", "SET", "maxmemory", 0)
                 connection.ask("FLUSHALL")
                 connection.ask("FUNCTION", "LOAD", "REPLACE", LIBRARY)
-                connection.ask("CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", policy)
+                # Redis also counts its own structures and its clients' buffers toward maxmemory.
+                overhead = 4 * MB if port == self.redis.port else 0
+                connection.ask("CONFIG", "SET", "maxmemory", limit + overhead, "maxmemory-policy", policy)
         return ports
 
     def test_work_that_adds_little_data_runs_as_in_redis(self):
         for seed in SEEDS:
             rng = random.Random(seed)
             with self.subTest(seed=seed):
-                ports = self.connect("4mb", "noeviction", proxied=False)
+                ports = self.connect(4 * MB, "noeviction", proxied=False)
                 ours, theirs = (self.enterContext(Connection(port)) for port in ports)
                 steps = [[("RPUSH", "jobs", "j" * 10 * KB)] * 100,
                          requests_for("script", [("LPOP", "jobs"), ("RPUSH", "jobs", "<")], 600, 0)]
@@ -114,7 +116,7 @@ class Generated(unittest.TestCase):
             for policy, proxied in (("allkeys-lru", False), ("volatile-random", True)):
                 clients = [[request for n in range(100) for request in self.cache_write(rng, f"{client}:{n}")]
                            for client in range(4)]
-                for port in self.connect("16mb", policy, proxied):
+                for port in self.connect(16 * MB, policy, proxied):
                     with self.subTest(seed=seed, policy=policy, redis=port == self.redis.port):
                         self.assertEqual(self.errors_of_full_cache(port, clients), [])
                 self.cluster.wait_equal()
@@ -132,6 +134,6 @@ class Generated(unittest.TestCase):
         def run(requests):
             with Connection(port) as connection:
                 return errors_of(connection, requests)
-        errors = run([("SET", f"old:{n}", "v" * 20 * KB, "EX", 1000) for n in range(1000)])
+        errors = run([("SET", f"old:{n}", "v" * 20 * KB, "EX", 1000) for n in range(1100)])
         with ThreadPoolExecutor(len(clients)) as pool:
             return errors + [error for found in pool.map(run, clients) for error in found]
