@@ -43,11 +43,10 @@ bool ProxiedConnection::sent_all() const {
   return half_closed_ && none_is_left && to_leader_.empty();
 }
 
-bool ProxiedConnection::full(std::size_t bytes_max) const {
-  const std::string_view unanswered = std::string_view(requests_).substr(done_);
-  if (searching_ && unanswered.size() > kLeaderlessMax &&
-      resp::RequestParser::without_limits().parse(unanswered) == resp::RequestParser::Outcome::kRequest) {
-    return true;
+bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
+  if (!open_ && (searching_ || !knows_leader) && requests_.size() - done_ > kLeaderlessMax) {
+    auto parser = resp::RequestParser::without_limits();
+    if (begins_with_request(parser, std::string_view(requests_).substr(done_))) return true;
   }
   const bool much = requests_.size() - done_ > bytes_max;
   return to_leader_.size() > bytes_max || (much && (!may_send() || !queue_.empty()));
@@ -562,7 +561,8 @@ void ProxiedConnection::give_up(std::string_view why) {
   ensure(queue_.empty(), "no request is sent before a leader has accepted the handshake");
   const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
   auto parser = resp::RequestParser::without_limits();
-  while (!over_ && parser.parse(std::string_view(requests_).substr(done_)) == resp::RequestParser::Outcome::kRequest) {
+  const std::size_t end = half_closed_ ? SIZE_MAX : done_ + kLeaderlessMax;
+  while (!over_ && done_ < end && begins_with_request(parser, std::string_view(requests_).substr(done_))) {
     const Request& request = queue_.emplace_back(describe(parser.arguments(), parser.consumed()));
     // redis-cli --pipe ends its pipeline with an ECHO, and waits until it gets the echoed text.
     const bool echoes = has_refused_ && request.command->id == CommandId::kEcho && !answered_.subscribed();

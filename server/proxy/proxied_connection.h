@@ -38,9 +38,9 @@ class ProxiedConnection {
  public:
   static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
   static constexpr std::size_t kUnreadMax = std::size_t{1} << 20;
-  // The read-ahead without a leader, when all complete requests may be refused at once. Some clients, such as
-  // redis-cli --pipe, need quadratic time for a large backlog of replies.
-  static constexpr std::size_t kLeaderlessMax = std::size_t{256} << 10;
+  // Without a leader, this many bytes of requests are read ahead, and refused in one call of `give_up`. Some clients,
+  // such as redis-cli --pipe, need quadratic time for a large backlog of replies.
+  static constexpr std::size_t kLeaderlessMax = std::size_t{1} << 20;
   // A client that disconnects within this time of its last request is assumed not to have waited for a reply.
   static constexpr std::uint64_t kImmediateClose_ms = 20;
 
@@ -64,7 +64,7 @@ class ProxiedConnection {
   [[nodiscard]] bool sent_all() const;
   [[nodiscard]] std::string& to_client() { return to_client_; }
   // Returns true if more than `bytes_max` bytes of requests are unanswered, so reading from the client has to pause.
-  [[nodiscard]] bool full(std::size_t bytes_max) const;
+  [[nodiscard]] bool full(std::size_t bytes_max, bool knows_leader = true) const;
   // Returns the number of bytes of requests and replies that this object buffers.
   [[nodiscard]] std::size_t held() const {
     return requests_.size() + to_leader_.size() + to_client_.size() + sent_.memory() + answered_.memory();

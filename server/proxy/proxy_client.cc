@@ -141,7 +141,8 @@ void ProxyClient::exchange() {
 
 bool ProxyClient::takes_requests() const {
   const std::size_t unanswered_max = upstream_.held > kHeldMax ? kUnansweredMin : kUnansweredMax;
-  return !client_ended_ && !over() && !(router_ ? router_->full(unanswered_max) : own_.proxied().full(unanswered_max));
+  if (client_ended_ || over()) return false;
+  return !(router_ ? router_->full(unanswered_max) : own_.proxied().full(unanswered_max, upstream_.leader.has_value()));
 }
 
 void ProxyClient::advance(std::uint64_t now_ms) {

@@ -38,6 +38,10 @@ bool exceeds_limits_before_login(std::string_view begun) {
   return resp::RequestParser().parse(begun) == resp::RequestParser::Outcome::kError;
 }
 
+bool begins_with_request(resp::RequestParser& parser, std::string_view bytes) {
+  return parser.parse(bytes) == resp::RequestParser::Outcome::kRequest;
+}
+
 bool prepares(const commands::Command& command) {
   using enum commands::CommandId;
   return command.id == kMulti || command.id == kDiscard || command.id == kWatch || command.id == kUnwatch ||

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "resp/parser.h"
 #include "server/commands/command.h"
 #include "server/proxy/connection_state.h"
 
@@ -33,6 +34,8 @@ namespace redraft::proxy {
 [[nodiscard]] bool may_need_substitute(std::string_view begun, std::size_t missing);
 // Returns true if the beginning of a request is larger than a node allows before the client has authenticated.
 [[nodiscard]] bool exceeds_limits_before_login(std::string_view begun);
+// Returns true if the bytes begin with a complete request, which `parser` then describes.
+[[nodiscard]] bool begins_with_request(resp::RequestParser& parser, std::string_view bytes);
 
 // Returns the CLIENT PROXIED RESENDS that lists the CLIENT ONCE ids in `requests`, whose order the leader must keep.
 // Returns an empty string if there are fewer than two ids.
