@@ -16,6 +16,7 @@ import time
 import traceback
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from cluster import SERVER, THREADS, Cluster
 from sanitizer_reports import SanitizerReports
@@ -23,6 +24,7 @@ from time_limit import kill_descendants
 
 TIME_LIMIT_S = 600  # for one suite; the slowest takes about a minute on an idle machine
 LONG_TIME_LIMIT_S = 3 * 3600
+SLOW_TESTS = set(Path(__file__).with_name("slow_tests.txt").read_text().splitlines())
 LAST_LINE = re.compile(r"^(\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTILINE)
 
 # Libraries log what they try again.
@@ -77,8 +79,8 @@ class Result(unittest.TestResult):
         if not self.sanitizers_are_silent(test.id()):
             return
         self.passed += 1
-        print(f"  {test.id()} ({time.monotonic() - self.started:.1f} s, {cpu_seconds() - self.cpu_before:.1f} s of CPU)",
-              flush=True)
+        seconds, cpu = time.monotonic() - self.started, cpu_seconds() - self.cpu_before
+        print(f"  {test.id()} ({seconds:.1f} s, {cpu:.1f} s of CPU)", flush=True)
 
     def addFailure(self, test, error):
         self.failed += 1
@@ -116,12 +118,12 @@ def load(path):
     return unittest.defaultTestLoader.loadTestsFromModule(module)
 
 
-def matching(suite, text):
+def matching(suite, options):
     tests = unittest.TestSuite()
     for item in suite:
         if isinstance(item, unittest.TestSuite):
-            tests.addTest(matching(item, text))
-        elif text in item.id():
+            tests.addTest(matching(item, options))
+        elif options.only in item.id() and not (options.quick and item.id() in SLOW_TESTS):
             tests.addTest(item)
     return tests
 
@@ -129,6 +131,7 @@ def matching(suite, text):
 def options(parser):
     """What both runners understand; the parsed arguments, once the server exists."""
     parser.add_argument("--long", action="store_true")
+    parser.add_argument("--quick", action="store_true", help="leave out the tests in slow_tests.txt")
     parser.add_argument("--io-threads", action="store_true", help="other threads have the sockets of all clients")
     parser.add_argument("--only", default="", help="tests whose name contains this")
     parser.add_argument("--jobs", type=int, default=4, help="suites that run side by side")
@@ -156,7 +159,7 @@ def finish(result):
 def run(paths, options):
     """The tests of these files that `options` selects, and the last line. Returns the exit status."""
     result = Result(" ".join(f"{path.parent.name}.{path.stem}" for path in paths), options.time_limit)
-    suite = unittest.TestSuite(matching(load(path), options.only) for path in sorted(paths))
+    suite = unittest.TestSuite(matching(load(path), options) for path in sorted(paths))
     suite.run(result)  # as one suite: it tears a module down where the next begins
     return finish(result)
 
@@ -174,7 +177,7 @@ def run_suite(command):
 def run_side_by_side(script, suites, options):
     """`script SUITE` for each suite, and the last line of them all. Returns the exit status."""
     extra = ["--only", options.only, "--time-limit", str(options.time_limit)]
-    extra += ["--long"] * options.long + ["--io-threads"] * options.io_threads
+    extra += ["--long"] * options.long + ["--quick"] * options.quick + ["--io-threads"] * options.io_threads
     commands = [[sys.executable, script, *extra, suite] for suite in suites]
     passed = failed = skipped = 0
     with ThreadPoolExecutor(options.jobs) as pool:
