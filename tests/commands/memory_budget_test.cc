@@ -223,8 +223,8 @@ TEST(MemoryBudget, AScriptIsChargedItsNetGrowth) {
            "r('zadd', 'k', 1, 'keep', 2, v) r('zpopmax', 'k')",
            "r('xadd', 'k', '*', 'f', v) r('xtrim', 'k', 'maxlen', 0)",
            "r('xdel', 'k', r('xadd', 'k', '*', v, ''))",
-           "r('xgroup', 'create', 'k', v, 0, 'mkstream') r('xgroup', 'createconsumer', 'k', v, v) "
-           "r('xgroup', 'destroy', 'k', v)",
+           "r('xgroup', 'create', 'k', v, 0, 'mkstream') r('xgroup', 'destroy', 'k', v)",
+           "r('xgroup', 'create', 'k', i, 0, 'mkstream') r('xgroup', 'createconsumer', 'k', i, v) r('del', 'k')",
            "r('arset', 'k', 0, 'keep', v) r('ardel', 'k', 1)",
            "r('json.set', 'k', '$', '[\"' .. v .. '\"]') r('json.arrpop', 'k')",
            "r('set', 'k', v) r('pexpire', 'k', 0)",

@@ -218,6 +218,7 @@ TEST_F(MaxmemoryTest, ABurstOfUnexpectedlyLargeWritesEvictsInsteadOfFailing) {
     away.kill();
     teach_small_scripts();
     std::vector<Command> burst;
+    burst.reserve(100);
     for (int i = 0; i < 100; ++i) burst.push_back({"EVAL", kGrow, "1", "k" + std::to_string(i), "300000"});
     EXPECT_FALSE(has_oom(pipe(burst))) << policy;
     EXPECT_LE(peak_, 4 * kMegabyte);
