@@ -4,7 +4,7 @@ import json
 import unittest
 from pathlib import Path
 
-from cluster import Cluster, free_ports, wait_for
+from cluster import SANITIZED, Cluster, free_ports, wait_for
 from http_port import get
 from shards.sharded import Sharded, ask
 
@@ -54,7 +54,8 @@ class Refusals(unittest.TestCase):
                     Path(f"/proc/{node.pid}/clear_refs").write_text("5")
                     before = peak_megabytes(node)
                     self.assertRegex(client.call(*command).value, b"^OOM")
-                    self.assertLess(peak_megabytes(node) - before, 200)
+                    if not SANITIZED:  # shadow memory and quarantined blocks are resident too
+                        self.assertLess(peak_megabytes(node) - before, 200)
             self.assertEqual(len(client.ask("FT.SEARCH", "hashes", "*", "RETURN", *copies("f", 2))), 21)
 
     def test_shards_refuse_together(self):
