@@ -366,6 +366,10 @@ void Group::update_defaults() {
   defaults_checked_us_ = now_.monotonic_us;
   const std::vector<std::string> words = updated_defaults(*state_.store(), feature_level());
   if (!words.empty()) log(commands::CommandId::kSetSetting, words);
+  // A level takes effect with its first entry, which an idle cluster would not log when feature-level-max is lifted.
+  if (state_.applied_level() < feature_level() && pipeline_.empty() && settings_.given("feature-level-max")) {
+    pipeline_.want_entry(kNoSession);
+  }
 }
 
 // ---- The other members
