@@ -6,7 +6,7 @@
 
 namespace redraft::commands {
 
-// What a Redis replica is sent for a write (effects.h).
+// How a write is replicated to a Redis replica (effects.h).
 enum class Effect : std::uint8_t {
   kUndeclared,  // only for commands that do not write
   kValues,      // send the keys' new values

@@ -10,7 +10,7 @@
 
 namespace redraft::proxy {
 
-// What the proxy tells each leader about a client's own connection.
+// The facts about a client's own connection that the proxy sends to each leader.
 struct ClientOrigin {
   bool local = false;              // the client is on this machine, which matters for protected-mode
   bool by_tls = false;             // the client's own connection uses TLS

@@ -18,7 +18,7 @@ enum class Dialect : std::uint8_t {
            // end.
 };
 
-// What is on one side of a position in the text.
+// The kind of character on one side of a position in the text.
 enum class Neighbor : std::uint8_t { kEdge, kNewline, kWord, kOther };
 
 // Returns the bit of an assertion's operand that lets it hold between these neighbors.

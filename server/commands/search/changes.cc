@@ -53,7 +53,7 @@ void delete_covered_keys(Context& context, const search::Definition& definition,
   } while (cursor != 0);
 }
 
-// Returns true if the index would cover none of the present keys. Whoever skips the initial scan does not want to wait
+// Returns true if the index would cover none of the present keys. A client that skips the initial scan must not wait
 // for one, so the answer for a large database is false.
 bool covers_no_key(Context& context, const search::Definition& definition) {
   constexpr std::size_t kCheckedKeysMax = 100'000;
