@@ -23,18 +23,23 @@ set(standard <algorithm> <array> <charconv> <chrono> <cmath> <deque> <functional
 set(node ${standard} server/replica/group/group.h server/replica/local/actions.h server/replica/replica.h)
 
 precompiled(standard_headers HEADERS ${standard}
-  FOR basics commands proxied_connection proxy_routing regex fault_file_system http http_answers log net_tls node_link proxy raft
-      raft_cluster redis_link resp scripting settings snapshot store wal
-      json json_commands bloom_commands rdb_modules regex search search_aggregate search_commands search_expressions
-      search_indexes search_rows search_vector)
+  FOR commands fault_file_system log modules_unit raft_cluster scripting search_unit settings storage_unit store_unit)
 precompiled(node_headers HEADERS ${node}
-  FOR alter_snapshot clients disk generator group subscribers local metrics net net_transport peers redraft-server redraft-sim
-      replica shard_map shards sim sim_runner sim_shards state tools)
+  FOR alter_snapshot generator group_unit net_unit node_unit redraft-server redraft-sim sim sim_runner sim_shards)
+
+set_source_files_properties(server/net/large_blocks.cc DIRECTORY server PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
 
 if(NOT BUILD_TESTING)
   return()
 endif()
+# A node's headers add seconds to each unit, so only the tests of a node get them.
 get_property(tests GLOBAL PROPERTY unit_tests)
-precompiled(test_headers HEADERS ${node} <gtest/gtest.h> FOR ${tests})
-compiled_as_test(test_headers)
-target_link_libraries(test_headers PRIVATE GTest::gtest)
+set(node_tests allocation_test archive_test local_test lone_node_test net_server_test released_test replica_test
+  search_node_test shard_services_test sim_test storage_faults_test membership_test repair_test)
+list(REMOVE_ITEM tests ${node_tests})
+precompiled(test_headers HEADERS ${standard} <gtest/gtest.h> FOR ${tests})
+precompiled(node_test_headers HEADERS ${node} <gtest/gtest.h> FOR ${node_tests})
+foreach(headers test_headers node_test_headers)
+  compiled_as_test(${headers})
+  target_link_libraries(${headers} PRIVATE GTest::gtest)
+endforeach()

@@ -11,7 +11,8 @@ namespace redraft::raft {
 void Raft::reset_election_timer() {
   election_elapsed_ = 0;
   election_timeout_ = config_.election_timeout_ticks + random_ticks(random_, config_.election_timeout_ticks);
-  if (disk_full_) election_timeout_ += 2 * config_.election_timeout_ticks;  // others go first, see DiskRoom
+  // Others go first, see DiskRoom and Drained.
+  if (disk_full_ || is_drained(config_.id)) election_timeout_ += 2 * config_.election_timeout_ticks;
 }
 
 // The only voter has promised nothing to anybody else: a leader whose own vote is about to go has no lease.
@@ -181,7 +182,7 @@ void Raft::receive(const Envelope& envelope, RequestVoteReply& reply) {
 
 void Raft::receive(const Envelope& envelope, TimeoutNow& /*request*/) {
   // Without pre-vote, which voters would refuse while the leader lives (pitfall A6: transfer with pre-vote).
-  if (!is_leader() && leader_ == envelope.from) campaign(false, true, false);
+  if (!is_leader() && leader_ == envelope.from && !declines_transfer()) campaign(false, true, false);
 }
 
 }  // namespace redraft::raft

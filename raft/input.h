@@ -51,6 +51,13 @@ struct DiskRoom {
   bool full = false;
 };
 
+// Whether this node or a peer is about to be stopped. No transfer goes to a drained node. It stands for election last,
+// and if it wins, it transfers the leadership as soon as another voter has caught up.
+struct Drained {
+  NodeId node;
+  bool drained = false;
+};
+
 // The state machine holds all entries up to here. Entries at or below may leave memory.
 struct Applied {
   LogIndex index;
@@ -151,6 +158,6 @@ struct VotingRestored {};
 using Input = std::variant<Tick, Propose, ChangeMembers, Receive, Persisted, DiskFull, DiskRoom, Applied, ReadIndex,
                            OverlapReads, Flush, Spread, TransferLeadership, Campaign, PeerUnreachable, LinkRefused,
                            LinkRestored, SnapshotTaken, SnapshotSent, SnapshotFailed, SnapshotReceived,
-                           SnapshotReceiveFailed, LogLoaded, LogUnavailable, Bootstrap, VotingRestored>;
+                           SnapshotReceiveFailed, LogLoaded, LogUnavailable, Bootstrap, VotingRestored, Drained>;
 
 }  // namespace redraft::raft

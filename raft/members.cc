@@ -62,6 +62,7 @@ void Raft::hand_over_at_leaving() {
   for (const Progress& progress : progress_) {
     if (!configuration().is_voter(progress.node)) continue;
     const auto better = [this](const Progress& a, const Progress& b) {
+      if (is_drained(a.node) != is_drained(b.node)) return is_drained(b.node);
       return hears(a.node) != hears(b.node) ? hears(a.node) : a.match_index > b.match_index;
     };
     if (best == nullptr || better(progress, *best)) best = &progress;

@@ -309,7 +309,7 @@ void Raft::hand_over_for_disk() {
   for (const Progress& progress : progress_) {
     const bool caught_up = progress.vouches && progress.match_index == log_.last_index();
     if (!caught_up || !progress.recently_active || !configuration().is_voter(progress.node)) continue;
-    if (disk_full_ && !progress.has_room) continue;
+    if ((disk_full_ && !progress.has_room) || is_drained(progress.node)) continue;
     out_->yields_for_disk = true;
     transfer_target_ = progress.node;
     transfer_elapsed_ = 0;
@@ -320,6 +320,7 @@ void Raft::hand_over_for_disk() {
 
 void Raft::tick_leader() {
   if (disk_full_ || is_disk_stalled(config_.disk_stall_ticks_max / 2)) hand_over_for_disk();
+  if (is_drained(config_.id)) hand_over_for_drain();
   if (is_disk_stalled(config_.disk_stall_ticks_max)) {
     // Alive on the network and dead on disk: somebody else can do better (storage-faults row 18).
     out_->yields_for_disk = true;
@@ -498,7 +499,8 @@ void Raft::on(Flush& /*flush*/) {
 
 void Raft::on(TransferLeadership& transfer) {
   if (!is_leader() || term_start_index_.value == 0 || transfer.to == config_.id) return;
-  if (find_progress(transfer.to) == nullptr || !configuration().is_voter(transfer.to)) return;
+  if (find_progress(transfer.to) == nullptr || !configuration().is_voter(transfer.to) || is_drained(transfer.to))
+    return;
   transfer_target_ = transfer.to;
   transfer_elapsed_ = 0;
   check_transfer();
@@ -520,7 +522,8 @@ void Raft::on(PeerUnreachable& peer) {
 
 void Raft::on(LinkRefused& peer) {
   if (!is_refused(peer.node)) refused_.push_back(peer.node);
-  if (role_ == Role::kFollower && leader_ == peer.node && early_election_in_ == 0 && !disk_full_) {
+  if (role_ == Role::kFollower && leader_ == peer.node && early_election_in_ == 0 && !disk_full_ &&
+      !is_drained(config_.id)) {
     early_election_in_ = 1 + random_ticks(random_, config_.early_election_ticks);
   }
 }

@@ -65,6 +65,7 @@ class Raft {
   [[nodiscard]] std::size_t uncommitted_bytes() const { return uncommitted_bytes_; }
   [[nodiscard]] NodeId transfer_target() const { return transfer_target_; }  // 0: no transfer in progress
   [[nodiscard]] bool may_vote() const { return may_vote_; }
+  [[nodiscard]] bool is_drained(NodeId node) const;
   // Leading, and an entry of the own term is committed: reads are answered (thesis 6.4).
   [[nodiscard]] bool has_committed_in_term() const;
   // Nobody else can have been elected at `now_us`, by the promises of a quorum. Ask again when the reply is written
@@ -125,9 +126,12 @@ class Raft {
   void on(LogUnavailable& unavailable);
   void on(Bootstrap& bootstrap);
   void on(VotingRestored& restored);
+  void on(Drained& change);
   void tick_follower();
   void tick_leader();
   void hand_over_for_disk();
+  void hand_over_for_drain();
+  [[nodiscard]] bool declines_transfer();
   void become_follower(Term term, NodeId leader);
   void forget_leadership();
   void set_hard_state(HardState hard_state);
@@ -244,6 +248,10 @@ class Raft {
   bool disk_dirty_ = false;  // this step changed something that must go to disk
   bool hard_state_dirty_ = false;
   bool disk_full_ = false;
+  std::vector<NodeId> drained_;  // may include this node
+  // The present series of TimeoutNow messages to this node while it is drained.
+  std::uint64_t transfer_offers_begin_tick_ = 0;
+  std::uint64_t transfer_offers_end_tick_ = 0;
   bool restart_log_ = false;  // found at start: Restored::restart_log
 
   // Volatile state on all servers.
@@ -293,12 +301,12 @@ class Raft {
   std::uint32_t quorum_check_elapsed_ = 0;
   NodeId transfer_target_;
   std::uint32_t transfer_elapsed_ = 0;
-  bool timeout_now_sent_ = false;  // no lease any more in this term
-  std::uint64_t round_ = 0;        // newest round that was begun; every append carries it
+  bool timeout_now_sent_ = false;        // no lease any more in this term
+  std::uint64_t round_ = 0;              // newest round that was begun; every append carries it
   std::uint64_t heartbeat_round_ = 0;    // the round that the newest heartbeat began
   std::uint64_t heartbeat_answers_ = 0;  // how many members have answered that round
-  bool round_held_ = false;        // this step's input asked to wait for the next one
-  bool round_waits_ = false;       // it has not been sent to everybody yet
+  bool round_held_ = false;              // this step's input asked to wait for the next one
+  bool round_waits_ = false;             // it has not been sent to everybody yet
   bool overlap_reads_ = false;
   std::vector<WaitingRead> round_reads_;  // the reads whose rounds are in flight, oldest first
   // Leader: for the next round. Follower: not forwarded yet.

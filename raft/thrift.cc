@@ -16,7 +16,8 @@ void Raft::need_everybody() {
 
 // The voters whose logs are the furthest; among equals, those that answered the last heartbeat first, since they are
 // probably the nearest. All voters are needed during a joint configuration, while this node's disk lags so that a
-// quorum must do without it, and when too few are reachable.
+// quorum must do without it, and when too few are reachable. A drained voter is not chosen, because with the longest
+// log it would be the only one that can be elected.
 void Raft::choose_needed() {
   choose_again_at_ = LogIndex{};
   need_everybody();
@@ -27,7 +28,8 @@ void Raft::choose_needed() {
   for (Progress& progress : progress_) {
     if (!configuration().is_voter(progress.node)) continue;
     ++voters;
-    if (progress.state == ProgressState::kReplicate && progress.vouches && hears(progress.node)) {
+    if (progress.state == ProgressState::kReplicate && progress.vouches && hears(progress.node) &&
+        !is_drained(progress.node)) {
       able.push_back(&progress);
     }
   }

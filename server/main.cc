@@ -33,7 +33,8 @@
 #include "server/replica/disk/write_access.h"
 #include "server/replica/group/audit.h"
 #include "server/replica/group/replicated_log.h"
-#include "server/replica/settings.h"
+#include "server/replica/restart_status.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"
 #include "server/replica/version.h"
@@ -157,7 +158,9 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
   auto node = server.listen_to_proxy();
   if (!node.ok()) return node.error();
   options.node = std::move(node).value();
-  options.token = redraft::replica::local::proxy_token(settings.values().cluster_secret);
+  options.sign = [secret = settings.values().cluster_secret](std::string_view text) {
+    return redraft::replica::local::proxy_signature(secret, text);
+  };
   auto opened = redraft::proxy::ProxyPort::open(options, server.shared_settings());
   if (!opened.ok()) return opened;
   redraft::proxy::ProxyPort* const proxy = opened->get();
@@ -276,6 +279,17 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   return status;
 }
 
+// Carries out CLUSTER RECOVER once the node has released its data directory, and returns the exit status.
+int change_directory(const std::string& directory, int request) {
+  const std::unique_ptr<redraft::FileSystem> files = redraft::posix_file_system();
+  const Result<std::string> changed = request == redraft::replica::kRecoverStatus
+                                          ? redraft::tools::recover_own_directory(*files, directory)
+                                          : redraft::tools::set_data_aside(*files, directory);
+  if (!changed.ok()) return refuse(changed.error(), redraft::net::status_of_start(changed.error()));
+  say::warning("{}", *changed);
+  return static_cast<int>(ExitStatus::kRebuild);
+}
+
 }  // namespace
 
 // NOLINTNEXTLINE(bugprone-exception-escape): an uncaught exception is a bug, and should abort with a core dump.
@@ -303,7 +317,8 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "%s\n", settings.error().message.c_str());
     return static_cast<int>(ExitStatus::kConfiguration);
   }
-  const int status = serve(*settings, warnings);
+  int status = serve(*settings, warnings);
+  if (redraft::replica::is_recovery_status(status)) status = change_directory(settings->values().dir, status);
   const bool can_start_again = std::ranges::find(arguments, "-") == arguments.end();
   if (status == static_cast<int>(ExitStatus::kRebuild) && can_start_again) {
     // Restart with exec, which discards all in-memory state but keeps the pid, so a supervisor sees no exit.

@@ -1,11 +1,15 @@
 // The commands that share their work with the modes of redraft-server (server/tools).
 
+#include "server/admin/backups.h"
+
 #include <fmt/core.h>
 
 #include "server/admin/client.h"
 #include "server/admin/drill.h"
 #include "server/admin/handlers.h"
 #include "server/admin/read_progress.h"
+#include "server/admin/recover.h"
+#include "server/admin/restore_cluster.h"
 #include "server/net/disk_threads.h"
 #include "server/net/exit_status.h"
 #include "server/tools/backup_tool.h"
@@ -27,6 +31,11 @@ void add_lines(std::string_view name, const std::vector<std::string>& lines, Jso
   json.name(name).begin_array();
   for (const std::string& line : lines) json.text(line);
   json.end_array();
+}
+
+void add_restored_point(const tools::RestoreSummary& summary, Json& json) {
+  json.name("cluster_id").text(summary.cluster_id).name("index").number(summary.point.index.value);
+  json.name("time_ms").number(summary.point.clock_ms).name("committed").boolean(summary.point.certain);
 }
 
 // A transfer tolerates long pauses, so this checks first that the node answers within the time for a query.
@@ -106,8 +115,8 @@ Status export_data(const Arguments& arguments, Console& console) {
 Status import_data(const Arguments& arguments, Console& console) {
   const Result<Endpoint> node = answering_node(arguments);
   if (Status confirmed = node ? confirm_import(*node, console) : node.error(); !confirmed) return confirmed;
-  tools::Importer importer(
-      {arguments.list("FILE"), node->address, node->login, console.progress_bar("Importing"), node->change_timeout});
+  tools::Importer importer({arguments.list("FILE"), node->address, node->login, console.progress_bar("Importing"),
+                            node->change_timeout, arguments.has("--partial")});
   Status imported = importer.import();
   const tools::Importer::Counts counts = importer.counts();
   console.print(fmt::format("Imported {} keys and {} function libraries", counts.keys, counts.libraries));
@@ -118,33 +127,56 @@ Status import_data(const Arguments& arguments, Console& console) {
   return refusal(fmt::format("The import is incomplete: {} refused, {} skipped", counts.refused, counts.skipped));
 }
 
-Status restore_backup(const Arguments& arguments, Console& console) {
-  tools::RestoreOptions options;
-  options.source = arguments.text("SOURCE");
-  for (const std::string name : {"--dir", "--node-id", "--shard", "--to-index", "--to-time"}) {
+Result<tools::SourceOptions> source_options(const Arguments& arguments, std::string_view paths, Console& console) {
+  tools::SourceOptions options{arguments.list(paths)};
+  for (const std::string name : {"--to-index", "--to-time", "--cluster"}) {
     const Status set = arguments.has(name) ? options.set(name, arguments.text(name)) : Done{};
     if (!set) return console.usage_error(set.error().message);
   }
-  if (options.directory.empty()) return console.usage_error("--dir must not be empty");
-  const Result<tools::RestoreSummary> summary =
-      tools::restore(*with_read_progress(options.source, console.progress_bar("Restoring")), options);
-  if (!summary) return file_error({summary.error().code, "Restore failed: " + summary.error().message}, console);
-  console.print(summary->text);
+  return options;
+}
+
+Status restore_backup(const Arguments& arguments, Console& console) {
+  const Result<tools::SourceOptions> source = source_options(arguments, "SOURCE", console);
+  if (!source) return source.error();
+  if (arguments.has("--nodes")) return restore_cluster(arguments, *source, console);
+  if (!arguments.has("--dir")) return console.usage_error("--nodes or --dir is required");
+  tools::RestoreOptions options{*source, {}};
+  for (const std::string name : {"--dir", "--node-id", "--shard"}) {
+    const Status set = arguments.has(name) ? options.set(name, arguments.text(name)) : Done{};
+    if (!set) return console.usage_error(set.error().message);
+  }
+  if (options.to.directory.empty()) return console.usage_error("--dir must not be empty");
+  const Result<tools::OfflineRestore> result =
+      tools::restore(*with_read_progress(source->paths.front(), console.progress_bar("Restoring")), options);
+  if (!result) return file_error({result.error().code, "Restore failed: " + result.error().message}, console);
+  for (const std::string& warning : result->warnings) console.note("Warning: " + warning);
+  for (const std::string& line : result->lines) console.print(line);
   Json& json = console.json();
-  json.name("cluster_id").text(summary->cluster_id).name("index").number(summary->point.index.value);
-  json.name("time_ms").number(summary->point.clock_ms).name("committed").boolean(summary->point.certain);
-  add_lines("warnings", summary->point.warnings, json);
+  if (result->groups.size() == 1) add_restored_point(result->groups.front().summary, json);
+  json.name("shards").begin_array();
+  for (const auto& [shard, directory, summary] : result->groups) {
+    if (shard == 0) continue;
+    json.begin_object().name("shard").number(std::uint64_t{shard}).name("directory").text(directory);
+    add_restored_point(summary, json);
+    json.end_object();
+  }
+  json.end_array();
+  add_lines("plan", result->lines, json);
+  add_lines("warnings", result->warnings, json);
   return Done{};
 }
 
 Status verify_backup(const Arguments& arguments, Console& console) {
-  const std::string path = arguments.text("PATH");
+  const Result<tools::SourceOptions> options = source_options(arguments, "PATH", console);
+  if (!options) return options.error();
+  const std::string& path = options->paths.front();
   const std::unique_ptr<FileSystem> files = with_read_progress(path, console.progress_bar("Verifying"));
-  if (!files->exists(path)) return file_error({ErrorCode::kNotFound, path + ": no such file or directory"}, console);
   if (arguments.has("--restore") && files->exists(path + "/wal")) {
     return console.usage_error("--restore needs a backup or an archive, but this is a node's data directory");
   }
-  Result<tools::CheckReport> report = tools::check_path(*files, path);
+  std::unique_ptr<tools::RestoreSource> source;
+  Result<tools::CheckReport> report = tools::check_paths(*files, *options, source);
   if (!report && report.error().code == ErrorCode::kCorrupt) report = tools::CheckReport{{}, {report.error().message}};
   if (!report) return file_error(report.error(), console);
   for (const std::string& line : tools::lines_of(*report)) console.print(line);
@@ -154,10 +186,12 @@ Status verify_backup(const Arguments& arguments, Console& console) {
     console.set_exit_status(static_cast<int>(net::ExitStatus::kDirectoryCorrupt));
     return Done{};
   }
-  return arguments.has("--restore") ? run_drill(path, console) : Done{};
+  if (!arguments.has("--restore")) return Done{};
+  return source != nullptr ? run_drill(*source, console) : refusal("--restore needs a backup or an archive");
 }
 
 Status recover_cluster(const Arguments& arguments, Console& console) {
+  if (!arguments.has("DIR")) return recover_running_group(arguments, console);
   const std::unique_ptr<FileSystem> files = posix_file_system();
   tools::Survivors survivors{arguments.list("DIR")};
   if (const Status compared = survivors.compare(*files, [&](std::string_view line) { console.print(line); });
@@ -186,9 +220,11 @@ Status recover_cluster(const Arguments& arguments, Console& console) {
       "that were never acknowledged may appear.",
       best));
   if (!confirmed) return confirmed;
-  const Result<std::string> recovered = survivors.recover(*files);
+  const Result<std::string> recovered = survivors.recover(*files, !arguments.has("--detached"));
   if (!recovered) return file_error(recovered.error(), console);
   console.print(*recovered);
+  console.note(fmt::format("Start this node, and the others with empty data directories. A shard {}",
+                           arguments.has("--detached") ? "stays detached" : "then reattaches itself"));
   return Done{};
 }
 

@@ -135,6 +135,8 @@ Result<KeyPair> load_authority(const std::string& stem) {
       X509_check_private_key(pair.certificate.get(), pair.key.get()) != 1) {
     return refusal(fmt::format("Cannot use the CA in {0}.crt and {0}.key: {1}", stem, net::tls::last_error()));
   }
+  if (X509_check_ca(pair.certificate.get()) == 0)
+    return refusal(fmt::format("{}.crt is not the certificate of a CA", stem));
   if (X509_cmp_current_time(X509_get0_notAfter(pair.certificate.get())) > 0) return pair;
   return refusal(fmt::format("The CA in {}.crt has expired", stem));
 }
@@ -147,13 +149,16 @@ Status create_certificates(const Arguments& arguments, Console& console) {
   const auto exists = [&](const std::string& name) {
     return files->exists(directory + "/" + name + ".key") || files->exists(directory + "/" + name + ".crt");
   };
-  const auto days = static_cast<int>(arguments.number("--days", 365));
+  auto days = static_cast<int>(arguments.number("--days", 365));
   if (days == 0) return console.usage_error("--days must be at least 1");
   std::vector<Subject> subjects;
   std::string replaced_names;
   for (const std::string& text : arguments.list("NAME")) {
     const Result<Subject> subject = Subject::parse(text);
     if (!subject) return console.usage_error(subject.error().message);
+    if (std::ranges::count(subjects, subject->name, &Subject::name) != 0) {
+      return console.usage_error(fmt::format("Two certificates would be written to {}.crt", subject->name));
+    }
     if (exists(subject->name)) replaced_names += " " + subject->name;
     subjects.push_back(*subject);
   }
@@ -166,6 +171,16 @@ Status create_certificates(const Arguments& arguments, Console& console) {
   const Result<KeyPair> authority = has_authority ? load_authority(directory + "/ca")
                                                   : issue({"redraft CA", {}}, std::max(days, kAuthorityDays), nullptr);
   if (!authority) return authority.error();
+  // A certificate is useless once its CA has expired.
+  int days_left = 0;
+  int seconds_left = 0;
+  if (ASN1_TIME_diff(&days_left, &seconds_left, nullptr, X509_get0_notAfter(authority->certificate.get())) == 1 &&
+      days > days_left + 1) {
+    const std::string reason = fmt::format("The CA in {}/ca.crt expires within {} days", directory, days_left + 1);
+    if (arguments.has("--days")) return refusal(reason + ". Nothing was created. Lower --days, or create a new CA");
+    console.note(fmt::format("Warning: {}, and so do the new certificates", reason));
+    days = days_left + 1;
+  }
   Json& json = console.json().name("files").begin_array();
   const auto create = [&](const std::string& name, const Result<KeyPair>& pair) {
     const std::string stem = directory + "/" + name;

@@ -24,6 +24,13 @@ Result<http::Info> ask_info(const Endpoint& endpoint) {
   return info;
 }
 
+bool finds_drain_mark(const Node& node) {
+  if (node.info.find("raft_drained") != nullptr) return false;
+  Result<Client> client = Client::open(node.endpoint);
+  const Result<std::string> value = client ? client->setting(kDrainMarkDirective) : client.error();
+  return value && *value == drain_mark(node.info);  // a user without CONFIG can still run `status`
+}
+
 Node ask_member(const http::Member& member, Endpoint endpoint) {
   Node node{.member = member, .endpoint = std::move(endpoint), .info = {}, .error = {}};
   const Result<redis_link::ServerAddress> address = redis_link::ServerAddress::parse(member.address);
@@ -36,6 +43,7 @@ Node ask_member(const http::Member& member, Endpoint endpoint) {
     node.error = fmt::format("node {} answers at {}", info->text("raft_node_id"), member.address);
   } else {
     node.info = std::move(*info);
+    node.has_drain_mark = finds_drain_mark(node);
   }
   return node;
 }
@@ -50,8 +58,14 @@ bool is_transient(const Error& error) {
 
 bool Node::is_healthy() const {
   const bool is_impaired = info.number("raft_repairing") != 0 || info.number("raft_halted") != 0 ||
-                           info.number("raft_stopping") != 0 || info.number("raft_disk_stalled") != 0;
-  return member.up && (answered() || is_behind_proxy) && !is_impaired;
+                           info.number("raft_stopping") != 0 || info.number("raft_disk_stalled") != 0 ||
+                           info.text("raft_writes_refused") == "disk-full";
+  const bool works = answered() ? !is_impaired : is_behind_proxy && !member.impaired;
+  return member.up && works && !is_drained();
+}
+
+bool Node::is_drained() const {
+  return answered() ? info.number("raft_drained") != 0 || has_drain_mark : member.drained;
 }
 
 std::string Node::version() const {
@@ -64,7 +78,7 @@ std::string Node::commit() const {
 }
 
 int Node::level() const {
-  return static_cast<int>(answered() ? std::max(1.0, info.number("raft_level")) : member.figure("level"));
+  return static_cast<int>(answered() ? std::max(1.0, info.number("raft_level")) : member.level);
 }
 
 Result<Cluster> Cluster::open(const Arguments& arguments) {
@@ -98,7 +112,19 @@ Status Cluster::ask_any_node() {
   }
   if (!info) return info.error();
   view_ = std::move(*info);
+  // From now on, every connection must reach a member of this group.
+  if (const auto found = identity(); found->known()) {
+    first_.login.cluster = found;
+    first_.login.shard = tools::ClusterIdentity::kSameGroup;
+    endpoint_.login = first_.login;
+  }
   return Done{};
+}
+
+std::shared_ptr<const tools::ClusterIdentity> Cluster::identity() const {
+  std::string text = "\n";
+  for (const http::Info::Field& field : view_.fields()) text += field.name + ":" + field.value + "\r\n";
+  return std::make_shared<const tools::ClusterIdentity>(text);
 }
 
 void Cluster::ask_members() {
@@ -113,7 +139,9 @@ void Cluster::ask_members() {
     Node& node = nodes_.emplace_back(answers[nodes_.size()].get());
     node.member = member;
     // The advertised address may be unreachable from here, for example behind a forwarded port.
-    if (member.self && !node.answered()) node = {.member = member, .endpoint = endpoint_, .info = view_, .error = {}};
+    if (!member.self || node.answered()) continue;
+    node = {.member = member, .endpoint = endpoint_, .info = view_, .error = {}};
+    node.has_drain_mark = finds_drain_mark(node);
   }
 }
 
@@ -132,6 +160,11 @@ Status Cluster::survey() {
   view_ = best->info;
   ask_members();
   return Done{};
+}
+
+bool Cluster::is_outside() const {
+  const std::string_view state = view_.text("raft_shard_state");
+  return view_.number("raft_fenced") != 0 || state == "left" || state == "detached";
 }
 
 const Node* Cluster::leader() const {

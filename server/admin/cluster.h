@@ -18,10 +18,13 @@ struct Node {
   http::Info info;               // empty if the node did not answer
   std::string error;             // why it did not answer
   bool is_behind_proxy = false;  // its address leads to the leader, because of `redirect-mode proxy`
+  bool has_drain_mark = false;   // see kDrainMarkDirective
 
   [[nodiscard]] bool answered() const { return !info.empty(); }
-  // Returns whether the node takes part in the cluster, as far as the leader and this program can tell.
+  // Returns whether the node takes part in the cluster and is not drained, as far as the leader and this program can
+  // tell.
   [[nodiscard]] bool is_healthy() const;
+  [[nodiscard]] bool is_drained() const;
   // Returns the release, which 0.2.0 itself misreports. Empty if unknown.
   [[nodiscard]] std::string version() const;
   [[nodiscard]] std::string commit() const;
@@ -29,6 +32,13 @@ struct Node {
   [[nodiscard]] int level() const;
   [[nodiscard]] std::string name() const { return "node " + member.id; }
 };
+
+// Releases before 0.4.0 have no CLUSTER DRAIN. This program marks such a node in a directive that has no effect. The
+// mark has the node's run id, so it ends with the process even after CONFIG REWRITE.
+inline constexpr std::string_view kDrainMarkDirective = "proc-title-template";
+[[nodiscard]] inline std::string drain_mark(const http::Info& info) {
+  return "drained-" + std::string(info.text("run_id"));
+}
 
 // A running cluster, or one shard of it, found through any of its nodes.
 class Cluster {
@@ -45,7 +55,11 @@ class Cluster {
   [[nodiscard]] const http::Info& view() const { return view_; }
   // Returns the node from which `view` comes.
   [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
+  // Returns the groups of the cluster according to `view`.
+  [[nodiscard]] std::shared_ptr<const tools::ClusterIdentity> identity() const;
   [[nodiscard]] bool first_is_removed() const { return first_is_removed_; }
+  // Returns whether this group was a shard, but is detached or fenced or has left. It does not speak for the others.
+  [[nodiscard]] bool is_outside() const;
   // Returns null if no leader is known.
   [[nodiscard]] const Node* leader() const;
   // Finds a member by its id or its address.

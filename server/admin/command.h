@@ -17,7 +17,7 @@ inline constexpr int kUsageStatus = 64;
 
 // An option or a positional argument.
 struct Parameter {
-  enum class Kind : std::uint8_t { kOptional, kRequired, kOneOrMore, kNumber };
+  enum class Kind : std::uint8_t { kOptional, kRequired, kOneOrMore, kZeroOrMore, kNumber };
 
   std::string_view names;  // "FILE" for a positional argument; "--rate" or "-p,--port" for an option
   std::string_view value;  // the placeholder of an option's value; empty for a flag

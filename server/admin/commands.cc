@@ -11,9 +11,14 @@ constexpr Parameter kShard{
     "--shard", "NUMBER",
     "The shard. The default is that of a node that is named by its address, or else that of the node that is asked.",
     kNumber};
+constexpr Parameter kArchivedCluster{"--cluster", "ID", "The cluster to choose if the archives belong to several."};
 constexpr Parameter kOutput{"FILE", {}, "The file to write, or - for standard output.", kRequired};
 constexpr Parameter kAllowStale{"--allow-stale", {}, "Accept data that the node cannot confirm to be up to date."};
 constexpr Parameter kSingleShard{"--single-shard", {}, "With several shards, take only the shard of this node."};
+constexpr Parameter kRestoredUser{"--restored-user", "NAME", "The ACL user for --restored-pass."};
+constexpr Parameter kRestoredPassword{
+    "--restored-pass", "PASSWORD",
+    "The password in the restored data, if the waiting nodes have another. The default is REDRAFT_RESTORED_AUTH."};
 
 }  // namespace
 
@@ -46,93 +51,135 @@ std::span<const Command> all_commands() {
   static const std::vector<Command> commands{
       {"status",
        "Show the nodes, what is wrong, and what to do",
-       "Queries every node of every shard. The exit status is 0 if the cluster is healthy, 1 if it is degraded but "
-       "serves clients, "
-       "and 2 if it or some of its slots are unavailable, or it cannot be queried.",
+       "Queries every node of every shard. The exit status is 0 if the cluster is healthy: all slots are served, each "
+       "shard answers a linearizable read, all members are up, linked and fit to vote, none is drained, and there is "
+       "no warning. It is 1 if the cluster is degraded but serves clients. It is 2 if the cluster or some of its slots "
+       "are unavailable, if it cannot be queried, or if the node is in a group that is detached or has left. A group "
+       "of one or two voters can be healthy, so the output also says how many voters may fail.",
        {},
        "-h 10.0.0.1 status",
        show_status},
+      {"bootstrap",
+       "Make new groups that wait with 'bootstrap no' an empty cluster",
+       "Leaves groups that have a cluster as they are, and waits until all groups are complete. Refuses a group at the "
+       "address of a lost shard, and one that a restore has not finished.",
+       {{"--nodes", "LIST", "HOST:PORT of a node of each group, separated by commas. The default is the node of -h."},
+        {"--new-shards",
+         {},
+         "Bootstrap only groups that a running cluster among --nodes does not know, and let all others wait."}},
+       "bootstrap --nodes 10.0.0.1:6379",
+       bootstrap_groups},
       {"member list",
        "List the members",
-       "Shows the id, address and role of each member.",
+       "Shows the id, address and role of each member. Without a leader it warns, and shows what one node knows.",
        {kShard},
        "member list",
        list_members},
       {"member add",
        "Add a node that was started with --join wait",
-       "Waits until the node has caught up and votes. Raise --timeout if the cluster has much data.",
+       "Asks the node for its peer port, and refuses a node of another group. The exit status is 0 once the node has "
+       "caught up and votes. Raise --timeout if the cluster has much data.",
        {{"ADDRESS", {}, "The new node's HOST:PORT, or HOST:PORT@PEER-PORT.", kRequired}, kShard},
        "member add 10.0.0.4:6379",
        add_member},
       {"member remove",
        "Remove members for good",
-       "Transfers leadership first if necessary. A removed node can only join again with an empty data directory.",
+       "Refuses unless the healthy voters are a quorum afterwards, and transfers leadership first if necessary. The "
+       "exit status is 0 once the change is committed. A removed node can only join again with an empty data "
+       "directory.",
        {kNodes, kForce, kShard},
        "member remove 4",
        remove_members},
       {"member promote",
        "Make learners voters",
-       "A learner must have caught up.",
+       "A learner must have caught up. The exit status is 0 once the change is committed.",
        {kNodes, kForce, kShard},
        "member promote 4",
        promote_members},
       {"member demote",
        "Make voters learners",
-       "A learner replicates the data, but neither votes nor leads.",
+       "A learner replicates the data, but neither votes nor leads. Refuses unless the healthy voters are "
+       "a quorum afterwards. The exit status is 0 once the change is committed.",
        {kNodes, kForce, kShard},
        "member demote 4",
        demote_members},
       {"leader transfer",
        "Transfer leadership to another node",
-       "No write fails or is lost.",
+       "No write fails or is lost. The exit status is 0 once the node leads. It must be a healthy voter that is not "
+       "drained. With shards, leader-spread may move the leadership again.",
        {{"NODE", {}, "The new leader's id or HOST:PORT. The default is the most suitable follower."}, kShard},
        "leader transfer 2",
        transfer_leader},
       {"drain",
        "Prepare a node for being stopped",
-       "Waits until the other voters are a quorum that has caught up, and moves leadership away from the node. Sets "
-       "the node's leader-priority to 0, and with shards its leader-spread to no, until it restarts.",
+       "The exit status is 0 only if another node leads, and the other healthy voters have caught up, are a quorum and "
+       "satisfy min-replicas-to-write. Until it restarts, the node is not ready, gets no leadership transfer, and does "
+       "not count as healthy, so a drain that needs it is refused. It leads only while no other node can. Its "
+       "leader-priority becomes 0, and with shards its leader-spread becomes no.",
        {{"NODE", {}, "The node's id or HOST:PORT.", kRequired}, kShard},
        "drain 1",
        drain_node},
       {"shard list",
        "List the shards",
-       "Shows the leader, slots, keys and size of each shard, the slots that are moving, and the locks.",
+       "Shows the leader, slots, keys and size of each shard, the slots that are moving, and the locks. "
+       "It warns of a shard without a leader, but only status judges the health.",
        {},
        "shard list",
        list_shards},
       {"shard check",
        "Report what the present traffic would lose with shards",
        "Watches all nodes with MONITOR, which slows busy nodes, and changes nothing. The exit status is 1 if a command "
-       "or a setting would not work with several shards.",
+       "or a setting would not work with several shards, or if a running node cannot be watched. It says nothing about "
+       "commands that were not sent in that time.",
        {{"--seconds", "SECONDS", "How long to watch. The default is 60.", kNumber}},
        "shard check --seconds 600",
        check_sharding},
       {"shard add",
        "Add a group that was started with --initial-slots none",
-       "The new shard takes over the cluster's users and settings. It has no slots until the next rebalance.",
+       "Asks the node for its peer port. The exit status is 0 once all shards that have a leader list the new one. It "
+       "takes over the cluster's users and settings, and has no slots until the next rebalance.",
        {{"ADDRESS", {}, "HOST:PORT or HOST:PORT@PEER-PORT of any node of the new group.", kRequired}},
        "shard add 10.0.0.4:6379",
        add_shard},
       {"shard rebalance",
        "Move slots until each shard has its share",
-       "Waits for the moves, and gives up if no slot moves within --timeout. The moves continue if the command ends "
+       "First assigns the slots that no shard owns. Waits for the moves, and gives up if no slot moves within "
+       "--timeout. The moves continue if the command ends "
        "early. Run it again to keep waiting.",
        {{"--weight", "LIST", "SHARD=WEIGHT, separated by commas. Weights default to 1, and are not remembered."}},
        "shard rebalance --weight 3=2",
        rebalance_shards},
       {"shard remove",
        "Move a shard's slots away and remove it",
-       "If the shard has slots, all other shards end up with equal shares. Run the command again to continue after an "
+       "If the shard has slots, all other shards end up with equal shares. The exit status is 0 once the shard "
+       "has left the map. Run the command again to continue after an "
        "interruption.",
        {{"SHARD", {}, "The shard's number.", kRequired},
         {"--force", {}, "Give up a shard that is lost for good. Its keys are lost, and its slots become unassigned."}},
        "shard remove 3",
        remove_shard},
+      {"shard restore",
+       "Bring a lost shard back into the running cluster",
+       "The shard gets its state in SOURCE, for the slots that it still owns. The other shards keep their keys. With "
+       "--nodes, waits until the cluster is healthy, and needs space for the shard in TMPDIR. Run the command again to "
+       "continue after an interruption. -h and -p name a node of another shard.",
+       {{"SHARD", {}, "The lost shard's number.", kRequired},
+        {"SOURCE", {}, "A backup, - for a backup on standard input, or directories with archives.", kOneOrMore},
+        {"--nodes", "LIST", "HOST:PORT of a node of the group that waits with empty directories and 'bootstrap no'."},
+        kRestoredUser,
+        kRestoredPassword,
+        {"--dir", "DIR", "Instead of --nodes: the data directory to create for the shard's first node."},
+        {"--node-id", "ID", "The id of that node. The default is 1.", kNumber},
+        {"--to-index", "INDEX", "Restore an archive to the state after this entry of the shard's log."},
+        {"--to-time", "TIME", "Restore an archive to this time: RFC 3339 with a zone, or milliseconds since 1970."},
+        kArchivedCluster},
+       "-h 10.0.0.1 shard restore 2 /mnt/backup/monday --nodes 10.0.0.4:6379",
+       restore_shard},
       {"backup",
        "Back up a running cluster",
        "The backup has every write that was acknowledged before it began. FILE is replaced only by a complete and "
-       "verified backup. With several shards, FILE is a directory.",
+       "verified backup. With several shards, FILE gets all of them, and is a directory with a file for each if it is "
+       "one already, or if it is new and its name has no extension.",
        {kOutput,
         {"--rate", "MB", "Megabytes per second. The default is 100, and 0 means no limit.", kNumber},
         kAllowStale,
@@ -141,19 +188,28 @@ std::span<const Command> all_commands() {
        take_backup},
       {"restore",
        "Restore a backup or an archive as a new cluster",
-       "Creates the data directory of the new cluster's first node.",
-       {{"SOURCE", {}, "A backup, an archive, or - for a backup on standard input.", kRequired},
-        {"--dir", "DIR", "The data directory to create.", kRequired},
-        {"--shard", "N", "The shard to restore from a backup of several shards."},
-        {"--to-index", "INDEX", "Restore an archive to the state after this log entry."},
+       "With --nodes, sends the data to nodes that were started with empty directories and 'bootstrap no', and waits "
+       "until the cluster is healthy. That needs space for the data in TMPDIR. Run the command again to continue after "
+       "an interruption. With --dir, creates the data directory of the new cluster's first node.",
+       {{"SOURCE", {}, "A backup, - for a backup on standard input, or the archives of all shards.", kOneOrMore},
+        {"--nodes", "LIST", "HOST:PORT of a node of each group, separated by commas, in the order of the shards."},
+        kRestoredUser,
+        kRestoredPassword,
+        {"--dir", "DIR", "The data directory to create."},
+        {"--shard", "N", "Restore only this shard into DIR. Without it, each shard gets DIR/shard-N."},
+        kArchivedCluster,
+        {"--to-index", "INDEX", "Restore archives to the state after this log entry; with shards, SHARD:INDEX."},
         {"--to-time", "TIME", "Restore an archive to this time: RFC 3339 with a zone, or milliseconds since 1970."},
         {"--node-id", "ID", "The id of the restored node. The default is 1."}},
-       "restore /mnt/backup/monday --dir /var/lib/redraft",
+       "restore /mnt/backup/monday --nodes 10.0.0.1:6379",
        restore_backup},
       {"verify",
        "Verify a backup, an archive or a stopped node's directory",
-       "Reads all data and changes nothing. The exit status is 4 if something is corrupt or missing.",
-       {{"PATH", {}, "What to verify.", kRequired},
+       "Reads all data and changes nothing. The exit status is 4 if something is corrupt or missing, or if the "
+       "archives "
+       "of several shards cannot restore the cluster's newest state.",
+       {{"PATH", {}, "What to verify: - for standard input, and several paths for archives.", kOneOrMore},
+        kArchivedCluster,
         {"--restore",
          {},
          "Also restore the backup or archive into TMPDIR, load it on loopback, count the keys, and clean up."}},
@@ -161,7 +217,8 @@ std::span<const Command> all_commands() {
        verify_backup},
       {"export",
        "Write the data as an RDB file for Redis or Valkey",
-       "FILE is replaced only by a complete and verified file.",
+       "FILE is replaced only by a complete and verified file. Complete means that it has all shards, unless "
+       "--single-shard is given, and every write that was acknowledged before, unless --allow-stale is given.",
        {kOutput,
         {"--for", "SERVER", "valkey or redis-7.0, for hash fields with TTLs. The default suits Redis 7.4."},
         kAllowStale,
@@ -170,27 +227,34 @@ std::span<const Command> all_commands() {
        export_data},
       {"import",
        "Load an RDB or append-only file into a running cluster",
-       "Replaces keys that already exist. The exit status is 0 only if nothing was left out.",
+       "Replaces keys that already exist. The exit status is 0 only if nothing was left out: no key was skipped, "
+       "refused or evicted. The dumps of a Redis Cluster are refused before anything is changed if one is missing, or "
+       "if two differing ones are of the same master.",
        {{"FILE",
          {},
          "An RDB file, an append-only file or its directory, optionally compressed with gzip. For a Redis Cluster, one "
          "for each master.",
-         kOneOrMore}},
+         kOneOrMore},
+        {"--partial", {}, "Import the files even if they are not those of a whole Redis Cluster."}},
        "import dump.rdb",
        import_data},
       {"recover",
-       "Make a new cluster from a survivor after quorum is lost for good",
-       "Compares the data directories of stopped nodes, and makes the first one a single-node cluster. Writes that "
-       "only the lost nodes had are lost.",
-       {{"DIR", {}, "The surviving data directories. The first must have the most recent log.", kOneOrMore},
-        {"--dry-run", {}, "Only compare the directories."}},
-       "recover /var/lib/redraft",
+       "Rebuild a group from a survivor after quorum is lost for good",
+       "Makes the survivor with the most recent log a new group, which the other nodes join with empty data "
+       "directories. A shard is reattached. Writes that only the lost nodes had are lost. Without DIR, the survivors "
+       "are running, and the command waits until the group is full and healthy. Run it again to keep waiting.",
+       {{"DIR", {}, "The data directories of stopped survivors. The first must have the most recent log.", kZeroOrMore},
+        {"--detached", {}, "With DIR: keep a shard apart from the other shards, as for a test."},
+        {"--dry-run", {}, "Only compare the survivors."}},
+       "-h 10.0.0.1 recover",
        recover_cluster},
       {"log",
        "Search the commands in an archive or a stopped node's directory",
        "Each line has the log index and the time, which restore accepts. Long arguments are shortened, and passwords "
-       "are hidden.",
-       {{"PATH", {}, "The archive or the data directory.", kRequired},
+       "are hidden. The exit status is 4 if entries are corrupt or missing. A note says if the log's beginning was "
+       "deleted.",
+       {{"PATH", {}, "The archive, the archives of all shards, or the data directory.", kRequired},
+        kArchivedCluster,
         {"--from", "TIME", "Only from this time on: RFC 3339 with a zone, or milliseconds since 1970."},
         {"--to", "TIME", "Only up to this time."},
         {"--key", "PATTERN", "Only commands that name a matching key, or may remove any, as FLUSHALL does."},
@@ -200,7 +264,8 @@ std::span<const Command> all_commands() {
       {"migrate",
        "Move the data of a running Redis into an empty cluster",
        "Replicates the Redis, fences it so that it refuses writes, compares the data, and makes the cluster writable. "
-       "If anything was left out or differs, the Redis stays writable. Run the command again to continue.",
+       "If anything was left out or differs, or the data exceed maxmemory, the Redis stays writable. Run the command "
+       "again to continue. ACL users are not copied, and a node of a Redis Cluster is refused.",
        {{"REDIS",
          {},
          "HOST:PORT or a URL that the nodes can reach too. REDRAFT_SOURCE_AUTH may hold the password.",
@@ -211,27 +276,31 @@ std::span<const Command> all_commands() {
        migrate},
       {"upgrade status",
        "Show the release and feature level of each node",
-       "Says which nodes are old.",
+       "Says which nodes are old. The upgrade is complete if every node answers, all run the same release, that "
+       "release is not older than this tool, and every shard has a leader and the release's feature level. The exit "
+       "status is 0 also if it is not.",
        {},
        "upgrade status",
        show_upgrade},
       {"upgrade finalize",
        "Raise the cluster's feature level",
-       "Lifts feature-level-max on all nodes of all shards, once all run the same release. After that, a downgrade is "
-       "no longer "
-       "possible in place.",
+       "Lifts feature-level-max on all nodes of all shards, once all answer and run the same release. The exit status "
+       "is 0 once every shard has the new level. After that, a downgrade is no longer possible in place.",
        {},
        "upgrade finalize",
        finalize_upgrade},
       {"config check",
        "Validate a configuration file without starting a node",
-       "Also reads the files that it names: included files, the ACL file and certificates.",
+       "Also reads the files that it names: included files, the ACL file and certificates. Valid means that a node "
+       "accepts the directives. Addresses and directories that this machine lacks are warnings. The data directory, "
+       "permissions and ports that are in use are not checked.",
        {{"FILE", {}, "The configuration file.", kRequired}},
        "config check /etc/redraft/redraft.conf",
        check_configuration},
       {"cert create",
        "Create a CA and certificates for nodes and clients",
-       "Writes NAME.crt and NAME.key, signed by ca.key in the same directory. Creates that CA if it does not exist.",
+       "Writes NAME.crt and NAME.key, signed by ca.key in the same directory. Creates that CA if it does not exist. "
+       "No certificate is valid for longer than its CA.",
        {{"NAME", {}, "A name, followed by further host names and IP addresses with commas between them.", kOneOrMore},
         {"--dir", "DIR", "Where the files go. The default is the current directory."},
         {"--days", "DAYS", "How long the certificates are valid. The default is 365.", kNumber}},
@@ -240,7 +309,8 @@ std::span<const Command> all_commands() {
       {"report",
        "Collect facts for a bug report",
        "Writes the status, INFO, settings, latencies and slow commands of every node to a text file. The file has no "
-       "keys, values or passwords, but it has addresses and paths.",
+       "keys, values or passwords, but it has addresses and paths. The exit status is 0 once it is written; warnings "
+       "name the parts that could not be queried.",
        {{"FILE", {}, "The file to write, or - for standard output. The default is redraft-report.txt."}},
        "report",
        write_report},

@@ -1,4 +1,5 @@
 #include <fmt/core.h>
+#include <sys/un.h>
 
 #include <chrono>
 #include <filesystem>
@@ -9,20 +10,47 @@
 #include "server/net/listen_address.h"
 #include "server/net/tls/directives.h"
 #include "server/replica/clients/command_names.h"
-#include "server/replica/settings.h"
+#include "server/replica/peer_port.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/state/own_users.h"
 
 namespace redraft::admin {
 namespace {
 
 Status check_ports(const replica::Settings& settings) {
+  const replica::Values& values = settings.values();
   std::map<std::string, std::string_view> directives;  // by port
   for (const std::string_view name : {"port", "tls-port", "proxy-port", "tls-proxy-port", "peer-port", "http-port"}) {
     const std::string& port = *settings.find(name);
     if (port == "0" || directives.emplace(port, name).second) continue;
     return refusal(fmt::format("{} and {} are both {}", directives[port], name, port));
   }
-  return Done{};
+  if (values.peer_port != 0 || values.main_port() == 0) return Done{};
+  const bool needs_peers = values.initial_cluster.size() > 1 || !values.join.empty() || !values.meet.empty();
+  const unsigned peer_port = values.main_port() + 10000U;
+  if (needs_peers && peer_port > 65535) return refusal("peer-port must be given, since port + 10000 is above 65535");
+  const auto taken = directives.find(std::to_string(peer_port));
+  // A single node does without its peer port if that is taken, but opens it before the HTTP and proxy ports.
+  const bool opens = needs_peers || !replica::peer_bind_addresses(settings).empty();
+  if (taken == directives.end() || !opens || (!needs_peers && taken->second == "tls-port")) return Done{};
+  return refusal(fmt::format("{} and the peer port (port + 10000) are both {}", taken->second, peer_port));
+}
+
+Status check_sockets(const replica::Settings& settings, std::vector<std::string>& warnings) {
+  for (const std::string_view name : {"unixsocket", "proxy-unixsocket"}) {
+    const std::filesystem::path path = *settings.find(name);
+    if (path.native().size() >= sizeof(sockaddr_un::sun_path))
+      return refusal(fmt::format("The path of {} is too long", name));
+    std::error_code error;
+    if (!path.has_parent_path() || path.parent_path() == settings.values().dir ||
+        std::filesystem::is_directory(path.parent_path(), error))
+      continue;
+    warnings.push_back(
+        fmt::format("This machine does not have {}, the directory of {}", path.parent_path().native(), name));
+  }
+  const std::string& path = settings.values().unix_socket;
+  if (path.empty() || path != *settings.find("proxy-unixsocket")) return Done{};
+  return refusal("unixsocket and proxy-unixsocket are both " + path);
 }
 
 // An address that this machine lacks is only a warning, because the file may be meant for another machine.
@@ -60,6 +88,7 @@ Status check_settings(replica::Settings& settings, std::vector<std::string>& war
   }
   if (Status ports = check_ports(settings); !ports) return ports;
   if (Status addresses = check_addresses(settings, warnings); !addresses) return addresses;
+  if (Status sockets = check_sockets(settings, warnings); !sockets) return sockets;
   check_paths(values, warnings);
   if (Status users = replica::read_own_users(values); !users) return users;
   if (const auto names = replica::CommandNames::of(values.renamed_commands); !names) return names.error();
@@ -85,7 +114,8 @@ Status check_configuration(const Arguments& arguments, Console& console) {
     console.json().text(warning);
   }
   console.json().end_array();
-  if (valid) console.print(fmt::format("{} is valid", files.front()));
+  if (valid)
+    console.print(fmt::format("{} is valid{}", files.front(), warnings.empty() ? "" : ", but see the warnings"));
   return valid;
 }
 

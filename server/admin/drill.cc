@@ -20,13 +20,10 @@
 #include "base/unique_fd.h"
 #include "server/admin/command.h"
 #include "server/admin/interruption.h"
-#include "server/admin/read_progress.h"
 #include "server/http/info.h"
 #include "server/http/units.h"
 #include "server/redis_link/blocking_client.h"
-#include "server/replica/settings_file.h"
-#include "server/tools/backup_manifest.h"
-#include "server/tools/restore_tool.h"
+#include "server/replica/settings/settings_file.h"
 
 namespace redraft::admin {
 namespace {
@@ -142,20 +139,7 @@ void report_keys(const KeyCounts& counts, std::string_view subject, Console& con
   console.print(fmt::format("{} {}", subject, http::count_text(static_cast<double>(total), "key", "keys")));
 }
 
-// `shard` is 0 unless the source is a backup of several shards.
-Status count_restored_keys(const std::string& source, std::uint32_t shard, const std::string& directory,
-                           KeyCounts& counts, Console& console) {
-  tools::RestoreOptions options;
-  options.source = source;
-  options.directory = directory + "/data";
-  options.shard = shard;
-  const std::string input = shard == 0 ? source : tools::BackupManifest::shard_path(source, shard);
-  const Result<tools::RestoreSummary> restored =
-      tools::restore(*with_read_progress(input, console.progress_bar("Restoring")), options);
-  if (!restored) return Error{restored.error().code, "Restore failed: " + restored.error().message};
-  if (shard == 0) {
-    console.json().name("index").number(restored->point.index.value).name("time_ms").number(restored->point.clock_ms);
-  }
+Status count_restored_keys(const std::string& directory, KeyCounts& counts, Console& console) {
   console.progress_bar("Loading")(0, 0);
   DrillNode node(directory);
   Status loaded = node.start();
@@ -165,30 +149,30 @@ Status count_restored_keys(const std::string& source, std::uint32_t shard, const
 }
 
 // Several shards are loaded one after the other, so that the machine needs memory and disk space for only one.
-Status restore_and_count(const std::string& source, const std::string& directory, Console& console) {
-  const std::unique_ptr<FileSystem> files = posix_file_system();
+Status restore_and_count(tools::RestoreSource& source, const std::string& directory, Console& console) {
+  const std::uint32_t lone = source.lone_shard();
+  const Result<tools::RestorePlan> plan = lone != 0 ? tools::RestorePlan{0, {{lone}}} : source.plan();
+  if (!plan) return Error{plan.error().code, "Restore failed: " + plan.error().message};
+  const tools::RestoreDestination to{directory + "/data"};
   KeyCounts counts;
-  if (!tools::is_backup_of_shards(*files, source)) {
-    Status counted = count_restored_keys(source, 0, directory, counts, console);
-    if (counted) report_keys(counts, "The restored node has", console);
-    return counted;
-  }
-  const Result<tools::BackupManifest> manifest = tools::BackupManifest::read(*files, source);
-  if (!manifest) return manifest.error();
-  for (const tools::BackupManifest::Shard& shard : manifest->shards) {
-    if (Status counted = count_restored_keys(source, shard.number, directory, counts, console); !counted)
-      return counted;
+  for (const tools::RestorePlan::Shard& shard : plan->shards) {
+    const auto restored = lone != 0 ? source.restore_alone(lone, to) : source.restore(shard.number, to);
+    if (!restored) return Error{restored.error().code, "Restore failed: " + restored.error().message};
+    if (plan->shards.size() == 1) {
+      console.json().name("index").number(restored->point.index.value).name("time_ms").number(restored->point.clock_ms);
+    }
+    if (Status counted = count_restored_keys(directory, counts, console); !counted) return counted;
     std::error_code error;
-    std::filesystem::remove_all(directory + "/data", error);
-    if (error) return refusal(fmt::format("Cannot remove {}/data: {}", directory, error.message()));
+    std::filesystem::remove_all(to.directory, error);
+    if (error) return refusal(fmt::format("Cannot remove {}: {}", to.directory, error.message()));
   }
-  report_keys(counts, "The restored nodes have", console);
+  report_keys(counts, plan->shards.size() == 1 ? "The restored node has" : "The restored nodes have", console);
   return Done{};
 }
 
 }  // namespace
 
-Status run_drill(const std::string& source, Console& console) {
+Status run_drill(tools::RestoreSource& source, Console& console) {
   defer_interruptions();
   const char* const parent = std::getenv("TMPDIR");
   std::string directory =

@@ -1,14 +1,13 @@
 #pragma once
 
-#include <string>
-
 #include "base/result.h"
 #include "server/admin/console.h"
+#include "server/tools/restore/source.h"
 
 namespace redraft::admin {
 
 // Restores a backup or an archive into a temporary directory, starts a node on it, and reports the number of keys. The
 // node and the directory are gone afterwards, also after an error or an interruption.
-[[nodiscard]] Status run_drill(const std::string& source, Console& console);
+[[nodiscard]] Status run_drill(tools::RestoreSource& source, Console& console);
 
 }  // namespace redraft::admin

@@ -8,8 +8,10 @@ namespace redraft::admin {
 Handler show_status;
 Handler list_members, add_member, remove_members, promote_members, demote_members, transfer_leader, drain_node;
 Handler list_shards, add_shard, remove_shard, rebalance_shards;
+Handler restore_shard;
 Handler check_sharding;
 Handler take_backup, restore_backup, verify_backup, export_data, import_data, recover_cluster;
+Handler bootstrap_groups;
 Handler search_log;
 Handler migrate;
 Handler show_upgrade, finalize_upgrade;

@@ -9,7 +9,7 @@
 #include <sstream>
 
 #include "server/admin/handlers.h"
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_table.h"
 #include "server/replica/version.h"
 #include "server/tools/server_usage.h"
 
@@ -17,7 +17,8 @@ namespace redraft::admin {
 namespace {
 
 constexpr std::string_view kExitStatuses =
-    "The exit status is 0 on success, and 64 for a wrong command line. Destructive commands ask first, and need --yes "
+    "The exit status is 0 on success, 64 for a wrong command line, and otherwise 1 unless the command says more. It is "
+    "never 0 if the result cannot be written. Destructive commands ask first, and need --yes "
     "if standard input is not a terminal.";
 
 std::string replaced(std::string_view text, char character, std::string_view replacement) {
@@ -51,9 +52,10 @@ std::string synopsis(const Command& command) {
   std::string text(command.name);
   for (const Parameter& parameter : command.parameters) {
     const std::string label = label_of(parameter);
-    text += parameter.kind == Parameter::Kind::kOneOrMore  ? " " + label + "..."
-            : parameter.kind == Parameter::Kind::kRequired ? " " + label
-                                                           : " [" + label + "]";
+    text += parameter.kind == Parameter::Kind::kOneOrMore    ? " " + label + "..."
+            : parameter.kind == Parameter::Kind::kZeroOrMore ? " [" + label + "...]"
+            : parameter.kind == Parameter::Kind::kRequired   ? " " + label
+                                                             : " [" + label + "]";
   }
   return text;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <set>
 #include <sstream>
 
 #include "base/format_utc.h"
@@ -11,8 +12,8 @@
 #include "server/commands/glob.h"
 #include "server/commands/letter_case.h"
 #include "server/net/disk_threads.h"
-#include "server/replica/disk/archive.h"
 #include "server/tools/log_listing.h"
+#include "server/tools/restore/archived_cluster.h"
 #include "server/tools/utc_time.h"
 
 namespace redraft::admin {
@@ -46,6 +47,7 @@ struct LogFilter {
     if (line.time_ms < from_ms || line.time_ms > to_ms || line.remark == "(clock)" || line.remark == "(fragment)") {
       return false;
     }
+    if (line.remark.find("unreadable") != std::string::npos) return true;  // it may have matched
     const auto is_its_name = [&](const std::string& name) {
       const std::string own = commands::lowercase(line.words.empty() ? "" : line.words.front());
       return own == name || own.starts_with(name + "|");  // as in "config|set"
@@ -68,8 +70,9 @@ struct LogFilter {
   }
 };
 
-void add_line_json(const tools::LogLine& line, Json& json) {
+void add_line_json(const tools::LogLine& line, std::uint64_t shard, Json& json) {
   json.begin_object();
+  if (shard != 0) json.name("shard").number(shard);
   if (line.index != 0) json.name("index").number(line.index);
   if (line.time_ms != 0) json.name("time").text(format_utc(line.time_ms));
   if (line.db) json.name("db").number(*line.db);
@@ -81,10 +84,17 @@ void add_line_json(const tools::LogLine& line, Json& json) {
 Status search_log(const Arguments& arguments, Console& console) {
   const Result<LogFilter> filter = LogFilter::parse(arguments);
   if (!filter) return console.usage_error(filter.error().message);
+  std::uint64_t shard = 0;        // unless the archives of several shards are searched
+  std::set<std::uint64_t> begun;  // the shards whose first entry was seen
   const auto show = [&](const tools::LogLine& line) {
+    if (line.index != 0 && begun.insert(shard).second && line.index > 1 &&
+        (line.time_ms == 0 || line.time_ms > filter->from_ms)) {
+      console.note(fmt::format("The log{} begins at index {}. Earlier commands cannot be searched",
+                               shard == 0 ? "" : fmt::format(" of shard {}", shard), line.index));
+    }
     if (!filter->accepts(line)) return;
-    console.print(line.text());
-    add_line_json(line, console.json());
+    console.print((shard == 0 ? "" : fmt::format("{}:", shard)) + line.text());
+    add_line_json(line, shard, console.json());
     console.flush_json();
   };
   const std::unique_ptr<FileSystem> files = posix_file_system();
@@ -94,8 +104,15 @@ Status search_log(const Arguments& arguments, Console& console) {
   if (files->exists(path + "/wal")) {
     listed = tools::list_directory(*files, path, show);
   } else {
-    const Result<std::string> archive = replica::find_archive(*files, path);
-    listed = archive ? tools::list_archive(*files, *archive, show) : archive.error();
+    const auto cluster =
+        tools::ArchivedCluster::find(*files, {.paths = {path}, .cluster = arguments.text("--cluster")});
+    if (!cluster) listed = cluster.error();
+    for (const auto& [number, nodes] : cluster ? cluster->shards : tools::ArchivesByShard()) {
+      shard = cluster->shards.size() > 1 ? number : 0;
+      const Result<const tools::ArchivedNode*> node = cluster->folder_for(*files, number, {});
+      const Status searched = node ? tools::list_archive(*files, (*node)->path(), show) : node.error();
+      if (listed) listed = searched;
+    }
   }
   console.json().end_array();
   if (!listed) console.set_exit_status(static_cast<int>(net::status_of_start(listed.error())));

@@ -1,4 +1,9 @@
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <array>
+#include <iostream>
 #include <string>
 #include <vector>
 
@@ -12,6 +17,14 @@
 
 namespace redraft::admin {
 namespace {
+
+// A socket or a file would otherwise get the number of a closed standard stream, and receive what is meant for that
+// stream. The substitutes are read-only, so that writing the result fails as it should.
+bool occupy_closed_streams() {
+  return std::ranges::all_of(std::array{STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}, [](int stream) {
+    return fcntl(stream, F_GETFD) >= 0 || open("/dev/null", O_RDONLY) == stream;
+  });
+}
 
 // Builds CLI11's parser from the tables of commands and options.
 class Parser {
@@ -31,7 +44,7 @@ class Parser {
     try {
       app_.parse(argc, argv);
     } catch (const CLI::ParseError& error) {
-      if (error.get_exit_code() == 0) return app_.exit(error);
+      if (error.get_exit_code() == 0) return app_.exit(error) == 0 && std::cout.flush() ? 0 : 1;
       const bool lacks_command = selected().get_require_subcommand_min() > 0;
       const std::vector<std::string> unknown = app_.remaining(true);
       const std::string name = name_of(selected());
@@ -87,6 +100,9 @@ class Parser {
       case Parameter::Kind::kOneOrMore:
         option->required()->expected(1, -1)->allow_extra_args();
         break;
+      case Parameter::Kind::kZeroOrMore:
+        option->expected(1, -1)->allow_extra_args();
+        break;
       case Parameter::Kind::kRequired:
         option->required();
         break;
@@ -117,5 +133,6 @@ class Parser {
 
 // NOLINTNEXTLINE(bugprone-exception-escape): an uncaught exception is a bug, and should abort with a core dump.
 int main(int argc, char** argv) {
+  if (!redraft::admin::occupy_closed_streams()) return 1;
   return redraft::admin::Parser().run(argc, argv);
 }

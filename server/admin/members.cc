@@ -9,7 +9,9 @@
 
 #include "server/admin/handlers.h"
 #include "server/admin/interruption.h"
+#include "server/admin/newcomer.h"
 #include "server/admin/shards.h"
+#include "server/commands/feature_level.h"
 
 namespace redraft::admin {
 namespace {
@@ -20,6 +22,10 @@ Result<Cluster> open_with_leader(const Arguments& arguments) {
   Result<Cluster> cluster = open_chosen_shard(arguments, arguments.list("NODE"));
   if (!cluster || cluster->leader() != nullptr) return cluster;
   return refusal("Nothing was changed, because the cluster has no leader. See redraft-admin status");
+}
+
+Status nothing_changed(const Status& check) {
+  return check ? check : refusal("Nothing was changed. " + check.error().message);
 }
 
 Result<NodeIds> find_all(const Cluster& cluster, const std::vector<std::string>& names) {
@@ -43,7 +49,7 @@ std::string of_shard(const Cluster& cluster) {
 
 double priority_of(const Node& node) {
   const http::Info::Field* own_report = node.info.find("node" + node.member.id);
-  return own_report != nullptr ? own_report->part_number("leader_priority") : node.member.figure("leader_priority");
+  return own_report != nullptr ? own_report->part_number("leader_priority") : node.member.leader_priority;
 }
 
 // Fails unless the healthy voters other than `absent` are a quorum of `voters`.
@@ -56,14 +62,15 @@ Status check_quorum(const Cluster& cluster, const NodeIds& voters, const NodeIds
       ++healthy;
     } else {
       reasons += fmt::format(" Node {} {}.", node.member.id,
-                             !node.member.up   ? "is down"
-                             : node.answered() ? "is not healthy"
-                                               : "cannot be queried: " + node.error);
+                             !node.member.up                           ? "is down"
+                             : node.is_drained()                       ? "is drained: restart it first"
+                             : node.answered() || node.is_behind_proxy ? "is not healthy"
+                                                                       : "cannot be queried: " + node.error);
     }
   }
   if (2 * healthy > voters.size()) return Done{};
-  return refusal(fmt::format("Nothing was changed. {} would lose quorum: {} of {} voters would be available.{}", step,
-                             healthy, voters.size(), reasons));
+  return refusal(fmt::format("{} would lose quorum: {} of {} voters would be available.{}", step, healthy,
+                             voters.size(), reasons));
 }
 
 NodeIds voters_of(const Cluster& cluster) {
@@ -100,8 +107,9 @@ Status request_transfer(const Cluster& cluster, const Node& target) {
   return Done{};
 }
 
-// A leader abandons a transfer that takes too long, so the request is repeated.
-Status transfer_to(Cluster& cluster, const Node& chosen) {
+// A leader abandons a transfer that takes too long, so the request is repeated. If `excluded` is not empty, any leader
+// outside of it will do.
+Status transfer_to(Cluster& cluster, const Node& chosen, const NodeIds& excluded = {}) {
   const Node target = chosen;
   if (const Status requested = request_transfer(cluster, target); !requested) {
     return refusal(fmt::format("Cannot transfer leadership to {}: {}", target.name(), requested.error().message));
@@ -109,7 +117,8 @@ Status transfer_to(Cluster& cluster, const Node& chosen) {
   constexpr std::chrono::seconds kRepeatAfter{2};
   auto requested_at = std::chrono::steady_clock::now();
   return cluster.wait_until(target.name() + " leads", [&](const http::Info& info) {
-    if (info.text("raft_leader_id") == target.member.id) return true;
+    const std::string leader(info.text("raft_leader_id"));
+    if (leader == target.member.id || (!excluded.empty() && leader != "0" && !excluded.contains(leader))) return true;
     if (const auto now = std::chrono::steady_clock::now(); now > requested_at + kRepeatAfter) {
       requested_at = now;
       static_cast<void>(request_transfer(cluster, target));  // a failure ends in the timeout
@@ -123,7 +132,7 @@ Status move_leadership_from(Cluster& cluster, const NodeIds& ids, Console& conso
   const Result<const Node*> successor = best_successor(cluster, ids);
   if (!successor) return successor.error();
   console.note(fmt::format("Transferring leadership to {}", (*successor)->name()));
-  return transfer_to(cluster, **successor);
+  return transfer_to(cluster, **successor, ids);
 }
 
 Status print_members(Cluster& cluster, Console& console) {
@@ -140,6 +149,7 @@ Status print_members(Cluster& cluster, Console& console) {
   }
   json.end_array();
   console.print(format_table(table));
+  if (info->number("raft_leader_id") == 0) console.note("Warning: no leader is known, so this list may be outdated");
   return Done{};
 }
 
@@ -159,7 +169,7 @@ Status change_members(Change change, const Arguments& arguments, Console& consol
   for (const std::string& id : *ids) change == Change::kPromote ? void(voters.insert(id)) : void(voters.erase(id));
   if (voters.empty()) return refusal("Nothing was changed. The last voter cannot be removed or demoted");
   const bool forces = arguments.has("--force");
-  Status done = forces ? Done{} : check_quorum(*cluster, voters, {}, "The change");
+  Status done = forces ? Done{} : nothing_changed(check_quorum(*cluster, voters, {}, "The change"));
   if (done && change == Change::kRemove) {
     done = console.confirm(fmt::format("This removes {}{} for good, and leaves {} voters.", names_of(*ids),
                                        of_shard(*cluster), voters.size()));
@@ -207,12 +217,105 @@ Status wait_for_quorum_without(Cluster& cluster, const std::string& id) {
   }
 }
 
+// Fails if the leader would refuse writes without the node.
+Status check_replicas_without(Cluster& cluster, const std::string& id) {
+  if (cluster.view().find("min_slaves_good_slaves") == nullptr) return Done{};
+  const auto others = std::ranges::count_if(
+      cluster.nodes(), [&](const Node& node) { return node.member.id != id && node.is_healthy(); });
+  const Result<resp::Reply> setting = cluster.call({"CONFIG", "GET", "min-replicas-to-write"});
+  if (!setting) return setting.error();
+  if (setting->elements.empty() || http::to_number(setting->elements.back().text) < static_cast<double>(others))
+    return Done{};
+  return refusal(fmt::format("Without node {}, writes would be refused: min-replicas-to-write is {}", id,
+                             setting->elements.back().text));
+}
+
+Status wait_until_dispensable(Cluster& cluster, const std::string& id) {
+  const Status quorum = wait_for_quorum_without(cluster, id);
+  return quorum ? check_replicas_without(cluster, id) : quorum;
+}
+
+Status set_on(const Node& node, std::string_view name, std::string_view value) {
+  Result<Client> client = node.answered() ? Client::open(node.endpoint) : refusal(node.error);
+  const Status done = client ? client->set(name, value) : client.error();
+  return done ? done : refusal(fmt::format("Cannot change the {} of {}: {}", name, node.name(), done.error().message));
+}
+
 Status set_until_restart(const Node& node, std::string_view name, std::string_view value, Console& console) {
-  if (!node.answered()) return refusal(fmt::format("Cannot change the {} of {}: {}", name, node.name(), node.error));
-  Result<Client> client = Client::open(node.endpoint);
-  Status done = client ? client->set(name, value) : client.error();
+  Status done = set_on(node, name, value);
   if (done) console.note(fmt::format("The {} of {} is {} until it restarts", name, node.name(), value));
   return done;
+}
+
+bool knows_draining(const Node& node) {
+  return node.answered() ? node.info.find("raft_drained") != nullptr
+                         : node.level() >= static_cast<int>(commands::kFourthLevel);
+}
+
+// Sets or removes the mark that keeps later commands from counting on the node.
+Status mark_drained(Cluster& cluster, const Node& node, bool drained) {
+  if (!knows_draining(node)) return set_on(node, kDrainMarkDirective, drained ? drain_mark(node.info) : "{title}");
+  Request request{"CLUSTER", "DRAIN", node.member.id};
+  if (!drained) request.emplace_back("ABORT");
+  // A node that this program cannot reach is told by the leader.
+  Result<Client> client = Client::open(node.answered() ? node.endpoint : cluster.endpoint());
+  const Result<resp::Reply> reply = client ? client->call(request) : client.error();
+  if (!reply) return refusal(fmt::format("Cannot mark {}: {}", node.name(), reply.error().message));
+  if (!drained) return Done{};
+  // The leader must know too, so that it chooses the node for no transfer.
+  return cluster.wait_until(node.name() + " is drained", [&](const http::Info&) {
+    const Result<resp::Reply> nodes = cluster.call({"INFO", "nodes"});
+    const http::Info reports(nodes ? nodes->text : "");
+    const http::Info::Field* const report = reports.find("node" + node.member.id);
+    return nodes && (report == nullptr || report->part("drained") != "0");  // an older leader does not tell
+  });
+}
+
+// Keeps the priorities and the spreading of leaders from bringing the leadership back, also on older releases.
+Status withdraw(const Cluster& cluster, const Node& node, Console& console) {
+  if (!node.member.up || (!node.answered() && knows_draining(node))) return Done{};
+  const Status done = priority_of(node) > 0 ? set_until_restart(node, "leader-priority", "0", console) : Done{};
+  const bool may_volunteer = !node.is_behind_proxy && http::shards_of(cluster.view()).size() > 1;
+  return done && may_volunteer ? set_until_restart(node, "leader-spread", "no", console) : done;
+}
+
+// Checks again after the node is marked. Of two commands that run at once, at least one then sees the other's mark.
+Status confirm_drain(Cluster& cluster, const std::string& id, Console& console) {
+  Status done = cluster.survey();
+  if (done) done = wait_until_dispensable(cluster, id);
+  if (done) done = move_leadership_from(cluster, {id}, console);
+  if (!done) return done;
+  return cluster.wait_until("another node leads", [&](const http::Info& info) {
+    return info.number("raft_leader_id") != 0 && info.text("raft_leader_id") != id;
+  });
+}
+
+// The node may advertise another address than the one at which it was reached, and other nodes may join meanwhile.
+bool has_joined(std::vector<http::Member> members, const NodeIds& known, const Newcomer& newcomer) {
+  const auto is_named = [&](const http::Member& member) {
+    return member.address == newcomer.address.text() ||
+           (member.address.starts_with(newcomer.address.host + ":") && member.peer_port == newcomer.peer_port);
+  };
+  const auto is_new = [&](const http::Member& member) { return !known.contains(member.id); };
+  const auto works = [](const http::Member& member) { return member.votes && member.up; };
+  if (std::ranges::any_of(members, [&](const http::Member& member) { return is_named(member) && works(member); }))
+    return true;
+  std::erase_if(members, std::not_fn(is_new));
+  return !members.empty() && std::ranges::all_of(members, works);
+}
+
+// Fails unless the node waits to join or is a member already. CLUSTER MEET would join any other group as a shard.
+Status check_new_member(const Cluster& cluster, Client& client, const std::string& address) {
+  const Result<resp::Reply> reply = client.call({"INFO", "replication", "raft", "shards"});
+  if (!reply) return reply.error();
+  const http::Info info(reply->text);
+  const bool is_foreign =
+      info.text("raft_role").empty() || info.text("raft_role") == "removed" ||
+      (info.number("raft_nodes") != 0 &&
+       !cluster.identity()->contains(tools::ClusterIdentity(reply->text), tools::ClusterIdentity::kSameGroup));
+  if (!is_foreign || info.text("loading") == "1") return Done{};
+  return refusal(
+      fmt::format("The server at {} does not wait to join. Start it with an empty directory and --join wait", address));
 }
 
 }  // namespace
@@ -224,22 +327,26 @@ Status list_members(const Arguments& arguments, Console& console) {
 }
 
 Status add_member(const Arguments& arguments, Console& console) {
-  const std::string text = arguments.text("ADDRESS");
-  const std::size_t at = text.find('@');
-  const Result<redis_link::ServerAddress> address = redis_link::ServerAddress::parse(text.substr(0, at));
-  if (!address) return console.usage_error(address.error().message);
+  Result<Newcomer> newcomer = Newcomer::parse(arguments.text("ADDRESS"));
+  if (!newcomer) return console.usage_error(newcomer.error().message);
+  const std::string address = newcomer->address.text();
   Result<Cluster> cluster = open_with_leader(arguments);
   if (!cluster) return cluster.error();
+  // Only the members need to reach the new node, which may also still be starting.
+  Result<Client> client = newcomer->connect(cluster->endpoint());
+  if (const Status asked = client ? newcomer->ask_peer_port(*client) : client.error();
+      !asked && newcomer->peer_port.empty()) {
+    console.note(fmt::format("Warning: cannot ask {} for its peer port, so that is taken to be its port + 10000: {}",
+                             address, asked.error().message));
+  }
+  if (client && client->info("raft")) {
+    if (Status fit = nothing_changed(check_new_member(*cluster, *client, address)); !fit) return fit;
+  }
   NodeIds known;
   for (const Node& node : cluster->nodes()) known.insert(node.member.id);
-  Request request{"CLUSTER", "MEET", address->host, address->port};
-  if (at != std::string::npos) request.push_back(text.substr(at + 1));
-  if (const Result<resp::Reply> reply = cluster->call(request); !reply) return reply.error();
-  // The node may advertise another address than the one at which it was reached.
-  const Status added = cluster->wait_until(text + " has joined and votes", [&](const http::Info& info) {
-    return std::ranges::any_of(http::members_of(info), [&](const http::Member& member) {
-      return member.votes && member.up && (!known.contains(member.id) || member.address == address->text());
-    });
+  if (const Result<resp::Reply> reply = cluster->call(newcomer->meet_request()); !reply) return reply.error();
+  const Status added = cluster->wait_until(address + " has joined and votes", [&](const http::Info& info) {
+    return has_joined(http::members_of(info), known, *newcomer);
   });
   return added ? print_members(*cluster, console) : added;
 }
@@ -264,10 +371,11 @@ Status transfer_leader(const Arguments& arguments, Console& console) {
   if (!found) return found.error();
   const Node& target = **found;
   const std::string id = target.member.id;
+  if (!target.member.votes || !target.is_healthy()) {
+    return refusal(fmt::format("Nothing was changed, because {} is {}", target.name(),
+                               target.is_drained() ? "drained" : "not a healthy voter"));
+  }
   if (!target.member.leads) {
-    if (!target.member.votes || !target.is_healthy()) {
-      return refusal(fmt::format("Nothing was changed, because {} is not a healthy voter", target.name()));
-    }
     for (const Node& node : cluster->nodes()) {
       if (!node.member.votes || !node.member.up || priority_of(node) <= priority_of(target)) continue;
       return refusal(
@@ -284,20 +392,34 @@ Status transfer_leader(const Arguments& arguments, Console& console) {
 
 Status drain_node(const Arguments& arguments, Console& console) {
   Result<Cluster> cluster = open_with_leader(arguments);
-  const Result<const Node*> found = cluster ? cluster->find(arguments.text("NODE")) : cluster.error();
+  Result<const Node*> found = cluster ? cluster->find(arguments.text("NODE")) : cluster.error();
   if (!found) return found.error();
-  const Node node = **found;
-  const bool has_priority = node.member.up && priority_of(node) > 0;
-  const bool may_volunteer = node.member.up && !node.is_behind_proxy && http::shards_of(cluster->view()).size() > 1;
-  Status done = wait_for_quorum_without(*cluster, node.member.id);
-  if (done && has_priority) done = set_until_restart(node, "leader-priority", "0", console);
-  if (done && may_volunteer) done = set_until_restart(node, "leader-spread", "no", console);
-  if (done) done = move_leadership_from(*cluster, {node.member.id}, console);
-  if (!done) return done;
+  Node node = **found;
+  const std::string id = node.member.id;
+  Status done = nothing_changed(wait_until_dispensable(*cluster, id));
+  if (done) done = withdraw(*cluster, node, console);
+  if (done) done = move_leadership_from(*cluster, {id}, console);
+  if (done) done = cluster->survey();
+  found = done ? cluster->find(id) : done.error();
+  if (!found) return found.error();
+  node = **found;
+  const bool can_mark = node.answered() || (node.member.up && knows_draining(node));
+  const bool marks = can_mark && !node.is_drained();
+  if (marks) done = mark_drained(*cluster, node, true);
+  if (const Status confirmed = done ? confirm_drain(*cluster, id, console) : done; !confirmed) {
+    const Status unmarked = marks ? mark_drained(*cluster, node, false) : Done{};
+    return refusal(fmt::format("Do not stop node {}. {}{}", id, confirmed.error().message,
+                               unmarked ? "" : " " + unmarked.error().message));
+  }
+  if (node.member.up && !knows_draining(node)) {
+    console.note(
+        fmt::format("Warning: node {} runs a release without draining. It stays ready and may win an election{}", id,
+                    can_mark ? "" : ", and later commands still count on it"));
+  }
   console.print(
       fmt::format("Node {}{} can be stopped: it does not lead, and the other voters are a quorum. "
-                  "Stop it before you drain another node.",
-                  node.member.id, of_shard(*cluster)));
+                  "Restart it before you drain another node.",
+                  id, of_shard(*cluster)));
   console.json().name("drained").number(static_cast<std::uint64_t>(http::to_number(node.member.id)));
   return Done{};
 }

@@ -76,6 +76,7 @@ class Migration {
         source_.address.text()));
     if (done) done = connect_source();
     if (done) done = catch_up();
+    if (done) done = check_memory();
     if (!done) return done;
     defer_interruptions();
     Fence fence(source_);
@@ -114,7 +115,9 @@ class Migration {
     const Result<http::Info> info = redis_->info();
     if (!info) return with_context("Cannot query the Redis", info.error());
     if (info->text("cluster_enabled") == "1" || !info->text("raft_role").empty()) {
-      return refusal("The source must be a standalone Redis or Valkey, not a cluster");
+      return refusal(
+          "The source must be a standalone Redis or Valkey, not a cluster. For a Redis Cluster, see redraft-admin "
+          "import --help");
     }
     if (info->text("role") != "master")
       return refusal("The source is a replica, which cannot be fenced. Name its master");
@@ -231,6 +234,17 @@ class Migration {
     if (!reached || left_out == 0) return reached;
     return refusal(fmt::format("{} of the Redis could not be migrated; the leader's server log says which",
                                http::count_text(left_out, "key or command", "keys or commands")));
+  }
+
+  // maxmemory is not enforced while the cluster replicates. Above it, the cutover would evict keys or refuse writes.
+  Status check_memory() {
+    const Result<http::Info> info = cluster_.info();
+    if (!info) return info.error();
+    if (info->number("maxmemory") == 0 || info->number("used_memory_dataset") <= info->number("maxmemory"))
+      return Done{};
+    return refusal(fmt::format(
+        "No cutover: the data take {}, and the cluster's maxmemory is only {}. Raise it, and run migrate again",
+        http::size_text(info->number("used_memory_dataset")), http::size_text(info->number("maxmemory"))));
   }
 
   Status compare(std::uint64_t keys_max) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <set>
 
 #include "server/admin/interruption.h"
@@ -66,7 +67,62 @@ Status wait_for_moves(Cluster& contact, double total, Console& console) {
   }
 }
 
+Result<store::SlotSet> free_slots(Cluster& contact, const std::vector<Shard>& shards) {
+  const auto owned = slots_by_shard(contact, shards);
+  if (!owned) return owned.error();
+  return owned->at(0);
+}
+
 }  // namespace
+
+Result<std::uint64_t> assign_free_slots(std::vector<Shard>& shards, Cluster& contact, const Weights& weights,
+                                        Console& console) {
+  const Result<store::SlotSet> unassigned = free_slots(contact, shards);
+  if (!unassigned) return unassigned.error();
+  if (unassigned->empty()) return std::uint64_t{0};
+  const auto weight_of = [&](const Shard& shard) {
+    return static_cast<double>(weights.contains(shard.summary.id) ? weights.at(shard.summary.id) : 1);
+  };
+  double total_weight = 0;
+  for (const Shard& shard : shards) {
+    if (!shard.has_leader()) {
+      return refusal(fmt::format("No slots were assigned, because shard {} has no leader. See redraft-admin status",
+                                 shard.summary.id));
+    }
+    total_weight += weight_of(shard);
+  }
+  if (total_weight == 0) return refusal("No slots were assigned, because all weights are 0");
+  const Status confirmed = console.confirm(fmt::format(
+      "This assigns {} slots that no shard owns, without keys. If they are those of a lost shard, redraft-admin shard "
+      "restore cannot bring its keys back afterwards.",
+      unassigned->count()));
+  if (!confirmed) return confirmed.error();
+  const std::vector<std::uint32_t> slots = unassigned->slots();
+  std::size_t next = 0;
+  // The shares are rounded up, so together they have room for all slots.
+  for (Shard& shard : shards) {
+    const double lack = std::ceil(store::kSlotCount * weight_of(shard) / total_weight) - shard.summary.slots;
+    store::SlotSet given;
+    for (std::size_t count = 0; static_cast<double>(count) < lack && next < slots.size(); ++count) {
+      given.add(slots[next++]);
+    }
+    if (given.empty()) continue;
+    Request request{"CLUSTER", "ADDSLOTSRANGE"};
+    for (const store::SlotSet::Range& range : given.ranges()) {
+      request.insert(request.end(), {std::to_string(range.first), std::to_string(range.last)});
+    }
+    if (const Result<resp::Reply> reply = shard.cluster->call(request); !reply) {
+      return refusal(fmt::format("Cannot assign slots to shard {}: {}", shard.summary.id, reply.error().message));
+    }
+    console.note(fmt::format("Assigned {} slots to shard {}", given.count(), shard.summary.id));
+  }
+  const Status known = contact.wait_until("all slots are assigned", [&](const http::Info&) {
+    const Result<store::SlotSet> left = free_slots(contact, shards);
+    return left && left->empty();
+  });
+  if (!known) return known.error();
+  return std::uint64_t{slots.size()};
+}
 
 Result<std::uint64_t> rebalance_slots(std::vector<Shard>& shards, Cluster& contact, const Weights& weights,
                                       Console& console) {

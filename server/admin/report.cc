@@ -7,7 +7,7 @@
 #include "server/admin/handlers.h"
 #include "server/admin/status.h"
 #include "server/commands/command.h"
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_table.h"
 #include "server/replica/version.h"
 #include "server/tools/output_file.h"
 
@@ -60,14 +60,16 @@ std::string slow_command_lines(const resp::Reply& log) {
   return lines;
 }
 
-std::string node_report(const Shard& shard, const Node& node, Console& console) {
+// Adds the parts that cannot be queried to `missing`.
+std::string node_report(const Shard& shard, const Node& node, std::vector<std::string>& missing) {
   std::string text = fmt::format("\n======== Node {}{} at {}\n", node.member.id, shard.suffix(), node.member.address);
+  if (!node.answered()) missing.push_back(fmt::format("{} ({})", shard.name_of(node), node.error));
   if (!node.answered()) return text + "The node cannot be queried: " + node.error + "\n";
   text += "\n---- INFO\n" + info_lines(node.info);
   Result<Client> client = Client::open(node.endpoint);
   const auto add = [&](std::string_view title, const Request& request, std::string (*format)(const resp::Reply&)) {
     const Result<resp::Reply> reply = client ? client->call(request) : client.error();
-    if (!reply) console.note(fmt::format("Warning: {} of {}: {}", title, shard.name_of(node), reply.error().message));
+    if (!reply) missing.push_back(fmt::format("\"{}\" of {} ({})", title, shard.name_of(node), reply.error().message));
     text +=
         fmt::format("\n---- {}\n{}", title, reply ? format(*reply) : "Not available: " + reply.error().message + "\n");
   };
@@ -81,13 +83,15 @@ std::string node_report(const Shard& shard, const Node& node, Console& console) 
 
 Status write_report(const Arguments& arguments, Console& console) {
   const std::string path = arguments.text("FILE", "redraft-report.txt");
-  if (path == "-") console.free_standard_output();
+  if (path == "-" || path == "/dev/stdout") console.free_standard_output();
   const Result<std::vector<Shard>> shards = open_shards(arguments);
   if (!shards) return shards.error();
   std::string text = fmt::format("Report of redraft-admin {} ({})\n\n{}\n", replica::kRedraftVersion,
                                  replica::kRedraftCommit, status_text(*shards, Health::of(*shards)));
+  std::vector<std::string> missing;
   for (const Shard& shard : *shards) {
-    for (const Node& node : shard.nodes()) text += node_report(shard, node, console);
+    if (!shard.cluster) missing.push_back(fmt::format("shard {}", shard.summary.id));
+    for (const Node& node : shard.nodes()) text += node_report(shard, node, missing);
   }
   tools::OutputFile file(path);
   Status done = file.open();
@@ -96,7 +100,12 @@ Status write_report(const Arguments& arguments, Console& console) {
   if (!done) return done;
   if (path != "-") console.print("Wrote " + path);
   console.print("The report has no server logs, because those may name keys. Read them before you attach them.");
-  console.json().name("file").text(path).name("bytes").number(text.size());
+  console.json().name("file").text(path).name("bytes").number(text.size()).name("missing").begin_array();
+  for (const std::string& part : missing) {
+    console.note("Warning: the report lacks " + part);
+    console.json().text(part);
+  }
+  console.json().end_array();
   return Done{};
 }
 

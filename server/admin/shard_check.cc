@@ -22,6 +22,7 @@ struct ShardingCheck {
   std::uint64_t commands = 0;
   std::uint64_t cross_slot_commands = 0;
   std::map<std::string, ShardingObstacle> obstacles;  // by `what`
+  std::vector<std::string> unchecked_nodes;           // they have no traffic of their own, but have settings
 
   void add(const ShardingObstacle& obstacle) {
     const auto [known, is_new] = obstacles.try_emplace(obstacle.what, obstacle);
@@ -107,7 +108,13 @@ Result<std::vector<std::future<Result<TrafficAnalysis>>>> start_watching(const s
     }
     check_shard_state(*shard.cluster, check);
     for (const Node& node : shard.cluster->nodes()) {
-      if (!node.answered()) continue;
+      if (node.member.up && !node.answered() && !node.is_behind_proxy) {
+        return refusal(fmt::format("Cannot watch {}: {}", shard.name_of(node), node.error));
+      }
+      if (!node.answered()) {
+        check.unchecked_nodes.push_back(shard.name_of(node));
+        continue;
+      }
       const Status checked = check_node_settings(shard, node, check);
       Result<Client> client = checked ? Client::open(node.endpoint) : checked.error();
       if (const Result<resp::Reply> reply = client ? client->call({"MONITOR"}) : client.error(); !reply) {
@@ -138,6 +145,11 @@ void print_check(const ShardingCheck& check, Console& console) {
                               obstacle.example.empty() ? "" : " Example: " + obstacle.example, obstacle.advice));
     json.begin_object().name("what").text(what).name("advice").text(obstacle.advice);
     json.name("count").number(obstacle.count).name("example").text(obstacle.example).end_object();
+  }
+  json.end_array().name("unchecked_nodes").begin_array();
+  for (const std::string& node : check.unchecked_nodes) {
+    console.print(fmt::format("The configuration of {} was not checked, because that node cannot be queried.", node));
+    json.text(node);
   }
   json.end_array();
   if (check.obstacles.empty()) {

@@ -9,6 +9,7 @@
 #include "resp/number.h"
 #include "server/admin/handlers.h"
 #include "server/admin/interruption.h"
+#include "server/admin/newcomer.h"
 #include "server/admin/rebalance.h"
 #include "server/admin/shards.h"
 
@@ -18,6 +19,11 @@ namespace {
 void print_shards(const std::vector<Shard>& shards, Console& console) {
   console.print(is_sharded(shards) ? shard_table(shards) : "The cluster is not sharded.");
   add_shards_json(shards, console.json());
+  for (const Shard& shard : shards) {
+    if (!is_sharded(shards) || shard.has_leader()) continue;
+    console.note(
+        fmt::format("Warning: shard {} has no reachable leader, so its figures may be outdated", shard.summary.id));
+  }
 }
 
 // Polls the map of `contact` until the condition holds.
@@ -68,18 +74,12 @@ Result<Weights> parse_weights(const std::string& text) {
 
 // Returns the node's id in CLUSTER NODES. Fails unless its group is already a shard of this cluster or has no slots:
 // CLUSTER MEET could otherwise make this cluster join the other one, and replace its users and settings.
-Result<std::string> check_new_shard(Endpoint endpoint, const std::vector<Shard>& shards) {
-  Result<Client> client = Client::open(endpoint);
-  if (!client && client.error().code == ErrorCode::kInvalid) {
-    // A new group does not have the cluster's users yet.
-    endpoint.login.user.clear();
-    endpoint.login.password.clear();
-    Result<Client> anonymous = Client::open(endpoint);
-    if (anonymous && anonymous->info("server")) client = std::move(anonymous);
-  }
-  const auto replies = client ? client->call_all({{"CLUSTER", "MYID"}, {"CLUSTER", "INFO"}, {"INFO", "raft", "shards"}})
-                              : client.error();
-  const std::string address = endpoint.address.text();
+Result<std::string> check_new_shard(Newcomer& newcomer, const Endpoint& cluster, const std::vector<Shard>& shards) {
+  Result<Client> client = newcomer.connect(cluster);
+  const Status asked = client ? newcomer.ask_peer_port(*client) : client.error();
+  const auto replies =
+      asked ? client->call_all({{"CLUSTER", "MYID"}, {"CLUSTER", "INFO"}, {"INFO", "raft", "shards"}}) : asked.error();
+  const std::string address = newcomer.address.text();
   if (!replies) return refusal(fmt::format("Cannot query {}: {}", address, replies.error().message));
   const std::string& name = replies->front().text;
   const auto has_node = [&](const Shard& shard) { return std::ranges::count(shard.summary.names, name) != 0; };
@@ -110,21 +110,19 @@ Status forget_shard(Cluster& contact, const http::Shard& shard, bool forces) {
 Status list_shards(const Arguments& arguments, Console& console) {
   const Result<std::vector<Shard>> shards = open_shards(arguments);
   if (!shards) return shards.error();
+  if (Status known = check_knows_cluster(*shards); !known) return known;
   print_shards(*shards, console);
   return Done{};
 }
 
 Status add_shard(const Arguments& arguments, Console& console) {
   const std::string text = arguments.text("ADDRESS");
-  const std::size_t at = text.find('@');
-  const Result<redis_link::ServerAddress> address = redis_link::ServerAddress::parse(text.substr(0, at));
-  if (!address) return console.usage_error(address.error().message);
+  Result<Newcomer> newcomer = Newcomer::parse(text);
+  if (!newcomer) return console.usage_error(newcomer.error().message);
   Result<std::vector<Shard>> shards = open_shards(arguments);
   const Result<Cluster*> contact = shards ? choose_contact(*shards) : shards.error();
   if (!contact) return contact.error();
-  Endpoint newcomer = (*contact)->endpoint();
-  newcomer.address = *address;
-  const Result<std::string> name = check_new_shard(newcomer, *shards);
+  const Result<std::string> name = check_new_shard(*newcomer, (*contact)->endpoint(), *shards);
   if (!name) return name.error();
   if (!is_sharded(*shards)) {
     const Status confirmed = console.confirm(
@@ -132,14 +130,17 @@ Status add_shard(const Arguments& arguments, Console& console) {
         "reports the commands that would stop working.");
     if (!confirmed) return confirmed;
   }
-  Request request{"CLUSTER", "MEET", address->host, address->port};
-  if (at != std::string::npos) request.push_back(text.substr(at + 1));
-  if (const Result<resp::Reply> reply = (*contact)->call(request); !reply) return reply.error();
-  const Status joined = wait_for_map(**contact, text + " is in the map", [&](const std::vector<http::Shard>& listed) {
-    return std::ranges::any_of(listed,
-                               [&](const http::Shard& one) { return std::ranges::count(one.names, *name) != 0; });
-  });
-  if (!joined) return joined;
+  if (const Result<resp::Reply> reply = (*contact)->call(newcomer->meet_request()); !reply) return reply.error();
+  // The next command may ask any shard.
+  for (Shard& shard : *shards) {
+    if (!shard.has_leader()) continue;
+    const Status joined = wait_for_map(
+        *shard.cluster, text + " is in the map" + shard.suffix(), [&](const std::vector<http::Shard>& listed) {
+          return std::ranges::any_of(listed,
+                                     [&](const http::Shard& one) { return std::ranges::count(one.names, *name) != 0; });
+        });
+    if (!joined) return joined;
+  }
   console.note("redraft-admin shard rebalance moves slots to the new shard");
   return print_current_shards(**contact, console);
 }
@@ -154,8 +155,10 @@ Status rebalance_shards(const Arguments& arguments, Console& console) {
   for (const auto& [id, weight] : *weights) {
     if (const auto found = find_shard(summaries_of(*shards), std::to_string(id)); !found) return found.error();
   }
-  const Result<std::uint64_t> moved = rebalance_slots(*shards, **contact, *weights, console);
+  const Result<std::uint64_t> assigned = assign_free_slots(*shards, **contact, *weights, console);
+  const Result<std::uint64_t> moved = assigned ? rebalance_slots(*shards, **contact, *weights, console) : assigned;
   if (!moved) return moved.error();
+  console.json().name("assigned_slots").number(*assigned);
   console.json().name("moved_slots").number(*moved);
   return print_current_shards(**contact, console);
 }
@@ -188,7 +191,11 @@ Status remove_shard(const Arguments& arguments, Console& console) {
   if (!done) return done;
   console.note(fmt::format("Shard {} has left the cluster. Stop its nodes: {}", leaving->id,
                            fmt::join(leaving->addresses, ", ")));
-  if (forces && leaving->slots > 0) console.note("Its slots are unassigned. Assign them with CLUSTER ADDSLOTSRANGE");
+  if (forces && leaving->slots > 0) {
+    console.note(
+        "Its slots are unassigned. redraft-admin shard restore brings them back with the keys of a backup, "
+        "and redraft-admin shard rebalance assigns them without keys");
+  }
   return print_current_shards(**contact, console);
 }
 

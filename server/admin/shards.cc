@@ -5,22 +5,24 @@
 #include <algorithm>
 #include <future>
 #include <limits>
+#include <sstream>
 
 #include "server/http/units.h"
+#include "server/tools/backup_manifest.h"
 
 namespace redraft::admin {
 namespace {
 
 // Tries the members in turn, and prefers one that knows a leader.
-Result<Cluster> open_listed_shard(const http::Shard& shard, Endpoint endpoint) {
+Result<Cluster> open_listed_shard(const http::Shard& shard, Endpoint endpoint,
+                                  std::shared_ptr<const tools::ClusterIdentity> identity) {
+  endpoint.login.cluster = std::move(identity);
+  endpoint.login.shard = shard.id;
   Result<Cluster> best = refusal("no member is known");
   for (const std::string& text : shard.addresses) {
     const Result<redis_link::ServerAddress> address = redis_link::ServerAddress::parse(text);
     if (address) endpoint.address = *address;
     Result<Cluster> cluster = address ? Cluster::open(endpoint) : address.error();
-    if (cluster && cluster->view().text("shard_id") != std::to_string(shard.id)) {
-      cluster = refusal(fmt::format("The node at {} is not a member of shard {}", text, shard.id));
-    }
     if (!best || cluster) best = std::move(cluster);
     if (best && best->leader() != nullptr) break;
   }
@@ -56,7 +58,7 @@ Result<std::vector<Shard>> open_shards(const Endpoint& endpoint) {
   opened.reserve(listed.size());
   for (const http::Shard& one : listed) {
     opened.push_back(one.own ? std::async(std::launch::deferred, [&first] { return std::move(first); })
-                             : std::async(std::launch::async, open_listed_shard, one, endpoint));
+                             : std::async(std::launch::async, open_listed_shard, one, endpoint, first->identity()));
   }
   std::vector<Shard> shards;
   for (const http::Shard& one : listed) {
@@ -66,6 +68,41 @@ Result<std::vector<Shard>> open_shards(const Endpoint& endpoint) {
     shards.back().summary.slots = one.slots;
   }
   return shards;
+}
+
+Result<std::map<std::uint64_t, store::SlotSet>> slots_by_shard(Cluster& contact, const std::vector<Shard>& shards) {
+  constexpr int kFieldsBeforeSlots = 8;
+  const Result<resp::Reply> reply = contact.call({"CLUSTER", "NODES"});
+  if (!reply) return reply.error();
+  std::map<std::uint64_t, store::SlotSet> owned;
+  owned[0].add({0, store::kSlotCount - 1});
+  for (const Shard& shard : shards) owned.try_emplace(shard.summary.id);
+  std::istringstream lines(reply->text);
+  for (std::string line; std::getline(lines, line);) {
+    std::istringstream words(line);
+    std::string name;
+    words >> name;
+    std::string word;
+    for (int field = 1; field < kFieldsBeforeSlots; ++field) words >> word;
+    const auto shard = std::ranges::find_if(
+        shards, [&](const Shard& one) { return std::ranges::count(one.summary.names, name) != 0; });
+    while (words >> word) {
+      const auto slots = tools::parse_slot_ranges(word.find('-') == std::string::npos ? word + "-" + word : word);
+      if (!slots) continue;
+      if (shard == shards.end()) return refusal("The shards have just changed. Run the command again");
+      owned[shard->summary.id].add(*slots);
+      owned[0].remove(*slots);
+    }
+  }
+  return owned;
+}
+
+Status check_knows_cluster(const std::vector<Shard>& shards) {
+  if (shards.size() > 1 || !shards.front().cluster->is_outside()) return Done{};
+  return refusal(
+      fmt::format("The shard of this node is not part of its cluster (state: {}), and does not know the other shards. "
+                  "See redraft-admin status",
+                  shards.front().cluster->view().text("raft_shard_state")));
 }
 
 Result<http::Shard> find_shard(const std::vector<http::Shard>& shards, std::string_view id) {
@@ -91,7 +128,7 @@ Result<Cluster> open_chosen_shard(const Arguments& arguments, const std::vector<
       arguments.has("--shard") ? find_shard(shards, arguments.text("--shard")) : *by_address;
   if (!chosen) return chosen.error();
   if (chosen->own) return first;
-  return open_listed_shard(*chosen, *endpoint);
+  return open_listed_shard(*chosen, *endpoint, first->identity());
 }
 
 std::vector<http::Shard> summaries_of(const std::vector<Shard>& shards) {

@@ -1,11 +1,13 @@
 #pragma once
 
+#include <map>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "server/admin/cluster.h"
 #include "server/http/shards.h"
+#include "server/store/slot_set.h"
 
 namespace redraft::admin {
 
@@ -28,6 +30,11 @@ struct Shard {
 // Opens the shard that --shard names, or else the one with a member whose address is among `nodes`, or else that of the
 // node that the common options name.
 [[nodiscard]] Result<Cluster> open_chosen_shard(const Arguments& arguments, const std::vector<std::string>& nodes = {});
+// Returns the slots of each of `shards` according to `contact`. The entry 0 has those that none of them owns.
+[[nodiscard]] Result<std::map<std::uint64_t, store::SlotSet>> slots_by_shard(Cluster& contact,
+                                                                             const std::vector<Shard>& shards);
+// Fails if `shards` come from a group that is no longer connected to its cluster, and so may lack the other shards.
+[[nodiscard]] Status check_knows_cluster(const std::vector<Shard>& shards);
 // Returns an error that lists the shards if none has the number `id`.
 [[nodiscard]] Result<http::Shard> find_shard(const std::vector<http::Shard>& shards, std::string_view id);
 

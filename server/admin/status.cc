@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "server/admin/handlers.h"
+#include "server/admin/interruption.h"
 #include "server/http/units.h"
 
 namespace redraft::admin {
@@ -29,6 +30,35 @@ std::string read_error(const Cluster& cluster) {
   return reply.type == resp::Reply::Type::kError && !reply.text.starts_with("NOPERM") ? reply.text : "";
 }
 
+// Returns a member that the leader reaches and `node` does not, or an empty string. A link that is just being opened
+// gets the time of a query.
+std::string missing_link(const Cluster& cluster, const Node& node) {
+  const auto find_in = [&](const http::Info& info) -> std::string {
+    for (const http::Member& member : http::members_of(info)) {
+      const Result<const Node*> other = cluster.find(member.id);
+      if (!member.up && member.votes && other && (*other)->member.up && (*other)->answered()) return member.id;
+    }
+    return {};
+  };
+  std::string missing = node.member.up && node.member.votes && cluster.leader() != nullptr ? find_in(node.info) : "";
+  const auto deadline = std::chrono::steady_clock::now() + node.endpoint.query_timeout;
+  while (!missing.empty() && std::chrono::steady_clock::now() < deadline && pause_briefly()) {
+    Result<Client> client = Client::open(node.endpoint);
+    if (const Result<http::Info> info = client ? client->info("raft") : client.error()) missing = find_in(*info);
+  }
+  return missing;
+}
+
+// Returns a sentence about the spare voters.
+std::string spare_text(const Health& health) {
+  if (health.spare_voters == 0) {
+    const std::string subject = health.weakest_shard == 0 ? "It" : fmt::format("Shard {}", health.weakest_shard);
+    return subject + " has no spare voter: it may lose quorum if a voter fails.";
+  }
+  return fmt::format("{} tolerates the failure of {}.", health.weakest_shard == 0 ? "It" : "Each shard",
+                     http::count_text(static_cast<double>(health.spare_voters), "voter", "voters"));
+}
+
 void add_node_problems(const Cluster& cluster, const Node& node, std::vector<http::Problem>& problems) {
   const std::string subject = "Node " + node.member.id;
   if (node.member.up && !node.answered() && !node.is_behind_proxy) {
@@ -38,6 +68,15 @@ void add_node_problems(const Cluster& cluster, const Node& node, std::vector<htt
   if (node.member.up && cluster.lag_of(node) > kLagMax) {
     problems.push_back({Severity::kWarning, fmt::format("{} is {} log entries behind.", subject, cluster.lag_of(node)),
                         "If the lag does not shrink, check that node's disk and network."});
+  }
+  if (node.is_drained() && !node.member.drained) {  // the leader runs an older release, or the node does
+    problems.push_back({node.member.votes ? Severity::kWarning : Severity::kNote,
+                        fmt::format("{} ({}) is drained.", subject, node.member.address),
+                        "Restart the node when its maintenance is done, before you stop another one."});
+  }
+  if (!node.answered() && node.member.impaired) {
+    problems.push_back({Severity::kWarning, subject + " is stopping, halted or being repaired, or its disk is full.",
+                        "Check its server log."});
   }
   if (!node.answered()) return;
   for (http::Problem& problem : http::diagnose({.info = node.info})) {
@@ -86,7 +125,7 @@ std::vector<std::string> status_row(const Cluster& cluster, const Node& node) {
       std::max(0.0, cluster.view().number("server_time_usec") / 1e6 - figures.snapshot_time_s);
   return {node.member.id,
           node.member.address,
-          is_silent ? "no answer" : std::string(node.member.role()),
+          is_silent ? "no answer" : fmt::format("{}{}", node.member.role(), node.is_drained() ? ", drained" : ""),
           node.version(),
           std::string(node.info.text("availability_zone")),
           is_silent ? "" : fmt::format("{:.0f}", cluster.lag_of(node)),
@@ -113,6 +152,7 @@ void add_node_json(const Shard& shard, const Node& node, Json& json) {
   json.name("role").text(node.member.role());
   json.name("voter").boolean(node.member.votes);
   json.name("answered").boolean(node.answered());
+  json.name("drained").boolean(node.is_drained());
   json.name("version").text(node.version());
   json.name("commit").text(node.commit());
   json.name("zone").text(node.info.text("availability_zone"));
@@ -140,7 +180,20 @@ Health Health::of(const Cluster& cluster) {
     health.problems.push_back(
         {Severity::kNote, "The node that was asked has been removed from this cluster.", "Stop it."});
   }
-  for (const Node& node : cluster.nodes()) add_node_problems(cluster, node, health.problems);
+  std::ptrdiff_t voters = 0;
+  std::ptrdiff_t dependable = 0;
+  for (const Node& node : cluster.nodes()) {
+    add_node_problems(cluster, node, health.problems);
+    const std::string other = missing_link(cluster, node);
+    if (!other.empty()) {
+      health.problems.push_back(
+          {Severity::kWarning, fmt::format("Node {} has no link to node {}.", node.member.id, other),
+           "They cannot elect each other if the leader fails. Check the network between their peer ports."});
+    }
+    if (node.member.votes) ++voters;
+    if (node.member.votes && node.is_healthy() && !node.member.receives_snapshot && other.empty()) ++dependable;
+  }
+  health.spare_voters = std::max<std::ptrdiff_t>(0, dependable - (voters / 2 + 1));
   // Before the bootstrap there are no members, and the error of the read says whom the node waits for.
   const std::string error = cluster.leader() != nullptr || cluster.nodes().empty() ? read_error(cluster) : "";
   if (!error.empty()) {
@@ -150,10 +203,14 @@ Health Health::of(const Cluster& cluster) {
 
   const std::string_view refused = view.text("raft_writes_refused");
   const bool refuses_writes = !refused.empty() && refused != "no" && refused != "maxmemory";
-  if (cluster.leader() == nullptr || !error.empty() || (refuses_writes && view.text("raft_role") == "leader")) {
+  const auto is_whole = [](const Node& node) {
+    return node.is_healthy() && !(node.member.votes && node.member.receives_snapshot);
+  };
+  if (cluster.leader() == nullptr || !error.empty() || cluster.is_outside() ||
+      (refuses_writes && view.text("raft_role") == "leader")) {
     health.state = State::kUnavailable;
   } else if ((!health.problems.empty() && health.problems.front().severity != Severity::kNote) ||
-             !std::ranges::all_of(cluster.nodes(), &Node::is_healthy)) {
+             !std::ranges::all_of(cluster.nodes(), is_whole)) {
     health.state = State::kDegraded;
   }
   return health;
@@ -174,6 +231,10 @@ Health Health::of(const std::vector<Shard>& shards) {
           {Severity::kSevere, fmt::format("No node answers. {}.", shard.cluster.error().message),
            "Start the shard's nodes, or check that their addresses are reachable from this machine."});
     }
+    if (&shard == &shards.front() || own.spare_voters < health.spare_voters) {
+      health.spare_voters = own.spare_voters;
+      health.weakest_shard = shards.size() > 1 ? shard.summary.id : 0;
+    }
     // Clients do not need a shard without slots.
     health.state = std::max(health.state, shard.summary.slots > 0 ? own.state : std::min(own.state, State::kDegraded));
     for (http::Problem& problem : own.problems) {
@@ -183,6 +244,15 @@ Health Health::of(const std::vector<Shard>& shards) {
     if (!shard.has_leader()) continue;
     for (const http::Shard& other : http::shards_of(shard.cluster->view())) {
       const auto found = std::ranges::find(shards, other.id, [](const Shard& one) { return one.summary.id; });
+      // The node that was asked first may be in a copy of a shard that has not learned of its replacement.
+      if (found != shards.end() && std::ranges::find_first_of(other.names, found->summary.names) == other.names.end()) {
+        health.state = State::kUnavailable;
+        health.problems.push_back({Severity::kSevere,
+                                   fmt::format("Shard {} knows another copy of shard {}, at {}.", shard.summary.id,
+                                               other.id, other.addresses.front()),
+                                   "Only the copy that was reattached last may run. Stop the nodes of the other one."});
+        continue;
+      }
       if (!other.is_silent() || found == shards.end() || !found->has_leader()) continue;
       health.state = std::max(health.state, State::kDegraded);
       health.problems.push_back(
@@ -208,6 +278,7 @@ std::string status_text(const std::vector<Shard>& shards, const Health& health) 
   }
   std::string text = fmt::format("{}{}\n\nThe cluster is {}.", sharded ? shard_table(shards) + "\n\n" : "",
                                  format_table(table), kStateNames[static_cast<std::size_t>(health.state)]);
+  if (health.state != Health::State::kUnavailable) text += "\n" + spare_text(health);
   for (const http::Problem& problem : health.problems) {
     text += fmt::format("\n\n{}: {}\n  {}", problem.severity_name(), problem.what, problem.advice);
   }
@@ -225,6 +296,7 @@ Status show_status(const Arguments& arguments, Console& console) {
   if (!is_sharded(*shards)) {
     json.name("leader").number(static_cast<std::uint64_t>(shards->front().cluster->view().number("raft_leader_id")));
   }
+  json.name("spare_voters").number(static_cast<std::uint64_t>(health.spare_voters));
   add_shards_json(*shards, json);
   json.name("nodes").begin_array();
   for (const Shard& shard : *shards) {

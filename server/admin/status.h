@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -15,6 +16,8 @@ struct Health {
   enum class State : std::uint8_t { kHealthy = 0, kDegraded = 1, kUnavailable = 2 };
   State state = State::kHealthy;
   std::vector<http::Problem> problems;  // the most severe first
+  std::ptrdiff_t spare_voters = 0;      // how many more may fail without a loss of quorum, in the weakest shard
+  std::uint64_t weakest_shard = 0;      // 0 unless there are several shards
 
   // Combines the diagnoses of all nodes, and tries a linearizable read.
   [[nodiscard]] static Health of(const Cluster& cluster);

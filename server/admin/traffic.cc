@@ -92,8 +92,10 @@ void TrafficAnalysis::add_client_call(const std::string& client, const Call& cal
   if (call.command->where == commands::Where::kLeader) ++commands;
   check_sort(call);
   std::set<std::uint32_t> slots;
-  const bool fetches = call.command->split == commands::Split::kNever && id != CommandId::kWatch;
   for (const std::string_view key : call.keys) {
+    // The coordinator has the first key. Only commands that use the others whole can meet cross-shard-max-bytes.
+    const bool fetches = call.command->uses.others == commands::KeyUse::kWhole &&
+                         call.command->split != commands::Split::kAllOrNone && id != CommandId::kWatch;
     slots.insert(store::slot_of(key));
     if (store::slot_of(key) != store::slot_of(call.keys.front()) && fetched_keys.size() < kFetchedKeysMax && fetches) {
       fetched_keys.emplace(call.db, key);

@@ -7,6 +7,7 @@
 
 #include "server/admin/handlers.h"
 #include "server/admin/shards.h"
+#include "server/replica/version.h"
 
 namespace redraft::admin {
 namespace {
@@ -27,9 +28,10 @@ struct UpgradeState {
     int level_max = 0;  // the directive feature-level-max
   };
   std::vector<Member> members;
-  int cluster_level = 0;  // the lowest of any shard
-  int newest_level = 1;   // of any member
-  std::string obstacle;   // why the level cannot be raised yet
+  int cluster_level = 0;       // the lowest of any shard
+  int newest_level = 1;        // of any member
+  std::string obstacle;        // why the level cannot be raised yet
+  std::string newest_version;  // of any member
 
   static Result<UpgradeState> of(const std::vector<Shard>& shards);
 };
@@ -41,6 +43,7 @@ Result<UpgradeState> UpgradeState::of(const std::vector<Shard>& shards) {
     if (shard.cluster) {
       const int level = std::max(1, static_cast<int>(shard.cluster->view().number("raft_cluster_level")));
       state.cluster_level = state.cluster_level == 0 ? level : std::min(level, state.cluster_level);
+      if (!shard.has_leader()) state.obstacle += fmt::format("No node{} leads. ", shard.suffix());
     } else {
       state.obstacle += fmt::format("No node of shard {} answers. ", shard.summary.id);
     }
@@ -51,6 +54,7 @@ Result<UpgradeState> UpgradeState::of(const std::vector<Shard>& shards) {
   };
   const Member& newest = *std::ranges::max_element(state.members, {}, age);
   state.newest_level = newest.node->level();
+  state.newest_version = newest.node->version();
   for (Member& member : state.members) {
     const Node& node = *member.node;
     const std::string id = node.member.id + member.shard->suffix();
@@ -74,7 +78,8 @@ Result<UpgradeState> UpgradeState::of(const std::vector<Shard>& shards) {
 
 Status show_upgrade(const Arguments& arguments, Console& console) {
   const Result<std::vector<Shard>> shards = open_shards(arguments);
-  const Result<UpgradeState> state = shards ? UpgradeState::of(*shards) : shards.error();
+  const Status known = shards ? check_knows_cluster(*shards) : shards.error();
+  const Result<UpgradeState> state = known ? UpgradeState::of(*shards) : known.error();
   if (!state) return state.error();
   Table table{{"ID", "ADDRESS", "VERSION", "COMMIT", "LEVEL", "HELD AT", "OLD"}};
   if (is_sharded(*shards)) table.front().insert(table.front().begin(), "SHARD");
@@ -97,12 +102,18 @@ Status show_upgrade(const Arguments& arguments, Console& console) {
     json.name("level").number(node->level()).name("feature_level_max").number(level_max);
     json.name("old").boolean(is_old).end_object();
   }
-  const bool is_complete = state->obstacle.empty() && state->cluster_level >= state->newest_level;
+  const bool is_uniform = state->obstacle.empty() && state->cluster_level >= state->newest_level;
+  // Before the first node is upgraded, all nodes agree too.
+  const bool is_complete =
+      is_uniform && version_numbers(state->newest_version) >= version_numbers(std::string(replica::kRedraftVersion));
   json.end_array().name("complete").boolean(is_complete);
-  console.print(fmt::format("{}\n\nThe cluster is at feature level {}. {}", format_table(table), state->cluster_level,
-                            is_complete               ? "The upgrade is complete."
-                            : state->obstacle.empty() ? "redraft-admin upgrade finalize raises it."
-                                                      : state->obstacle));
+  console.print(fmt::format(
+      "{}\n\nThe cluster is at feature level {}. {}", format_table(table), state->cluster_level,
+      is_complete  ? "The upgrade is complete."
+      : is_uniform ? fmt::format("All nodes run {}, and none has been upgraded to {}, the release of this tool.",
+                                 state->newest_version, replica::kRedraftVersion)
+      : state->obstacle.empty() ? "redraft-admin upgrade finalize raises it."
+                                : state->obstacle));
   const auto commit_of = [](const UpgradeState::Member& member) { return member.node->commit(); };
   if (is_complete &&
       std::ranges::adjacent_find(state->members, std::not_equal_to(), commit_of) != state->members.end()) {

@@ -20,25 +20,26 @@ add_library(commands
   array_access.cc array_aggregates.cc array_doubles.cc array_info.cc array_reads.cc array_search.cc array_writes.cc
   rdb/arrays.cc regex.cc regex_syntax.cc
   # scripts and functions
-  function_dump.cc functions.cc script_calls.cc script_host.cc script_run.cc scripts.cc
+  function_dump.cc functions.cc script_calls.cc script_host.cc script_run.cc script_trial.cc scripts.cc
   # the families
   blocking.cc cluster_scan.cc counters.cc effects.cc effects_fields.cc effects_streams.cc execute.cc expire.cc increx.cc
   keys.cc lcs.cc list_pops.cc lists.cc
   longest_common_subsequence.cc object.cc replicated.cc scan.cc set_algebra.cc sets.cc sort.cc string_ranges.cc
   strings.cc waiters.cc
-  rdb/compact_hash.cc debug_protocol.cc value_parts.cc)
+  rdb/compact_hash.cc debug_protocol.cc value_parts.cc
+  excerpt.cc key_uses.cc stream_parts.cc)
 target_link_libraries(commands PUBLIC store scripting resp PRIVATE ${ISAL_LIBRARY})
-set_target_properties(commands PROPERTIES UNITY_BUILD_BATCH_SIZE 20)  # families have names in common
+set_target_properties(commands PROPERTIES UNITY_BUILD_BATCH_SIZE 40)  # families have names in common
 
-add_library(json_commands OBJECT json/call.cc json/get.cc json/reads.cc json/set.cc json/writes.cc)
-target_link_libraries(json_commands PRIVATE store resp)
+add_library(json_commands json/call.cc json/get.cc json/reads.cc json/set.cc json/writes.cc)
+target_link_libraries(json_commands PRIVATE commands)
 target_link_libraries(commands PRIVATE json_commands)
 
 add_subdirectory(search)
 target_link_libraries(commands PUBLIC search_commands)
 
-add_library(bloom_commands OBJECT bloom/access.cc bloom/chunks.cc bloom/reads.cc bloom/writes.cc)
-add_library(rdb_modules OBJECT rdb/cbor.cc rdb/module_data.cc rdb/module_values.cc rdb/search_indexes.cc)
-target_link_libraries(bloom_commands PRIVATE store resp)
-target_link_libraries(rdb_modules PRIVATE store resp)
+add_library(bloom_commands bloom/access.cc bloom/chunks.cc bloom/reads.cc bloom/writes.cc)
+add_library(rdb_modules rdb/cbor.cc rdb/module_data.cc rdb/module_values.cc rdb/search_indexes.cc)
+target_link_libraries(bloom_commands PRIVATE commands)
+target_link_libraries(rdb_modules PRIVATE commands)
 target_link_libraries(commands PRIVATE bloom_commands rdb_modules)

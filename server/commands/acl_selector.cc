@@ -57,6 +57,13 @@ bool names_third_level_commands(std::string_view rule) {
   return any;
 }
 
+// Whether a rule names a command that the releases before level 4 lack. Nodes without a cluster or a quorum run some of
+// these commands, so their records have no level.
+bool names_fourth_level_command(std::string_view rule) {
+  const Command* command = rule.starts_with('+') || rule.starts_with('-') ? command_named(rule.substr(1)) : nullptr;
+  return command != nullptr && command->id >= CommandId::kClusterBootstrap;
+}
+
 }  // namespace
 
 std::uint32_t acl_category(std::string_view name) {
@@ -69,6 +76,7 @@ std::uint32_t acl_category(std::string_view name) {
 Status AclSelector::apply(std::string_view rule, std::uint8_t level) {
   const auto is = [rule](std::string_view word) { return equals_ignoring_case(rule, word); };
   if (level < kThirdLevel && names_third_level_commands(rule)) return invalid(kUnknownName);
+  if (level < kFourthLevel && names_fourth_level_command(rule)) return invalid(kUnknownName);
   if (level >= kThirdLevel && equals_ignoring_case(rule.substr(0, 3), "db=")) return set_databases(rule.substr(3));
   if (level >= kThirdLevel && (is("alldbs") || is("resetdbs"))) {
     all_databases = is("alldbs");

@@ -107,9 +107,10 @@ struct Command {
   Effect effect = Effect::kValues;
   Growth growth = Growth::kUndeclared;
   Split split = Split::kNever;
+  KeyUses uses = {};
   Merge merge = Merge::kFirst;
   Reach reach = Reach::kKeys;
-  std::uint8_t traits = 0;
+  std::uint16_t traits = 0;
   CommandId container = CommandId::kNone;  // the container of a subcommand
 
   [[nodiscard]] bool is(Flag flag) const { return (flags & flag) != 0; }

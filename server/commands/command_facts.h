@@ -45,9 +45,29 @@ enum class Growth : std::uint8_t {
 
 // How a command with keys on several shards is divided among them.
 enum class Split : std::uint8_t {
-  kNever,   // one shard fetches the values of all keys, and runs the command
-  kByKey,   // each shard runs the command with its own keys
-  kByPair,  // each shard runs the command with its own keys, each followed by its value
+  kNever,      // one shard fetches what the command uses of each key, and runs the command
+  kByKey,      // each shard runs the command with its own keys
+  kByPair,     // each shard runs the command with its own keys, each followed by its value
+  kAllOrNone,  // as kByKey, but only if the command would fail on none of the keys
+  kFirstKey,   // the command runs on the first of its keys that exists
+  kMove,       // one shard removes an element from the first key, and another adds it to the second
+};
+
+// The part of a key's value that a command uses. A coordinator fetches only that part, and predicts from it the key's
+// existence, type and elements after the command (key_uses.h).
+enum class KeyUse : std::uint8_t {
+  kWhole,     // all of it, if it has a type of the command's ACL categories
+  kPresence,  // only the type and the expiry time; the command reads no more, and may replace or delete the value
+  kInPlace,   // as kPresence, but the command changes the value in place, and never empties it
+  kNamed,     // the members or consumer groups that its arguments name
+  kHead,      // the elements that it pops from the head, or those with the lowest scores
+  kTail,
+  kNamedEnd,  // kHead or kTail, as the argument after the keys says
+  kSelected,  // it only reads the elements that its arguments select
+};
+struct KeyUses {
+  KeyUse first = KeyUse::kWhole;
+  KeyUse others = first;
 };
 
 // How the replies of several shards become one.
@@ -57,6 +77,9 @@ enum class Merge : std::uint8_t {
   kConcatenate,
   kRandom,  // one of the replies that are not null
   kAllOf,   // arrays of flags; a flag is set if it is set on all shards
+  kMinimum,
+  kTimeSeries,     // arrays of samples, each of which begins with its time, oldest first
+  kLatestByEvent,  // arrays with one sample for each event; the newest one counts
 };
 
 // Which shards a command reaches.
@@ -65,13 +88,14 @@ enum class Reach : std::uint8_t {
   kAnyShard,     // any shard can answer
   kLastWrite,    // the shard of the connection's last write
   kChannels,     // the shard that holds the connection's subscriptions
-  kEveryLeader,  // the clients or the running script of every leader
+  kEveryLeader,  // the clients, logs, snapshots or the running script of every leader
+  kOneNode,      // it describes one node, and the replies of several shards cannot be merged
   kScripts,      // the script caches of all shards
   kFunctions,    // the function libraries of all shards
   kKeyspace,     // the keys of all shards
 };
 
-enum Trait : std::uint8_t {
+enum Trait : std::uint16_t {
   kSubscribes = 1u << 0,
   kUnsubscribes = 1u << 1,
   kStartsReplication = 1u << 2,   // the connection then carries the replication stream
@@ -79,6 +103,10 @@ enum Trait : std::uint8_t {
   kDeletesUnnamedKeys = 1u << 4,
   kSeesOtherClients = 1u << 5,  // its result depends on other connections of the same node, or changes them
   kInServerLog = 1u << 6,       // it administers the node, so the server log records who ran it
+  kDescribesSlots = 1u << 7,    // cluster clients take their slot map from it
+  kAssignsSlots = 1u << 8,
+  kRenamesKey = 1u << 9,
+  kSetsExpiryOfAllKeys = 1u << 10,  // it gives all of its keys one expiry time
 };
 
 }  // namespace redraft::commands

@@ -45,6 +45,7 @@ enum class CommandId : std::uint16_t {
   kClientId = 137,
   kClientInfo = 138,
   kClientKill = 139,
+  kClientList = 140,
   kClientNoEvict = 141,
   kClientNoTouch = 142,
   kClientReply = 144,
@@ -67,6 +68,7 @@ enum class CommandId : std::uint16_t {
   kCommandHelp = 185,
   kCommandInfo = 186,
   kCommandList = 187,
+  kConfigGet = 189,
   kConfigSet = 193,
   kCopy = 194,
   kDebug = 196,
@@ -145,6 +147,7 @@ enum class CommandId : std::uint16_t {
   kClientOnce = 540,
   kClientCapa = 564,
   kClientImportSource = 565,
+  kClusterRebalance = 570,
   kFtList = 615,
   kFtAggregate = 616,
   kFtAliasadd = 617,
@@ -163,6 +166,7 @@ enum class CommandId : std::uint16_t {
   kFtDrop = 632,
   kFtExplain = 633,
   kFtExplaincli = 634,
+  kClusterBootstrap = 635,
 };
 // All are below.
 inline constexpr std::size_t kCommandIdsEnd = 1024;

@@ -57,6 +57,8 @@ enum class Event : std::uint8_t {
 // The hash fields that a keyspace event is about, as views into the command's arguments.
 using EventFields = std::vector<std::string_view>;
 
+class Context;
+
 // What a command may reach beyond the store. One per replica.
 class Surroundings {
  public:
@@ -66,6 +68,8 @@ class Surroundings {
   virtual resp::Writer* waiting_client(const Origin& origin) = 0;
   // A keyspace event, raised at apply on each node for that node's own setting.
   virtual void notify(Event event, std::string_view name, std::string_view key, std::uint32_t db) = 0;
+  // Returns false if `notify` does nothing on this node.
+  [[nodiscard]] virtual bool wants_events() const { return true; }
   // Whether this node publishes the fields of hash events. If not, commands do not collect them.
   [[nodiscard]] virtual bool wants_event_fields() const { return false; }
   // Publishes the fields of the hash event that was just raised with `notify`.
@@ -98,6 +102,13 @@ class Surroundings {
   virtual Effects* effects() { return nullptr; }
   // Returns this node's search indexes, or nullptr if it keeps none.
   virtual search::Indexes* indexes() { return nullptr; }
+
+  // In a shard, these two surround each command of a script or transaction. If `enter_command` returns false, the whole
+  // request is going to be refused, and the command must not run.
+  [[nodiscard]] virtual bool enter_command(Context& /*context*/) { return true; }
+  virtual void leave_command(Context& /*context*/) {}
+  // A script has called a command that this shard cannot run, for example on a key of another shard.
+  virtual void script_out_of_reach(std::string_view /*why*/) {}
 };
 
 struct ReadWait;
@@ -128,7 +139,9 @@ class Context {
   bool applying = false;              // false at a read: nothing replicated may change
   bool may_block = true;              // false in EXEC and scripts: blocking commands act as if timed out
   bool from_script = false;
-  bool scans_all_shards = false;  // SCAN stops at the next slot of another shard, where the proxy continues it
+  // The client has come through a proxy port and sees all shards as one keyspace. Its SCAN stops at the next slot of
+  // another shard, where the proxy continues it, and its scripts cannot call commands for all keys.
+  bool sees_all_shards = false;
   // A Redis has already accepted the command: it comes from the source of REPLICAOF or from an append-only file. Limits
   // and syntax rules for clients are waived (docs/operate/migrate.md, "Commands of the source").
   bool from_source = false;

@@ -190,11 +190,17 @@ void Effects::put(std::uint32_t db, Words words) {
   append(words);
 }
 
+void Effects::put_changed_values() {
+  if (!watching()) return;
+  for (const Key& key : std::exchange(touched_, {})) {
+    if (!store_->shards().borrowed_keys.contains(key.second)) put_value(key);
+  }
+}
+
 // An operation without a command handler, such as an eviction, leaves only touched keys. Send their values here.
 void Effects::flush() {
   if (!watching()) return;
-  for (const Key& key : touched_) put_value(key);
-  touched_.clear();
+  put_changed_values();
   flushed_ = false;
   // Keys expire independently of each other, so their deletions alone need no transaction.
   if (count_ > 1 && count_ > expiry_count_) {

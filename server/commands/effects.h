@@ -54,6 +54,8 @@ class Effects final : public store::Observer {
   void expired(std::uint32_t db, std::string_view key);
   // Reports expired hash fields. `fields` is empty if the key was deleted with its last fields.
   void fields_expired(std::uint32_t db, std::string_view key, std::span<const std::string> fields);
+  // Sends the new values of the keys that have changed without a call of `ran`. Borrowed keys are left out.
+  void put_changed_values();
   // Sends the collected commands. Called when a logged command has finished, including the commands that it called and
   // the blocked clients that it served.
   void flush();

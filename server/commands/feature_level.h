@@ -47,6 +47,14 @@ enum FeatureLevel : std::uint8_t {
   // paths are charged other steps and working memory. requirepass is logged and stored as a hash
   // (replica/state/password_hash.h). A skipped command stays on record for as long as it is refused. Members tell each
   // other of reads that crash nodes.
+  // With shards (docs/internals/shards.md): participants vote, and may keep a CLIENT ONCE id and its reply. Borrowed
+  // keys keep their expiry times, and a move uses one shift. Gathered requests can be undone, and scripts run in split
+  // parts. The mixed form fetches excerpts of values, and all types of values move in parts. A lock on definitions
+  // blocks no slot. A committed part is never skipped automatically. Scripts from a proxy port cannot call commands for
+  // all keys, and node settings can be stored for all nodes. A locked key does not expire, and a part runs at the time
+  // of its commit or lock. Scripts from a proxy port and in transactions across shards are undone whole, and a
+  // participant rehearses its scripts in the Lock entry. A copy of a shard can be reconciled with the slots that have
+  // moved since. ACL rules can name CLUSTER BOOTSTRAP, CLUSTER DRAIN and CLUSTER RECOVER.
   kFourthLevel = 4,
 };
 inline constexpr std::uint8_t kNewestLevel = kFourthLevel;

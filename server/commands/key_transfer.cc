@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/plain_text.h"
+#include "server/commands/excerpt.h"
 #include "server/commands/rdb/values.h"
 #include "server/commands/serialization.h"
 #include "server/commands/value_parts.h"
@@ -25,7 +26,8 @@ enum class TransferForm : std::uint8_t {
   kSmallObject,   // its type and its encoding in snapshots, which keeps the order of its elements
   kExpiringHash,  // fields, values and expiry times
   kRdb,
-  kEdits,  // a part of a large value; only for staged keys
+  kEdits,    // a part of a large value; only for staged keys
+  kExcerpt,  // a stand-in for a value (excerpt.h); only for borrowed keys
 };
 
 constexpr std::size_t kEmbeddedStringMax = 44;
@@ -132,13 +134,21 @@ void encode_edits(std::uint32_t db, std::string_view name, std::string_view edit
   to.number(deadline_ms).bytes(edits);
 }
 
+void encode_stand_in(std::uint32_t db, const store::Key& key, std::string_view stand_in, store::Encoder& to) {
+  to.number(db).bytes(key.name()).number(static_cast<std::uint64_t>(TransferForm::kExcerpt));
+  to.number(key.deadline_ms()).bytes(stand_in);
+}
+
 Status load_keys(store::Store& store, std::string_view bytes, const KeyLoading& loading, store::Breather& breather) {
   store::Decoder from(bytes);
   store::Steps steps(breather);
   while (from.more()) {
     std::uint32_t db = from.number32(store.database_count() - 1);
     const std::string_view name = from.bytes();
-    const TransferForm form = from.enumerator(loading.staged ? TransferForm::kEdits : TransferForm::kRdb);
+    const TransferForm form = from.enumerator(TransferForm::kExcerpt);
+    if (form == TransferForm::kEdits ? !loading.staged : form == TransferForm::kExcerpt && !loading.on_stand_in) {
+      from.fail();
+    }
     const std::uint64_t deadline_ms =
         shifted_expiry(store, from.number(kKeyExpiryMax_ms), loading.shift_ms, kKeyExpiryMax_ms);
     const std::string_view value = from.bytes();
@@ -151,8 +161,18 @@ Status load_keys(store::Store& store, std::string_view bytes, const KeyLoading& 
       store.set_string(db, name, value, deadline_ms);
     } else if (form == TransferForm::kRawString) {
       store.set_raw_string(db, name, value, deadline_ms);
+    } else if (form == TransferForm::kExcerpt) {
+      store::Decoder stand_in(value);
+      const std::uint64_t nominal_bytes = stand_in.number(std::uint64_t{1} << 48);
+      if (!load_stand_in(store, db, name, stand_in, deadline_ms, breather)) {
+        return Error{ErrorCode::kCorrupt, "cannot decode an excerpt of key " + plain_text(name.substr(0, 64))};
+      }
+      loading.on_stand_in(db, name, nominal_bytes);
     } else if (form == TransferForm::kEdits) {
-      if (!apply_value_edits(store, db, name, value, breather)) {
+      const auto to_own_clock = [&](std::uint64_t field_expiry_ms) {
+        return shifted_expiry(store, field_expiry_ms, loading.shift_ms, kFieldExpiryMax_ms);
+      };
+      if (!apply_value_edits(store, db, name, value, to_own_clock, breather)) {
         return Error{ErrorCode::kCorrupt, "cannot apply a part of the value of key " + plain_text(name.substr(0, 64))};
       }
       if (deadline_ms != 0 && store.exists(db, name)) store.set_deadline(db, name, deadline_ms);

@@ -21,11 +21,16 @@ void encode_key(const store::Store& store, std::uint32_t db, std::string_view na
 void encode_edits(std::uint32_t db, std::string_view name, std::string_view edits, std::uint64_t deadline_ms,
                   store::Encoder& to);
 
+// Appends a key with a stand-in for its value (excerpt.h).
+void encode_stand_in(std::uint32_t db, const store::Key& key, std::string_view stand_in, store::Encoder& to);
+
 struct KeyLoading {
   std::int64_t shift_ms = 0;  // added to every expiry time, to convert it to this shard's clock
   bool staged = false;        // the keys go into the staged databases
   // Called before each key is stored or deleted. Loading fails if it returns false.
   std::function<bool(std::uint32_t db, std::string_view name)> accept;
+  // Called after a stand-in is stored, with the real value's size. Without this function, stand-ins are malformed.
+  std::function<void(std::uint32_t db, std::string_view name, std::uint64_t nominal_bytes)> on_stand_in = {};
 };
 
 // Stores or deletes the encoded keys, without events. On an error, the keys before the faulty one stay loaded.

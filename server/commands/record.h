@@ -57,9 +57,10 @@ struct Record {
   Effect effect = Effect::kUndeclared;
   Growth growth = Growth::kUndeclared;
   Split split = Split::kNever;
+  KeyUses uses = {};
   Merge merge = Merge::kFirst;
   Reach reach = Reach::kKeys;
-  std::uint8_t traits = 0;
+  std::uint16_t traits = 0;
   std::string_view since;  // the Redis version that introduced the command
   std::string_view summary;
   std::string_view complexity = {};

@@ -49,7 +49,7 @@ class Page {
 
 // Returns the slot before which a SCAN that starts at `cursor` must stop.
 std::uint32_t end_of_scan(const Context& context, std::uint64_t cursor) {
-  if (!context.scans_all_shards) return store::kSlotCount;
+  if (!context.sees_all_shards || context.command->id != CommandId::kScan) return store::kSlotCount;
   std::uint32_t slot = store::ScanCursor::from(cursor).slot;
   while (slot < store::kSlotCount && context.store.shards().slots.serves(slot)) ++slot;
   return slot;

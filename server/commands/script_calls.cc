@@ -115,8 +115,14 @@ Called ScriptCalls::check(const Command& command, std::span<const std::string_vi
     return refuse(refusal_);
   }
   if (const store::ShardState& shards = context_.store.shards(); shards.active()) {
-    if (const std::string_view why = shard_error_in_script(shards, command, arguments); !why.empty())
+    if (const std::string_view why = shard_error_in_script(shards, command, arguments); !why.empty()) {
+      context_.surroundings.script_out_of_reach(why);
       return refuse(why);
+    }
+    if (context_.sees_all_shards && needs_other_shards(shards, command, arguments)) {
+      context_.surroundings.script_out_of_reach(kAllKeysInScriptError);
+      return refuse(kAllKeysInScriptError);
+    }
   }
   // PUBLISH too: it reaches the subscribers of every node as a part of the entry. PFCOUNT may change what it counted,
   // so Redis refuses it in read-only scripts.
@@ -155,8 +161,11 @@ Called ScriptCalls::run(const Command& command, std::span<const std::string_view
   inner.from_script = true;
   inner.from_source = context_.from_source;
   inner.budget = context_.budget;
+  const bool is_shard = context_.store.shards().active();
+  if (is_shard && !context_.surroundings.enter_command(inner)) return refuse("The script is going to be undone");
   try {
     execute_charged(inner);
+    if (is_shard) context_.surroundings.leave_command(inner);
   } catch (const std::exception& error) {
     // Lua would catch it, and the script would continue after a command that is half done.
     ensure(!context_.applying, error.what());

@@ -22,6 +22,8 @@ class ScriptCalls final : public scripting::Outside {
   void log(int level, std::string_view line) override;
   [[nodiscard]] bool go_on() override;
 
+  [[nodiscard]] std::uint32_t selected_db() const { return db_; }
+
  private:
   [[nodiscard]] const Command* find(std::span<const std::string_view> arguments) const;
   Called check(const Command& command, std::span<const std::string_view> arguments);

@@ -33,6 +33,11 @@ struct Command;
 // One per replica. Nothing here is replicated and nothing decides state: a node without it only works more.
 class ScriptHost {
  public:
+  // Hints from the source text about the commands that a script or library calls. script_trial.cc computes them once.
+  struct Clues {
+    bool names_keyspace_command = false;
+    bool deletes_computed_keys = false;
+  };
   // A script by its digest. Kept for reuse, so a pointer holds until the next call.
   struct Script {
     std::string body;
@@ -40,12 +45,14 @@ class ScriptHost {
     scripting::Environment environment = scripting::Environment::kRedis8;  // of the image
     std::uint32_t flags = 0;                                               // scripting::ScriptFlag
     bool writes = false;  // it did when it ran last, and before long: it is not tried as a read
+    std::optional<Clues> clues;
     std::list<std::string_view>::iterator use;
   };
   struct LoadedLibrary {
     std::string code;
     scripting::Image image;
     scripting::Environment environment;
+    std::optional<Clues> clues = {};
   };
 
   // `breather` outlives it; nullptr: nobody is to be served.
@@ -78,6 +85,8 @@ class ScriptHost {
   // environment in which it was first loaded, because in another its code might fail or register other functions.
   [[nodiscard]] const scripting::Image& prepare_library(std::string_view name, const store::Library& library,
                                                         store::Breather& breather);
+  // Returns the library that `prepare_library` has just prepared.
+  [[nodiscard]] LoadedLibrary& prepared_library(std::string_view name) { return libraries_.find(name)->second; }
   // False for a library whose code runs for too long when it is loaded. For the leader: in the log it could not be
   // ended. Whatever else is wrong with it is found when it is loaded.
   [[nodiscard]] bool loads_in_time(std::string_view code, scripting::Environment environment,

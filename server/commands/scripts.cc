@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <cctype>
 #include <optional>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "server/commands/arguments.h"
 #include "server/commands/letter_case.h"
@@ -132,6 +134,28 @@ void script_exists(Context& context) {
   }
 }
 
+std::vector<std::string> known_scripts(Context& context) {
+  std::set<std::string> digests;
+  std::vector<std::string> bodies;
+  for (const std::string_view argument : context.arguments.subspan(2)) {
+    const std::string sha = digest_argument(argument);
+    if (!digests.insert(sha).second) continue;
+    if (const std::string* const body = context.store.scripts().body(sha)) {
+      bodies.push_back(*body);
+    } else if (const ScriptHost::Script* const known = script_host(context).find(sha)) {
+      bodies.push_back(known->body);
+    }
+  }
+  return bodies;
+}
+
+void cache_script(Context& context, std::string_view body) {
+  ScriptHost& host = script_host(context);
+  const std::string sha(host.digest_of(body));
+  std::string error;  // SCRIPT EXISTS then reports the script as missing
+  static_cast<void>(host.prepare(sha, body, shebang_words(context), script_environment(context.level), error));
+}
+
 void script_show(Context& context) {
   const std::string sha = digest_argument(context.argument(2));
   if (const std::string* const body = context.store.scripts().body(sha)) return context.reply.bulk(*body);
@@ -161,6 +185,13 @@ void script_load(Context& context) {
   if (!valid) return context.reply.error(error);
   if (context.applying) context.store.scripts().load(sha, body);
   context.reply.bulk(sha);
+}
+
+void remember_script(Context& context, std::string_view body) {
+  ScriptHost& host = script_host(context);
+  const std::string sha(host.digest_of(body));
+  std::string error;
+  if (host.check(sha, body, shebang_words(context), error)) context.store.scripts().evaluated(sha, body);
 }
 
 bool is_script_call(const Command& command) {

@@ -2,7 +2,9 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/commands/command.h"
 
@@ -36,6 +38,8 @@ enum class ScriptPath : std::uint8_t {
 // Whether a script call declares flags, and not no-writes among them. Redis then treats it as a write before it runs.
 [[nodiscard]] bool script_declares_writes(const Command& command, std::span<const std::string_view> arguments,
                                           const store::Store& store, ScriptHost& host);
+// Caches a valid script as EVAL does at apply, without running it.
+void remember_script(Context& context, std::string_view body);
 // SCRIPT LOAD and SCRIPT FLUSH: no writes by Redis's flags, but replicated state here.
 [[nodiscard]] bool changes_scripts(const Command& command);
 
@@ -43,5 +47,10 @@ enum class ScriptPath : std::uint8_t {
 // empty when the store knows it too, or nobody.
 [[nodiscard]] std::string_view body_for_log(const Command& command, std::span<const std::string_view> arguments,
                                             const store::Store& store, ScriptHost& host);
+
+// Returns the bodies of the scripts that the SCRIPT EXISTS in `context` finds, each once.
+[[nodiscard]] std::vector<std::string> known_scripts(Context& context);
+// Makes a script known on this node alone, as an EVAL that only reads does.
+void cache_script(Context& context, std::string_view body);
 
 }  // namespace redraft::commands

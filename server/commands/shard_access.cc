@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "server/commands/letter_case.h"
 #include "server/commands/scripts.h"
 #include "server/commands/search/changes.h"
 
@@ -14,6 +15,16 @@ bool uses_whole_slots(const Command& command, std::span<const std::string_view> 
   return command.has(kReadsKeysByPattern) && std::ranges::any_of(arguments.subspan(2), [](std::string_view word) {
            return word.find('*') != std::string_view::npos;
          });
+}
+
+Reach debug_reach(std::span<const std::string_view> arguments) {
+  const auto is_one_of = [&arguments](std::initializer_list<std::string_view> names) {
+    return std::ranges::any_of(names, [&](std::string_view name) { return equals_ignoring_case(arguments[1], name); });
+  };
+  if (arguments.size() > 2 && is_one_of({"object", "digest-value", "listpack", "quicklist", "htstats-key"}))
+    return Reach::kKeys;
+  if (is_one_of({"digest", "populate", "htstats"})) return Reach::kOneNode;
+  return is_one_of({"set-active-expire", "reload", "loadaof"}) ? Reach::kEveryLeader : Reach::kAnyShard;
 }
 
 bool uses_locked_key(const store::ShardState& shards, const Command& command,
@@ -52,6 +63,25 @@ std::string_view shard_error_in_script(const store::ShardState& shards, const Co
     if (shards.locks.blocks_key(key, slot)) return kLocked;
   }
   return {};
+}
+
+std::optional<std::uint32_t> slot_of_matches(const Command& command, std::span<const std::string_view> arguments) {
+  std::string_view pattern = command.id == CommandId::kKeys ? arguments[1] : std::string_view();
+  for (std::size_t i = 2; command.id == CommandId::kScan && i + 1 < arguments.size(); i += 2) {
+    if (equals_ignoring_case(arguments[i], "match")) pattern = arguments[i + 1];
+  }
+  const std::string_view literal = pattern.substr(0, pattern.find_first_of("*?[\\"));
+  const std::size_t open = literal.find('{');
+  const std::size_t close = literal.find('}', open);
+  if (close == std::string_view::npos || close == open + 1) return std::nullopt;
+  return store::slot_of(literal);
+}
+
+bool needs_other_shards(const store::ShardState& shards, const Command& command,
+                        std::span<const std::string_view> arguments) {
+  if (!uses_all_keys(command) || !shards.several || shards.slots.served().count() == store::kSlotCount) return false;
+  const std::optional<std::uint32_t> slot = slot_of_matches(command, arguments);
+  return !slot || !shards.slots.serves(*slot);
 }
 
 bool pattern_stays_in_slot(const store::ShardState& shards, std::string_view pattern, std::string_view key) {

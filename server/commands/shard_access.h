@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -38,6 +39,10 @@ inline constexpr std::string_view kRemovedShardError =
   return shards.slots.serves(slot) && !shards.locks.blocks_key(key, slot);
 }
 
+// Returns the reach of a subcommand of DEBUG. For kKeys the first key is its third argument. kAnyShard stands for those
+// that do not concern the data.
+[[nodiscard]] Reach debug_reach(std::span<const std::string_view> arguments);
+
 // Returns whether any key of the command is locked.
 [[nodiscard]] bool uses_locked_key(const store::ShardState& shards, const Command& command,
                                    std::span<const std::string_view> arguments);
@@ -45,6 +50,17 @@ inline constexpr std::string_view kRemovedShardError =
 // Returns the error for a command that a script may not call now, or an empty string.
 [[nodiscard]] std::string_view shard_error_in_script(const store::ShardState& shards, const Command& command,
                                                      std::span<const std::string_view> arguments);
+
+// Returns the slot of all keys that KEYS or SCAN can return, if a hash tag at the start of its pattern determines one.
+[[nodiscard]] std::optional<std::uint32_t> slot_of_matches(const Command& command,
+                                                           std::span<const std::string_view> arguments);
+// Returns true for a command for all keys that would miss those of other shards if it ran on this shard alone.
+[[nodiscard]] bool needs_other_shards(const store::ShardState& shards, const Command& command,
+                                      std::span<const std::string_view> arguments);
+inline constexpr std::string_view kAllKeysInScriptError =
+    "-CROSSSLOT A script at the proxy port cannot call a command for the keys of all shards, such as KEYS, SCAN, "
+    "DBSIZE "
+    "or FLUSHDB. Send that command by itself";
 
 // Returns whether all keys that a pattern of SORT can name lie in the slot of `key`, and are served and not locked.
 [[nodiscard]] bool pattern_stays_in_slot(const store::ShardState& shards, std::string_view pattern,

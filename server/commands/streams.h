@@ -16,6 +16,8 @@ class Context;
 
 // For what waits: whether an XREADGROUP with these arguments would be answered now, be it by an error.
 [[nodiscard]] bool xreadgroup_is_ready(Context& context, std::span<const std::string_view> arguments);
+// Returns true if the context's XREADGROUP would not fail, and otherwise replies with its error. Changes nothing.
+[[nodiscard]] bool check_xreadgroup(Context& context);
 // Whether one of them is CLAIM.
 [[nodiscard]] bool xreadgroup_claims(std::span<const std::string_view> arguments);
 // Whether a blocked XREADGROUP has CLAIM and would claim an entry at this time. Changes nothing.

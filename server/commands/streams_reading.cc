@@ -455,6 +455,11 @@ void xreadgroup(Context& context) {
   wait_for_keys(context, options->first_key, options->first_key + options->streams, *options->timeout_ms);
 }
 
+bool check_xreadgroup(Context& context) {
+  const std::optional<ReadOptions> options = ReadOptionsReader(context, true).read();
+  return options && group_starts_of(context, *options);
+}
+
 // Half of what stands behind STREAMS, as the key specification says, whether or not ids are missing.
 void find_stream_keys(std::span<const std::string_view> arguments, std::vector<std::uint32_t>& positions) {
   for (std::size_t i = 1; i < arguments.size(); ++i) {

@@ -87,6 +87,7 @@ constexpr Command to_command(const Record& record) {
           .effect = record.effect == Effect::kUndeclared ? Effect::kValues : record.effect,
           .growth = record.growth,
           .split = record.split,
+          .uses = record.uses,
           .merge = record.merge,
           .reach = record.reach,
           .traits = record.traits};

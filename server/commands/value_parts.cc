@@ -3,8 +3,15 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <limits>
 #include <memory>
+#include <optional>
 #include <vector>
+
+#include "server/commands/stream_parts.h"
+#include "server/store/array.h"
+#include "server/store/bloom.h"
+#include "server/store/json.h"
 
 namespace redraft::commands {
 
@@ -14,20 +21,21 @@ namespace {
 class ValueEditor {
  public:
   ValueEditor(store::Store& store, std::uint32_t db, std::string_view name, std::string_view edits,
-              store::Breather& breather)
-      : store_(store), db_(db), name_(name), from_(edits), breather_(breather) {}
+              const ToOwnClock& to_own_clock, store::Breather& breather)
+      : store_(store), db_(db), name_(name), from_(edits), to_own_clock_(to_own_clock), breather_(breather) {}
 
   bool apply_all() {
     store::Steps steps(breather_);
     bool fits = true;
     while (fits && from_.more()) {
-      fits = apply(from_.enumerator(ValueEdit::kStreamState));
+      fits = apply(from_.enumerator(ValueEdit::kProducerMessage));
       if (value_ != nullptr && value_->held() == 0 && value_->type() != store::Type::kStream) {
         store_.remove(db_, name_);
         value_ = nullptr;
       }
       steps.step();
     }
+    if (value_ != nullptr && value_->expires()) store_.fields_expire(db_, name_);
     return fits && from_.done();
   }
 
@@ -49,7 +57,8 @@ class ValueEditor {
         return edit_list(edit == ValueEdit::kListInsert);
       case ValueEdit::kHashSet:
       case ValueEdit::kHashRemove:
-        return edit_hash(edit == ValueEdit::kHashSet);
+      case ValueEdit::kHashSetUntil:
+        return edit_hash(edit);
       case ValueEdit::kSetAdd:
       case ValueEdit::kSetRemove:
         return edit_set(edit == ValueEdit::kSetAdd);
@@ -58,8 +67,18 @@ class ValueEditor {
         return edit_sorted_set(edit == ValueEdit::kScoreSet);
       case ValueEdit::kStringWrite:
         return edit_string();
+      case ValueEdit::kArraySet:
+      case ValueEdit::kArrayErase:
+      case ValueEdit::kArrayState:
+        return edit_array(edit);
+      case ValueEdit::kBloomShape:
+      case ValueEdit::kBloomWrite:
+        return edit_bloom(edit == ValueEdit::kBloomShape);
+      case ValueEdit::kJsonFromPages:
+        return make_json();
       default:
-        return edit_stream(edit);
+        auto* const stream = value<store::Stream>(store::Type::kStream);
+        return stream != nullptr && apply_stream_edit(store_, *stream, edit, from_, breather_);
     }
   }
 
@@ -73,12 +92,19 @@ class ValueEditor {
     return true;
   }
 
-  bool edit_hash(bool sets) {
+  bool edit_hash(ValueEdit edit) {
     const std::string_view field = from_.bytes();
-    const std::string_view content = sets ? from_.bytes() : std::string_view();
+    const std::string_view content = edit == ValueEdit::kHashRemove ? std::string_view() : from_.bytes();
+    const std::uint64_t expiry_ms = edit == ValueEdit::kHashSetUntil ? from_.number(~std::uint64_t{0} >> 1) : 0;
     auto* const hash = value<store::Hash>(store::Type::kHash);
-    if (hash != nullptr) sets ? hash->set(field, content) : hash->remove(field);
-    return hash != nullptr;
+    if (hash == nullptr) return false;
+    if (edit != ValueEdit::kHashRemove) {
+      expiry_ms == 0 ? hash->set(field, content) : hash->set_until(field, content, to_own_clock_(expiry_ms));
+      return true;
+    }
+    if (hash->expires()) hash->expiring().erase(field);  // also if it has expired, since the source reports that
+    hash->remove(field);
+    return true;
   }
 
   bool edit_set(bool adds) {
@@ -106,106 +132,68 @@ class ValueEditor {
     return from_.ok();
   }
 
-  store::StreamId take_id() { return {from_.number(), from_.number()}; }
-  std::uint64_t take_time() {
-    const auto wall_ms = static_cast<std::int64_t>(from_.number(~std::uint64_t{0} >> 1));
-    return static_cast<std::uint64_t>(store_.from_wall_ms(wall_ms));
-  }
-
-  bool edit_stream(ValueEdit edit) {
-    auto* const stream = value<store::Stream>(store::Type::kStream);
-    if (stream == nullptr) return false;
-    if (edit == ValueEdit::kStreamState) return load_stream_state(*stream);
-    if (edit == ValueEdit::kStreamTrim) {
-      const auto by = from_.flag() ? store::StreamTrim::By::kLength : store::StreamTrim::By::kId;
-      stream->trim({.by = by, .id = take_id()}, breather_);
-      return true;
-    }
-    const store::StreamId id = take_id();
-    if (edit == ValueEdit::kStreamErase) return stream->erase(id);
-    std::vector<std::string_view> fields(from_.count());
-    for (std::string_view& field : fields) field = from_.bytes();
-    if (!from_.ok() || id <= stream->last_id() || fields.empty() || fields.size() % 2 != 0) return false;
-    stream->append(id, fields);
+  bool edit_array(ValueEdit edit) {
+    const std::uint64_t index = from_.number(store::Array::kIndexMax + (edit == ValueEdit::kArrayState ? 1 : 0));
+    const std::string_view element = edit == ValueEdit::kArraySet ? from_.bytes() : std::string_view();
+    const std::uint64_t other = edit == ValueEdit::kArraySet ? 0 : from_.number(store::Array::kIndexMax);
+    auto* const array = value<store::Array>(store::Type::kArray);
+    if (array == nullptr) return false;
+    if (edit == ValueEdit::kArraySet) return array->set(index, element), true;
+    if (edit == ValueEdit::kArrayErase) return index <= other && (array->erase(index, other), true);
+    if (!std::has_single_bit(other) || other > std::numeric_limits<std::uint32_t>::max()) return false;
+    array->set_next_index(index);
+    array->set_slice_size(static_cast<std::uint32_t>(other));
     return true;
   }
 
-  bool load_stream_state(store::Stream& stream) {
-    const store::StreamId last_id = take_id();
-    const store::StreamId max_deleted_id = take_id();
-    if (last_id < stream.last_entry()) return false;
-    stream.set_ids(last_id, from_.number(), max_deleted_id);
-    for (std::size_t groups = from_.count(); groups > 0; --groups) {
-      const std::string_view name = from_.bytes();
-      const store::StreamId position = take_id();
-      const auto entries_read = static_cast<std::int64_t>(from_.number());
-      if (!from_.ok() || stream.find_group(name) != nullptr) return false;
-      store::ConsumerGroup& group = stream.create_group(name, position, entries_read);
-      for (std::size_t consumers = from_.count(); consumers > 0; --consumers) {
-        if (!load_consumer(group)) return false;
-      }
+  bool edit_bloom(bool shapes) {
+    const std::uint64_t layer = shapes ? 0 : from_.number();
+    const std::uint64_t offset = shapes ? 0 : from_.number();
+    const std::string_view bytes = from_.bytes();
+    auto* const filter = value<store::Bloom>(store::Type::kBloom);
+    if (filter == nullptr) return false;
+    if (shapes) {
+      const std::optional<store::BloomShape> shape = store::decode_bloom_shape(bytes);
+      return shape && filter->grow_to(*shape);
     }
+    const std::vector<store::BloomLayer>& layers = filter->shape().layers;
+    if (layer >= layers.size() || offset > layers[layer].bytes || bytes.size() > layers[layer].bytes - offset) {
+      return false;
+    }
+    filter->write(layer, offset, bytes);
     return true;
   }
 
-  bool load_consumer(store::ConsumerGroup& group) {
-    const std::string_view name = from_.bytes();
-    if (!from_.ok() || group.find_consumer(name) != nullptr) return false;
-    store::Consumer& consumer = group.create_consumer(name, take_time());
-    if (from_.flag()) group.served(consumer, take_time());
+  // A part of a document is no document, so the pages have waited in a list. Each is freed as the document takes it.
+  bool make_json() {
+    auto* const pages = value<store::List>(store::Type::kList);
+    auto document = store_.make_object<store::Json>();
+    if (pages == nullptr || !document->restore_header(store::encode(pages->size()))) return false;
     store::Steps steps(breather_);
-    for (std::size_t pending = from_.count(); pending > 0 && from_.ok(); --pending) {
-      const store::StreamId id = take_id();
-      const std::uint64_t delivered_ms = take_time();
-      group.deliver(id, consumer, delivered_ms, from_.number());
-      steps.step();
+    for (std::uint64_t number = 0; pages->size() != 0; pages->pop_front()) {
+      if (!document->restore_part(store::encode(number++).append(pages->front()))) return false;
+      steps.step(pages->front().size());
     }
-    return from_.ok();
+    if (!document->restore_end()) return false;
+    store_.put_object(db_, name_, std::move(document), 0);
+    value_ = nullptr;
+    return true;
   }
 
   store::Store& store_;
   std::uint32_t db_;
   std::string_view name_;
   store::Decoder from_;
+  const ToOwnClock& to_own_clock_;
   store::Breather& breather_;
   store::Object* value_ = nullptr;
 };
 
 }  // namespace
 
-void put_stream_state(const store::Store& store, const store::Stream& stream, store::Encoder& to,
-                      store::Breather& breather) {
-  const auto put_time = [&](std::uint64_t logical_ms) {
-    to.number(static_cast<std::uint64_t>(std::max<std::int64_t>(store.to_wall_ms(logical_ms), 0)));
-  };
-  store::Steps steps(breather);
-  put_stream_id(put_edit(to, ValueEdit::kStreamState), stream.last_id());
-  put_stream_id(to, stream.max_deleted_id()).number(stream.entries_added()).number(stream.groups().size());
-  for (const auto& [name, owned_group] : stream.groups()) {
-    const store::ConsumerGroup& group = *owned_group;
-    put_stream_id(to.bytes(name), group.last_id()).number(static_cast<std::uint64_t>(group.entries_read()));
-    to.number(group.consumers().size());
-    for (const auto& [consumer_name, consumer] : group.consumers()) {
-      to.bytes(consumer_name);
-      put_time(consumer->seen_ms);
-      to.flag(consumer->active_ms >= 0);
-      if (consumer->active_ms >= 0) put_time(static_cast<std::uint64_t>(consumer->active_ms));
-      to.number(consumer->owned.size());
-      consumer->owned.for_each({}, [&](const store::Consumer::Owned& owned) {
-        const store::Delivery& delivery = *group.pending().find(owned.id);
-        put_stream_id(to, owned.id);
-        put_time(delivery.delivered_ms);
-        to.number(delivery.count);
-        steps.step();
-        return true;
-      });
-    }
-  }
-}
-
 bool apply_value_edits(store::Store& store, std::uint32_t db, std::string_view name, std::string_view edits,
-                       store::Breather& breather) {
-  return ValueEditor(store, db, name, edits, breather).apply_all();
+                       const ToOwnClock& to_own_clock, store::Breather& breather) {
+  return ValueEditor(store, db, name, edits, to_own_clock, breather).apply_all();
 }
 
 }  // namespace redraft::commands

@@ -12,6 +12,9 @@ namespace redraft::commands {
 // What WATCH saw of one key, as EXEC's entry carries it; judged at apply on every node from replicated state alone, so
 // that all decide the same (architecture, "What keeps replicas identical").
 struct WatchedKey {
+  // A key in this database, which does not exist, counts as changed in every state.
+  static constexpr std::uint32_t kAlwaysChanged = ~std::uint32_t{0};
+
   std::uint32_t db = 0;
   bool absent = true;             // it did not exist at `clock_ms`, or its deadline had passed
   std::uint64_t deadline_ms = 0;  // of the key, or of a field that expires first; 0: none

@@ -45,7 +45,7 @@ class Diagnosis {
   explicit Diagnosis(const Observation& seen) : seen_(seen), info_(seen.info), members_(members_of(info_)) {
     voters_ = std::ranges::count_if(members_, &Member::votes);
     up_ = std::ranges::count_if(members_, [](const Member& m) { return m.votes && m.up; });
-    spare_ = members_.empty() ? 0 : up_ - (voters_ / 2 + 1);
+    has_quorum_ = members_.empty() || up_ > voters_ / 2;
   }
 
   std::vector<Problem> run() {
@@ -62,6 +62,7 @@ class Diagnosis {
       check_disk_space();
       of_cluster_ = false;
       check_lifecycle();
+      check_identity();
       check_halt();
       check_resources();
       check_archive();
@@ -112,7 +113,7 @@ class Diagnosis {
       add(Severity::kNote, "This node is joining a cluster.",
           "If this takes long, check the address given with --join.");
     }
-    if (info_.text("raft_shard_state") == "joining") {
+    if (info_.text("raft_shard_state") == "joining" && role != "waiting") {
       add(Severity::kWarning, "This node is in a group that has not joined the other shards yet.",
           "If this takes long, check the address given with --meet. The server log says why the group cannot join.");
     }
@@ -134,15 +135,28 @@ class Diagnosis {
   }
 
   void check_leadership() {
-    if (spare_ < 0) {
+    if (!has_quorum_) {
       add(Severity::kSevere,
           fmt::format("There is no leader: quorum is lost. {} of {} voters are reachable, and {} are needed.", up_,
-                      voters_, up_ - spare_),
+                      voters_, voters_ / 2 + 1),
           "No data is lost, but reads and writes fail. Start the nodes that are down. If their disks are permanently "
           "lost, see redraft-admin recover.");
     } else if (info_.number("raft_leader_id") == 0 && !members_.empty()) {
       add(Severity::kSevere, "There is no leader: an election is in progress.",
           "An election takes a second or two. If it takes longer, check the server logs.");
+    }
+  }
+
+  void check_identity() {
+    for (const std::string_view reason : {info_.text("raft_fenced_reason"), info_.text("raft_waiting_reason")}) {
+      const std::size_t end = reason.find(". ");
+      if (end == std::string_view::npos) continue;
+      add(Severity::kSevere, std::string(reason.substr(0, end + 1)), std::string(reason.substr(end + 2)) + ".");
+    }
+    if (const std::string_view mismatch = info_.text("raft_identity_mismatch"); !mismatch.empty()) {
+      add(Severity::kWarning, fmt::format("Identity mismatch: {}.", mismatch),
+          "No requests are sent there. If a shard has lost its data directories, restore it from a backup. Otherwise "
+          "correct the addresses, or stop the node that does not belong there.");
     }
   }
 
@@ -173,14 +187,21 @@ class Diagnosis {
   }
 
   void check_members() {
-    if (spare_ < 0) return;  // the lost quorum is already reported
+    if (!has_quorum_) return;  // the lost quorum is already reported
+    const std::ptrdiff_t spare = spare_voters(members_);
+    const std::string until_then =
+        spare <= 0 ? "Until then, quorum is lost if another node fails."
+                   : fmt::format("Until then, the cluster tolerates {}.",
+                                 count_text(static_cast<double>(spare), "more failure", "more failures"));
     for (const Member& member : members_) {
       if (!member.up) {
         add(member.votes ? Severity::kWarning : Severity::kNote, name_of(member) + " is down or unreachable.",
-            spare_ == 0
-                ? "Start the node; it catches up automatically. Until then, quorum is lost if another node fails."
-                : fmt::format("Start the node; it catches up automatically. Until then, the cluster tolerates {}.",
-                              count_text(static_cast<double>(spare_), "more failure", "more failures")));
+            "Start the node; it catches up automatically. " + until_then);
+      } else if (member.drained) {
+        add(member.votes ? Severity::kWarning : Severity::kNote, name_of(member) + " is drained.",
+            fmt::format("Restart the node when its maintenance is done, before you stop another one. {}",
+                        spare < 0 ? "Without it there is no quorum, so do not stop it now."
+                                  : "It is not ready, and does not count as spare."));
       } else if (member.receives_snapshot) {
         add(Severity::kNote, name_of(member) + " is receiving a snapshot.",
             "No action is needed. The Raft log no longer has the entries that the node lacks.");
@@ -378,8 +399,8 @@ class Diagnosis {
   const std::vector<Member> members_;
   bool of_cluster_ = false;  // for the problems that are added next
   std::ptrdiff_t voters_ = 0;
-  std::ptrdiff_t up_ = 0;     // voters that are up
-  std::ptrdiff_t spare_ = 0;  // how many more voters may fail; negative if quorum is lost
+  std::ptrdiff_t up_ = 0;  // voters that are up
+  bool has_quorum_ = false;
   std::vector<Problem> found_;
 };
 

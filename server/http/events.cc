@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/http/shards.h"
 #include "server/http/units.h"
 
 namespace redraft::http {
@@ -21,6 +22,7 @@ void EventLog::observe(const Info& info) {
   observe_members(members);
   observe_quorum(members);
   observe_leader(info);
+  observe_shards(info);
   observe_data(info);
 }
 
@@ -68,6 +70,9 @@ void EventLog::observe_member(const Member& member, Known& known) {
     known.reported_down = !known.version.empty();
     if (known.reported_down) add(true, fmt::format("Node {} became unreachable.", member.id));
   }
+  if (!std::exchange(known.drained, member.drained) && member.drained) {
+    add(false, fmt::format("Node {} was drained.", member.id));
+  }
   if (member.version.empty()) return;
   const std::string version = member.commit.empty() ? member.version : member.version + " (" + member.commit + ")";
   if (!known.version.empty() && known.version != version) {
@@ -94,6 +99,74 @@ void EventLog::observe_leader(const Info& info) {
   const bool is_first = std::exchange(term_, info.number("raft_term")) == 0;
   add(false, fmt::format("Node {} {} leader in term {}.", info.text("raft_leader_id"), is_first ? "is" : "was elected",
                          info.text("raft_term")));
+}
+
+void EventLog::observe_shards(const Info& info) {
+  const std::vector<Shard> shards = shards_of(info);
+  for (const Shard& shard : shards) observe_outage(shard);
+  // A starting node replays old changes of the map, which are no news.
+  const bool is_current = info.number("raft_leader_id") != 0 && info.number("raft_commit_index") != 0 &&
+                          info.number("raft_applied_index") >= info.number("raft_commit_index");
+  if (!shards_ && !is_current) return;
+  const bool is_first = !shards_;
+  if (is_first) shards_.emplace();
+  const auto own = std::ranges::find_if(shards, &Shard::own);
+  const bool has_joined = own != shards.end() && !own->home && !shards_->contains(own->id);
+  if (has_joined) shards_->clear();
+  if (has_joined && !is_first) add(false, fmt::format("This node's group joined the cluster as shard {}.", own->id));
+  std::erase_if(*shards_, [&](const auto& known) {
+    if (std::ranges::count(shards, known.first, &Shard::id) != 0) return false;
+    shards_down_s_.erase(known.first);
+    add(false, fmt::format("Shard {} was removed.", known.first));
+    return true;
+  });
+  for (const Shard& shard : shards) {
+    const auto [known, is_new] =
+        shards_->try_emplace(shard.id, KnownShard{.slots = shard.slots, .last_move_failed = shard.last_move_failed});
+    if (is_new && !is_first && !has_joined) {
+      if (!shard.own) add(false, fmt::format("Shard {} joined the cluster.", shard.id));
+      // Slots may have moved before this reply. A group that was not sharded had all of them.
+      if (shard.own && shards.size() > 1) known->second.slots = kAllSlots;
+    }
+    observe_moves(shard, known->second);
+  }
+  observe_slots(shards);
+}
+
+void EventLog::observe_outage(const Shard& shard) {
+  if (shard.down == shards_down_s_.contains(shard.id)) return;
+  if (shard.down) {
+    shards_down_s_[shard.id] = now_s_ - std::min(now_s_, static_cast<std::uint64_t>(shard.report_age_s));
+    return add(true, fmt::format("Shard {} is down: it has no reachable leader.", shard.id));
+  }
+  const auto since_s = static_cast<double>(shards_down_s_.extract(shard.id).mapped());
+  add(false, fmt::format("Shard {} is reachable again, after {}.", shard.id,
+                         duration_text(static_cast<double>(now_s_) - since_s)));
+}
+
+void EventLog::observe_moves(const Shard& shard, KnownShard& known) {
+  const std::set<std::uint64_t> earlier = std::exchange(known.targets, {});
+  for (const Shard::Move& move : shard.moves) {
+    known.targets.insert(move.target);
+    if (earlier.contains(move.target)) continue;
+    add(false, fmt::format("Shard {} began moving {} to shard {}.", shard.id, count_text(move.slots, "slot", "slots"),
+                           move.target));
+  }
+  if (!std::exchange(known.last_move_failed, shard.last_move_failed) && shard.last_move_failed) {
+    add(true, fmt::format("A move of slots from shard {} failed.", shard.id));
+  }
+}
+
+// Comparing the numbers of slots also finds a move that began and ended between two replies.
+void EventLog::observe_slots(const std::vector<Shard>& shards) {
+  if (std::ranges::any_of(shards, [](const Shard& shard) { return !shard.moves.empty() && !shard.down; })) return;
+  bool has_changed = false;
+  std::string counts;
+  for (const Shard& shard : shards) {
+    if (std::exchange((*shards_)[shard.id].slots, shard.slots) != shard.slots) has_changed = true;
+    counts += fmt::format("{}shard {} has {:.0f}", counts.empty() ? "" : ", ", shard.id, shard.slots);
+  }
+  if (has_changed) add(false, fmt::format("Slots have moved: {}.", counts));
 }
 
 void EventLog::observe_data(const Info& info) {

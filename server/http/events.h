@@ -3,12 +3,17 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "server/http/info.h"
 #include "server/http/members.h"
 
 namespace redraft::http {
+
+struct Shard;
 
 // The recent changes in the cluster, as one node has seen them since it started. They are found by comparing
 // consecutive INFO replies, so a link that breaks and returns between two of those leaves no event.
@@ -35,7 +40,13 @@ class EventLog {
     bool votes = false;
     std::uint64_t down_since_s = 0;
     bool reported_down = false;
+    bool drained = false;
     std::string version;
+  };
+  struct KnownShard {
+    double slots = 0;                      // when no slots were moving
+    std::set<std::uint64_t> targets = {};  // of its running moves
+    bool last_move_failed = false;
   };
 
   void add(bool is_bad, std::string text);
@@ -43,13 +54,19 @@ class EventLog {
   void observe_member(const Member& member, Known& known);
   void observe_quorum(const std::vector<Member>& members);
   void observe_leader(const Info& info);
+  void observe_shards(const Info& info);
+  void observe_outage(const Shard& shard);
+  void observe_moves(const Shard& shard, KnownShard& known);
+  void observe_slots(const std::vector<Shard>& shards);
   void observe_data(const Info& info);
 
   std::deque<Event> events_;
   std::uint64_t now_s_ = 0;
-  std::map<std::string, Known> members_;  // by id
-  double term_ = 0;                       // of the last known leader; 0 while this node is still connecting
-  std::uint64_t quorum_lost_s_ = 0;       // 0 while there is a quorum
+  std::map<std::string, Known> members_;                       // by id
+  std::map<std::uint64_t, std::uint64_t> shards_down_s_;       // the Unix time at which each shard was last heard from
+  std::optional<std::map<std::uint64_t, KnownShard>> shards_;  // none until this node has applied its log
+  double term_ = 0;                  // of the last known leader; 0 while this node is still connecting
+  std::uint64_t quorum_lost_s_ = 0;  // 0 while there is a quorum
   double skipped_ = 0;
   double differences_ = 0;
   bool halted_ = false;

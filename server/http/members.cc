@@ -1,5 +1,7 @@
 #include "server/http/members.h"
 
+#include <algorithm>
+
 namespace redraft::http {
 
 std::string_view Member::role() const {
@@ -17,6 +19,7 @@ std::vector<Member> members_of(const Info& info) {
     const std::string_view address = field.part("addr");
     member.id = field.part("id");
     member.address = address.substr(0, address.rfind('@'));
+    member.peer_port = address.substr(address.rfind('@') + 1);
     member.self = member.id == info.text("raft_node_id");
     member.leads = member.id == leader;
     member.votes = field.part("role") == "voter";
@@ -31,10 +34,19 @@ std::vector<Member> members_of(const Info& info) {
     member.disk_free_bytes = member.report->part_number("disk_free_bytes");
     member.round_trip_s = member.report->part_number("round_trip_usec") / 1e6;
     member.snapshot_time_s = member.report->part_number("snapshot_time");
+    member.level = member.figure("level");
+    member.leader_priority = member.figure("leader_priority");
     member.version = member.report->part("version");
     member.commit = member.report->part("commit");
+    member.drained = member.up && member.figure("drained") != 0;
+    member.impaired = member.up && member.figure("impaired") != 0;
   }
   return members;
+}
+
+std::ptrdiff_t spare_voters(const std::vector<Member>& members) {
+  const std::ptrdiff_t quorum = std::ranges::count_if(members, &Member::votes) / 2 + 1;
+  return std::ranges::count_if(members, &Member::is_dependable) - quorum;
 }
 
 }  // namespace redraft::http

@@ -10,7 +10,6 @@
 namespace redraft::http {
 namespace {
 
-constexpr double kAllSlots = 16384;
 constexpr double kSilentShard_s = 10;
 constexpr double kOldLock_s = 5;  // commands that wait this long for a lock get -TRYAGAIN
 
@@ -27,6 +26,7 @@ std::uint64_t shard_number(std::string_view text) {
 
 Shard parse_shard(std::uint64_t id, const Info::Field& field) {
   Shard shard{.id = id,
+              .down = field.part_number("down") != 0,
               .addresses = list_elements(field.part("addrs")),
               .names = list_elements(field.part("names")),
               .nodes_up = field.part_number("nodes_up"),
@@ -37,7 +37,8 @@ Shard parse_shard(std::uint64_t id, const Info::Field& field) {
               .locks = field.part_number("locks"),
               .oldest_lock_s = field.part_number("oldest_lock_ms") / 1000,
               .oldest_lock_shard = shard_number(field.part("oldest_lock_shard")),
-              .last_move_failed = field.part_number("last_move_failed") != 0};
+              .last_move_failed = field.part_number("last_move_failed") != 0,
+              .http_port = field.part_number("http_port")};
   for (const std::string& move : list_elements(field.part("moves"))) {
     shard.moves.push_back({shard_number(move), to_number(move.substr(move.find(':') + 1))});
   }
@@ -95,6 +96,7 @@ void Shard::add_to(Json& json) const {
   whole("data_bytes", data_bytes);
   whole("locks", locks);
   whole("oldest_lock_s", oldest_lock_s);
+  whole("http_port", http_port);
   json.name("moves").begin_array();
   for (const Move& move : moves) {
     json.begin_object().name("target").number(move.target);
@@ -130,7 +132,8 @@ std::vector<Problem> diagnose_slots(const std::vector<Shard>& shards) {
   if (const double unassigned = unassigned_slots(shards); unassigned > 0) {
     problems.push_back({Problem::Severity::kSevere,
                         fmt::format("No shard serves {}.", count_text(unassigned, "slot", "slots")),
-                        "Commands on their keys fail. Assign the slots with CLUSTER ADDSLOTSRANGE."});
+                        "Commands on their keys fail. Run redraft-admin shard restore if they are those of a lost "
+                        "shard, or else redraft-admin shard rebalance, which assigns them without keys."});
   }
   const bool any_moving = std::ranges::any_of(shards, [](const Shard& shard) { return !shard.moves.empty(); });
   for (const Shard& shard : shards) add_slot_problems(shard, any_moving, problems);

@@ -10,6 +10,8 @@
 
 namespace redraft::http {
 
+inline constexpr double kAllSlots = 16384;
+
 // A shard of the cluster, as seen by the node that was queried.
 struct Shard {
   struct Move {
@@ -20,6 +22,7 @@ struct Shard {
   std::uint64_t id = 0;
   bool own = false;  // the queried node is a member
   bool home = false;
+  bool down = false;                        // the queried node reports it as failed in CLUSTER NODES
   std::vector<std::string> addresses = {};  // for clients; the last known leader is first
   std::vector<std::string> names = {};      // the ids of CLUSTER NODES, in the same order
   double nodes_up = 0;
@@ -33,6 +36,7 @@ struct Shard {
   std::uint64_t oldest_lock_shard = 0;  // the coordinator that holds that lock
   std::vector<Move> moves = {};
   bool last_move_failed = false;
+  double http_port = 0;  // the leader's; 0 if it has none, or has not told
 
   [[nodiscard]] double slots_moving() const;
   // Returns true if the shard's leader has not been heard from for longer than a failover takes.

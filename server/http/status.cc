@@ -22,6 +22,7 @@ void add_nodes(const History& history, Json& json) {
     json.name("address").text(member.address);
     json.name("self").boolean(member.self);
     json.name("role").text(member.role());
+    json.name("drained").boolean(member.drained);
     json.name("index").number(static_cast<std::uint64_t>(member.applied_index));
     json.name("lag").number(static_cast<std::uint64_t>(std::max(0.0, committed - member.applied_index)));
     json.name("behind").boolean(member.receives_snapshot ||

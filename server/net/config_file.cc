@@ -4,7 +4,7 @@
 #include <memory>
 #include <string_view>
 
-#include "server/replica/settings_file.h"
+#include "server/replica/settings/settings_file.h"
 
 namespace redraft::net {
 namespace {

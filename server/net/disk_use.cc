@@ -14,7 +14,7 @@
 namespace redraft::net {
 namespace {
 
-constexpr std::uint64_t kInterval_us = 5'000'000;
+constexpr std::uint64_t kDiskUseInterval_us = 5'000'000;
 
 // Counts allocated blocks instead of file lengths, because a file may have holes, or preallocated blocks beyond its
 // end.
@@ -70,7 +70,7 @@ void DiskUse::show(replica::local::ProcessView& view) const {
 void DiskUse::refresh() const {
   const std::uint64_t now_us = read_clocks().monotonic_us;
   const bool known = shared_->measured_us != 0;
-  if ((known && now_us < shared_->measured_us + kInterval_us) || shared_->measuring.exchange(true)) return;
+  if ((known && now_us < shared_->measured_us + kDiskUseInterval_us) || shared_->measuring.exchange(true)) return;
   shared_->measured_us = now_us;
   const auto measure = [shared = shared_] {
     std::error_code error;

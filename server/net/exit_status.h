@@ -12,8 +12,8 @@ enum class ExitStatus : int {
   kDiskFailed = 3,            // A write or sync of the Raft log or its metadata failed.
   kDirectoryCorrupt = 4,      // The data directory is corrupt, and no peer can repair it.
   kDirectoryUnavailable = 5,  // The data directory cannot be read, or has no space for the log at startup.
-  // An audit found that the node's data has diverged, and the node cannot restart itself because it read its
-  // configuration from standard input.
+  // The node has to start again, after an audit found that its data has diverged or after `redraft-admin recover`, and
+  // cannot restart itself because it read its configuration from standard input.
   kRebuild = 6,
   // With `supervised systemd`, the machine does not have an address of `bind` or `http-bind` yet. Otherwise that is
   // status 1.

@@ -16,7 +16,7 @@
 #include "server/net/peer_network.h"
 #include "server/net/shared_settings.h"
 #include "server/net/tls/certificates.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::net {
 

@@ -40,7 +40,7 @@ std::uint64_t resident_bytes() {
   return resident * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
 }
 
-std::uint64_t microseconds(const timeval& time) {
+std::uint64_t to_microseconds(const timeval& time) {
   return static_cast<std::uint64_t>(time.tv_sec) * 1000000 + static_cast<std::uint64_t>(time.tv_usec);
 }
 
@@ -61,8 +61,8 @@ replica::local::ProcessView read_process_view() {
       std::min(view.system_memory_bytes, read_cgroup_memory_limit().value_or(view.system_memory_bytes));
   rusage usage{};
   if (getrusage(RUSAGE_SELF, &usage) == 0) {
-    view.user_cpu_us = microseconds(usage.ru_utime);
-    view.system_cpu_us = microseconds(usage.ru_stime);
+    view.user_cpu_us = to_microseconds(usage.ru_utime);
+    view.system_cpu_us = to_microseconds(usage.ru_stime);
   }
   return view;
 }

@@ -7,7 +7,7 @@
 
 #include "server/net/ports.h"
 #include "server/net/source_link.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::net {
 

@@ -21,6 +21,7 @@
 #include "server/net/process.h"
 #include "server/net/process_view.h"
 #include "server/net/say.h"
+#include "server/replica/restart_status.h"
 #include "server/net/tls/directives.h"
 #include "server/store/store.h"
 
@@ -170,7 +171,9 @@ void Server::signalled(int signal_number) {
   }
   terminating_ = true;
   // A node that is told to end does not start itself again.
-  if (stopping_ == static_cast<int>(ExitStatus::kRebuild)) stopping_ = static_cast<int>(ExitStatus::kClean);
+  if (stopping_ == static_cast<int>(ExitStatus::kRebuild) || replica::is_recovery_status(stopping_.value_or(0))) {
+    stopping_ = static_cast<int>(ExitStatus::kClean);
+  }
   say::warning("Received {} scheduling shutdown...", signal_number == SIGINT ? "SIGINT" : "SIGTERM");
   replica_->terminate(static_cast<int>(ExitStatus::kClean));
   const std::string& flags = *settings_.find(signal_number == SIGINT ? "shutdown-on-sigint" : "shutdown-on-sigterm");

@@ -338,7 +338,7 @@ ConnectionState::Step ConnectionState::login() const {
 // A connection in MONITOR mode cannot move to a new leader, because it would miss commands. Nor can one that uses
 // CLIENT TRACKING REDIRECT, because the target connection may have stayed with the previous leader.
 bool ConnectionState::can_rebuild() const {
-  return !incomplete_ && !transaction_.too_long && !monitors_ && !redirects_tracking_;
+  return !incomplete_ && !transaction_.too_long && (is_deferred_ || (!monitors_ && !redirects_tracking_));
 }
 
 std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
@@ -363,6 +363,9 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
         1, Step::Kind::kWatchCheck);
   } else {
     break_watch();
+    if (watch_.broken && move.reports_lost_watches) {
+      add(resp::encode_request({"CLIENT", "PROXIED", "WATCHED", "0", "0"}), 1, Step::Kind::kWatchCheck);
+    }
   }
   constexpr std::array<std::string_view, kKinds> kSubscribe{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"};
   for (std::size_t kind = 0; kind < kKinds; ++kind) {
@@ -374,6 +377,8 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
   if (subscribed() && move.gap_ms) {
     add(resp::encode_request({"CLIENT", "PROXIED", "MISSED", std::to_string(*move.gap_ms)}));
   }
+  if (monitors_) add(resp::encode_request({"MONITOR"}));
+  is_deferred_ = false;
   add(caching_);
   add(once_, 1, has_id_ ? Step::Kind::kRequired : Step::Kind::kMayFail);
   if (transaction_.open) add(resp::encode_request({"MULTI"}));

@@ -30,7 +30,7 @@ class ConnectionState {
     enum class Kind : std::uint8_t {
       kRequired,    // an error means that the client's connection cannot continue
       kMayFail,     // an error is ignored; the client learns of it from its next command or from EXEC
-      kWatchCheck,  // the reply is 1 if a watched key has changed
+      kWatchCheck,  // the reply is 1 if a watched key has changed, and 2 if the leader also aborts the next EXEC
     };
     std::string request;
     std::size_t replies = 1;
@@ -44,6 +44,7 @@ class ConnectionState {
   // Describes a move of the connection to another leader, for `rebuild`.
   struct Move {
     bool keeps_watches = false;
+    bool reports_lost_watches = false;
     // How long the client could not receive published messages; unset if the leader cannot check for missed ones.
     std::optional<std::uint64_t> gap_ms;
     // The client's unanswered requests, if some of them may have run under ids of the proxy.
@@ -69,6 +70,7 @@ class ConnectionState {
   // ---- Notes: push messages from the leader to the proxy
   void watched_at(std::uint64_t index, std::uint64_t expiry_ms);
   void break_watch();
+  void note_leader_aborts() { watch_.leader_aborts = true; }
   void receive_invalidations() { receives_invalidations_ = true; }
 
   // ---- Queries
@@ -97,6 +99,8 @@ class ConnectionState {
   // Returns true if a watched key may have changed without the current leader's knowledge, so the next EXEC must run
   // nothing.
   [[nodiscard]] bool watch_broken() const { return watch_.broken; }
+  // Returns true if that EXEC is sent nevertheless, because the leader aborts it and stores that under its id.
+  [[nodiscard]] bool leader_stores_abort() const { return watch_.leader_aborts && has_id_; }
   // Returns true if the next command or transaction has an idempotency key (CLIENT ONCE) and can be resent unchanged.
   [[nodiscard]] bool has_id() const { return has_id_ && !watch_.active && !transaction_.aborted; }
   // Returns true if that id was made by the proxy and not by the client.
@@ -129,8 +133,12 @@ class ConnectionState {
   [[nodiscard]] bool needs_events_of_all_shards() const;
   // Copies the user, the protocol, the database and settings such as the name.
   void copy_login(const ConnectionState& from);
+  // Call it before applying requests that no leader has seen. Even MONITOR and REDIRECT can then be rebuilt, once.
+  void defer() { is_deferred_ = can_rebuild(); }
   // Returns the requests that give this connection the login, the tracking and the MONITOR mode of `wanted`.
   [[nodiscard]] std::vector<std::string> requests_to_match(const ConnectionState& wanted) const;
+  // Returns the requests that add the channels and patterns of `wanted`.
+  [[nodiscard]] std::vector<std::string> requests_to_subscribe(const ConnectionState& wanted) const;
   // Appends the requests that leave this connection with those subscriptions of `wanted` that can match events.
   void match_event_subscriptions(const ConnectionState& wanted, std::vector<std::string>& requests) const;
 
@@ -150,6 +158,7 @@ class ConnectionState {
   struct Watch {
     bool active = false;
     bool broken = false;
+    bool leader_aborts = false;  // the current leader knows that the watch is broken
     // WATCH can be replayed: `requests` is complete, and all its keys are in the selected database.
     bool portable = true;
     std::size_t count = 0;
@@ -183,6 +192,7 @@ class ConnectionState {
   bool import_source_ = false;
   bool knows_its_id_ = false;
   bool incomplete_ = false;  // the connection may have state that this object does not know
+  bool is_deferred_ = false;
 
   bool replies_off_ = false;
   bool skips_this_ = false;

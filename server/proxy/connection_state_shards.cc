@@ -90,12 +90,25 @@ std::vector<std::string> ConnectionState::requests_to_match(const ConnectionStat
   return requests;
 }
 
+std::vector<std::string> ConnectionState::requests_to_subscribe(const ConnectionState& wanted) const {
+  std::vector<std::string> requests;
+  for (const Kind kind : {kChannels, kPatterns}) {
+    const std::string_view command = kind == kPatterns ? "PSUBSCRIBE" : "SUBSCRIBE";
+    for (const std::string& name : wanted.names_[kind]) {
+      if (!names_[kind].contains(name)) requests.push_back(resp::encode_request({command, name}));
+    }
+  }
+  return requests;
+}
+
 void ConnectionState::match_event_subscriptions(const ConnectionState& wanted,
                                                 std::vector<std::string>& requests) const {
   for (const Kind kind : {kChannels, kPatterns}) {
     const std::string prefix = kind == kPatterns ? "P" : "";
     for (const std::string& name : names_[kind]) {
-      if (!wanted.names_[kind].contains(name)) requests.push_back(resp::encode_request({prefix + "UNSUBSCRIBE", name}));
+      const bool is_for_events = kind == kPatterns ? may_match_event_channel(name) : is_event_channel(name);
+      if (!is_for_events || !wanted.names_[kind].contains(name))
+        requests.push_back(resp::encode_request({prefix + "UNSUBSCRIBE", name}));
     }
     for (const std::string_view name : wanted.event_subscriptions(kind)) {
       if (!names_[kind].contains(name)) requests.push_back(resp::encode_request({prefix + "SUBSCRIBE", name}));

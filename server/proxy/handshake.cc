@@ -16,15 +16,20 @@ constexpr std::uint32_t kIdConflictsMax = 20;
 
 }  // namespace
 
-std::string Handshake::begin(std::optional<InterruptedWait> wait) {
+std::string Handshake::begin(std::optional<InterruptedWait> wait, std::optional<LinkProof> proof) {
   pending_ = true;
-  sent_wait_ = wait.has_value();
+  wait_ = wait;
+  proof_ = std::move(proof);
+  return proof_ ? LinkProof::challenge_request(origin_.local) : full_request();
+}
+
+std::string Handshake::full_request() const {
   const std::string id = std::to_string(client_id_);
-  const std::string waited = std::to_string(wait ? wait->waited_ms : 0);
-  const std::string rank = std::to_string(wait ? wait->rank : 0);
+  const std::string waited = std::to_string(wait_ ? wait_->waited_ms : 0);
+  const std::string rank = std::to_string(wait_ ? wait_->rank : 0);
   std::vector<std::string_view> words{"CLIENT", "PROXIED", origin_.local ? "LOCAL" : "REMOTE", id, waited, rank};
   if (origin_.by_tls) words.emplace_back("1");
-  return resp::encode_request(words);
+  return proof_ ? proof_->handshake(std::move(words)) : resp::encode_request(words);
 }
 
 std::string Handshake::basic_request() const {
@@ -33,21 +38,32 @@ std::string Handshake::basic_request() const {
 
 std::string Handshake::address_request() const {
   if (!sends_address_) return {};
-  return resp::encode_request({"CLIENT", "PROXIED", "ADDRESS", origin_.token, origin_.peer, origin_.local_address});
+  return resp::encode_request({"CLIENT", "PROXIED", "ADDRESS", origin_.peer, origin_.local_address});
 }
 
 std::string Handshake::shared_request() const {
-  return sends_address_ ? resp::encode_request({"CLIENT", "PROXIED", "SHARED", origin_.token}) : std::string();
+  return sends_address_ ? resp::encode_request({"CLIENT", "PROXIED", "SHARED"}) : std::string();
 }
 
 Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionState& state, bool still_waits) {
-  if (reply.starts_with("-ERR wrong number of arguments")) return Outcome::kSendBasic;
+  using Verdict = LinkProof::Verdict;
+  const bool is_challenge = proof_ && proof_->awaits_challenge();
+  const Verdict verdict = !proof_        ? Verdict::kPassed
+                          : is_challenge ? proof_->on_challenge_reply(reply)
+                                         : proof_->on_handshake_reply(reply);
+  // The release e6c4ab9 knows only the basic form.
+  if (verdict == Verdict::kPassed && (is_challenge || reply.starts_with("-ERR wrong number of arguments"))) {
+    next_request_ = is_challenge ? full_request() : basic_request();
+    return Outcome::kSendNext;
+  }
   pending_ = false;
+  waiting_reason_ = waiting_reason_in(reply);
+  if (verdict == Verdict::kMismatch) return Outcome::kTryAnother;
   const bool id_conflict = reply.starts_with("-ERR The client id ");
   if (id_conflict && ++id_conflicts_ > kIdConflictsMax) return Outcome::kClose;
   // The handshake announced an interrupted blocking command. If that command has been answered since, reconnect, or the
   // node would mistake a later command for it.
-  const bool outdated = sent_wait_ && !still_waits;
+  const bool outdated = wait_ && !still_waits;
   if (is_redirect(reply) || reply.starts_with("-LOADING ") || id_conflict || outdated) return Outcome::kTryAnother;
   if (reply.front() == '-' && !reply.starts_with("-ERR unknown")) return Outcome::kRejected;
   return accept(reply, state) && state.can_rebuild() ? Outcome::kAccepted : Outcome::kClose;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/proxy/connection_state.h"
+#include "server/proxy/link_proof.h"
 
 namespace redraft::proxy {
 
@@ -16,7 +17,6 @@ struct ClientOrigin {
   bool by_tls = false;             // the client's own connection uses TLS
   std::string peer = {};           // the client's address, as CLIENT LIST shows it; empty if it is not known
   std::string local_address = {};  // the address to which the client has connected
-  std::string_view token = {};     // proves to a leader that the proxy belongs to a node; must outlive the connection
 };
 
 // Performs the CLIENT PROXIED handshake with each successive leader of one client, and remembers the results: the
@@ -30,7 +30,7 @@ class Handshake {
   };
   enum class Outcome : std::uint8_t {
     kAccepted,
-    kSendBasic,   // the node runs the older release e6c4ab9, so `basic_request` must be sent
+    kSendNext,    // the handshake continues with `next_request`
     kTryAnother,  // the node is not the leader, or not ready for this client yet
     kRejected,    // the client gets the node's error and is closed
     kClose,       // the client's connection cannot continue at this leader
@@ -38,8 +38,9 @@ class Handshake {
 
   explicit Handshake(ClientOrigin origin) : origin_(std::move(origin)) {}
 
-  // Returns the first request of a new connection.
-  [[nodiscard]] std::string begin(std::optional<InterruptedWait> wait);
+  // Returns the first request of a new connection. Only one to this process's node needs no proof.
+  [[nodiscard]] std::string begin(std::optional<InterruptedWait> wait, std::optional<LinkProof> proof);
+  [[nodiscard]] std::string next_request() { return std::exchange(next_request_, {}); }
   // Returns the short form of the handshake, which every release with a proxy port understands. It does not ask the
   // node for notes (push messages to the proxy).
   [[nodiscard]] std::string basic_request() const;
@@ -58,6 +59,11 @@ class Handshake {
   void closed_by_leader() { closed_by_leader_ = true; }
 
   [[nodiscard]] bool pending() const { return pending_; }
+  [[nodiscard]] bool local() const { return origin_.local; }
+  // Returns the proof of the last connection.
+  [[nodiscard]] const std::optional<LinkProof>& proof() const { return proof_; }
+  // Returns the last node's explanation if it waits for its cluster, and otherwise an empty string.
+  [[nodiscard]] const std::string& waiting_reason() const { return waiting_reason_; }
   [[nodiscard]] std::uint64_t client_id() const { return client_id_; }
   [[nodiscard]] bool sends_address() const { return sends_address_; }
   // These describe the node that last accepted a handshake. The term and the time are 0 if they are not known.
@@ -69,11 +75,15 @@ class Handshake {
   [[nodiscard]] bool is_first_release() const { return is_first_release_; }
 
  private:
+  [[nodiscard]] std::string full_request() const;
   [[nodiscard]] bool accept(std::string_view reply, const ConnectionState& state);
 
   ClientOrigin origin_;
   bool pending_ = false;
-  bool sent_wait_ = false;
+  std::optional<InterruptedWait> wait_;
+  std::optional<LinkProof> proof_;
+  std::string next_request_;
+  std::string waiting_reason_;
   bool closed_by_leader_ = false;
   bool sends_notes_ = false;
   bool sends_address_ = false;

@@ -50,17 +50,25 @@ void LeaderLink::ended(Stream&) {
 void LeaderLink::follow_leader() {
   if (std::exchange(reads_returned_, false)) proxied_.send_requests();
   if (std::exchange(leader_gone_, false) && !proxied_.wants_another()) proxied_.closed();
-  if (proxied_.open()) redirects_ = 0;
+  if (proxied_.open()) {
+    redirects_ = 0;
+    mismatch_.clear();
+  }
   if (proxied_.over()) leader_.reset();
   if (!proxied_.wants_another() || leader_ == nullptr) return;
   leader_.reset();
+  if (const std::optional<LinkProof>& proof = proxied_.handshake().proof();
+      proof && upstream_.note_mismatch(*proof, dial_.leader())) {
+    mismatch_ = "The shard is down, and the node at its address " + std::string(proof->mismatch());
+    return;  // `advance` tries again, because the shard may elect a leader at another address
+  }
   // If the node refused the client without naming a leader, `advance` tries again a little later.
   const bool knows_none = proxied_.leader().empty() && (dial_.leader().empty() || shard_ != kOwnShard);
   if (!knows_none && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
 }
 
 void LeaderLink::exchange() {
-  pool_.offer(proxied_, dial_.leader(), [this] {
+  pool_.offer(proxied_, shard_, dial_.leader(), [this] {
     reads_returned_ = true;
     client_.schedule();
   });
@@ -88,10 +96,12 @@ void LeaderLink::connect(const std::string& leader) {
 
 void LeaderLink::connected(std::unique_ptr<Stream> stream) {
   ensure(leader_ == nullptr, "a link has one connection to a node at a time");
+  std::optional<LinkProof> proof = dial_.leader().empty() ? std::nullopt : upstream_.credentials.proof_for(shard_);
+  if (!proof && !dial_.leader().empty()) return;  // `advance` tries again
   leader_ = std::move(stream);
   trusted_ms_ = uv_now(upstream_.loop);
   proxied_.set_time(trusted_ms_);
-  proxied_.connected();
+  proxied_.connected(std::move(proof));
   client_.schedule();
 }
 
@@ -118,6 +128,8 @@ void LeaderLink::advance(std::uint64_t now_ms) {
   // A leader may have been elected since the last attempt, so a new attempt gets one tick to find it.
   awaits_attempt_ = attempt_ms_ == now_ms && !awaits_attempt_;
   if (awaits_attempt_) return;
+  if (!mismatch_.empty()) return proxied_.give_up(mismatch_);
+  if (const std::string& why = proxied_.handshake().waiting_reason(); !why.empty()) return proxied_.give_up(why);
   proxied_.give_up(shard_ == kOwnShard ? "The cluster has no leader" : "The shard of the key has no leader");
 }
 

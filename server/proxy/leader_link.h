@@ -66,6 +66,7 @@ class LeaderLink final : public Stream::Owner {
   bool reads_returned_ = false;      // the read pool has answered or returned this client's reads
   bool awaits_attempt_ = false;      // the last tick began a connection attempt instead of refusing requests
   bool leader_gone_ = false;
+  std::string mismatch_;  // the error for clients while an unexpected node answers at the leader's address
 };
 
 }  // namespace redraft::proxy

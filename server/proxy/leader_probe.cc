@@ -14,7 +14,7 @@ constexpr std::size_t kProbeReplyMax = 200;
 
 }  // namespace
 
-LeaderProbe::LeaderProbe(const Upstream& upstream)
+LeaderProbe::LeaderProbe(Upstream& upstream)
     : upstream_(upstream),
       dial_(upstream, *this, [this](std::unique_ptr<Stream> stream) { connected(std::move(stream)); }) {}
 
@@ -39,18 +39,28 @@ void LeaderProbe::advance(std::uint64_t now_ms) {
 
 void LeaderProbe::connected(std::unique_ptr<Stream> stream) {
   if (!in_flight_) return;
+  proof_ = upstream_.credentials.proof_for(kOwnShard);
+  if (!proof_) return;
   stream_ = std::move(stream);
-  request_ = "CLIENT PROXIED LOCAL\r\n";
+  request_ = LinkProof::challenge_request(true);
   stream_->read(true);
   stream_->write(request_);
 }
 
-// Any reply shows that the connection works, except those with which a node rejects a connection.
-void LeaderProbe::on_data(Stream&, std::string_view bytes) {
+// Any reply shows that the connection works, except a mismatch and those with which a node rejects a connection.
+void LeaderProbe::on_data(Stream& stream, std::string_view bytes) {
   if (!in_flight_) return;
   reply_.append(bytes.substr(0, kProbeReplyMax - reply_.size()));
-  const std::size_t end = reply_.find_first_of("\r\n");
-  if (end == std::string::npos && reply_.size() < kProbeReplyMax) return;
+  if (reply_.find('\n') == std::string::npos && reply_.size() < kProbeReplyMax) return;
+  const bool is_challenge = proof_->awaits_challenge();
+  const LinkProof::Verdict verdict =
+      is_challenge ? proof_->on_challenge_reply(reply_) : proof_->on_handshake_reply(reply_);
+  if (is_challenge && verdict == LinkProof::Verdict::kPassed) {
+    reply_.clear();
+    request_ += proof_->handshake({"CLIENT", "PROXIED", "LOCAL"});
+    return stream.write(request_);
+  }
+  if (upstream_.note_mismatch(*proof_, leader_)) return finish("it " + std::string(proof_->mismatch()));
   if (reply_.starts_with("-DENIED")) return finish("it is in protected mode");
   finish(reply_.starts_with("-ERR max number of clients") ? "it has reached maxclients" : "");
 }

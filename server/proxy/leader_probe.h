@@ -17,7 +17,7 @@ namespace redraft::proxy {
 class LeaderProbe final : public Stream::Owner {
  public:
   // `upstream` outlives this object.
-  explicit LeaderProbe(const Upstream& upstream);
+  explicit LeaderProbe(Upstream& upstream);
 
   // Starts probes and handles their timeouts. Call it several times a second.
   void advance(std::uint64_t now_ms);
@@ -34,10 +34,11 @@ class LeaderProbe final : public Stream::Owner {
   // Ends the current probe and records its result. `reason` is empty if the probe succeeded.
   void finish(std::string_view reason);
 
-  const Upstream& upstream_;
+  Upstream& upstream_;
   Dial dial_;
   std::string leader_;  // the leader's address; empty if this node is the leader or knows none
   std::unique_ptr<Stream> stream_;
+  std::optional<LinkProof> proof_;
   std::string request_;  // the probe's request, until it has been sent
   std::string reply_;
   bool in_flight_ = false;

@@ -40,14 +40,21 @@ void LeaderWatch::ask() {
   upstream_.node_is_busy = link_.waits() && now_ms >= asked_ms_ + kBusyAfter_ms;
   if (link_.waits()) return;
   asked_ms_ = now_ms;
-  link_.ask({{"CLIENT", "PROXIED", "LEADER"}, {"CLIENT", "PROXIED", "SHARDS"}}, node_link::Clock::time_point::max(),
-            [this](std::vector<node_link::Reply> replies) {
-              if (replies.empty()) return;
-              upstream_.leader = leader_in(*replies.front());
-              const redisReply& shards = *replies.back();
-              if (shards.type == REDIS_REPLY_NIL) upstream_.routes.update({});
-              if (shards.type == REDIS_REPLY_STRING) upstream_.routes.update({shards.str, shards.len});
-            });
+  std::vector<node_link::Words> requests{
+      {"CLIENT", "PROXIED", "LEADER"}, {"CLIENT", "PROXIED", "SHARDS"}, {"CLIENT", "PROXIED", "IDENTITIES"}};
+  const auto mismatches = std::exchange(upstream_.mismatches, {});
+  for (const auto& [identity, address, reason] : mismatches) {
+    requests.push_back({"CLIENT", "PROXIED", "MISMATCH", identity, address, reason});
+  }
+  link_.ask(requests, node_link::Clock::time_point::max(), [this](std::vector<node_link::Reply> replies) {
+    if (replies.empty()) return;
+    upstream_.leader = leader_in(*replies.front());
+    const redisReply& identities = *replies[2];
+    if (identities.type == REDIS_REPLY_STRING) upstream_.credentials.update({identities.str, identities.len});
+    const redisReply& shards = *replies[1];
+    if (shards.type == REDIS_REPLY_NIL) upstream_.routes.update({});
+    if (shards.type == REDIS_REPLY_STRING) upstream_.routes.update({shards.str, shards.len});
+  });
   read_reply_soon();
 }
 

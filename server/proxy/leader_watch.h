@@ -10,8 +10,8 @@
 
 namespace redraft::proxy {
 
-// Keeps `Upstream::leader` and `Upstream::routes` up to date by asking this process's node. Lives on the proxy's
-// thread.
+// Keeps the leader, the routes and the identities in `Upstream` up to date by asking this process's node, and reports
+// mismatches to it. Lives on the proxy's thread.
 class LeaderWatch {
  public:
   // `upstream` outlives this object.

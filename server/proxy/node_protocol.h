@@ -42,6 +42,13 @@ inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
   return std::ranges::none_of(kFinal, [reply](std::string_view text) { return reply.starts_with(text); });
 }
 
+// Returns the text of the error with which a node that waits for its cluster refuses, or an empty string.
+[[nodiscard]] inline std::string_view waiting_reason_in(std::string_view reply) {
+  constexpr std::string_view kDown = "-CLUSTERDOWN ";
+  if (!reply.starts_with(kDown) || reply.find("'bootstrap no'") == std::string_view::npos) return {};
+  return reply.substr(kDown.size(), reply.find('\r') - kDown.size());
+}
+
 // Removes the first word of a line, and returns it.
 inline std::string_view take_word(std::string_view& text) {
   const std::string_view word = text.substr(0, text.find_first_of(" \r"));
@@ -70,6 +77,11 @@ struct Misrouted {
   if (!reply.starts_with(kPrefix)) return std::nullopt;
   reply.remove_prefix(kPrefix.size());
   return Misrouted{static_cast<std::uint32_t>(take_number(reply)), static_cast<std::uint32_t>(take_number(reply))};
+}
+
+// The ids of proxied clients are at least 2^48 and mean the same on all shards. Each node counts the other ids itself.
+[[nodiscard]] inline bool is_proxied_id(std::uint64_t client_id) {
+  return client_id >> 48 != 0;
 }
 
 // Returns true for the channels on which each shard publishes only its own events.

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/check.h"
+#include "resp/reply_scanner.h"
 #include "server/proxy/node_protocol.h"
-#include "server/proxy/reply_scanner.h"
 
 namespace redraft::proxy {
 namespace {
@@ -81,7 +81,7 @@ bool PipelineBatch::finish() {
   if (transaction.replies.front() != "+OK\r\n") return false;
   if (has_run) adapt_to_reply(reply.size());
   const bool in_doubt = reply.starts_with("-INDOUBT ");
-  ReplyScanner scanner;
+  resp::ReplyScanner scanner;
   scanner.split_next_array();
   if (has_run) reply.remove_prefix(scanner.scan(reply));
   for (RequestGroup* const member : members_) {

@@ -114,8 +114,9 @@ void ProxiedConnection::send(Arguments arguments, std::string_view raw) {
     substitute = "*1\r\n$7\r\nDISCARD\r\n";
   } else if (queue_.empty() && !oldest_.retry_as.empty()) {
     substitute = oldest_.retry_as;
-  } else if (request.command->where == commands::Where::kLocal) {
-    substitute = ConnectionState::substitute(*request.command, arguments);
+  } else if (request.command->where == commands::Where::kLocal || request.command->id == CommandId::kClientOnce) {
+    substitute = routed_ ? std::string() : replace_forgery(*request.command, arguments);
+    if (substitute.empty()) substitute = ConnectionState::substitute(*request.command, arguments);
   }
   if (!substitute.empty() && ahead_ > 0) {  // the leader already has a part of the original
     over_ = true;
@@ -133,7 +134,7 @@ ProxiedConnection::Request ProxiedConnection::describe(Arguments arguments, std:
   Request request{.command = command, .size = size};
   request.queued = sent_.queues(*command);
   if (command->id == CommandId::kExec) {
-    request.discards = sent_.in_transaction() && sent_.watch_broken();
+    request.discards = sent_.in_transaction() && sent_.watch_broken() && !sent_.leader_stores_abort();
     request.in_doubt = sent_.transaction_writes() && !request.discards;
   } else {
     request.in_doubt = !request.queued && !is_repeatable(*command);
@@ -292,7 +293,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   done_ += request.size;
   queue_.pop_front();
   oldest_.since_ms = now_ms_;
-  oldest_.interrupted = false;
+  oldest_.interrupted = oldest_.blocked = false;
   oldest_.rank = oldest_.doubted_term = 0;
   oldest_.retry_as.clear();
   return verdict.shown;
@@ -322,24 +323,24 @@ void ProxiedConnection::check_invariants() const {
 
 // ---- Arriving at a leader
 
-void ProxiedConnection::connected() {
+void ProxiedConnection::connected(std::optional<LinkProof> proof) {
   ensure(!open_ && !handshake_.pending() && queue_.empty(),
          "a connection is made only when the previous one is settled");
   wants_another_ = false;
   std::optional<Handshake::InterruptedWait> wait;
   if (oldest_.interrupted) wait = {.waited_ms = now_ms_ - oldest_.since_ms, .rank = oldest_.rank};
-  to_leader_ = handshake_.begin(wait);
+  to_leader_ = handshake_.begin(wait, std::move(proof));
 }
 
 void ProxiedConnection::on_handshake_reply(std::string_view reply) {
   switch (handshake_.on_reply(reply, answered_, oldest_.interrupted)) {
     case Handshake::Outcome::kAccepted:
       open_ = true;
-      searching_ = has_refused_ = false;
+      searching_ = has_refused_ = defers_state_ = false;
       accepted_ms_ = now_ms_;
       return rebuild();
-    case Handshake::Outcome::kSendBasic:
-      to_leader_ += handshake_.basic_request();
+    case Handshake::Outcome::kSendNext:
+      to_leader_ += handshake_.next_request();
       return;
     case Handshake::Outcome::kTryAnother:
       note_leader(reply);
@@ -352,17 +353,13 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
   }
 }
 
-std::uint64_t ProxiedConnection::leader_time_ms() const {
-  return handshake_.wall_ms() == 0 ? 0 : handshake_.wall_ms() + (now_ms_ - accepted_ms_);
-}
-
 void ProxiedConnection::rebuild() {
   ConnectionState::Move move{.keeps_watches = handshake_.sends_notes() && !lost_, .gap_ms = {}};
+  move.reports_lost_watches = routed_ && handshake_.sends_notes() && authenticated();
   if (handshake_.sends_notes() && gap_began_ms_) move.gap_ms = now_ms_ - *gap_began_ms_;
   if (routed_ && doubts_ > 0 && authenticated()) move.resent = std::string_view(requests_).substr(done_);
   if (handshake_.sends_address()) {
     to_leader_ += handshake_.address_request();
-    // A leader with another cluster-secret refuses the address, and still serves the client.
     steps_.push_back({.request = {}, .kind = Step::Kind::kMayFail});
   }
   // The login of shared reads depends on the leader's release.
@@ -384,6 +381,7 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
   // Close the client if its state cannot be restored: after a password change, it must not continue as another user.
   if (reply.front() == '-' && step.kind != Step::Kind::kMayFail) over_ = true;
   if (step.kind == Step::Kind::kWatchCheck && reply != ":0\r\n") answered_.break_watch();
+  if (step.kind == Step::Kind::kWatchCheck && reply == ":2\r\n") answered_.note_leader_aborts();
   if (--step.replies == 0) steps_.pop_front();
   if (steps_.empty() && !over_) finish_rebuild();
 }
@@ -404,6 +402,8 @@ void ProxiedConnection::on_note(const Note& note) {
     transferring_ = true;
   } else if (note.kind() == "moved") {
     successor_ = note.word(2);
+  } else if (note.kind() == "blocked" && about_oldest) {
+    oldest_.blocked = true;
   } else if (note.kind() == "rank" && about_oldest) {
     oldest_.rank = note.number(2);
   } else if (note.kind() == "retry-as" && about_oldest) {
@@ -412,6 +412,7 @@ void ProxiedConnection::on_note(const Note& note) {
     answered_.watched_at(note.number(2), note.number(3));
   } else if (note.kind() == "invalidations") {
     answered_.receive_invalidations();
+    if (std::exchange(missed_invalidations_, false)) push(answered_.cache_flush());
   }
 }
 
@@ -528,7 +529,7 @@ void ProxiedConnection::leave_leader() {
   drop_answered();
   sent_ = answered_;
   parser_ = resp::RequestParser::without_limits();
-  scanner_ = ReplyScanner();
+  scanner_ = resp::ReplyScanner();
   steps_.clear();
   partial_.clear();
   to_leader_.clear();

@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "resp/parser.h"
+#include "resp/reply_scanner.h"
 #include "server/proxy/connection_state.h"
 #include "server/proxy/handshake.h"
 #include "server/proxy/reply_matcher.h"
-#include "server/proxy/reply_scanner.h"
 
 namespace redraft::proxy {
 
@@ -77,8 +77,10 @@ class ProxiedConnection {
   // Returns true if the client is not reading its replies, so that reading from the leader has to pause. Unread replies
   // are tolerated up to the size of the client's requests, since libraries write a whole pipeline before they read.
   [[nodiscard]] bool unread() const;
-  // Call this when a connection to the presumed leader has been established.
-  void connected();
+  // Call this when a connection to the presumed leader has been established. `proof` is required unless that is
+  // this process's node.
+  void connected(std::optional<LinkProof> proof = std::nullopt);
+  [[nodiscard]] const Handshake& handshake() const { return handshake_; }
   void from_leader(std::string_view bytes);
   // Call this when the proxy abandons the connection because the node has been silent for too long.
   void lost();
@@ -148,6 +150,9 @@ class ProxiedConnection {
   void belong_to(const ProxiedConnection& first);
   // Sets the login that the next leader is given. Requires that the connection is not open.
   void assume_login(const ConnectionState& state);
+  // Gives up waiting for a shard that does not answer. The unanswered requests must all copy the state of another
+  // connection. Returns true if they now count as done without a reply, so that the next leader is given that state.
+  [[nodiscard]] bool defer_state_if_silent();
   // Records that the shard's last known leader could not be reached.
   void note_unreachable() { searching_ = true; }
   void break_watch();
@@ -155,6 +160,8 @@ class ProxiedConnection {
   [[nodiscard]] const ConnectionState& state() const { return answered_; }
   [[nodiscard]] bool authenticated() const { return handshake_.needs_no_password() || answered_.logged_in(); }
   [[nodiscard]] bool searching() const { return searching_; }
+  // Returns true if the leader has reported that the oldest request has blocked.
+  [[nodiscard]] bool blocked() const { return oldest_.blocked; }
   // Returns the wall-clock time of the last leader that has accepted a handshake, or 0 if it is not known.
   [[nodiscard]] std::uint64_t leader_time_ms() const;
   // Returns how often a leader was left while a request with an idempotency key may have run there.
@@ -187,8 +194,9 @@ class ProxiedConnection {
   };
   // The state of the oldest unanswered request, which the proxy passes to the next leader.
   struct Oldest {
-    std::uint64_t since_ms = 0;      // when all earlier requests had been answered
-    bool interrupted = false;        // the request is a blocking command that a change of leader has interrupted
+    std::uint64_t since_ms = 0;  // when all earlier requests had been answered
+    bool interrupted = false;    // the request is a blocking command that a change of leader has interrupted
+    bool blocked = false;
     std::uint64_t rank = 0;          // the client's position among the previous leader's blocked clients; 0 if unknown
     std::string retry_as;            // if not empty, the request to send to the next leader instead of the original
     std::uint64_t doubted_term = 0;  // the term of the last leader that answered INDOUBT, and when it first did
@@ -273,7 +281,7 @@ class ProxiedConnection {
   bool may_share_ = false;               // the next reads may use a shared connection (see note_own_reply)
   Step login_;
 
-  ReplyScanner scanner_;
+  resp::ReplyScanner scanner_;
   ReplyMatcher matcher_;
   std::string partial_;   // the beginning of an incomplete reply
   bool passing_ = false;  // the rest of a long reply is still arriving, and is not buffered
@@ -284,6 +292,8 @@ class ProxiedConnection {
   std::string to_client_;
   std::string to_leader_;
   bool routed_ = false;
+  bool defers_state_ = false;  // the client has been told of state that no leader of this shard has accepted yet
+  bool missed_invalidations_ = false;  // that has happened, and the client has not been told to flush its cache since
   std::vector<Output> outputs_;
 };
 

@@ -5,12 +5,17 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/planted.h"
 #include "server/proxy/proxied_connection.h"
+#include "server/proxy/request_kinds.h"
 
 namespace redraft::proxy {
 namespace {
 
 constexpr std::size_t kSharedBytesMax = std::size_t{8} << 10;
+// How long a change of a client's state waits for a shard without a leader, and for a leader that does not answer.
+constexpr std::uint64_t kStateWaitMax_ms = 1000;
+constexpr std::uint64_t kStateSilenceMax_ms = 4000;
 
 }  // namespace
 
@@ -94,6 +99,27 @@ void ProxiedConnection::assume_login(const ConnectionState& state) {
   answered_.copy_login(state);
   sent_ = answered_;
   login_.request.clear();
+}
+
+bool ProxiedConnection::defer_state_if_silent() {
+  if (over_ || planted::is(planted::Bug::kSubscriberNeedsAllShards)) return false;
+  if (open_ && now_ms_ >= std::max(input_ms_, last_input_ms_) + kStateSilenceMax_ms && can_move()) lost();
+  if (open_ || over_ || (!defers_state_ && now_ms_ < input_ms_ + kStateWaitMax_ms)) return false;
+  answered_.defer();
+  auto parser = resp::RequestParser::without_limits();
+  while (begins_with_request(parser, std::string_view(requests_).substr(done_))) {
+    answered_.apply(*commands::find_command(parser.arguments()), parser.arguments());
+    done_ += parser.consumed();
+  }
+  parsed_ = done_;
+  drop_answered();
+  sent_ = answered_;
+  defers_state_ = missed_invalidations_ = true;
+  return true;
+}
+
+std::uint64_t ProxiedConnection::leader_time_ms() const {
+  return handshake_.wall_ms() == 0 ? 0 : handshake_.wall_ms() + (now_ms_ - accepted_ms_);
 }
 
 void ProxiedConnection::break_watch() {

@@ -12,7 +12,9 @@
 #include <unordered_map>
 #include <utility>
 
+#include "base/hex.h"
 #include "server/net/doorbell.h"
+#include "server/net/entropy.h"
 #include "server/net/listener.h"
 #include "server/net/process.h"
 #include "server/proxy/leader_probe.h"
@@ -66,7 +68,6 @@ class ProxyPort::Thread {
   void process();
   void process_clients();
 
-  const std::string token_;
   const std::string unix_address_;  // the address of every client of proxy-unixsocket, in the form that Redis uses
   std::vector<char> scratch_bytes_;
   net::Loop loop_;
@@ -89,11 +90,14 @@ class ProxyPort::Thread {
 };
 
 ProxyPort::Thread::Thread(const Options& options, const net::SharedSettings& settings)
-    : token_(options.token),
-      unix_address_(options.unix_socket + ":0"),
+    : unix_address_(options.unix_socket + ":0"),
       scratch_bytes_(kScratchBytes),
-      upstream_{
-          .loop = loop_.get(), .scratch = scratch_bytes_, .node = options.node, .leader = {}, .settings = settings},
+      upstream_{.loop = loop_.get(),
+                .scratch = scratch_bytes_,
+                .node = options.node,
+                .leader = {},
+                .settings = settings,
+                .credentials = {options.sign, hex_number(net::random_seed())}},
       probes_leader_(options.probes_leader),
       clients_max_(net::take_all_descriptors() / kDescriptorsPerClient) {
   ticks_ =
@@ -206,7 +210,6 @@ void ProxyPort::Thread::accept_passed() {
 ProxyClient& ProxyPort::Thread::add(net::UniqueStream socket, ClientOrigin origin,
                                     std::unique_ptr<net::tls::Codec> codec) {
   origin.by_tls = codec != nullptr;
-  origin.token = token_;
   auto owned = std::make_unique<ProxyClient>(std::move(socket), std::move(origin), upstream_, pool_, std::move(codec));
   ProxyClient& client = *owned;
   clients_.emplace(&client, std::move(owned));

@@ -9,6 +9,7 @@
 #include "server/net/listen_address.h"
 #include "server/net/passed_client.h"
 #include "server/net/shared_settings.h"
+#include "server/proxy/link_proof.h"
 
 namespace redraft::proxy {
 
@@ -24,7 +25,7 @@ class ProxyPort {
     std::uint32_t unix_socket_permissions = 0;
     std::uint32_t backlog = 511;
     bool probes_leader = false;  // probe the leader, so that `error` can report a failure
-    std::string token;           // proves to a leader that this proxy belongs to a node
+    Sign sign;                   // proves to a leader that this proxy belongs to a node
     std::string node;            // the socket name that net::Server::listen_to_proxy returned
   };
   // Opens the port and starts its thread. Error messages are written for the operator. `settings` must outlive the

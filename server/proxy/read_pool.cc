@@ -18,10 +18,11 @@ constexpr std::uint64_t kSilenceMax_ms = 500;
 
 class ReadPool::Connection final : public Stream::Owner {
  public:
-  Connection(const Upstream& upstream, const ProxiedConnection& first, const std::string& leader)
+  Connection(const Upstream& upstream, const ProxiedConnection& first, const std::string& leader,
+             std::optional<LinkProof> proof)
       : loop_(upstream.loop),
         login_(first.login_step().request),
-        reads_(first),
+        reads_(first, std::move(proof)),
         dial_(upstream, *this, [this](std::unique_ptr<Stream> stream) { stream_ = std::move(stream); }) {
     dial_.start(leader);
   }
@@ -64,11 +65,11 @@ class ReadPool::Connection final : public Stream::Owner {
   Dial dial_;
 };
 
-ReadPool::ReadPool(const Upstream& upstream) : upstream_(upstream) {}
+ReadPool::ReadPool(Upstream& upstream) : upstream_(upstream) {}
 
 ReadPool::~ReadPool() = default;
 
-void ReadPool::offer(ProxiedConnection& proxied, const std::string& leader, std::function<void()> done) {
+void ReadPool::offer(ProxiedConnection& proxied, ShardId shard, const std::string& leader, std::function<void()> done) {
   const bool many_clients = upstream_.scheduled.size() >= kManyClients;
   if ((!many_clients && connections_.empty()) || !proxied.may_share_reads()) return;
   const auto found = std::ranges::find_if(connections_, [&](auto& one) { return one->suits(proxied, leader); });
@@ -76,7 +77,9 @@ void ReadPool::offer(ProxiedConnection& proxied, const std::string& leader, std:
     SharedReads& reads = (*found)->reads();
     if (reads.has_room() && (many_clients || reads.busy())) reads.add(proxied, std::move(done));
   } else if (many_clients && connections_.size() < kConnectionsMax) {
-    connections_.push_back(std::make_unique<Connection>(upstream_, proxied, leader));
+    std::optional<LinkProof> proof = leader.empty() ? std::nullopt : upstream_.credentials.proof_for(shard);
+    if (!proof && !leader.empty()) return;
+    connections_.push_back(std::make_unique<Connection>(upstream_, proxied, leader, std::move(proof)));
   }
 }
 

@@ -14,12 +14,12 @@ namespace redraft::proxy {
 // per leader, user and database, opened when many clients read at the same time.
 class ReadPool {
  public:
-  explicit ReadPool(const Upstream& upstream);
+  explicit ReadPool(Upstream& upstream);
   ~ReadPool();
 
   // Takes over the pending reads of `proxied`, whose leader is `leader`, if multiplexing them is worthwhile. `done` is
   // called when the reads have been answered or given back.
-  void offer(ProxiedConnection& proxied, const std::string& leader, std::function<void()> done);
+  void offer(ProxiedConnection& proxied, ShardId shard, const std::string& leader, std::function<void()> done);
   // Sends the collected reads. Call it at the end of each event loop iteration.
   void flush();
   // Closes the connections that have received nothing for a while, whether idle, stuck or failed. Call it ten times a
@@ -29,7 +29,7 @@ class ReadPool {
  private:
   class Connection;
 
-  const Upstream& upstream_;
+  Upstream& upstream_;
   std::vector<std::unique_ptr<Connection>> connections_;
 };
 

@@ -2,12 +2,18 @@
 
 #include <algorithm>
 #include <array>
+#include <stdexcept>
 #include <utility>
 
 #include "resp/number.h"
 #include "resp/reply_reader.h"
+#include "resp/request.h"
+#include "server/commands/key_uses.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/scripts.h"
+#include "server/commands/shard_access.h"
+#include "server/proxy/node_protocol.h"
+#include "server/proxy/request_kinds.h"
 #include "server/store/scan_cursor.h"
 #include "server/store/slot.h"
 
@@ -18,12 +24,15 @@ using commands::CommandId;
 using Target = RequestGroup::Target;
 
 constexpr std::size_t kIdleInputCapacityMax = std::size_t{64} << 10;
+constexpr std::size_t kReplaceableRequestMax = std::size_t{512} << 10;
 
-// The ids of proxied clients are at least 2^48 and mean the same on all shards. Each node counts the other ids itself.
 bool names_main_port_client(const commands::Command& command, std::span<const std::string_view> arguments) {
-  const auto is_per_node = [](std::string_view id) { return resp::parse_uint64(id).value_or(UINT64_MAX) >> 48 == 0; };
+  const auto is_per_node = [](std::string_view id) {
+    return !is_proxied_id(resp::parse_uint64(id).value_or(UINT64_MAX));
+  };
   if (command.id == CommandId::kClientUnblock) return is_per_node(arguments[2]);
-  for (std::size_t i = 2; command.id == CommandId::kClientKill && i + 1 < arguments.size(); i += 2) {
+  const bool has_filter = command.id == CommandId::kClientKill || command.id == CommandId::kClientList;
+  for (std::size_t i = 2; has_filter && i + 1 < arguments.size(); i += 2) {
     if (commands::equals_ignoring_case(arguments[i], "id") && is_per_node(arguments[i + 1])) return true;
   }
   return false;
@@ -36,6 +45,8 @@ Target target_without_key(const commands::Command& command, std::span<const std:
   if (command.reach == Reach::kLastWrite) return Target::kLastWrite;
   if (command.id == CommandId::kUnwatch) return Target::kWatches;
   const auto is_events = [](auto word) { return commands::equals_ignoring_case(word, "notify-keyspace-events"); };
+  if (command.id == CommandId::kDebug && commands::debug_reach(arguments) == Reach::kEveryLeader)
+    return Target::kEveryShard;
   const bool is_for_all = command.id == CommandId::kConfigSet
                               ? std::ranges::any_of(arguments, is_events)
                               : command.reach == Reach::kEveryLeader && !names_main_port_client(command, arguments);
@@ -84,7 +95,14 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   const commands::Command& command = valid ? *found : kUnknownCommand;
   // The proxy implements CLIENT REPLY for all shards together, so their connections always get ON.
   const bool sets_replies = command.id == CommandId::kClientReply;
-  const std::string substitute = sets_replies ? ConnectionState::substitute(command, arguments) : std::string();
+  std::string substitute = sets_replies ? ConnectionState::substitute(command, arguments) : std::string();
+  // In a transaction the proxy cannot turn replies off. The leader answers this unknown mode with an error.
+  if (in_transaction_ && !substitute.empty()) substitute = resp::encode_request({"CLIENT", "REPLY", "NOT-IN-MULTI"});
+  if (!sets_replies) substitute = replace_forgery(command, arguments);
+  // A leader may already have the beginning of a long request.
+  if (!substitute.empty() && raw.size() > kReplaceableRequestMax) {
+    throw std::length_error("a request for the proxy is too long");
+  }
   group.bytes.append(substitute.empty() ? raw : substitute);
   group.command = &command;
   ++group.count;
@@ -126,6 +144,11 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   group.may_write = group.may_write || publishes || !valid;
   group.exclusive = group.exclusive || !(publishes || target == Target::kAnyShard);
   if (group.target != Target::kSlot && (!in_transaction_ || target == Target::kChannels)) group.target = target;
+  if (command.id == CommandId::kDebug && !in_transaction_ &&
+      commands::debug_reach(arguments) == commands::Reach::kKeys) {
+    group.target = Target::kSlot;
+    group.slot = store::slot_of(arguments[2]);
+  }
   if (sets_replies && !in_transaction_) group.reply_mode = reply_mode_named(arguments[2]);
   return !in_transaction_;
 }
@@ -150,7 +173,7 @@ void RequestGrouper::add_data_command(RequestGroup& group, Arguments arguments) 
   group.exclusive = group.exclusive || is_watch || positions_.empty();
   const bool is_simple = !is_script && !command.is(commands::kBlocking) && command.id != CommandId::kMigrate &&
                          !command.has(commands::kReadsKeysByPattern);
-  group.batchable = is_simple && !group.exclusive && (!group.spans_shards || command.split != commands::Split::kNever);
+  group.batchable = is_simple && !group.exclusive && (!group.spans_shards || commands::is_split_write(command));
 }
 
 std::size_t RequestGrouper::size_of_incomplete() const {

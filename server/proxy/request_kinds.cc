@@ -5,6 +5,7 @@
 #include "resp/parser.h"
 #include "resp/request.h"
 #include "server/commands/scripts.h"
+#include "server/proxy/node_protocol.h"
 #include "server/store/idempotency_table.h"
 
 namespace redraft::proxy {
@@ -63,6 +64,13 @@ bool is_error_without_effect(const commands::Command& command, std::string_view 
   if (reply.front() != '-' || reply.starts_with("-INDOUBT ") || commands::is_script_call(command)) return false;
   return &command != &kUnknownCommand || reply.starts_with("-ERR unknown ") ||
          reply.starts_with("-ERR wrong number ") || reply.starts_with("-EXECABORT ");
+}
+
+std::string replace_forgery(const commands::Command& command, std::span<const std::string_view> arguments) {
+  if (command.id == CommandId::kClientProxied) return resp::encode_request({"CLIENT", "PROXIED", "REFUSED"});
+  const bool has_id_of_proxy =
+      command.id == CommandId::kClientOnce && arguments[2].find(kProxyIdTag) != std::string_view::npos;
+  return has_id_of_proxy ? resp::encode_request({"CLIENT", "ONCE", "REFUSED"}) : std::string();
 }
 
 std::string announce_resent_ids(std::string_view requests) {

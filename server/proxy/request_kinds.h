@@ -37,6 +37,10 @@ namespace redraft::proxy {
 // Returns true if the bytes begin with a complete request, which `parser` then describes.
 [[nodiscard]] bool begins_with_request(resp::RequestParser& parser, std::string_view bytes);
 
+// Returns a request that every leader refuses if a client has sent one that only the proxy may send, and otherwise an
+// empty string.
+[[nodiscard]] std::string replace_forgery(const commands::Command& command,
+                                          std::span<const std::string_view> arguments);
 // Returns the CLIENT PROXIED RESENDS that lists the CLIENT ONCE ids in `requests`, whose order the leader must keep.
 // Returns an empty string if there are fewer than two ids.
 [[nodiscard]] std::string announce_resent_ids(std::string_view requests);

@@ -34,13 +34,6 @@ constexpr std::string_view kNoOwnerError = "-CLUSTERDOWN Hash slot not served\r\
 constexpr std::string_view kNoReplicasError =
     "-ERR The proxy port cannot replicate several shards: connect to the main port of each shard\r\n";
 
-// Ranks the shards' replies to a command such as CLIENT KILL. The client gets the one with the highest rank.
-std::uint64_t rank_of_reply(std::string_view reply) {
-  if (reply.starts_with("-NOTBUSY ") || reply.starts_with("-ERR No such client")) return 0;
-  if (reply.starts_with('-')) return UINT64_MAX;
-  return 1 + resp::parse_uint64(reply.substr(1, reply.find('\r') - 1)).value_or(0);
-}
-
 // Returns true if no command for another shard may be in flight with this group, even with proxy-pipeline-order shard.
 bool runs_alone(const RequestGroup& group) {
   return group.spans_shards || commands::may_block(*group.command);
@@ -104,7 +97,8 @@ void RequestRouter::advance(std::uint64_t now_ms) {
   connections_.collect(*this);
   if (connections_.failed() && awaits_change_of_users()) return;
   // A client that has killed itself gets the reply of the first shard that closes its connection.
-  if (connections_.failed() && shards_to_answer_ > 0 && !exclusive_->replies.empty()) {
+  if (connections_.failed() && shards_to_answer_ > 0 && to_all_.has_reply()) {
+    exclusive_->replies = {to_all_.merge(*exclusive_)};
     exclusive_->progress = Progress::kAnswered;
   }
   if (in_flight_ == 0 && misrouted_) reroute();
@@ -144,12 +138,12 @@ void RequestRouter::close_if_finished() {
   if (gave_up_ && connections_.awaits_leader()) over_ = true;
   if (groups_.empty()) return;
   // The leader must learn that a blocked client has gone, or it would pop an element for it. If later requests may need
-  // the connection, it stays open until the command has probably blocked.
+  // the connection, it stays open until the command has blocked. A leader of release 0.3.0 does not report that.
   const RequestGroup& oldest = groups_.front();
   if (oldest.progress != Progress::kSent || !commands::may_block(*oldest.command)) return;
   ProxiedConnection& connection = connections_.connection(oldest.shard);
   const bool is_last = groups_.size() == 1 && !oldest.exclusive && connection.open();
-  const bool blocked = gave_up_ || now_ms_ >= oldest.sent_ms + kBlockedAfter_ms;
+  const bool blocked = gave_up_ || connection.blocked() || now_ms_ >= oldest.sent_ms + kBlockedAfter_ms;
   if ((is_last || blocked) && !connection.half_closed()) connection.hang_up();
 }
 
@@ -211,6 +205,11 @@ bool RequestRouter::try_send(RequestGroup& group) {
     answer_with(group, kNoReplicasError);
     return true;
   }
+  if (asks_for_lost_token(group) && group.count == 1 && !continues && group.bytes_sent == 0) {
+    group.replies.resize(1);
+    answer_with(group, ":0\r\n");
+    return true;
+  }
   if (group.target == Target::kEveryShard && !continues && !group.pinned) return try_send_to_all(group);
   const ShardId shard = continues ? *prepared : shard_for(group);
   if (in_flight_ > 0 && !may_follow(group, shard)) return false;
@@ -221,17 +220,29 @@ bool RequestRouter::try_send(RequestGroup& group) {
     group.resendable = preparation.has_value();
     group.preparation = preparation.value_or(ConnectionState::Step{});
   }
+  if (group.redirects == 0) preparation_writes_ = group.may_write || (continues && preparation_writes_);
   send(group, shard);
   return true;
+}
+
+// Returns true for a CLIENT LASTINDEX if the shard of the last write is out of reach because a shard was removed. The
+// own shard would return the token of an earlier write.
+bool RequestRouter::asks_for_lost_token(const RequestGroup& group) const {
+  return group.target == Target::kLastWrite && group.command->container == CommandId::kClient &&
+         last_write_shard_ != kOwnShard && !routes_.others().contains(last_write_shard_);
 }
 
 bool RequestRouter::try_send_to_all(RequestGroup& group) {
   for (const auto& [shard, leader] : routes_.others()) connections_.connection(shard);
   if (connections_.syncing()) return false;
+  if (group.count > 1) return send(group, kOwnShard), true;
+  to_all_.begin(group);
+  std::string request = std::exchange(group.bytes, to_all_.request_for(kOwnShard, group.bytes));
   send(group, kOwnShard);
-  if (group.count > 1) return true;
+  group.bytes = std::move(request);
   shards_to_answer_ = routes_.others().size() + 1;
-  for (const auto& [shard, leader] : routes_.others()) connections_.send(shard, group, group.bytes, 1);
+  for (const auto& [shard, leader] : routes_.others())
+    connections_.send(shard, group, to_all_.request_for(shard, group.bytes), 1);
   return true;
 }
 
@@ -301,6 +312,7 @@ void RequestRouter::send(RequestGroup& group, ShardId shard) {
   last_runs_alone_ = runs_alone(group);
   if (in_flight_ == 0) routes_version_ = routes_.version();
   if (group.may_write && group.target == Target::kSlot) last_write_shard_ = shard;
+  if (repeats_preparation && preparation_writes_) last_write_shard_ = shard;
   if (group.exclusive) exclusive_ = &group;
   ++in_flight_;
   if (!group.id.request.empty()) {
@@ -335,7 +347,7 @@ void RequestRouter::send_incomplete() {
 
 // ---- Replies
 
-void RequestRouter::on_reply(RequestGroup& group, std::string reply) {
+void RequestRouter::on_reply(RequestGroup& group, ShardId shard, std::string reply) {
   ensure(group.progress == Progress::kSent && in_flight_ > 0, "a reply belongs to a group that is in flight");
   if (group.replies_to_skip > 0) {
     --group.replies_to_skip;
@@ -344,8 +356,14 @@ void RequestRouter::on_reply(RequestGroup& group, std::string reply) {
   // The last messages of a subscription must precede the reply that ends it.
   if (&group == exclusive_ && !group.command->has(commands::kSubscribes)) replies_.release_pushes();
   if (shards_to_answer_ > 0) {
-    if (group.replies.empty() || rank_of_reply(reply) > rank_of_reply(group.replies[0])) group.replies = {reply};
+    to_all_.add(shard, std::move(reply));
     if (--shards_to_answer_ > 0) return;
+    if (to_all_.finish_survey(group)) {
+      group.progress = Progress::kWaiting;
+      in_flight_ = next_ = 0;
+      return;
+    }
+    group.replies = {to_all_.merge(group)};
   } else {
     misrouted_ = misrouted_ || is_misrouted(reply);
     group.replies.push_back(std::move(reply));
@@ -370,6 +388,7 @@ void RequestRouter::finish_exclusive() {
   const CommandId id = group.command->id;
   if (id == CommandId::kAuth || id == CommandId::kHello || id == CommandId::kReset) batch_.forget_permission();
   const bool was_reset = id == CommandId::kReset && group.replies.back() == "+RESET\r\n";
+  if (group.has_transaction && !connections_.subscribed()) connections_.move_subscriptions_home();
   was_reset ? connections_.reset() : connections_.spread_state(group.shard);
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "server/proxy/every_leader_request.h"
 #include "server/proxy/ordered_replies.h"
 #include "server/proxy/pipeline_batch.h"
 #include "server/proxy/request_groups.h"
@@ -51,6 +52,7 @@ class RequestRouter final : private ShardConnections::Listener {
   [[nodiscard]] bool awaits_client_id() const;
   [[nodiscard]] bool may_batch() const;
   [[nodiscard]] bool try_send(RequestGroup& group);
+  [[nodiscard]] bool asks_for_lost_token(const RequestGroup& group) const;
   [[nodiscard]] bool try_send_to_all(RequestGroup& group);
   [[nodiscard]] ShardId shard_for(const RequestGroup& group) const;
   [[nodiscard]] bool may_follow(const RequestGroup& group, ShardId shard) const;
@@ -58,7 +60,7 @@ class RequestRouter final : private ShardConnections::Listener {
   void send(RequestGroup& group, ShardId shard);
   void send_incomplete();
 
-  void on_reply(RequestGroup& group, std::string reply) override;
+  void on_reply(RequestGroup& group, ShardId shard, std::string reply) override;
   void on_push(std::string_view message) override { replies_.hold_push(message); }
   void finish_exclusive();
   void reroute();
@@ -74,6 +76,7 @@ class RequestRouter final : private ShardConnections::Listener {
   OrderedReplies replies_;
   ShardConnections connections_;
   PipelineBatch batch_;
+  EveryLeaderRequest to_all_;
   ScriptTexts scripts_;
   WriteIds ids_;
 
@@ -95,6 +98,7 @@ class RequestRouter final : private ShardConnections::Listener {
   bool last_runs_alone_ = false;
   bool last_is_lone_script_ = false;
   ShardId last_write_shard_ = kOwnShard;
+  bool preparation_writes_ = false;  // this group, or an earlier one of its transaction, has a write
 
   // A large request is forwarded while it arrives.
   std::size_t incomplete_bytes_sent_ = 0;

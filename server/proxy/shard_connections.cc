@@ -46,10 +46,15 @@ void ShardConnections::collect(Listener& listener) {
         RequestGroup& group = *peer.awaited.front().group;
         if (group.count == 1) group.bytes = std::move(output.bytes);
       } else if (output.kind == ProxiedConnection::Output::Kind::kReply && !peer.awaited.empty()) {
-        take_reply(peer, std::move(output.bytes), listener);
+        take_reply(shard, peer, std::move(output.bytes), listener);
       } else if (shard == shard_of_channels() || is_wanted_message(output.bytes)) {
         listener.on_push(output.bytes);
       }
+    }
+    const bool only_syncs = !peer.awaited.empty() && std::ranges::all_of(peer.awaited, &Awaited::is_sync);
+    const bool takes_subscriptions = moves_subscriptions_ && shard == routes_.home();
+    if (only_syncs && !takes_subscriptions && peer.proxied->defer_state_if_silent()) {
+      for (const Awaited& awaited : std::exchange(peer.awaited, {})) syncs_pending_ -= awaited.replies;
     }
     // The last request of a half-closed connection may have been misrouted, and can still go to another shard.
     const bool has_finished = peer.proxied->half_closed() && peer.awaited.empty();
@@ -57,10 +62,10 @@ void ShardConnections::collect(Listener& listener) {
   }
 }
 
-void ShardConnections::take_reply(Peer& peer, std::string reply, Listener& listener) {
+void ShardConnections::take_reply(ShardId shard, Peer& peer, std::string reply, Listener& listener) {
   const Awaited awaited = peer.awaited.front();
   if (--peer.awaited.front().replies == 0) peer.awaited.pop_front();
-  if (awaited.group != nullptr) return listener.on_reply(*awaited.group, std::move(reply));
+  if (awaited.group != nullptr) return listener.on_reply(*awaited.group, shard, std::move(reply));
   if (!awaited.is_sync) return;
   ensure(syncs_pending_ > 0, "each request that copies the state to a shard was counted");
   --syncs_pending_;
@@ -94,6 +99,23 @@ void ShardConnections::sync(ShardId shard, Peer& peer, const ConnectionState& wa
   if (shard != subscriber_) {
     peer.proxied->state().match_event_subscriptions(subscriber_ ? state(*subscriber_) : wanted, requests);
   }
+  send_sync(peer, requests);
+}
+
+// Each step waits for the replies of the one before it, and so does the client's reply to EXEC.
+void ShardConnections::continue_moving_subscriptions() {
+  const ShardId home = routes_.home();
+  if (subscriber_.value_or(home) == home) moves_subscriptions_ = false;
+  if (!moves_subscriptions_ || syncing()) return;
+  const ConnectionState& at_home = connection(home).state();
+  if (!syncing()) send_sync(peers_.at(home), at_home.requests_to_subscribe(state(*subscriber_)));
+  if (syncing()) return;
+  moves_subscriptions_ = false;
+  subscriber_ = home;
+  spread_state(home);
+}
+
+void ShardConnections::send_sync(Peer& peer, const std::vector<std::string>& requests) {
   if (requests.empty()) return;
   peer.awaited.push_back({.replies = requests.size(), .is_sync = true});
   syncs_pending_ += requests.size();
@@ -109,6 +131,7 @@ void ShardConnections::reset() {
 }
 
 void ShardConnections::follow_routes() {
+  if (moves_subscriptions_ && !failed_) continue_moving_subscriptions();
   std::erase_if(peers_, [this](const auto& entry) {
     const auto& [shard, peer] = entry;
     if (shard == kOwnShard || routes_.others().contains(shard) || !peer.awaited.empty()) return false;

@@ -29,7 +29,7 @@ class ShardConnections {
   class Listener {
    public:
     virtual ~Listener() = default;
-    virtual void on_reply(RequestGroup& group, std::string reply) = 0;
+    virtual void on_reply(RequestGroup& group, ShardId shard, std::string reply) = 0;
     virtual void on_push(std::string_view message) = 0;
   };
 
@@ -50,6 +50,8 @@ class ShardConnections {
 
   // Gives all other connections the state of the connection to `source`.
   void spread_state(ShardId source);
+  // Moves the subscriptions that a transaction has made on another shard to the home shard, where they are counted.
+  void move_subscriptions_home() { moves_subscriptions_ = true; }
   // Closes all connections but the own shard's.
   void reset();
   // Closes the connections to shards that have left, and opens those to new shards if the client needs their events.
@@ -77,7 +79,9 @@ class ShardConnections {
   };
 
   void sync(ShardId shard, Peer& peer, const ConnectionState& wanted);
-  void take_reply(Peer& peer, std::string reply, Listener& listener);
+  void send_sync(Peer& peer, const std::vector<std::string>& requests);
+  void continue_moving_subscriptions();
+  void take_reply(ShardId shard, Peer& peer, std::string reply, Listener& listener);
   [[nodiscard]] bool is_wanted_message(std::string_view push) const;
 
   Sockets& sockets_;
@@ -86,6 +90,7 @@ class ShardConnections {
   // The shard that has all subscriptions. The others have only those that can match keyspace events.
   std::optional<ShardId> subscriber_;
   std::size_t syncs_pending_ = 0;
+  bool moves_subscriptions_ = false;
   bool failed_ = false;
 };
 

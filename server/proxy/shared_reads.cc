@@ -9,8 +9,15 @@
 
 namespace redraft::proxy {
 
-SharedReads::SharedReads(const ProxiedConnection& first)
-    : logins_pending_(first.login_step().replies), to_leader_(first.login_step().request) {}
+SharedReads::SharedReads(const ProxiedConnection& first, std::optional<LinkProof> proof)
+    : logins_pending_(first.login_step().replies),
+      proof_(std::move(proof)),
+      local_(first.handshake().local()),
+      to_leader_(first.login_step().request) {
+  if (!proof_) return;
+  login_ = to_leader_.substr(first.handshake().basic_request().size());
+  to_leader_ = LinkProof::challenge_request(local_);
+}
 
 void SharedReads::add(ProxiedConnection& proxied, std::function<void()> done) {
   ensure(has_room(), "a shared connection takes reads only after its login has succeeded");
@@ -54,7 +61,20 @@ void SharedReads::from_leader(std::string_view bytes) {
   }
 }
 
+void SharedReads::continue_proof(std::string_view reply) {
+  if (proof_->awaits_challenge()) {
+    if (proof_->on_challenge_reply(reply) != LinkProof::Verdict::kPassed) return end();
+    to_leader_ += proof_->handshake({"CLIENT", "PROXIED", local_ ? "LOCAL" : "REMOTE"});
+    return;
+  }
+  if (proof_->on_handshake_reply(reply) != LinkProof::Verdict::kPassed || reply.front() == '-') return end();
+  proof_.reset();
+  to_leader_ += std::exchange(login_, {});
+  --logins_pending_;
+}
+
 void SharedReads::take(std::string_view reply) {
+  if (proof_) return continue_proof(reply);
   // Any error other than WRONGTYPE may be caused by this connection instead of the command.
   if ((reply.front() == '-' && !reply.starts_with("-WRONGTYPE ")) || is_misrouted(reply)) return end();
   if (logins_pending_ > 0) {

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "resp/reply_scanner.h"
 #include "server/proxy/proxied_connection.h"
-#include "server/proxy/reply_scanner.h"
 
 namespace redraft::proxy {
 
@@ -17,8 +17,9 @@ namespace redraft::proxy {
 // unanswered reads are sent over their clients' own connections.
 class SharedReads final : public ReadCarrier {
  public:
-  // Serves the proxied connections that have the same `login_step` as `first`.
-  explicit SharedReads(const ProxiedConnection& first);
+  // Serves the proxied connections that have the same `login_step` as `first`. `proof` is required unless the leader is
+  // this process's node.
+  explicit SharedReads(const ProxiedConnection& first, std::optional<LinkProof> proof = std::nullopt);
   ~SharedReads() override { end(); }
   SharedReads(const SharedReads&) = delete;
   SharedReads& operator=(const SharedReads&) = delete;
@@ -49,10 +50,14 @@ class SharedReads final : public ReadCarrier {
   static constexpr std::size_t kBatchesMax = 256;
 
   void take(std::string_view reply);
+  void continue_proof(std::string_view reply);
 
-  std::size_t logins_pending_;  // replies to the login that must arrive before any read is sent
+  std::size_t logins_pending_;      // replies to the login that must arrive before any read is sent
+  std::optional<LinkProof> proof_;  // until the leader has passed it
+  bool local_;
+  std::string login_;  // the requests after the handshake, which wait for the proof
   std::deque<Batch> batches_;
-  ReplyScanner scanner_;
+  resp::ReplyScanner scanner_;
   std::string partial_;
   std::string to_leader_;
   std::string new_reads_;    // added since the last call of `to_leader`

@@ -1,15 +1,18 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "server/net/connector.h"
 #include "server/net/shared_settings.h"
+#include "server/proxy/link_proof.h"
 #include "server/proxy/shard_directory.h"
 #include "server/proxy/stream.h"
 
@@ -38,8 +41,17 @@ struct Upstream {
   std::optional<KnownLeader> leader;  // unset while this node knows no leader
   bool node_is_busy = false;  // this process's node has not answered LeaderWatch for a while, so `leader` may be old
   const net::SharedSettings& settings;
+  Credentials credentials;
+  // The expected identity, the address and the reason of each mismatch that the node has yet to be told of.
+  std::set<std::array<std::string, 3>> mismatches = {};
   ShardDirectory routes = {};
   std::vector<ProxyClient*> scheduled = {};  // clients that had events in this event loop iteration
+
+  // Records the mismatch that a proof has found at `address`, and returns false if it has found none.
+  bool note_mismatch(const LinkProof& proof, const std::string& address) {
+    if (!proof.mismatch().empty()) mismatches.insert({proof.expected(), address, std::string(proof.mismatch())});
+    return !proof.mismatch().empty();
+  }
 };
 
 // Makes connections to a leader, one at a time.

@@ -15,6 +15,7 @@
 #include "server/commands/command.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/rdb/values.h"
+#include "server/redis_link/key_census.h"
 #include "server/redis_link/restore_command.h"
 #include "server/redis_link/search_commands.h"
 #include "server/search/registry.h"
@@ -198,6 +199,16 @@ void AppendOnlyFile::finish_replay() {
     pending.item.kind = RdbItem::Kind::kIndex;
     pending.item.command = rdb::encode_command(record.command);
     rdb::put_string(pending.key, record.index);
+  }
+}
+
+void AppendOnlyFile::count_keys(KeyCensus& census) {
+  for (std::uint32_t db = 0; db < store_.database_count(); ++db) {
+    if (store_.counts(db).keys == 0) continue;
+    std::uint64_t cursor = 0;
+    do {
+      cursor = store_.scan(db, cursor, 1000, [&](const store::Key& key) { census.add_key(db, key.name()); });
+    } while (cursor != 0);
   }
 }
 

@@ -33,6 +33,8 @@ class AppendOnlyFile final : public Items, private commands::Surroundings, priva
   [[nodiscard]] Status replay(std::string_view commands, bool last);
   // Call this after the last file, and before `next`.
   void finish_replay();
+  // Adds the keys that the replay has left.
+  void count_keys(KeyCensus& census);
 
   Result<RdbItem> next() override;
   std::uint64_t position() const override { return position_; }

@@ -79,7 +79,7 @@ Result<std::vector<std::string>> expand_cluster_backup(const std::string& path) 
   if (!std::filesystem::exists(path + "/nodes.json", error)) return std::vector{path};
   std::vector<std::string> dumps;
   for (const auto& entry : std::filesystem::directory_iterator(path, error)) {
-    if (entry.path().extension() == ".rdb") dumps.push_back(entry.path());
+    if (entry.path().extension() == ".rdb" || entry.path().native().ends_with(".rdb.gz")) dumps.push_back(entry.path());
   }
   if (error) return Error{ErrorCode::kIo, fmt::format("cannot read {}: {}", path, error.message())};
   if (dumps.empty()) return Error{ErrorCode::kInvalid, fmt::format("{} has a nodes.json, but no RDB files", path)};
@@ -111,7 +111,7 @@ Error with_path(const std::string& path, const Error& error) {
 
 }  // namespace
 
-Result<std::unique_ptr<Items>> open_items(const std::string& path) {
+Result<std::unique_ptr<Items>> open_items(const std::string& path, KeyCensus* census) {
   const bool has_manifest = is_manifest_or_directory(path);
   const Result<std::vector<std::string>> names = has_manifest ? files_in_manifest(path) : std::vector{path};
   if (!names) return names.error();
@@ -123,7 +123,7 @@ Result<std::unique_ptr<Items>> open_items(const std::string& path) {
     if (!file) return file.error();
     std::string_view commands = file->bytes();
     if (!starts_with_commands(commands)) {
-      Result<RdbFile> dump = RdbFile::check(commands);
+      Result<RdbFile> dump = RdbFile::check(commands, census);
       if (!dump) return with_path(name, dump.error());
       commands = dump->behind();
       if (!starts_with_commands(commands) && !is_padding(commands)) {
@@ -146,25 +146,41 @@ Result<std::unique_ptr<Items>> open_items(const std::string& path) {
                       fmt::format("an AOF import supports only the first {} databases: import an RDB file instead",
                                   AppendOnlyFile::kDatabasesMax)});
   }
+  if (census != nullptr) {
+    // The commands may have deleted the keys of an RDB preamble.
+    census->slots.clear();
+    census->digest = 0;
+    aof->count_keys(*census);
+  }
   return std::unique_ptr<Items>(std::move(aof));
 }
 
-Result<std::unique_ptr<Items>> open_all_items(std::span<const std::string> paths) {
-  std::vector<std::string> names;
+Result<ImportInput> open_all_items(std::span<const std::string> paths) {
+  std::vector<KeyCensus> censuses;
+  std::vector<std::unique_ptr<Items>> inputs;
+  std::set<std::string> node_lists;
   for (const std::string& path : paths) {
-    const Result<std::vector<std::string>> expanded = expand_cluster_backup(path);
-    if (!expanded) return expanded.error();
-    names.insert(names.end(), expanded->begin(), expanded->end());
+    const Result<std::vector<std::string>> names = expand_cluster_backup(path);
+    if (!names) return names.error();
+    for (const std::string& name : *names) {
+      censuses.emplace_back().path = name;
+      Result<std::unique_ptr<Items>> input = open_items(name, &censuses.back());
+      if (!input) return input.error();
+      inputs.push_back(std::move(*input));
+      std::error_code ignored;
+      const std::filesystem::path list = std::filesystem::path(name).replace_filename("nodes.json");
+      if ((name != path || is_named_by_redis_cli(name)) && std::filesystem::exists(list, ignored))
+        node_lists.insert(list);
+    }
   }
-  if (names.empty()) return Error{ErrorCode::kInvalid, "no file was given"};
-  if (names.size() == 1) return open_items(names.front());
+  if (inputs.empty()) return Error{ErrorCode::kInvalid, "no file was given"};
+  SlotCoverage coverage = SlotCoverage::of(censuses, node_lists);
+  if (inputs.size() == 1) return ImportInput{std::move(inputs.front()), std::move(coverage)};
   auto all = std::make_unique<ConcatenatedItems>();
-  for (const std::string& name : names) {
-    Result<std::unique_ptr<Items>> input = open_items(name);
-    if (!input) return input.error();
-    all->add(std::move(*input));
+  for (std::size_t i = 0; i < inputs.size(); ++i) {
+    if (!coverage.repeated.contains(i)) all->add(std::move(inputs[i]));
   }
-  return std::unique_ptr<Items>(std::move(all));
+  return ImportInput{std::move(all), std::move(coverage)};
 }
 
 }  // namespace redraft::redis_link

@@ -13,6 +13,7 @@
 #include "server/commands/rdb/module_values.h"
 #include "server/commands/rdb/skip.h"
 #include "server/commands/rdb/values.h"
+#include "server/redis_link/key_census.h"
 
 namespace redraft::redis_link {
 namespace {
@@ -81,7 +82,7 @@ std::string RdbItem::text(std::string_view raw) {
   return std::string(reader.string(scratch));
 }
 
-Result<RdbFile> RdbFile::check(std::string_view bytes) {
+Result<RdbFile> RdbFile::check(std::string_view bytes, KeyCensus* census) {
   if (const std::string_view program = unpacker(bytes); !program.empty()) {
     return invalid(
         fmt::format("the file is compressed with {0}. "
@@ -96,7 +97,7 @@ Result<RdbFile> RdbFile::check(std::string_view bytes) {
   if ((!valkey && !bytes.starts_with("REDIS")) || !version) return invalid("not an RDB file: the header is wrong");
   RdbFile file(bytes, kHeaderSize);
   file.valkey_ = valkey;
-  const Status whole = file.survey();
+  const Status whole = file.survey(census);
   const auto known = static_cast<std::int64_t>(*version);
   if (!whole) {
     // If the checksum is wrong, report that instead of the parse error that the corruption has caused.
@@ -116,12 +117,14 @@ Result<RdbFile> RdbFile::check(std::string_view bytes) {
   return fresh;
 }
 
-Status RdbFile::survey() {
+Status RdbFile::survey(KeyCensus* census) {
   for (;;) {
     const Result<RdbItem> item = next();
     if (!item) return item.error();
+    if (census != nullptr) census->names_slots = names_slots_;
     if (item->kind == RdbItem::Kind::kEnd) return Done{};
     databases_ = std::max(databases_, item->db + 1);
+    if (census != nullptr) census->add(*item);
   }
 }
 
@@ -161,6 +164,7 @@ bool RdbFile::attribute(std::uint8_t opcode, RdbItem& item) {
       std::ignore = reader_.length();
       return true;
     case kSlotInfo:
+      names_slots_ = true;
       for (int i = 0; i < 3; ++i) std::ignore = reader_.length();
       return true;
     case kModuleAux:
@@ -196,6 +200,8 @@ void RdbFile::read_aux_field() {
   const std::string name = RdbItem::text(raw_string());
   const std::string_view value = raw_string();
   if (name == rdb::kSearchField) index_records_.push_back(rdb::read_search_field(RdbItem::text(value)));
+  if (name == "slot-info" || name == "cluster-asm-task")
+    names_slots_ = true;  // Valkey writes the first, Redis the second
   if (name != "repl-stream-db") return;
   stream_db_ = resp::parse_uint64(RdbItem::text(value)).value_or(0);
   if (stream_db_ > kDatabaseNumberMax) reader_.fail();

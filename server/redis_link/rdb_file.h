@@ -31,10 +31,13 @@ struct RdbItem {
   [[nodiscard]] static std::string text(std::string_view raw);
 };
 
+struct KeyCensus;
+
 class RdbFile {
  public:
-  // Parses the whole file once and verifies its checksum, if it has one. Returns a reader at the first item.
-  [[nodiscard]] static Result<RdbFile> check(std::string_view bytes);
+  // Parses the whole file once and verifies its checksum, if it has one. Returns a reader at the first item. Adds
+  // the items to `census`, if that is given.
+  [[nodiscard]] static Result<RdbFile> check(std::string_view bytes, KeyCensus* census = nullptr);
   // Returns the number of databases that the file's keys need.
   [[nodiscard]] std::uint64_t databases() const { return databases_; }
   // Returns the database that is selected when the replication stream begins after the RDB file. A source that is
@@ -55,7 +58,7 @@ class RdbFile {
   void read_aux_field();
   [[nodiscard]] RdbItem take_index_record();
   [[nodiscard]] std::string_view raw_string();
-  [[nodiscard]] Status survey();
+  [[nodiscard]] Status survey(KeyCensus* census);
   [[nodiscard]] Status check_end(std::int64_t version);
   [[nodiscard]] bool skip_key_metadata();
   void take_value(std::uint8_t type, RdbItem& item);
@@ -76,8 +79,9 @@ class RdbFile {
   std::uint64_t keys_with_metadata_ = 0;  // the number of keys with module metadata read so far
   // The file's total of keys with module metadata; 0 once `next` has reported it.
   std::uint64_t unreported_metadata_ = 0;
-  bool valkey_ = false;  // the file has Valkey's format, which forked from Redis's RDB version 11
-  bool newer_ = false;   // the file contains a type or opcode that this release does not support
+  bool names_slots_ = false;  // a record was read that only a node of a cluster writes
+  bool valkey_ = false;       // the file has Valkey's format, which forked from Redis's RDB version 11
+  bool newer_ = false;        // the file contains a type or opcode that this release does not support
 };
 
 }  // namespace redraft::redis_link

@@ -9,7 +9,8 @@ add_library(version ${CMAKE_CURRENT_BINARY_DIR}/version.cc)
 target_link_libraries(version PRIVATE warnings)
 
 # redis.conf and its names; everything that reads a setting may use it.
-add_library(settings settings.cc settings_file.cc settings_table.cc settings_text.cc)
+add_library(settings settings/settings.cc settings/settings_file.cc settings/settings_table.cc settings/settings_text.cc
+  settings/shared_setting.cc)
 target_link_libraries(settings PUBLIC basics PRIVATE commands fmt::fmt)
 
 # What INFO, COMMANDLOG and LATENCY show of commands.
@@ -18,9 +19,10 @@ target_link_libraries(metrics PUBLIC settings commands basics)
 
 # The replicated state, and all code that changes it: a function of the entries.
 add_library(state
-  state/config_plan.cc state/config_record.cc state/map_changes.cc state/map_records.cc
+  state/config_plan.cc state/config_record.cc state/copy_marks.cc state/map_changes.cc state/map_records.cc
   state/borrowed_keys.cc state/request_keys.cc state/shard_commit.cc state/shard_entries.cc state/shard_steps.cc
-  state/split_replies.cc
+  state/split_replies.cc state/undo_log.cc state/undoable_scripts.cc
+  state/mixed_commit.cc state/part_runner.cc
   state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/fragments.cc state/logged_command.cc
   state/lookahead.cc state/skipped_commands.cc state/once.cc state/own_users.cc state/password_hash.cc state/state_machine.cc state/transactions.cc state/user_changes.cc
   state/search_changes.cc state/catalog.cc state/move_jobs.cc)
@@ -31,13 +33,14 @@ add_library(disk
   disk/archive.cc disk/archive_contents.cc disk/archive_feed.cc disk/archive_folder.cc disk/archive_log.cc
   disk/archive_manifest.cc disk/archive_restore.cc disk/archiver.cc disk/commit_filter.cc
   disk/committed_entry_reader.cc disk/directory_report.cc disk/disk_reserve.cc disk/legacy_archive.cc
-  disk/write_access.cc disk/log_bounds.cc disk/log_contents.cc disk/long_log.cc disk/log_retention.cc
+  disk/incoming_directory.cc disk/write_access.cc disk/log_bounds.cc disk/log_contents.cc disk/long_log.cc disk/log_retention.cc
   disk/new_cluster.cc disk/repair_mark.cc disk/skipped_command_file.cc disk/snapshot_dump.cc disk/snapshot_files.cc disk/storage.cc disk/storage_reset.cc disk/unsynced_mark.cc)
 target_link_libraries(disk PUBLIC state wal snapshot raft basics PRIVATE fmt::fmt)
 
 # Links to the other nodes, and who is a member.
 add_library(peers
   peers/address_book.cc peers/admission.cc peers/advertised_address.cc peers/bootstrap.cc peers/joining.cc
+  peers/fence.cc peers/founding.cc peers/mismatches.cc
   peers/link_errors.cc peers/link_table.cc peers/member_address.cc peers/member_rules.cc peers/membership.cc
   peers/membership_channel.cc peers/peers.cc peers/peers_handshake.cc peers/shard_handshake.cc peers/shard_links.cc)
 target_link_libraries(peers PUBLIC settings commands raft wal basics PRIVATE OpenSSL::Crypto fmt::fmt)

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 

@@ -2,8 +2,10 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/store/idempotency_table.h"
@@ -29,6 +31,13 @@ inline constexpr std::string_view kProxyIdTag = "-\001proxy:";
 // The end of such an id if the leader must store it even for a script that only reads.
 inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
 
+// A proxied client's id is this base, plus the term of its first leader times 2^32, plus a counter. So it is unique in
+// the cluster, above the ids of other connections, and exact as a JavaScript number.
+inline constexpr std::uint64_t kProxiedIdBase = std::uint64_t{1} << 48;
+// With several shards a client uses its id on all of them. The base is doubled, and each shard gives out the ids that
+// equal its number modulo this stride.
+inline constexpr std::uint64_t kShardedIdStride = 1024;
+
 // The state of a proxied connection whose proxy understands proxy-note push messages. Connections from proxies of
 // earlier releases, and connections that multiplex the reads of several clients, have no ProxyLink.
 struct ProxyLink {
@@ -48,6 +57,13 @@ struct ProxyLink {
 
   // The CLIENT ONCE ids of the requests that the proxy resends on this connection, in pipeline order.
   std::vector<store::IdempotencyTable::Id> resent_ids = {};
+
+  // For the channels on which queued commands publish: the receivers at the home shard, where proxied clients
+  // subscribe. The flag is true for a shard channel.
+  std::map<std::pair<bool, std::string>, std::uint64_t> home_receivers = {};
+  // The keys of other shards that a script will delete although it has not declared them.
+  std::vector<std::string> undeclared_keys = {};
+  std::uint64_t prepared_request = 0;  // the number of the last request for which either was determined
 };
 
 // Says which client each request of a connection that multiplexes reads comes from (CLIENT PROXIED FOR).

@@ -10,7 +10,7 @@
 #include "base/shared_bytes.h"
 #include "server/replica/host.h"
 #include "server/replica/session.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/statistics.h"
 
 namespace redraft::raft {

@@ -121,7 +121,8 @@ struct WithheldCommand {
 struct Watched {
   std::string key;
   commands::WatchedKey seen;
-  std::uint32_t shard = 0;  // the shard that `seen` refers to, if that is another one
+  std::uint32_t shard = 0;    // the shard that `seen` refers to, if that is another one
+  std::uint64_t request = 0;  // for another shard's key: the number of its WATCH
 };
 
 // What a client listens to (redis.io/commands/subscribe). Names in order, so that leaving all of them has one.

@@ -50,6 +50,9 @@ struct ProxyState {
   bool misrouted = false;
   // The client may be active on other shards, so the proxy applies the idle timeout instead of this node.
   bool sharded = false;
+  // The number of the handshake in which the proxy has proven that it belongs to a node. 0 for an older release.
+  std::uint64_t proven_request = 0;
+  std::unique_ptr<std::string> proof;  // this node's challenge, and after the proxy's proof this node's signature
   std::unique_ptr<ProxyLink> link;
   std::unique_ptr<SharedReaders> readers;  // only for a connection that multiplexes the reads of several clients
 };
@@ -78,7 +81,7 @@ struct ShardWait {
   std::uint64_t locks_proposed = 0;
 };
 
-// The state of a session that is blocked in a command. `BlockedClients`, `ReadRunner` and `LocalCommands` write it.
+// The state of a session that is blocked in a command. `BlockedClients`, `Reads` and `LocalCommands` write it.
 struct Blocking {
   std::uint64_t until_us = 0;  // the monotonic time at which the blocked command times out; 0 means never
   bool for_replicas = false;   // the session's last node-local command was WAIT or WAITAOF

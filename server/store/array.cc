@@ -124,7 +124,24 @@ std::optional<std::string_view> Array::get(std::uint64_t index) const {
   return at.next() ? std::optional(at.value()) : std::nullopt;
 }
 
+void Array::remember_header() const {
+  remember<Array>(0, [index = next_index_](Array& array) { array.set_next_index(index); });
+}
+
+void Array::remember_elements(std::uint64_t first, std::uint64_t last) const {
+  Steps steps(shared_.breather);
+  for (Cursor at(*this, first, last); at.next(); steps.step(at.value().size())) {
+    remember<Array>(at.value().size(),
+                    [index = at.index(), value = std::string(at.value())](Array& array) { array.set(index, value); });
+  }
+}
+
 bool Array::set(std::uint64_t index, std::string_view value) {
+  if (journaled) {
+    remember_elements(index, index);
+    remember<Array>(0, [index](Array& array) { array.erase(index, index); });
+  }
+  report(&ValueObserver::array_set, index);
   const auto chunk = array_chunk_for(chunks_, index);
   const std::size_t at = chunk == chunks_.end() ? 0 : chunk->second.count_below(index);
   const bool exists = chunk != chunks_.end() && at < chunk->second.count() && chunk->second.index(at) == index;
@@ -166,6 +183,7 @@ void Array::insert(std::uint64_t index, std::string_view value) {
 }
 
 std::uint64_t Array::erase(std::uint64_t first, std::uint64_t last) {
+  if (journaled && first <= last) remember_elements(first, last);
   const std::size_t before = size_;
   Steps steps(shared_.breather);
   for (auto next = array_chunk_for(chunks_, first); next != chunks_.end() && next->first <= last;) {
@@ -180,7 +198,9 @@ std::uint64_t Array::erase(std::uint64_t first, std::uint64_t last) {
     }
     steps.step(bytes);
   }
-  if (size_ != before) merge_around(first);
+  if (size_ == before) return 0;
+  report(&ValueObserver::array_erased, first, last);
+  merge_around(first);
   return before - size_;
 }
 

@@ -77,10 +77,12 @@ class Array final : public Object {
   [[nodiscard]] std::uint64_t digest_part(std::uint64_t first, std::uint64_t count, Breather& breather) const override;
   [[nodiscard]] std::unique_ptr<Object> copy(Breather& breather) const override;
   [[nodiscard]] bool free_some(std::size_t& elements) override;
+  void remember_header() const override;
 
  private:
   static constexpr std::int64_t kBaseBytes = 112;
 
+  void remember_elements(std::uint64_t first, std::uint64_t last) const;
   void insert(std::uint64_t index, std::string_view value);
   // Applies `edit` to a chunk, after copying the chunk for a running snapshot. Removes the chunk if it becomes empty.
   template <class Edit>

@@ -17,6 +17,8 @@ namespace {
 constexpr double kBloomTightening = 0.5;
 constexpr std::array<char, Bloom::kPageBytes> kZeroBloomPage{};
 
+}  // namespace
+
 std::string encode_bloom_shape(const BloomShape& shape) {
   Encoder to;
   to.number(shape.options).number(shape.expansion).number(shape.layers.size());
@@ -45,8 +47,6 @@ std::optional<BloomShape> decode_bloom_shape(std::string_view bytes) {
   if (!from.done() || !shape.is_valid()) return std::nullopt;
   return shape;
 }
-
-}  // namespace
 
 std::optional<BloomShape> BloomShape::sized_for(std::uint64_t capacity, double error_rate, std::uint64_t expansion) {
   const auto layer = BloomLayer::sized_for(capacity, expansion == 0 ? error_rate : error_rate * kBloomTightening);
@@ -114,6 +114,16 @@ void Bloom::add_layer(const BloomLayer& layer) {
   shared_.memory += static_cast<std::int64_t>(memory() - before);
 }
 
+bool Bloom::grow_to(const BloomShape& shape) {
+  if (shape.layers.size() < shape_.layers.size()) return false;
+  for (std::size_t i = 0; i < shape_.layers.size(); ++i) {
+    if (shape.layers[i].bytes != shape_.layers[i].bytes) return false;
+  }
+  for (std::size_t i = shape_.layers.size(); i < shape.layers.size(); ++i) add_layer(shape.layers[i]);
+  shape_ = shape;
+  return true;
+}
+
 bool Bloom::contains(const BloomHash& hash) const {
   for (std::size_t i = shape_.layers.size(); i-- > 0;) {
     const BloomLayer& layer = shape_.layers[i];
@@ -128,12 +138,32 @@ bool Bloom::contains(const BloomHash& hash) const {
   return false;
 }
 
+void Bloom::remember_header() const {
+  remember<Bloom>(0, [before = shape_, page_count = pages_.size(), bytes = bytes_](Bloom& filter) {
+    filter.shared_.memory -= static_cast<std::int64_t>(filter.memory());
+    filter.shape_ = before;
+    filter.first_pages_.resize(before.layers.size());
+    filter.pages_.resize(page_count);
+    filter.bytes_ = bytes;
+    filter.shared_.memory += static_cast<std::int64_t>(filter.memory());
+  });
+}
+
+void Bloom::remember_bytes(std::size_t layer, std::uint64_t offset, std::uint64_t count) const {
+  std::string present;
+  read(layer, offset, count, present);
+  remember<Bloom>(count,
+                  [layer, offset, before = std::move(present)](Bloom& filter) { filter.write(layer, offset, before); });
+}
+
 void Bloom::add(const BloomHash& hash) {
   BloomLayer& layer = shape_.layers.back();
   for (std::uint64_t i = 0; i < layer.hashes; ++i) {
     const std::uint64_t bit = layer.position(hash, i);
+    if (journaled) remember_bytes(shape_.layers.size() - 1, bit / 8, 1);
     char& byte = change_page(first_pages_.back() + bit / 8 / kPageBytes)[bit / 8 % kPageBytes];
     byte = static_cast<char>(byte | 1 << bit % 8);
+    report(&ValueObserver::bloom_written, shape_.layers.size() - 1, bit / 8, std::size_t{1});
   }
   ++layer.items;
 }
@@ -160,6 +190,8 @@ void Bloom::read(std::size_t layer, std::uint64_t offset, std::uint64_t count, s
 
 void Bloom::write(std::size_t layer, std::uint64_t offset, std::string_view bytes) {
   ensure(offset + bytes.size() <= shape_.layers[layer].bytes, "a write lies inside a Bloom filter's layer");
+  if (journaled) remember_bytes(layer, offset, bytes.size());
+  report(&ValueObserver::bloom_written, layer, offset, bytes.size());
   Steps steps(shared_.breather);
   while (!bytes.empty()) {
     const std::size_t number = first_pages_[layer] + offset / kPageBytes;

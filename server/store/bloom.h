@@ -38,6 +38,10 @@ struct BloomShape {
   std::vector<BloomLayer> layers = {};  // oldest first
 };
 
+[[nodiscard]] std::string encode_bloom_shape(const BloomShape& shape);
+// Returns nothing unless the bytes are a valid shape.
+[[nodiscard]] std::optional<BloomShape> decode_bloom_shape(std::string_view bytes);
+
 // A scalable Bloom filter. The bits of each layer are in pages of 4 KiB, which a snapshot copies on write. A page is
 // allocated when its first bit is set, so creating a large filter is fast, but `memory` counts all pages from the
 // start.
@@ -56,6 +60,8 @@ class Bloom final : public Object {
   [[nodiscard]] bool is_full() const { return shape_.layers.back().items >= shape_.layers.back().capacity; }
   // Appends an empty layer. Requires that the shape stays valid.
   void add_layer(const BloomLayer& layer);
+  // Takes over a valid shape, and keeps the bits. Returns false unless it begins with layers of the present sizes.
+  [[nodiscard]] bool grow_to(const BloomShape& shape);
   // Sets an item's bits in the newest layer, and counts the item. Requires that the filter is not full.
   void add(const BloomHash& hash);
 
@@ -81,6 +87,7 @@ class Bloom final : public Object {
   [[nodiscard]] std::uint64_t digest_part(std::uint64_t first, std::uint64_t count, Breather& breather) const override;
   [[nodiscard]] std::unique_ptr<Object> copy(Breather& breather) const override;
   [[nodiscard]] bool free_some(std::size_t& elements) override;
+  void remember_header() const override;
 
  private:
   struct Page {
@@ -92,6 +99,7 @@ class Bloom final : public Object {
     Epoch epoch = 0;                // 0 while a snapshot is restored and the page has not arrived
   };
 
+  void remember_bytes(std::size_t layer, std::uint64_t offset, std::uint64_t count) const;
   [[nodiscard]] char* change_page(std::size_t number);
   void write_part(std::string& to, std::size_t number) const;
 

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "server/store/stream.h"
@@ -44,6 +45,25 @@ void ConsumerGroup::count_bytes(std::int64_t bytes) {
   stream_.add_bytes(bytes);
 }
 
+// ---- The journal. Its steps name the group and its consumers, because they may be applied to a copy.
+
+template <class Step>
+void ConsumerGroup::remember(Step step) const {
+  stream_.remember<Stream>(
+      name_.size(), [own = name_, reverse = std::move(step)](Stream& stream) { reverse(*stream.find_group(own)); });
+}
+
+void ConsumerGroup::remember_delivery(StreamId id) const {
+  const Delivery* const present = pending_.find(id);
+  if (present == nullptr) return remember([id](ConsumerGroup& group) { group.acknowledge(id); });
+  const auto owner = present->consumer == nullptr ? std::nullopt : std::optional(present->consumer->name);
+  remember([before = *present, owner](ConsumerGroup& group) {
+    Delivery restored = before;
+    restored.consumer = owner ? group.find_consumer(*owner) : nullptr;
+    group.put_pending(restored);
+  });
+}
+
 // ---- Parts
 
 void ConsumerGroup::write(std::string& to, const std::string& body) const {
@@ -51,11 +71,24 @@ void ConsumerGroup::write(std::string& to, const std::string& body) const {
 }
 
 void ConsumerGroup::before_change() {
+  if (stream_.journaled) {
+    remember([last = last_id_, read = entries_read_, order = order_](ConsumerGroup& group) {
+      group.set_position(last, read);
+      group.order_ = order;
+    });
+  }
   if (stream_.must_copy(epoch_)) write(stream_.shared_.walked, head_part());
   epoch_ = stream_.shared_.epoch;
 }
 
 void ConsumerGroup::before_change(Consumer& consumer) {
+  if (stream_.journaled) {
+    remember([who = consumer.name, seen_ms = consumer.seen_ms, active_ms = consumer.active_ms](ConsumerGroup& group) {
+      Consumer& changed = *group.find_consumer(who);
+      group.saw(changed, seen_ms);
+      changed.active_ms = active_ms;
+    });
+  }
   if (stream_.must_copy(consumer.epoch)) write(stream_.shared_.walked, consumer_part(consumer));
   consumer.epoch = stream_.shared_.epoch;
 }
@@ -118,6 +151,12 @@ Consumer* ConsumerGroup::find_consumer(std::string_view name) const {
 
 Consumer& ConsumerGroup::create_consumer(std::string_view name, std::uint64_t now_ms) {
   before_change();
+  if (stream_.journaled) {
+    remember([who = std::string(name)](ConsumerGroup& group) {
+      NoBreather nobody;  // nothing is pending for the consumer by then
+      group.remove_consumer(*group.find_consumer(who), nobody);
+    });
+  }
   auto consumer = std::make_unique<Consumer>();
   consumer->name = name;
   consumer->number = next_consumer_++;
@@ -131,15 +170,18 @@ Consumer& ConsumerGroup::create_consumer(std::string_view name, std::uint64_t no
 }
 
 std::uint64_t ConsumerGroup::remove_consumer(Consumer& consumer, Breather& breather) {
+  stream_.report(&ValueObserver::consumer_removed, std::string_view(name_), std::string_view(consumer.name));
   const std::uint64_t pending = consumer.owned.size();
   Steps steps(breather);
   consumer.owned.for_each({}, [&](const Consumer::Owned& owned) {
     steps.step();
+    if (stream_.journaled) remember_delivery(owned.id);
     return pending_.erase(owned.id, before_chunk());
   });
   count_bytes(-kConsumerBytes - static_cast<std::int64_t>(consumer.name.size()) -
               static_cast<std::int64_t>(pending) * kPendingBytes);
   before_change(consumer);
+  if (stream_.journaled) remember([who = consumer.name](ConsumerGroup& group) { group.create_consumer(who, 0); });
   consumer_name_bytes_ -= consumer.name.size();
   consumers_.erase(consumers_.find(consumer.name));
   return pending;
@@ -172,6 +214,8 @@ void ConsumerGroup::disown(Consumer* consumer, StreamId id) {
 }
 
 void ConsumerGroup::put_pending(const Delivery& delivery) {
+  if (stream_.journaled) remember_delivery(delivery.id);
+  stream_.report(&ValueObserver::pending_changed, std::string_view(name_), delivery.id);
   oldest_delivery_ms_ = std::min(oldest_delivery_ms_, delivery.delivered_ms);
   Delivery* const known = pending_.find_for_change(delivery.id, before_chunk());
   if (known == nullptr) {
@@ -189,6 +233,12 @@ void ConsumerGroup::put_pending(const Delivery& delivery) {
 
 void ConsumerGroup::deliver(StreamId id, Consumer& consumer, std::uint64_t delivered_ms, std::uint64_t count) {
   put_pending({id, delivered_ms, count, &consumer, order_});
+}
+
+void ConsumerGroup::import_pending(const Delivery& delivery) {
+  before_change();
+  order_ = std::max(order_, delivery.order);
+  put_pending(delivery);
 }
 
 void ConsumerGroup::advance_order() {
@@ -221,6 +271,8 @@ bool ConsumerGroup::has_delivery_until(std::uint64_t latest_ms, Steps& steps) co
 bool ConsumerGroup::acknowledge(StreamId id) {
   const Delivery* delivery = pending_.find(id);
   if (delivery == nullptr) return false;
+  if (stream_.journaled) remember_delivery(id);
+  stream_.report(&ValueObserver::pending_changed, std::string_view(name_), id);
   disown(delivery->consumer, id);
   pending_.erase(id, before_chunk());
   count_bytes(-kPendingBytes);

@@ -72,6 +72,8 @@ class ConsumerGroup {
   [[nodiscard]] const IdList<Delivery>& pending() const { return pending_; }
   // The entry is pending for this consumer from now on, whoever had it before.
   void deliver(StreamId id, Consumer& consumer, std::uint64_t delivered_ms, std::uint64_t count);
+  // Stores a pending entry of another shard's copy of this group. Its consumer is one of this group's, or null.
+  void import_pending(const Delivery& delivery);
   // Makes later deliveries come after all earlier ones with the same time, whatever their ids. Needs feature level 3.
   void advance_order();
   // Makes the entry pending for no consumer, and the last in the order of such entries. Needs feature level 3.
@@ -111,6 +113,10 @@ class ConsumerGroup {
   static constexpr std::int64_t kConsumerBytes = sizeof(Consumer) + 80;
   static constexpr std::int64_t kGroupBytes = 300;
 
+  // Like Object::remember, for a step that changes this group. Requires a journaled stream.
+  template <class Step>
+  void remember(Step step) const;
+  void remember_delivery(StreamId id) const;
   void before_change();
   void before_change(Consumer& consumer);
   [[nodiscard]] auto before_chunk();

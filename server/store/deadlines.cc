@@ -53,6 +53,7 @@ Deadlines::Position Deadlines::from(std::uint64_t deadline_ms) const {
 void Deadlines::insert(Key& key) {
   const Entry entry = entry_of(key);
   ++size_;
+  resume_ms = std::min(resume_ms, entry.deadline_ms);
   if (runs_.empty()) {
     runs_.push_back({entry, {entry}});
     return;

@@ -83,6 +83,9 @@ class Deadlines {
   // Forgets about so many of the latest, at least one; returns how many.
   std::size_t drop_some(std::size_t count);
 
+  // Locks retain all keys with an earlier deadline, so active expiry resumes here. Node-local.
+  std::uint64_t resume_ms = 0;
+
  private:
   static constexpr std::uint64_t kAddress = (std::uint64_t{1} << 48) - 1;
   static constexpr std::size_t kRunMax = 512;

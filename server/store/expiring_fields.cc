@@ -152,7 +152,7 @@ const Scored* ExpiringFields::find(std::string_view name) const {
 
 void ExpiringFields::set(std::string_view name, std::string_view value, std::uint64_t deadline_ms) {
   Scored* const made = make_field(name, value, deadline_ms);  // copy first: `value` may point into the old field
-  erase(made->member());
+  if (!erase(made->member()) && shared_.observer != nullptr) shared_.observer->element_changed(hash_, made->member());
   insert(made);
 }
 
@@ -175,6 +175,7 @@ bool ExpiringFields::erase(std::string_view name) {
 
 void ExpiringFields::remove(std::uint64_t hashed, std::uint32_t position) {
   Scored* const field = trie_.erase(hashed, position, shared_.epoch, [this](Trie::Leaf& leaf) { before_change(leaf); });
+  if (shared_.observer != nullptr) shared_.observer->element_changed(hash_, field->member());
   order_.erase(field);
   add_bytes(-bytes_of(*field));
   if (deadline_of(*field) <= counted_until_ms_) expired_bytes_ -= bytes_of(*field);
@@ -212,6 +213,13 @@ std::vector<std::string> ExpiringFields::due_names(std::size_t count) const {
   names.reserve(count);
   for (std::size_t rank = 0; rank < count; ++rank) names.emplace_back(order_.at(rank)->member());
   return names;
+}
+
+void ExpiringFields::free_until(std::uint64_t until_ms) {
+  Steps steps(shared_.breather);
+  for (std::size_t left = order_.count_until(until_ms); left > 0; --left, steps.step()) {
+    erase(std::string(order_.at(0)->member()));
+  }
 }
 
 bool ExpiringFields::free_if_due(std::string_view name) {

@@ -98,6 +98,8 @@ class ExpiringFields {
 
   // Returns the names of up to `count` held fields that have expired according to the applied clock.
   [[nodiscard]] std::vector<std::string> due_names(std::size_t count) const;
+  // Frees the fields whose expiry time is not after `until_ms`.
+  void free_until(std::uint64_t until_ms);
   // Frees the field if it has expired according to the applied clock, and returns whether it did.
   bool free_if_due(std::string_view name);
   // Frees incrementally, like Object::free_some.

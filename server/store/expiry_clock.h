@@ -16,12 +16,16 @@ struct ExpiryClock {
   // and only reads do not see them, unless `read_sees_expired` is set.
   std::uint64_t paused_ms = 0;
   bool read_sees_expired = false;
+  std::uint64_t rewound_ms = 0;  // if not 0, it takes the place of applied_ms (see Store::rewind)
   // Set when a read meets an expiry time between applied_ms and read_ms. The read's reply must then wait until an entry
   // with the later time is applied.
   mutable bool needs_entry = false;
 
   // Returns the latest expiry time of the keys that are gone for good, and may be freed.
-  [[nodiscard]] std::uint64_t expired_until() const { return paused_ms != 0 ? paused_ms : applied_ms; }
+  [[nodiscard]] std::uint64_t expired_until() const {
+    const std::uint64_t until_ms = paused_ms != 0 ? paused_ms : applied_ms;
+    return rewound_ms != 0 ? std::min(rewound_ms, until_ms) : until_ms;
+  }
   // Returns the latest expiry time that counts as passed.
   [[nodiscard]] std::uint64_t passed_until() const {
     if (follows) return read_ms;

@@ -70,7 +70,18 @@ bool Hash::contains(std::string_view field) const {
   return static_cast<bool>(find_in_table(field));
 }
 
+void Hash::remember_field(std::string_view field) const {
+  NumberText scratch;
+  const std::optional<std::string_view> value = get(field, scratch);
+  if (!value) return remember<Hash>(field.size(), [name = std::string(field)](Hash& hash) { hash.remove(name); });
+  remember<Hash>(field.size() + value->size(),
+                 [name = std::string(field), text = std::string(*value), until_ms = *deadline_ms(field)](Hash& hash) {
+                   until_ms == 0 ? hash.set(name, text) : hash.set_until(name, text, until_ms);
+                 });
+}
+
 bool Hash::set(std::string_view field, std::string_view value) {
+  if (journaled) remember_field(field);
   const bool was_there = expires() && expiring().erase(field);
   return set_lasting(field, value) && !was_there;
 }
@@ -78,12 +89,14 @@ bool Hash::set(std::string_view field, std::string_view value) {
 bool Hash::set_value(std::string_view field, std::string_view value) {
   const Scored* const present = expires() ? expiring().find(field) : nullptr;
   if (present == nullptr) return set(field, value);
+  if (journaled) remember_field(field);
   expiring().set(field, value, deadline_of(*present));
   check_sizes(field, value);
   return false;
 }
 
 bool Hash::set_until(std::string_view field, std::string_view value, std::uint64_t deadline_ms) {
+  if (journaled) remember_field(field);
   const bool is_new = !contains(field);
   check_sizes(field, value);
   make_expiring().set(field, value, deadline_ms);
@@ -100,6 +113,7 @@ void Hash::check_sizes(std::string_view field, std::string_view value) {
 bool Hash::set_lasting(std::string_view field, std::string_view value) {
   check_sizes(field, value);
   if (in_block() && !is_listpack()) become_table();
+  if (expires() && in_block()) report(&ValueObserver::element_changed, field);  // the other fields can be many
   const bool is_new = in_block() ? set_packed(field, value) : set_in_table(field, value);
   if (is_new && is_listpack() && size() > shared_.hash_max_listpack_entries) {
     leave_listpack();
@@ -156,6 +170,7 @@ bool Hash::set_in_table(std::string_view field, std::string_view value) {
 }
 
 bool Hash::remove(std::string_view field) {
+  if (journaled) remember_field(field);
   // An expired field is left to active expiry, which reports it to subscribers and Redis replicas.
   if (expires() && expiring().find(field) != nullptr) return expiring().erase(field);
   return remove_lasting(field);
@@ -166,6 +181,7 @@ bool Hash::remove_lasting(std::string_view field) {
     const PackedItem name = PackedItem::of_text(field);
     const std::size_t at = packed_.find(name, FieldTraits::kPackedItems);
     if (at == packed_.bytes()) return false;
+    report(&ValueObserver::element_changed, field);
     const std::size_t size = name.size() + packed_.size_at(at + name.size());
     change_small([&] { packed_.splice(at, at + size, 0, -2); });
     return true;
@@ -220,6 +236,7 @@ void Hash::set_deadline(std::string_view field, std::uint64_t deadline_ms) {
     set(field, std::string(*value));
     return;
   }
+  if (journaled) remember_field(field);
   make_expiring().set(field, *value, deadline_ms);
   remove_lasting(field);
 }

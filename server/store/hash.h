@@ -181,6 +181,7 @@ class Hash final : public Collection<FieldTraits> {
   [[nodiscard]] bool is_listpack() const { return (shown_ & kIsListpack) != 0; }
   void leave_listpack() { shown_ &= static_cast<std::uint8_t>(~kIsListpack); }
   ExpiringFields& make_expiring();
+  void remember_field(std::string_view field) const;
   void check_sizes(std::string_view field, std::string_view value);
   bool set_lasting(std::string_view field, std::string_view value);
   bool remove_lasting(std::string_view field);

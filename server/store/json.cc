@@ -62,8 +62,35 @@ Result<std::unique_ptr<Json>> Json::parse(Store& store, std::string_view text) {
 }
 
 void Json::apply(const json::Edits& edits) {
-  report(&ValueObserver::value_ended);
-  std::vector<json::Pages::Replacement> replacements = edits.replacements();
+  replace(edits.replacements(), edits.budget());
+}
+
+void Json::remember_pages(const std::vector<json::Pages::Replacement>& replacements) const {
+  // A step must be copyable, and pages are not.
+  const auto inverse = std::make_shared<std::vector<json::Pages::Replacement>>();
+  const json::Budget budget = yielding_budget();
+  Steps steps(shared_.breather);
+  std::size_t bytes = 0;
+  std::size_t added = 0;
+  std::size_t removed = 0;
+  for (const json::Pages::Replacement& one : replacements) {
+    inverse->push_back({one.first + added - removed, one.pages.size(), {}});
+    for (std::size_t number = one.first; number < one.first + one.count; ++number) {
+      inverse->back().pages.emplace_back(pages_[number].text(), pages_[number].depth_at_begin(), budget);
+      bytes += pages_[number].text().size();
+      steps.step(pages_[number].text().size());
+    }
+    added += one.pages.size();
+    removed += one.count;
+  }
+  remember<Json>(bytes, [inverse](Json& document) {
+    json::Budget unlimited = document.yielding_budget();
+    document.replace(std::move(*inverse), unlimited);
+  });
+}
+
+void Json::replace(std::vector<json::Pages::Replacement> replacements, json::Budget& budget) {
+  if (journaled) remember_pages(replacements);
   Steps steps(shared_.breather);
   for (json::Pages::Replacement& one : replacements) {
     for (std::size_t number = one.first; number < one.first + one.count; ++number) {
@@ -73,8 +100,14 @@ void Json::apply(const json::Edits& edits) {
     }
     for (json::Page& page : one.pages) page.epoch = shared_.epoch;
   }
+  for (auto one = replacements.rbegin(); shared_.observer != nullptr && one != replacements.rend(); ++one) {
+    report(&ValueObserver::list_erased, one->first, one->count);
+    for (std::size_t i = 0; i < one->pages.size(); ++i) {
+      report(&ValueObserver::list_inserted, one->first + i, one->pages[i].text());
+    }
+  }
   if (!replacements.empty()) walk_next_ = std::min(walk_next_, replacements.front().first);
-  recount([&] { pages_.replace(std::move(replacements), edits.budget()); });
+  recount([&] { pages_.replace(std::move(replacements), budget); });
 }
 
 void Json::encode(std::string& to) const {

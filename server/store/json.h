@@ -37,6 +37,7 @@ class Json final : public Object {
   [[nodiscard]] static Result<std::unique_ptr<Json>> parse(Store& store, std::string_view text);
 
   [[nodiscard]] json::Value root() const { return json::Value(pages_); }
+  [[nodiscard]] const json::Pages& pages() const { return pages_; }
   // Changes the document, after Store::find_for_change.
   void apply(const json::Edits& edits);
 
@@ -69,6 +70,8 @@ class Json final : public Object {
   [[nodiscard]] json::Budget yielding_budget() const;
   template <class Change>
   void recount(Change change);
+  void replace(std::vector<json::Pages::Replacement> replacements, json::Budget& budget);
+  void remember_pages(const std::vector<json::Pages::Replacement>& replacements) const;
   void adopt(std::vector<json::Page> pages);
   template <class Visit>
   void for_each_text(std::size_t first, std::size_t count, Breather& breather, Visit visit) const;

@@ -163,6 +163,33 @@ void List::after_shrinking(Shrunk shrunk) {
   quicklist_ = kListpackFrame + totals().listpack > limit.bytes / parts || size() > limit.count / parts;
 }
 
+// ---- The journal
+
+void List::remember_header() const {
+  remember<List>(0, [was_quicklist = quicklist_](List& list) { list.quicklist_ = was_quicklist; });
+}
+
+void List::remember_insertion(std::size_t index) const {
+  remember<List>(0, [index](List& list) { list.erase(index, 1); });
+}
+
+// The elements go back in the order that lets them be pushed at an end of the list, if they came from there.
+void List::remember_elements(std::size_t index, std::size_t count) const {
+  std::vector<std::string> elements;
+  std::size_t bytes = 0;
+  Steps steps(shared_.breather);
+  for_each(index, count, [&](std::string_view element) {
+    steps.step(element.size());
+    bytes += elements.emplace_back(element).size();
+  });
+  remember<List>(bytes, [index, erased = std::move(elements)](List& list) {
+    Steps pace(list.shared_.breather);
+    for (std::size_t i = 0; i < erased.size(); ++i, pace.step()) {
+      index == 0 ? list.push_front(erased[erased.size() - 1 - i]) : list.insert(index + i, erased[i]);
+    }
+  });
+}
+
 // ---- The list
 
 void List::insert_at(std::size_t place, std::size_t offset, std::string_view element) {
@@ -172,6 +199,7 @@ void List::insert_at(std::size_t place, std::size_t offset, std::string_view ele
 }
 
 void List::push_back(std::string_view element) {
+  if (journaled) remember_insertion(size());
   if (shared_.observer != nullptr) report(&ValueObserver::list_inserted, size(), element);
   const std::size_t end = chunks().size();
   if (end > 0 && chunks()[end - 1].bytes() + ListChunk::size_of(element) <= ListChunk::kBytesMax) {
@@ -182,6 +210,7 @@ void List::push_back(std::string_view element) {
 }
 
 void List::push_front(std::string_view element) {
+  if (journaled) remember_insertion(0);
   report(&ValueObserver::list_inserted, std::size_t{0}, element);
   if (chunks().empty() || chunks()[0].bytes() + ListChunk::size_of(element) > ListChunk::kBytesMax) {
     add_chunk(0, ListChunk(shared_.epoch));
@@ -199,12 +228,14 @@ std::string_view List::back() const {
 }
 
 void List::pop_front() {
+  if (journaled) remember_elements(0, 1);
   report(&ValueObserver::list_erased, std::size_t{0}, std::size_t{1});
   change(0, [](ListChunk& chunk) { chunk.erase(0, chunk.at(0).size, 1); });
   after_shrinking(Shrunk::kToHalf);
 }
 
 void List::pop_back() {
+  if (journaled) remember_elements(size() - 1, 1);
   if (shared_.observer != nullptr) report(&ValueObserver::list_erased, size() - 1, std::size_t{1});
   change(chunks().size() - 1, [](ListChunk& chunk) { chunk.erase(chunk.before(chunk.bytes()), chunk.bytes(), 1); });
   after_shrinking(Shrunk::kToHalf);
@@ -227,6 +258,8 @@ void List::set(std::size_t index, std::string_view element) {
     erase(index, 1);
     insert(index, kept);
   } else {
+    if (journaled) remember_elements(index, 1);
+    if (journaled) remember_insertion(index);
     report(&ValueObserver::list_erased, index, std::size_t{1});
     report(&ValueObserver::list_inserted, index, element);
     change(place, [&](ListChunk& changed) { changed.replace(offset, element); });
@@ -237,6 +270,7 @@ void List::set(std::size_t index, std::string_view element) {
 void List::insert(std::size_t index, std::string_view element) {
   if (index == 0) return push_front(element);
   if (index == size()) return push_back(element);
+  if (journaled) remember_insertion(index);
   report(&ValueObserver::list_inserted, index, element);
   std::size_t place = 0;
   std::size_t offset = 0;
@@ -256,6 +290,7 @@ void List::insert(std::size_t index, std::string_view element) {
 }
 
 void List::erase(std::size_t index, std::size_t count) {
+  if (journaled) remember_elements(index, count);
   report(&ValueObserver::list_erased, index, count);
   while (count > 0) {
     std::size_t place = 0;

@@ -82,6 +82,7 @@ class List final : public Object {
   [[nodiscard]] std::uint64_t digest_part(std::uint64_t first, std::uint64_t count, Breather& breather) const override;
   [[nodiscard]] std::unique_ptr<Object> copy(Breather& breather) const override;
   [[nodiscard]] bool free_some(std::size_t& elements) override;
+  void remember_header() const override;
 
  private:
   static constexpr std::int64_t kBaseBytes = 32;
@@ -129,6 +130,8 @@ class List final : public Object {
   template <class Change>
   void change(std::size_t place, Change change);
   void before_change(ListChunk& chunk);
+  void remember_insertion(std::size_t index) const;
+  void remember_elements(std::size_t index, std::size_t count) const;
   // OBJECT ENCODING changes where Redis's does (redis/redis:src/t_list.c, listTypeTryConversion).
   void before_growth(std::string_view element);
   enum class Shrunk : std::uint8_t { kTo, kToHalf };

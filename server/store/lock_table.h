@@ -30,6 +30,8 @@ struct Lock {
     kExport,     // served slots that are about to move away
     kImporting,  // slots of another shard whose keys are being copied here; clients are still redirected
     kImported,   // the copy is complete, and clients wait for the coordinator's decision
+    // As kKeys, but the last name is reserved. It stands for scripts, functions and indexes, and lies in no slot.
+    kDefinitions,
   };
 
   Kind kind = Kind::kKeys;
@@ -37,9 +39,21 @@ struct Lock {
   std::vector<std::string> keys = {};
   SlotSet slots = {};
   std::uint64_t pieces = 0;  // how many pieces of an import have arrived
+  // If not 0, the lock *retains* its keys and slots: no node frees what expires there, so that the attempt's part can
+  // run at any time from this one on (Store::rewind). It is the clock of the entry that took the lock.
+  std::uint64_t clock_ms = 0;
 
   [[nodiscard]] bool is_import() const { return kind == Kind::kImporting || kind == Kind::kImported; }
-  void fields(auto& codec) { codec(at_most(kind, Kind::kImported), index, pieces, keys, slots); }
+  // Returns whether clients must wait for this lock before they use some key.
+  [[nodiscard]] bool blocks_keys() const {
+    return kind != Kind::kImporting && (kind != Kind::kDefinitions || keys.size() > 1);
+  }
+  // Returns whether the lock belongs to a client's request that may change keys, and not to a move.
+  [[nodiscard]] bool is_for_request() const { return !keys.empty() && blocks_keys(); }
+  void fields(auto& codec) {
+    codec(at_most(kind, Kind::kDefinitions), index);
+    codec(is_import() ? pieces : clock_ms, keys, slots);
+  }
 };
 
 // A set of locks that do not conflict with each other, indexed by key and slot.
@@ -62,6 +76,9 @@ class LockTable {
   // Returns whether clients must wait for any lock that was taken at or before the log index.
   [[nodiscard]] bool blocks_any(std::uint64_t until_index = ~std::uint64_t{0}) const;
   [[nodiscard]] bool conflicts_with(const Lock& lock) const;
+  [[nodiscard]] bool retains(std::string_view key) const;
+  // Counts how often a lock for a request was added or removed. Node-local.
+  [[nodiscard]] std::uint64_t changes() const { return changes_; }
 
   // Requires that `id` holds no lock.
   void add(const AttemptId& id, Lock lock);
@@ -77,6 +94,9 @@ class LockTable {
   std::map<std::uint32_t, std::uint32_t> keys_in_slot_;
   SlotSet blocked_slots_;
   SlotSet importing_slots_;
+  std::multiset<std::string, std::less<>> retained_keys_;
+  SlotSet retained_slots_;
+  std::uint64_t changes_ = 0;
 };
 
 }  // namespace redraft::store

@@ -26,7 +26,26 @@ void LongString::before_change(std::size_t number) {
   pages_[number].epoch = shared_.epoch;
 }
 
+void LongString::remember_header() const {
+  remember<LongString>(0, [length = size_, page_count = pages_.size()](LongString& string) {
+    std::size_t added = string.pages_.size() - page_count;
+    static_cast<void>(string.free_some(added));
+    string.size_ = length;
+    if (page_count == 0) return;
+    std::string& last = string.pages_.back().bytes;
+    const std::size_t kept = length - (page_count - 1) * kPageSize;
+    string.add_bytes(-static_cast<std::int64_t>(last.size() - kept));
+    last.resize(kept);
+  });
+}
+
 void LongString::write(std::size_t offset, std::string_view bytes) {
+  if (journaled && offset < size_) {
+    std::string present;
+    read(offset, bytes.size(), present);
+    remember<LongString>(bytes.size(),
+                         [offset, before = std::move(present)](LongString& string) { string.write(offset, before); });
+  }
   report(&ValueObserver::string_written, offset, bytes.size());
   const std::size_t end = offset + bytes.size();
   // Zeros between the old end and the new bytes.

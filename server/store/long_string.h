@@ -42,6 +42,7 @@ class LongString final : public Object {
   [[nodiscard]] std::uint64_t digest_part(std::uint64_t first, std::uint64_t count, Breather& breather) const override;
   [[nodiscard]] std::unique_ptr<Object> copy(Breather& breather) const override;
   [[nodiscard]] bool free_some(std::size_t& elements) override;
+  void remember_header() const override;
 
  private:
   static constexpr std::size_t kPageSize = 4080;  // with what a std::string adds, one block of 4 KiB

@@ -2,11 +2,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 
 #include "base/result.h"
 #include "server/store/breather.h"
@@ -18,6 +20,7 @@
 namespace redraft::store {
 
 class ExpiringFields;
+class Journal;
 class Object;
 
 enum class Type : std::uint8_t {
@@ -52,6 +55,7 @@ struct Shared {
   std::unordered_map<const Object*, ExpiringFields*> expiring_fields;  // never walked
 
   ValueObserver* observer = nullptr;  // set while slots move away
+  Journal* journal = nullptr;         // set while a request may be undone
 
   // Served by long work on single strings; null for a store that nobody waits for.
   Breather* breather = nullptr;
@@ -124,6 +128,9 @@ class Object {
   // Gives memory back and takes what that cost off `elements`, about; true when nothing is left.
   [[nodiscard]] virtual bool free_some(std::size_t& elements) = 0;
 
+  // Called when the value becomes `journaled`. It remembers the fields whose changes record no step of their own.
+  virtual void remember_header() const {}
+
   // Its number while it is in parts.
   [[nodiscard]] std::uint64_t id() const {
     const auto [place, is_new] = shared_.object_numbers.try_emplace(this, shared_.next_object_number);
@@ -143,6 +150,14 @@ class Object {
     }
   }
 
+  // Gives the journal a step that reverses the next change and holds about `bytes`. The step may be applied to a copy
+  // of this value. Requires `journaled`.
+  template <class Value, class Step>
+  void remember(std::size_t bytes, Step step) const {
+    add_step(bytes, [reverse = std::move(step)](Object& value) { reverse(static_cast<Value&>(value)); });
+  }
+  void add_step(std::size_t bytes, std::function<void(Object&)> step) const;
+
   // In this order, so that a derived class's first bytes fill up a word.
   Shared& shared_;
 
@@ -151,6 +166,8 @@ class Object {
   bool in_parts = false;
   // Deleted, overwritten or flushed while in parts: the walk owns it until it has the last part.
   bool abandoned = false;
+  // Each change must first call `remember` (journal.h).
+  bool journaled = false;
 };
 
 // Records of the walk's stream; never renumbered.

@@ -72,8 +72,15 @@ bool Set::contains(std::string_view member) const {
   return static_cast<bool>(find_in_table(member));
 }
 
+void Set::remember_member(std::string_view member) const {
+  remember<Set>(member.size(), [name = std::string(member), was_there = contains(member)](Set& set) {
+    was_there ? set.add(name) : set.remove(name);
+  });
+}
+
 // Borders as Redis's (redis/redis:src/t_set.c, setTypeMaybeConvert): it chooses the listpack only if all fits there.
 bool Set::add(std::string_view member) {
+  if (journaled) remember_member(member);
   if (shown_ == kIntset) {
     if (const std::optional<std::int64_t> value = resp::parse_int64(member)) {
       const bool is_new = form_ == Form::kIntegers ? add_integer(*value) : add_to_table(member);
@@ -144,6 +151,7 @@ void Set::become_table() {
 }
 
 bool Set::remove(std::string_view member) {
+  if (journaled) remember_member(member);
   switch (form_) {
     case Form::kIntegers: {
       const std::optional<std::int64_t> value = resp::parse_int64(member);

@@ -56,6 +56,7 @@ class Set final : public Collection<MemberTraits> {
       return;
     }
     const Trie::Place place = table_->trie.at(rank);
+    if (journaled) remember_member(place.item()->bytes());
     visit(place.item()->bytes());
     MemberTraits::free(erase_from_table(hash(place.item()->bytes()), place.position));
   }
@@ -108,6 +109,7 @@ class Set final : public Collection<MemberTraits> {
       at += item.size();
     }
   }
+  void remember_member(std::string_view member) const;
   bool add_integer(std::int64_t value);
   void add_packed(std::string_view member);  // it is not there
   bool add_to_table(std::string_view member);

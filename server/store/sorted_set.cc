@@ -102,8 +102,15 @@ std::optional<double> SortedSet::score(std::string_view member) const {
   return place.item()->score;
 }
 
+void SortedSet::remember_member(std::string_view member) const {
+  remember<SortedSet>(member.size(), [name = std::string(member), before = score(member)](SortedSet& sorted) {
+    before ? sorted.set(name, *before) : sorted.remove(name);
+  });
+}
+
 // Borders as Redis's (redis/redis:src/t_zset.c, zsetAdd): only a new member changes the encoding.
 bool SortedSet::set(std::string_view member, double score) {
+  if (journaled) remember_member(member);
   score += 0.0;  // -0 becomes 0, as in Redis's listpack
   if (!small()) {
     const bool is_new = set_in_table(member, score);
@@ -160,6 +167,7 @@ void SortedSet::erase_ranked(std::uint64_t hashed, std::uint32_t position) {
 }
 
 bool SortedSet::remove(std::string_view member) {
+  if (journaled) remember_member(member);
   if (small()) {
     const std::optional<Entry> entry = find_packed(member);
     if (entry) erase_packed(*entry);
@@ -173,6 +181,9 @@ bool SortedSet::remove(std::string_view member) {
 }
 
 void SortedSet::remove_at(std::uint64_t rank) {
+  if (journaled) {
+    visit(rank, 1, false, [this](std::string_view member, double /*score*/) { return remember_member(member), true; });
+  }
   if (small()) return erase_packed(packed_at(rank));
   const Scored* const scored = table_->ranking.at(rank);
   const std::uint64_t hashed = hash(scored->member());

@@ -126,6 +126,7 @@ class SortedSet final : public Collection<ScoredTraits, ScoredTable> {
     }
   }
 
+  void remember_member(std::string_view member) const;
   void insert_packed(std::string_view member, double score);
   void erase_packed(const Entry& entry);
   bool set_in_table(std::string_view member, double score);

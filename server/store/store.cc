@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/prefetch.h"
 #include "resp/number.h"
+#include "server/store/journal.h"
 
 namespace redraft::store {
 
@@ -239,6 +240,7 @@ void Store::tell_expired(const Database& database, const Key& key) const {
 void Store::discard(Object* object) {
   if (object == nullptr) return;
   if (shared_.observer != nullptr) shared_.observer->value_ended(*object);
+  if (shared_.journal != nullptr && shared_.journal->keep(object)) return;
   if (object->in_parts) {
     object->abandoned = true;
     // It is the snapshot's memory now. If maxmemory counted it, evicting large values would free nothing.
@@ -418,6 +420,7 @@ void Store::drop_staged() {
 // ---- WATCH
 
 void Store::touch(std::uint32_t db, std::string_view name) {
+  if (rehearses_) return;
   ++change_count_;
   watch_table_.touch(watch_hash(db, name), index_);
   if (access_clock_.counts_only_changes()) {

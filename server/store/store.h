@@ -259,6 +259,8 @@ class Store {
   // the others, under a name that is no directive.
   static constexpr std::string_view kWallOffset = "wall-clock-offset-ms";
   [[nodiscard]] std::int64_t wall_offset_ms() const { return wall_offset_ms_; }
+  // Replaces the offset while one command runs on a key that another shard has lent, and returns the previous one.
+  std::int64_t exchange_wall_offset(std::int64_t offset_ms) { return std::exchange(wall_offset_ms_, offset_ms); }
   [[nodiscard]] std::int64_t to_wall_ms(std::uint64_t logical_ms) const {
     return static_cast<std::int64_t>(logical_ms) + wall_offset_ms_;
   }
@@ -301,7 +303,11 @@ class Store {
                  const std::function<void(const Key&)>& visit) const;
   // Visits the keys that have expired or may have expired fields, and that this node has not freed yet.
   void for_each_due(const std::function<void(std::uint32_t db, const Key&)>& visit) const;
+  // Frees and reports the expired keys and fields of these slots now.
+  void expire_slots(const SlotSet& slots);
   // The following functions raise no events. Dropped keys are freed by `free_some`.
+  // Drops the staged keys and fields of these slots whose expiry time is not after `until_ms`.
+  void drop_staged_until(const SlotSet& slots, std::uint64_t until_ms);
   void drop_slots(const SlotSet& slots) { discard_slots(0, slots); }
   void drop_staged_slots(const SlotSet& slots) { discard_slots(database_count(), slots); }
   void adopt_staged_slots(const SlotSet& slots);
@@ -370,8 +376,11 @@ class Store {
   [[nodiscard]] bool expiry_paused() const { return clock_.paused_ms != 0; }
   // Returns the latest expiry time that counts as passed for an entry.
   [[nodiscard]] std::uint64_t expired_until_ms() const { return clock_.expired_until(); }
-  // The earliest deadline of all, 0 if there is none.
-  [[nodiscard]] std::uint64_t next_deadline() const;
+  // Until it is called with 0, keys expire by this earlier time. Only keys that a lock has retained since may be used.
+  void rewind(std::uint64_t clock_ms) { clock_.rewound_ms = clock_ms; }
+  [[nodiscard]] std::uint64_t rewound_ms() const { return clock_.rewound_ms; }
+  // The earliest deadline of all, 0 if there is none. `past_retained` ignores the expired keys that locks retain.
+  [[nodiscard]] std::uint64_t next_deadline(bool past_retained = false) const;
   // Detached values are freed in slices of about so many elements. What a walk still needs is kept for it.
   void free_some(std::size_t elements);
   [[nodiscard]] std::uint64_t garbage() const { return garbage_objects_.size() + garbage_databases_.size(); }
@@ -411,6 +420,7 @@ class Store {
 
  private:
   friend class Restorer;
+  friend class Journal;
   // Where a key lies or would lie.
   struct Place {
     Database* database;
@@ -425,9 +435,12 @@ class Store {
   }
   [[nodiscard]] Place place(std::uint32_t db, std::string_view name) const;
   [[nodiscard]] bool expired(const Key& key) const;
+  [[nodiscard]] Key* first_due(Deadlines& deadlines) const;
   std::size_t expire_fields(std::uint32_t db, std::size_t count);
   std::size_t expire_fields_of(std::uint32_t db, Key& key, std::size_t count);
   void free_fields(std::uint32_t db, Key& key, std::vector<std::string> fields, LastFieldEvents events);
+  void relist_fields(const Place& place);
+  [[nodiscard]] std::vector<std::string> due_keys(std::uint32_t db, const SlotSet& slots, std::uint64_t until_ms);
   [[nodiscard]] Key* with_due_fields(std::uint32_t db, std::string_view name) const;
   void tell_hash_expired(std::uint32_t db, const Key& key) const;
   void note_if_due(std::uint32_t db, const Key& key) const;
@@ -489,6 +502,8 @@ class Store {
   Users users_;
   std::uint32_t next_user_ = 1;
   ShardState shards_;
+  std::uint64_t lock_changes_ = 0;  // when `expire_due` last ran
+  bool rehearses_ = false;          // see Journal
   MutationObserver* mutations_ = nullptr;
   KeyObserver* key_observer_ = nullptr;
   std::uint64_t search_record_changes_ = 0;

@@ -20,13 +20,18 @@ void Store::pause_expiry(bool paused) {
   set_setting(kExpiryPaused, std::to_string(paused ? std::max<std::uint64_t>(clock_.applied_ms, 1) : 0));
 }
 
-std::uint64_t Store::next_deadline() const {
+std::uint64_t Store::next_deadline(bool past_retained) const {
   std::uint64_t earliest = 0;
   if (clock_.follows) return earliest;
   for (const auto& database : databases_) {
     for (const Deadlines* deadlines : {&database->deadlines, &database->field_deadlines}) {
       if (deadlines->empty()) continue;
-      const std::uint64_t deadline = deadlines->earliest_ms();
+      std::uint64_t deadline = deadlines->earliest_ms();
+      if (past_retained && deadline < deadlines->resume_ms) {
+        const Deadlines::Position at = deadlines->from(deadlines->resume_ms);
+        if (at.at_end()) continue;
+        deadline = at.deadline_ms();
+      }
       if (earliest == 0 || deadline < earliest) earliest = deadline;
     }
   }
@@ -46,14 +51,29 @@ void Store::prefetch_due(std::uint32_t db) const {
   prefetch(std::span(names).first(count));
 }
 
+// Returns the first key of the index that is due and that no lock retains, or null.
+Key* Store::first_due(Deadlines& deadlines) const {
+  const std::uint64_t until_ms = clock_.expired_until();
+  if (deadlines.empty() || deadlines.earliest_ms() > until_ms) return nullptr;
+  if (!shards_.locks.retains(deadlines.earliest().name())) return &deadlines.earliest();
+  for (auto at = deadlines.from(deadlines.resume_ms); !at.at_end() && at.deadline_ms() <= until_ms; at.advance()) {
+    deadlines.resume_ms = at.deadline_ms();
+    if (!shards_.locks.retains(at.key().name())) return &at.key();
+  }
+  deadlines.resume_ms = until_ms + 1;
+  return nullptr;
+}
+
 std::size_t Store::expire_due(std::size_t count) {
   std::size_t freed = 0;
   if (clock_.follows) return freed;
+  const bool locks_changed = std::exchange(lock_changes_, shards_.locks.changes()) != shards_.locks.changes();
   for (std::uint32_t db = 0; db < database_count(); ++db) {
     Database& database = *databases_[db];
-    while (freed < count && !database.deadlines.empty() && database.deadlines.earliest_ms() <= clock_.expired_until()) {
+    if (locks_changed) database.deadlines.resume_ms = database.field_deadlines.resume_ms = 0;
+    while (const Key* const key = freed < count ? first_due(database.deadlines) : nullptr) {
       if (freed % kPrefetchMax == 0) prefetch_due(db);
-      const std::string name(database.deadlines.earliest().name());
+      const std::string name(key->name());
       erase(place(db, name), false);
       ++freed;
     }
@@ -75,6 +95,7 @@ void Store::expire_noted() {
     if (clock_.follows || noted.db >= database_count()) continue;  // an entry has changed this since the read
     const Place found = place(noted.db, noted.name);
     if (!found) continue;  // it was noted twice
+    if (shards_.locks.retains(noted.name)) continue;
     if (has_passed(found.key()->deadline_ms())) {
       erase(found, false);
     } else if (found.key()->fields_expire() && noted.fields.empty()) {

@@ -61,8 +61,8 @@ std::uint64_t Store::next_change_ms(const Key& key, std::uint64_t clock_ms) {
 std::size_t Store::expire_fields(std::uint32_t db, std::size_t count) {
   Deadlines& deadlines = databases_[db]->field_deadlines;
   std::size_t freed = 0;
-  while (freed < count && !deadlines.empty() && deadlines.earliest_ms() <= clock_.expired_until()) {
-    freed += expire_fields_of(db, deadlines.earliest(), count - freed);
+  while (Key* const key = freed < count ? first_due(deadlines) : nullptr) {
+    freed += expire_fields_of(db, *key, count - freed);
   }
   return freed;
 }
@@ -126,14 +126,21 @@ void Store::free_fields(std::uint32_t db, Key& key, std::vector<std::string> fie
   }
   const bool last = hash.held() == 0;
   if (!names.empty() && on_fields_expired_) on_fields_expired_(db, key.name(), names, {names.size(), last, events});
-  if (last) {
-    erase(found, false);
+  relist_fields(found);
+}
+
+// Puts a hash that has lost fields back into the expiry index, or deletes it if it has none left.
+void Store::relist_fields(const Place& place) {
+  Key& key = *place.key();
+  Hash& hash = hash_of(key);
+  if (hash.held() == 0) {
+    erase(place, false);
   } else if (hash.expiring().held() == 0) {
     hash.drop_expiring();
   } else {
     hash.expiring().relist();
     KeyBlock::set_fields_expire(key, true);
-    deadlines.insert(key);
+    place.database->field_deadlines.insert(key);
   }
 }
 

@@ -1,6 +1,8 @@
 // The part of Store that copies, adopts and drops whole slots when they move between shards.
 
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "base/check.h"
 #include "server/store/store.h"
@@ -22,6 +24,53 @@ void Store::for_each_due(const std::function<void(std::uint32_t db, const Key&)>
     for (const Deadlines* deadlines : {&databases_[db]->deadlines, &databases_[db]->field_deadlines}) {
       for (auto at = deadlines->from(0); !at.at_end() && at.deadline_ms() <= clock_.expired_until(); at.advance()) {
         visit(db, at.key());
+      }
+    }
+  }
+}
+
+// Returns the keys of `slots` that expire, or may have fields that expire, until that time. A name may occur twice.
+std::vector<std::string> Store::due_keys(std::uint32_t db, const SlotSet& slots, std::uint64_t until_ms) {
+  std::vector<std::string> names;
+  Steps steps(shared_.breather);
+  for (const Deadlines* deadlines : {&databases_[db]->deadlines, &databases_[db]->field_deadlines}) {
+    for (auto at = deadlines->from(0); !at.at_end() && at.deadline_ms() <= until_ms; at.advance(), steps.step()) {
+      if (slots.contains(slot_of(at.key().name()))) names.emplace_back(at.key().name());
+    }
+  }
+  return names;
+}
+
+void Store::expire_slots(const SlotSet& slots) {
+  constexpr std::size_t kFieldWorkPerStep = 32;
+  Steps steps(shared_.breather);
+  for (std::uint32_t db = 0; db < database_count() && !clock_.follows; ++db) {
+    for (const std::string& name : due_keys(db, slots, clock_.expired_until())) {
+      steps.step();
+      for (; Key* const hash = with_due_fields(db, name); shared_.breathe()) {
+        expire_fields_of(db, *hash, kFieldWorkPerStep);
+      }
+      if (const Place found = place(db, name); found && expired(*found.key())) erase(found, false);
+    }
+  }
+}
+
+void Store::drop_staged_until(const SlotSet& slots, std::uint64_t until_ms) {
+  Steps steps(shared_.breather);
+  for (std::uint32_t db = database_count(); db < databases_.size(); ++db) {
+    for (const std::string& name : due_keys(db, slots, until_ms)) {
+      steps.step();
+      const Place found = place(db, name);
+      if (!found) continue;
+      Key& key = *found.key();
+      if (key.has_deadline() && key.deadline_ms() <= until_ms) {
+        erase(found, false);
+      } else if (key.fields_expire()) {
+        before_change(*found.database, found.slot, *found.at.leaf);
+        found.database->field_deadlines.erase(key);
+        KeyBlock::set_fields_expire(key, false);
+        static_cast<Hash*>(key.object())->expiring().free_until(until_ms);
+        relist_fields(found);
       }
     }
   }

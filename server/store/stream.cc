@@ -1,9 +1,11 @@
 #include "server/store/stream.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/check.h"
+#include "server/store/journal.h"
 
 namespace redraft::store {
 
@@ -34,15 +36,43 @@ std::uint64_t Stream::content_bytes() const {
   return bytes;
 }
 
+void Stream::remember_header() const {
+  remember<Stream>(0, [first = first_, last = last_id_, added = entries_added_, deleted = max_deleted_id_,
+                       number = identity_, limits = producers_.limits, totals = producers_.totals](Stream& stream) {
+    stream.set_ids(last, added, deleted);
+    stream.first_ = first;
+    stream.identity_ = number;
+    stream.producers_.limits = limits;
+    stream.producers_.totals = totals;
+  });
+}
+
 // ---- Nodes
 
+// A running snapshot has the node by the time that it is restored, because the node has changed.
+void Stream::remember_node(StreamId first) const {
+  const auto found = nodes_.find(first);
+  std::optional<StreamNode> present = found == nodes_.end() ? std::nullopt : std::optional(found->second);
+  const std::size_t bytes = present ? present->bytes() : 0;
+  remember<Stream>(bytes, [first, before = std::move(present)](Stream& stream) {
+    if (const auto changed = stream.nodes_.find(first); changed != stream.nodes_.end()) stream.take_node(changed);
+    if (!before) return;
+    StreamNode& restored = stream.nodes_.emplace(first, *before).first->second;
+    restored.epoch = stream.shared_.epoch;
+    stream.length_ += restored.count();
+    stream.add_node_bytes(static_cast<std::int64_t>(restored.memory()));
+  });
+}
+
 void Stream::before_change(StreamNode& node) {
+  if (journaled) remember_node(node.first());
   if (must_copy(node.epoch)) put_part(shared_.walked, id(), node_part(node));
   node.epoch = shared_.epoch;
 }
 
 // The node leaves the stream. What the walk still needs becomes the walk's own, without a copy.
 void Stream::take_node(Nodes::iterator node) {
+  if (journaled) remember_node(node->first);
   length_ -= node->second.count();
   add_node_bytes(-static_cast<std::int64_t>(node->second.memory()));
   if (must_copy(node->second.epoch)) {
@@ -81,6 +111,7 @@ void Stream::append(StreamId id, Fields fields) {
     tail = nullptr;
   }
   if (tail == nullptr) {
+    if (journaled) remember_node(id);
     StreamNode& made = nodes_.try_emplace(nodes_.end(), id, id, fields, shared_.epoch)->second;
     add_node_bytes(static_cast<std::int64_t>(made.memory()));
   } else {
@@ -258,6 +289,12 @@ ConsumerGroup* Stream::find_group(std::string_view name) const {
 }
 
 ConsumerGroup& Stream::create_group(std::string_view name, StreamId last_id, std::int64_t entries_read) {
+  if (journaled) {
+    remember<Stream>(name.size(), [created = std::string(name)](Stream& stream) {
+      NoBreather nobody;  // the group is empty again by then
+      stream.destroy_group(*stream.find_group(created), nobody);
+    });
+  }
   auto group = std::make_unique<ConsumerGroup>(*this, next_group_++, name, last_id, entries_read);
   ConsumerGroup& made = *group;
   groups_.emplace(name, std::move(group));
@@ -275,6 +312,8 @@ bool Stream::has_redis8_state() const {
 }
 
 void Stream::destroy_group(ConsumerGroup& group, Breather& breather) {
+  if (journaled) shared_.journal->copy(*this);
+  report(&ValueObserver::group_removed, std::string_view(group.name()));
   auto owned = std::move(groups_.extract(group.name()).mapped());
   if (shared_.walking && in_parts && walk_ != nullptr) {
     walk_->destroyed.push_back(std::move(owned));

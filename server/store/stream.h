@@ -131,6 +131,7 @@ class Stream final : public Object {
   [[nodiscard]] std::uint64_t digest_part(std::uint64_t first, std::uint64_t count, Breather& breather) const override;
   [[nodiscard]] std::unique_ptr<Object> copy(Breather& breather) const override;
   [[nodiscard]] bool free_some(std::size_t& elements) override;
+  void remember_header() const override;
 
  private:
   friend class ConsumerGroup;
@@ -142,6 +143,7 @@ class Stream final : public Object {
 
   void add_bytes(std::int64_t bytes);
   void add_node_bytes(std::int64_t bytes);
+  void remember_node(StreamId first) const;
   void before_change(StreamNode& node);
   void take_node(Nodes::iterator node);
   [[nodiscard]] Nodes::iterator node_of(StreamId id);

@@ -38,6 +38,9 @@ void StreamProducers::add(std::string_view producer, std::string_view name, Stre
   if (sender != producers_.end()) expires_ms = std::max(expires_ms, sender->second.newest->expires_ms);
   Message* const made = insert({std::string(producer), std::string(name), id, expires_ms, last_number_ + 1});
   ensure(made != nullptr && link(*made), "a new message has a new number and a new name");
+  if (!stream_.journaled) return;
+  stream_.remember<Stream>(producer.size(),
+                           [who = std::string(producer)](Stream& stream) { stream.producers().drop_newest(who); });
 }
 
 StreamProducers::Message* StreamProducers::insert(Message message) {
@@ -64,10 +67,39 @@ bool StreamProducers::link(Message& message) {
 void StreamProducers::drop_oldest(std::string_view producer) {
   const auto sender = producers_.find(producer);
   const Message& message = *sender->second.oldest;
+  if (stream_.journaled) {
+    stream_.remember<Stream>(size_of_message(message),
+                             [message](Stream& stream) { stream.producers().restore_oldest(message); });
+  }
   if (stream_.must_copy(message.epoch)) put_part(stream_.shared_.walked, stream_.id(), part_of(message));
   sender->second.by_name.erase(message.name);
   sender->second.oldest = message.next;
   if (message.next == nullptr) producers_.erase(sender);
+  erase(message);
+}
+
+void StreamProducers::drop_newest(std::string_view producer) {
+  const auto sender = producers_.find(producer);
+  const Message& message = *sender->second.newest;
+  if (&message == sender->second.oldest) return drop_oldest(producer);
+  Message* previous = sender->second.oldest;
+  while (previous->next != &message) previous = previous->next;
+  previous->next = nullptr;
+  sender->second.newest = previous;
+  sender->second.by_name.erase(message.name);
+  erase(message);
+}
+
+void StreamProducers::restore_oldest(const Message& message) {
+  Message* const made = insert(message);
+  ensure(made != nullptr, "a dropped message has kept its place in the order");
+  Producer& sender = producers_[made->producer];
+  sender.by_name.emplace(made->name, made);
+  made->next = std::exchange(sender.oldest, made);
+  if (sender.newest == nullptr) sender.newest = made;
+}
+
+void StreamProducers::erase(const Message& message) {
   bytes_ -= size_of_message(message);
   stream_.add_bytes(-static_cast<std::int64_t>(size_of_message(message)));
   messages_.erase(Order{message.expires_ms, message.number});

@@ -103,6 +103,10 @@ class StreamProducers {
   Message* insert(Message message);
   bool link(Message& message);
   void drop_oldest(std::string_view producer);
+  // These two reverse `add` and `drop_oldest` for the journal.
+  void drop_newest(std::string_view producer);
+  void restore_oldest(const Message& message);
+  void erase(const Message& message);
 
   Stream& stream_;
   std::map<Order, Message> messages_;

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <filesystem>
 #include <thread>
 #include <vector>
 
@@ -16,6 +17,7 @@
 #include "server/replica/cluster_errors.h"
 #include "server/tools/backup_directory.h"
 #include "server/tools/output_file.h"
+#include "server/tools/restore/backup_stream.h"
 #include "server/tools/shard_snapshots.h"
 #include "server/tools/sync_reply.h"
 #include "server/tools/tool_options.h"
@@ -59,6 +61,7 @@ Result<bool> configure_backup(redis_link::BlockingClient& client, const BackupOp
 Result<snapshot::FileKey> receive_snapshot(redis_link::BlockingClient& client, std::uint64_t rate_mb,
                                            OutputFile& output, const Progress& progress) {
   RateLimiter limiter(rate_mb << 20);
+  const std::uint64_t begin = output.size();
   snapshot::StreamCheck check;
   for (;;) {
     const Result<std::string> piece = receive_piece(client, progress);
@@ -66,43 +69,72 @@ Result<snapshot::FileKey> receive_snapshot(redis_link::BlockingClient& client, s
     if (piece->empty()) break;
     if (Status verified = check.add(*piece); !verified) return verified.error();
     if (Status written = output.write(*piece); !written) return written.error();
-    limiter.wait_for_total(output.size());
+    limiter.wait_for_total(output.size() - begin);
   }
   if (Status whole = check.finish(); !whole) return whole.error();
-  ensure(output.size() == check.key().size, "the backup has exactly the bytes that were verified");
+  ensure(output.size() - begin == check.key().size, "the backup has exactly the bytes that were verified");
   return check.key();
 }
 
-Result<BackupSummary> write_shards(BackupDirectory& directory, const ToolOptions& login, const BackupOptions& options) {
-  Result<std::vector<ShardStream>> streams =
+// Appends the shards' snapshots to `stream`, or writes each to its own file in `directory`. One of the two is null.
+Result<BackupManifest> receive_shards(const ToolOptions& login, const BackupOptions& options, OutputFile* stream,
+                                      BackupDirectory* directory) {
+  Result<std::vector<ShardStream>> shards =
       begin_shard_snapshots(login, options.server, {"capa", "single-shard", "snapshot-only", "1"});
-  if (!streams) return streams.error();
+  if (!shards) return shards.error();
+  if (Status begun = stream != nullptr ? stream->write(kBackupStreamHeading) : Done{}; !begun) return begun.error();
   BackupManifest manifest{.id = net::random_seed() | 1};
-  std::uint64_t bytes = 0;
-  for (ShardStream& stream : *streams) {
-    const Progress progress = part_of(options.progress, manifest.shards.size(), streams->size());
-    OutputFile output(directory.new_shard_path(stream.shard));
-    if (Status opened = output.open(); !opened) return opened.error();
-    const Result<snapshot::FileKey> key = receive_snapshot(stream.client, options.rate_mb, output, progress);
-    if (!key) return error_of_shard(stream.shard, key.error());
-    if (Status finished = output.finish(); !finished) return finished.error();
-    stream.client.close();
-    manifest.shards.push_back({stream.shard, key->index, key->size, to_hex(key->digest), stream.slots});
-    bytes += key->size;
+  for (ShardStream& shard : *shards) {
+    const Progress progress = part_of(options.progress, manifest.shards.size(), shards->size());
+    std::optional<OutputFile> file;
+    if (Status opened = stream != nullptr ? Done{} : file.emplace(directory->new_shard_path(shard.shard)).open();
+        !opened) {
+      return opened.error();
+    }
+    const Result<snapshot::FileKey> key =
+        receive_snapshot(shard.client, options.rate_mb, file ? *file : *stream, progress);
+    if (!key) return error_of_shard(shard.shard, key.error());
+    if (Status finished = file ? file->finish() : Done{}; !finished) return finished.error();
+    shard.client.close();
+    manifest.shards.push_back({shard.shard, key->index, key->size, to_hex(key->digest), shard.slots});
   }
-  if (Status committed = directory.commit(manifest); !committed) return committed.error();
-  return BackupSummary{0, bytes, std::move(manifest.shards)};
+  return manifest;
 }
 
+Result<BackupSummary> write_shards(BackupDirectory& directory, const ToolOptions& login, const BackupOptions& options) {
+  Result<BackupManifest> manifest = receive_shards(login, options, nullptr, &directory);
+  if (Status committed = manifest ? directory.commit(*manifest) : manifest.error(); !committed)
+    return committed.error();
+  std::uint64_t bytes = 0;
+  for (const BackupManifest::Shard& shard : manifest->shards) bytes += shard.bytes;
+  return BackupSummary{0, bytes, std::move(manifest->shards)};
+}
+
+Result<BackupSummary> write_stream_of_shards(const ToolOptions& login, const BackupOptions& options) {
+  OutputFile output(options.path);
+  if (Status opened = output.open(); !opened) return opened.error();
+  Result<BackupManifest> manifest = receive_shards(login, options, &output, nullptr);
+  Status done = manifest ? output.write(backup_stream_end(*manifest)) : manifest.error();
+  if (done) done = output.finish();
+  if (!done) return done.error();
+  return BackupSummary{0, output.size(), std::move(manifest->shards)};
+}
+
+// The end of a date such as 2026.12.31 is no extension.
+bool has_file_extension(const std::filesystem::path& path) {
+  const std::string extension = path.extension().string();
+  return extension.size() > 1 && (extension[1] < '0' || extension[1] > '9');
+}
+
+// Release 0.3.0 makes a directory of any new name, and scripts may rely on that. A name with an extension means a file.
 Result<BackupSummary> back_up_shards(const ToolOptions& login, const BackupOptions& options) {
   if (options.allow_stale) return stale_needs_single_shard();
   const std::unique_ptr<FileSystem> files = posix_file_system();
   const bool existed = files->exists(options.path);
-  if (options.path == "-" || (existed && !files->list(options.path))) {
-    return Error{ErrorCode::kInvalid,
-                 fmt::format("the cluster has several shards, so its backup needs a directory, and {} is not one",
-                             options.path == "-" ? "standard output" : options.path)};
-  }
+  std::error_code unknown;
+  const bool is_file =
+      existed ? !std::filesystem::is_directory(options.path, unknown) : has_file_extension(options.path);
+  if (options.path == "-" || is_file) return write_stream_of_shards(login, options);
   if (Status made = files->make_directories(options.path); !made) return made.error();
   BackupDirectory directory(*files, options.path);
   if (Status opened = directory.open(); !opened) return opened.error();

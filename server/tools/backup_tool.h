@@ -29,7 +29,7 @@ struct BackupSummary {
 
 // Takes a backup from any node. The output is a snapshot in the format of the data directory
 // (docs/internals/snapshot-format.md). It gets its name only once it is complete, verified and durable. For a
-// cluster with several shards, the output is a directory with a snapshot of each shard and a manifest.
+// cluster with several shards, it has a snapshot of each shard and a manifest, as one stream or in a directory.
 [[nodiscard]] Result<BackupSummary> back_up(const ToolOptions& login, const BackupOptions& options);
 
 // Runs --backup if the arguments ask for it. Returns the exit status, which is 0 on success.

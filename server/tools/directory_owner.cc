@@ -8,20 +8,33 @@
 #include <cstring>
 #include <system_error>
 
+#include "server/tools/backup_manifest.h"
+
 namespace redraft::tools {
 
 DirectoryOwner::DirectoryOwner(const std::string& directory) : directory_(directory) {
   for (const std::filesystem::path& path : list()) existing_.insert(path);
 }
 
-// Lists the files of the data directory, each folder before its contents. Missing folders are skipped.
+// Lists the files of the data directory, and of those that a restore of all shards has created in it. Each folder comes
+// before its contents. Missing folders are skipped.
 std::vector<std::filesystem::path> DirectoryOwner::list() const {
   std::vector<std::filesystem::path> paths;
-  for (const char* folder : {".", "wal", "snapshot"}) {
-    std::error_code error;
-    for (std::filesystem::directory_iterator file(directory_ / folder, error), end; file != end;
-         file.increment(error)) {
-      paths.push_back(file->path());
+  const auto add_data_directory = [&paths](const std::filesystem::path& directory) {
+    for (const char* folder : {".", "wal", "snapshot"}) {
+      std::error_code error;
+      for (std::filesystem::directory_iterator file(directory / folder, error), end; file != end;
+           file.increment(error)) {
+        paths.push_back(file->path());
+      }
+    }
+  };
+  add_data_directory(directory_);
+  const std::vector<std::filesystem::path> outer = paths;
+  for (const std::filesystem::path& path : outer) {
+    std::error_code unknown;
+    if (shard_in_file_name(path.filename().native()) && !std::filesystem::is_symlink(path, unknown)) {
+      add_data_directory(path);
     }
   }
   return paths;

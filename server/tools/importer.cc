@@ -68,13 +68,24 @@ bool is_already_defined(const resp::Reply& reply) {
 }  // namespace
 
 Status Importer::import() {
-  const Result<std::unique_ptr<Items>> items = redis_link::open_all_items(options_.paths);
-  if (!items) return Error{items.error().code, "Nothing was imported: " + items.error().message};
+  const Result<redis_link::ImportInput> input = redis_link::open_all_items(options_.paths);
+  if (!input) return Error{input.error().code, "Nothing was imported: " + input.error().message};
+  const std::string& problem = input->coverage.problem;
+  if (!problem.empty() && !options_.partial) {
+    return Error{
+        ErrorCode::kInvalid,
+        fmt::format(
+            "Nothing was imported: {}. Give one dump of each master, or add --partial to import these files anyway",
+            problem)};
+  }
+  if (!problem.empty()) std::fprintf(stderr, "The import is partial: %s\n", problem.c_str());
+  for (const std::string& note : input->coverage.notes) std::fprintf(stderr, "%s\n", note.c_str());
+  Items& items = *input->items;
   last_answer_ = last_shown_ = std::chrono::steady_clock::now();
-  Status loaded = check_server(**items);
-  if (loaded) loaded = load(**items);
+  Status loaded = check_server(items);
+  if (loaded) loaded = load(items);
   if (loaded) loaded = check_evictions();
-  show_progress(loaded ? (*items)->size() : (*items)->position(), (*items)->size(), true);
+  show_progress(loaded ? items.size() : items.position(), items.size(), true);
   return loaded ? loaded : Error{loaded.error().code, "Import failed: " + loaded.error().message};
 }
 
@@ -198,6 +209,9 @@ Status Importer::check_room(std::uint64_t bytes) {
 Result<std::uint64_t> Importer::count_evictions() {
   const Result<resp::Reply> reply = client_.call({"INFO", "stats"});
   if (!reply) return reply.error();
+  if (!evicted_before_ && reply->type == resp::Reply::Type::kError) {
+    std::fprintf(stderr, "Warning: the import cannot check whether the server evicts keys: %s\n", reply->text.c_str());
+  }
   const std::uint64_t evicted = resp::parse_uint64(redis_link::info_field(reply->text, "evicted_keys")).value_or(0);
   if (!evicted_before_) evicted_before_ = evicted;
   return evicted >= *evicted_before_ ? evicted - *evicted_before_ : evicted;
@@ -267,6 +281,10 @@ Status Importer::connect() {
   sent_ = 0;
   db_.reset();
   if (Status connected = options_.login.log_in(client_, address_); !connected) return connected;
+  if (Status expected = options_.login.expect_cluster_of(client_); !expected) {
+    client_.close();
+    return expected;
+  }
   const Result<std::uint64_t> evicted = count_evictions();
   return evicted ? Status(Done{}) : Status(evicted.error());
 }
@@ -369,7 +387,7 @@ std::optional<int> run_import_tool(std::span<const std::string> arguments) {
   if (arguments.empty() || arguments[0] != "--import") return std::nullopt;
   const auto usage = [] {
     std::fputs(
-        "Usage: redraft-server --import FILE|DIR... HOST:PORT [--user NAME] [--pass PASSWORD]\n"
+        "Usage: redraft-server --import FILE|DIR... HOST:PORT [--partial] [--user NAME] [--pass PASSWORD]\n"
         "       [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]\n",
         stderr);
     return 1;
@@ -383,7 +401,7 @@ std::optional<int> run_import_tool(std::span<const std::string> arguments) {
   const Result<ServerAddress> server = ServerAddress::parse(arguments[end - 1]);
   if (!server) return usage();
   options.server = *server;
-  auto given = ToolOptions::parse(arguments.subspan(end));
+  auto given = ToolOptions::parse(arguments.subspan(end), {}, {{"--partial", &options.partial}});
   if (!given) {
     std::fprintf(stderr, "%s\n", given.error().message.c_str());
     return usage();

@@ -30,6 +30,7 @@ class Importer {
     ToolOptions login;
     Progress progress = {};             // if set, it replaces the lines on standard output
     std::chrono::seconds patience{60};  // how long to retry without progress
+    bool partial = false;               // the files need not be those of a whole Redis Cluster
   };
   struct Counts {
     std::uint64_t keys = 0;
@@ -99,8 +100,8 @@ class Importer {
   std::uint64_t left_out_ = 0;
 };
 
-// Runs the import tool if the arguments ask for it: --import FILE... HOST:PORT [--user NAME] [--pass PASSWORD], with
-// redis-cli's options for TLS. The password may also come from the environment variable REDISCLI_AUTH.
+// Runs the import tool if the arguments ask for it: --import FILE... HOST:PORT [--partial] [--user NAME] [--pass
+// PASSWORD], with redis-cli's options for TLS. The password may also come from the environment variable REDISCLI_AUTH.
 [[nodiscard]] std::optional<int> run_import_tool(std::span<const std::string> arguments);
 
 }  // namespace redraft::tools

@@ -16,8 +16,9 @@
 #include "server/replica/disk/archive.h"
 #include "server/replica/disk/committed_entry_reader.h"
 #include "server/replica/disk/log_contents.h"
-#include "server/replica/settings_file.h"
+#include "server/replica/settings/settings_file.h"
 #include "server/replica/state/logged_command.h"
+#include "server/replica/state/mixed_steps.h"
 #include "server/replica/state/once.h"
 #include "server/replica/state/search_changes.h"
 #include "server/replica/state/shard_steps.h"
@@ -131,7 +132,15 @@ class EntryLister {
                            .arguments = {commit.arguments.begin() + 2, commit.arguments.end()}});
     }
     const auto own = plan->parts.find(plan->id.shard);
-    if (own != plan->parts.end()) add_share(own->second.data, commit.header.db);
+    if (own == plan->parts.end()) return;
+    if (plan->form != replica::CommitPlan::Form::kMixed) return add_share(own->second.data, commit.header.db);
+    const std::optional<replica::MixedProgram> program = store::decode<replica::MixedProgram>(own->second.data);
+    if (!program) return remark("(unreadable)");
+    for (const replica::MixedStep& step : program->steps) {
+      for (const auto& words : step.client_commands()) {
+        add_requests({.header = {.id = step.command, .db = step.db}, .arguments = words});
+      }
+    }
   }
 
   // A participant logs either its share of the commands, or only the new values of its keys.
@@ -140,8 +149,19 @@ class EntryLister {
     if (step && step->type != replica::ShardStep::Type::kUnlock) return;
     const std::optional<replica::PartWork> work = step ? store::decode<replica::PartWork>(step->data) : std::nullopt;
     if (!work) return remark("(unreadable)");
-    add_share(work->commands, work->db);
-    for (const auto& [db, key] : work->touched) {
+    add_work(*work);
+  }
+
+  void add_work(const replica::PartWork& work) {
+    std::vector<replica::PartStep> steps;
+    if (work.kind == replica::PartWork::Kind::kSteps) store::Decoder(work.values)(store::until_end(steps));
+    for (const replica::PartStep& step : steps) {
+      if (step.runs_command())
+        add_requests({.header = {.id = step.command, .db = step.db}, .arguments = step.arguments});
+      if (const auto values = store::decode<replica::PartWork>(step.values)) add_work(*values);
+    }
+    add_share(work.commands, work.db);
+    for (const auto& [db, key] : work.touched) {
       const std::array<std::string_view, 2> words{kCrossShardWrite, key};
       visitor_({.index = index_, .time_ms = clock_ms_, .db = db, .words = words});
     }

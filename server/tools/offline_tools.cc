@@ -1,9 +1,11 @@
 #include "server/tools/offline_tools.h"
 
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <sstream>
 #include <string_view>
 #include <tuple>
 #include <vector>
@@ -15,10 +17,8 @@
 #include "server/replica/cluster_id.h"
 #include "server/replica/disk/archive.h"
 #include "server/replica/disk/directory_report.h"
-#include "server/tools/backup_manifest.h"
 #include "server/tools/directory_owner.h"
 #include "server/tools/log_listing.h"
-#include "snapshot/snapshot_reader.h"
 
 namespace redraft::tools {
 namespace {
@@ -27,6 +27,7 @@ using net::ExitStatus;
 using replica::DirectoryReport;
 
 constexpr std::string_view kConfirmation = "--yes-abandon-the-lost-majority";
+constexpr std::string_view kFormerGroup = "former cluster, voters and members: ";
 
 void print(std::string_view line) {
   std::printf("%.*s\n", static_cast<int>(line.size()), line.data());
@@ -35,31 +36,6 @@ void print(std::string_view line) {
 int refuse(const Error& error) {
   std::fprintf(stderr, "%s\n", error.message.c_str());
   return static_cast<int>(net::status_of_start(error));
-}
-
-Result<CheckReport> check_backup(FileSystem& files, const std::string& path) {
-  const auto snapshot = snapshot::SnapshotReader::open(files, path);
-  const Status sound = snapshot ? (*snapshot)->verify() : Status(snapshot.error());
-  if (!sound) return sound.error();
-  const snapshot::FileKey& key = (*snapshot)->key();
-  return CheckReport{{fmt::format("Backup {}: snapshot at Raft index {}, {} bytes", path, key.index, key.size)}, {}};
-}
-
-Result<CheckReport> check_backup_of_shards(FileSystem& files, const std::string& path) {
-  const auto is_damage = [](const Error& error) {
-    return error.code == ErrorCode::kCorrupt || error.code == ErrorCode::kNotFound;
-  };
-  const Result<BackupManifest> manifest = BackupManifest::read(files, path);
-  if (!manifest && !is_damage(manifest.error())) return manifest.error();
-  if (!manifest) return CheckReport{{}, {manifest.error().message}};
-  CheckReport report{{fmt::format("Backup {}: {} shards", path, manifest->shards.size())}, {}};
-  for (const BackupManifest::Shard& shard : manifest->shards) {
-    const auto snapshot = shard.open(files, path);
-    const Status sound = snapshot ? (*snapshot)->verify() : Status(snapshot.error());
-    if (!sound && !is_damage(sound.error())) return sound.error();
-    sound ? report.lines.push_back(shard.summary()) : report.damage.push_back(sound.error().message);
-  }
-  return report;
 }
 
 // Checks a data directory. An empty folder is reported as damaged, because it may be the mount point of a missing
@@ -74,7 +50,8 @@ Result<CheckReport> check_directory(FileSystem& files, const std::string& path) 
 }
 
 int check(FileSystem& files, const std::string& path) {
-  const Result<CheckReport> report = check_path(files, path);
+  std::unique_ptr<RestoreSource> source;
+  const Result<CheckReport> report = check_paths(files, {{path}}, source);
   if (!report) return refuse(report.error());
   for (const std::string& line : lines_of(*report)) print(line);
   return static_cast<int>(report->damage.empty() ? ExitStatus::kClean : ExitStatus::kDirectoryCorrupt);
@@ -129,7 +106,7 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
     return static_cast<int>(ExitStatus::kClean);
   }
   if (survivors.best != 0) return static_cast<int>(ExitStatus::kConfiguration);
-  const Result<std::string> recovered = survivors.recover(files);
+  const Result<std::string> recovered = survivors.recover(files, false);
   if (!recovered) return refuse(recovered.error());
   print(*recovered);
   return static_cast<int>(ExitStatus::kClean);
@@ -137,18 +114,19 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
 
 }  // namespace
 
-Result<CheckReport> check_path(FileSystem& files, const std::string& path) {
-  if (files.exists(path) && !files.list(path)) return check_backup(files, path);
-  const bool of_a_node = files.exists(path + "/identity") || files.exists(path + "/wal");
-  if (!of_a_node && is_backup_of_shards(files, path)) return check_backup_of_shards(files, path);
-  const Result<std::string> archive = replica::find_archive(files, path);
-  if (of_a_node || (!archive && archive.error().code != ErrorCode::kInvalid)) {
-    return check_directory(files, path);
+Result<CheckReport> check_paths(FileSystem& files, const SourceOptions& options,
+                                std::unique_ptr<RestoreSource>& source) {
+  const std::string& path = options.paths.front();
+  const bool is_one = options.paths.size() == 1;
+  if (is_one && (files.exists(path + "/identity") || files.exists(path + "/wal"))) return check_directory(files, path);
+  Result<std::unique_ptr<RestoreSource>> opened = RestoreSource::open(files, options);
+  if (opened) {
+    source = std::move(*opened);
+    return source->check();
   }
-  if (!archive) return archive.error();
-  const Result<replica::ArchiveReport> report = replica::report_archive(files, *archive);
-  if (!report) return report.error();
-  return CheckReport{report->lines, report->damage};
+  const Error& error = opened.error();
+  if (!files.list(path) || (error.code != ErrorCode::kCorrupt && error.code != ErrorCode::kNotFound)) return error;
+  return is_one && error.code == ErrorCode::kNotFound ? check_directory(files, path) : CheckReport{{}, {error.message}};
 }
 
 std::vector<std::string> lines_of(const CheckReport& report) {
@@ -174,21 +152,64 @@ Status Survivors::compare(FileSystem& files, const std::function<void(std::strin
   return check_comparable(paths, reports);
 }
 
-Result<std::string> Survivors::recover(FileSystem& files) const {
+Result<std::string> Survivors::recover(FileSystem& files, bool reattaches) const {
   ensure(best == 0 && reports.size() == paths.size(), "only the most recent of the compared directories is recovered");
   std::string decision = "Recovery from a permanent loss of quorum (--recover). Directories compared:\n";
   for (std::size_t i = 0; i < paths.size(); ++i) decision += "  " + summary(paths[i], reports[i]) + "\n";
   decision +=
-      fmt::format("Kept {} with its entries up to index {}. Those after index {} may not have been acknowledged. ",
+      fmt::format("Kept {} with its entries up to index {}. Those after index {} may not have been acknowledged.\n",
                   paths[0], reports[0].last_index.value, reports[0].commit_index.value);
+  FormerGroup former{to_hex(reports[0].identity.value_or(wal::Identity{}).cluster_id), {}};
+  for (const raft::Member& member : reports[0].configuration.members()) {
+    former.addresses.push_back(member.address);
+    former.voters += member.voter ? 1 : 0;
+  }
+  decision += former.line();
   std::array<std::uint8_t, 28> random{};
   net::random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
   const DirectoryOwner owner(paths[0]);
-  const Result<std::string> cluster = replica::force_new_cluster(files, paths[0], decision, random);
+  const Result<std::string> cluster = replica::force_new_cluster(files, paths[0], decision, random, reattaches);
   const Status owned = owner.chown_new_files();
   if (!cluster || !owned) return cluster ? owned.error() : cluster.error();
   return fmt::format("{0} is now the only node of the new cluster {1}. The recovery is recorded in {0}/recovery.txt",
                      paths[0], *cluster);
+}
+
+Result<std::string> recover_own_directory(FileSystem& files, const std::string& path) {
+  Survivors survivors{{path}};
+  if (const Status compared = survivors.compare(files, [](std::string_view) {}); !compared) return compared.error();
+  return survivors.recover(files, true);
+}
+
+// The identity goes last. Until then, a crash leaves a member that has lost its log, and the request can be repeated.
+Result<std::string> set_data_aside(FileSystem& files, const std::string& path) {
+  const Result<wal::DataDirectory> data = wal::DataDirectory::open(files, path);
+  if (!data) return data.error();
+  const wal::Identity identity = data->identity().value_or(wal::Identity{});
+  const std::string aside = fmt::format("{}/discarded-{:016x}-{}", path, identity.incarnation, identity.boot);
+  Status moved = files.make_directories(aside);
+  for (const char* name : {"/wal", "/snapshot", "/extent", "/vote", "/repair", "/unsynced", "/identity"}) {
+    if (moved && files.exists(path + name)) moved = files.rename(path + name, aside + name);
+    if (moved) moved = files.sync_directory(path);
+  }
+  if (!moved) return moved.error();
+  return fmt::format("The data of this node was moved to {}. Delete that folder when it is no longer needed", aside);
+}
+
+std::string FormerGroup::line() const {
+  return fmt::format("{}{} {} {}\n", kFormerGroup, id, voters, fmt::join(addresses, " "));
+}
+
+// The line of the former group precedes that of the new one.
+std::optional<FormerGroup> FormerGroup::find(std::string_view record, std::string_view recovered_id) {
+  const std::size_t end = record.find(fmt::format("\nnew cluster {}\n", recovered_id));
+  const std::size_t begin = end == std::string_view::npos ? end : record.rfind(kFormerGroup, end);
+  if (begin == std::string_view::npos || record.find('\n', begin) != end) return std::nullopt;
+  std::istringstream words(std::string(record.substr(begin, end - begin).substr(kFormerGroup.size())));
+  FormerGroup former;
+  if (!(words >> former.id >> former.voters)) return std::nullopt;
+  for (std::string address; words >> address;) former.addresses.push_back(address);
+  return former;
 }
 
 std::optional<int> run_offline_tool(std::span<const std::string> arguments) {

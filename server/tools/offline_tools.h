@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -9,15 +10,14 @@
 #include "base/file_system.h"
 #include "base/result.h"
 #include "server/replica/disk/directory_report.h"
+#include "server/tools/restore/source.h"
 
 namespace redraft::tools {
 
-struct CheckReport {
-  std::vector<std::string> lines;   // what is there
-  std::vector<std::string> damage;  // empty if everything is intact
-};
-// Verifies a backup, an archive or a stopped node's data directory. A corrupt backup is an error of kind kCorrupt.
-[[nodiscard]] Result<CheckReport> check_path(FileSystem& files, const std::string& path);
+// Verifies a backup, archives or a stopped node's data directory. A corrupt backup file is an error of kind kCorrupt.
+// `source` is set unless the path is a data directory.
+[[nodiscard]] Result<CheckReport> check_paths(FileSystem& files, const SourceOptions& options,
+                                              std::unique_ptr<RestoreSource>& source);
 // Returns the report's lines as they are printed, ending with "Sound" or "Damaged".
 [[nodiscard]] std::vector<std::string> lines_of(const CheckReport& report);
 
@@ -30,7 +30,23 @@ struct Survivors {
   // Reads the directories, and changes nothing. `print_line` gets a summary of each.
   [[nodiscard]] Status compare(FileSystem& files, const std::function<void(std::string_view)>& print_line);
   // Makes the first directory, which must be the best, the only node of a new cluster. Returns a sentence about it.
-  [[nodiscard]] Result<std::string> recover(FileSystem& files) const;
+  // With `reattaches`, a shard takes its place among the other shards again when it starts.
+  [[nodiscard]] Result<std::string> recover(FileSystem& files, bool reattaches) const;
+};
+
+// The two changes of CLUSTER RECOVER, which a node makes while it restarts. Both return a sentence about the result.
+[[nodiscard]] Result<std::string> recover_own_directory(FileSystem& files, const std::string& path);
+[[nodiscard]] Result<std::string> set_data_aside(FileSystem& files, const std::string& path);
+
+// The group from which another was recovered, as recovery.txt records it.
+struct FormerGroup {
+  std::string id;                      // in hex
+  std::vector<std::string> addresses;  // of its members, as host:port@peer-port
+  std::size_t voters = 0;
+
+  // Returns nothing unless `record` has the recovery that made the group with this id.
+  [[nodiscard]] static std::optional<FormerGroup> find(std::string_view record, std::string_view recovered_id);
+  [[nodiscard]] std::string line() const;
 };
 
 // The tools for the directory of a node that is not running:

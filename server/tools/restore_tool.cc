@@ -1,214 +1,163 @@
 #include "server/tools/restore_tool.h"
 
 #include <fmt/core.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <algorithm>
-#include <array>
 #include <cerrno>
-#include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
-#include <map>
 #include <memory>
-#include <string_view>
 #include <system_error>
-#include <thread>
 #include <utility>
-#include <vector>
 
-#include "base/crc32c.h"
-#include "base/file_system.h"
 #include "base/format_utc.h"
+#include "base/hex.h"
 #include "resp/number.h"
-#include "server/net/clock.h"
 #include "server/net/disk_threads.h"
-#include "server/net/entropy.h"
 #include "server/net/exit_status.h"
-#include "server/replica/disk/archive.h"
-#include "server/replica/disk/archive_manifest.h"
-#include "server/replica/disk/new_cluster.h"
-#include "server/replica/state/entry_payload.h"
-#include "server/replica/state/map_changes.h"
 #include "server/tools/backup_manifest.h"
 #include "server/tools/directory_owner.h"
-#include "server/tools/utc_time.h"
-#include "snapshot/snapshot_reader.h"
+#include "server/tools/restore/new_group.h"
 
 namespace redraft::tools {
 namespace {
 
 constexpr const char* kUsage =
-    "Usage: redraft-server --restore FILE|ARCHIVE|- --dir DIR [--node-id ID] [--to-index INDEX | --to-time TIME]\n"
-    "       redraft-server --restore BACKUP-DIR --shard N --dir DIR [--node-id ID]\n"
+    "Usage: redraft-server --restore BACKUP|ARCHIVE|- --dir DIR [--shard N] [--node-id ID] [--cluster ID]\n"
+    "       [--to-index [SHARD:]INDEX | --to-time TIME]\n"
     "TIME: milliseconds since 1970, or a time with its zone: 2026-01-31T12:00:00Z, 2026-01-31T13:00:00.250+01:00";
+
+constexpr std::string_view kUnfinishedShardSuffix = ".restoring";
 
 Result<RestoreOptions> parse_options(std::span<const std::string> arguments) {
   const auto invalid = [](const std::string& why) { return Error{ErrorCode::kInvalid, why}; };
   if (arguments.size() < 2) return invalid("--restore needs a backup or an archive");
   RestoreOptions options;
-  options.source = arguments[1];
+  options.source.paths = {arguments[1]};
   for (std::size_t i = 2; i < arguments.size(); i += 2) {
     const std::string& name = arguments[i];
     if (i + 1 == arguments.size()) return invalid(fmt::format("{} needs a value", name));
     if (const Status set = options.set(name, arguments[i + 1]); !set) return set.error();
   }
-  if (options.directory.empty()) return invalid("--restore needs --dir, the new data directory");
+  if (options.to.directory.empty()) return invalid("--restore needs --dir, the new data directory");
   return options;
 }
 
-// Copies standard input, a pipe or a device to the file `path`.
-Status spool(FileSystem& files, const std::string& source, const std::string& path) {
-  const auto unreadable = [&] {
-    return Error{ErrorCode::kIo,
-                 fmt::format("cannot read {}: {}", source == "-" ? "standard input" : source, std::strerror(errno))};
-  };
-  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> opened(
-      source == "-" ? nullptr : std::fopen(source.c_str(), "rbe"), std::fclose);
-  std::FILE* const input = source == "-" ? stdin : opened.get();
-  if (input == nullptr) return unreadable();
-  const auto file = files.open(path, OpenMode::kCreateOrTruncate);
-  if (!file) return file.error();
-  std::vector<char> buffer(std::size_t{1} << 20);
-  for (std::uint64_t offset = 0; std::feof(input) == 0;) {
-    const std::size_t count = std::fread(buffer.data(), 1, buffer.size(), input);
-    if (std::ferror(input) != 0) return unreadable();
-    if (Status written = (*file)->write_at(offset, std::array{std::string_view(buffer.data(), count)}); !written) {
-      return written;
-    }
-    offset += count;
+// A stream is copied into the destination. Meanwhile that looks like an unfinished restore, on which no node starts.
+Result<std::unique_ptr<RestoreSource>> open_restore_source(FileSystem& files, const RestoreOptions& options) {
+  if (std::ranges::none_of(options.source.paths, is_streamed)) return RestoreSource::open(files, options.source);
+  const auto placeholder = replica::NewCluster::begin(files, options.to.directory, {});
+  if (!placeholder) return placeholder.error();
+  SourceOptions source = options.source;
+  source.scratch = options.to.directory;
+  return RestoreSource::open(files, source);
+}
+
+Status remove_restored_tree(const std::string& path) {
+  std::error_code error;
+  std::filesystem::remove_all(path, error);
+  if (error) return Error{ErrorCode::kIo, fmt::format("cannot remove {}: {}", path, error.message())};
+  return Done{};
+}
+
+Status check_is_free_for_shards(FileSystem& files, const std::string& directory) {
+  if (Status made = files.make_directories(directory); !made) return made;
+  const Result<std::vector<std::string>> names = files.list(directory);
+  if (!names) return names.error();
+  for (const std::string& name : *names) {
+    const Result<std::vector<std::string>> inside = files.list(directory + "/" + name);
+    if (name != "identity" && (!shard_in_file_name(name) || (inside && inside->empty()))) continue;
+    return Error{ErrorCode::kInvalid,
+                 fmt::format("{} already has {}: empty it, or name another directory", directory, name)};
   }
   return Done{};
 }
 
-Result<replica::RestoredPoint> restore_file(FileSystem& files, const std::string& path, replica::NewCluster& cluster) {
-  auto snapshot = snapshot::SnapshotReader::open(files, path);
-  if (!snapshot) return snapshot.error();
-  if (Status added = cluster.add(**snapshot); !added) return added.error();
-  const snapshot::Metadata& metadata = (*snapshot)->metadata();
-  return replica::RestoredPoint{.index = raft::LogIndex{metadata.index}, .clock_ms = metadata.clock_ms};
-}
-
-// Restores a backup. Reading a backup starts at its footer, so input from a stream is first copied to a temporary file
-// in the new data directory.
-Result<replica::RestoredPoint> restore_backup(FileSystem& files, const RestoreOptions& options,
-                                              replica::NewCluster& cluster) {
-  std::error_code unknown;
-  if (options.source != "-" && std::filesystem::is_regular_file(options.source, unknown)) {
-    return restore_file(files, options.source, cluster);
+// An empty directory that the operator has prepared for the shard is replaced, and keeps its owner.
+Status name_shard_directory(FileSystem& files, const std::string& directory) {
+  const std::string unfinished = directory + std::string(kUnfinishedShardSuffix);
+  struct stat prepared {};
+  if (geteuid() == 0 && stat(directory.c_str(), &prepared) == 0 &&
+      lchown(unfinished.c_str(), prepared.st_uid, prepared.st_gid) != 0) {
+    return Error{ErrorCode::kIo, fmt::format("cannot change the owner of {}: {}", unfinished, std::strerror(errno))};
   }
-  const std::string path = options.directory + "/restore-input.tmp";
-  const Status spooled = spool(files, options.source, path);
-  Result<replica::RestoredPoint> moment = spooled ? restore_file(files, path, cluster) : spooled.error();
-  const Status removed = files.remove(path);
-  if (moment) return removed ? moment : removed.error();
-  if (moment.error().code != ErrorCode::kCorrupt) return moment;
-  return Error{ErrorCode::kCorrupt, fmt::format("the input is truncated or corrupt: {}", moment.error().message)};
+  return files.rename(unfinished, directory);
 }
 
-// Returns the entry that follows a shard's snapshot in the restored log, and makes the group a shard of a new cluster.
-// All shards of one backup get the same cluster id, which is how they recognize each other.
-raft::Entry entry_of_restore(const BackupManifest& manifest, const snapshot::Metadata& metadata,
-                             const replica::NewNames& random) {
-  wal::Identity identity;
-  replica::assign_new_identity(identity, random);
-  const std::string group(identity.cluster_id.begin(), identity.cluster_id.end());
-  std::map<store::ShardId, store::SlotSet> slots;
-  for (const BackupManifest::Shard& shard : manifest.shards) slots[shard.number] = shard.slots;
-  const std::string change = replica::encode_map_change(replica::map_change::Restore{manifest.id, group, slots});
-  replica::PayloadWriter payload;
-  payload.add({.id = commands::CommandId::kShardMap}, std::array{std::string_view(change)});
-  raft::Entry entry;
-  entry.index = raft::LogIndex{metadata.index + 1};
-  entry.term = raft::Term{metadata.term};
-  entry.payload = payload.finish({static_cast<std::uint8_t>(metadata.feature_level), metadata.clock_ms, manifest.id});
-  entry.payload_crc = crc32c(entry.payload.view());
-  return entry;
-}
-
-// Restores one shard of a backup. The files of the other shards need not be there.
-Result<RestoreSummary> restore_shard(FileSystem& files, const RestoreOptions& options,
-                                     const replica::NewNames& random) {
-  const Result<BackupManifest> manifest = BackupManifest::read(files, options.source);
-  if (!manifest) return manifest.error();
-  const auto shard = std::ranges::find(manifest->shards, options.shard, &BackupManifest::Shard::number);
-  if (shard == manifest->shards.end()) {
-    return Error{ErrorCode::kInvalid, fmt::format("{} is a backup of the shards {}: choose one of them with --shard",
-                                                  options.source, manifest->numbers())};
+// The directories get their names when all are complete, so a failure leaves no part of a cluster.
+Status restore_all_shards(FileSystem& files, RestoreSource& source, const RestorePlan& plan,
+                          const RestoreDestination& to, OfflineRestore& result) {
+  if (Status free = check_is_free_for_shards(files, to.directory); !free) return free;
+  // An empty log and its lock file are left of the placeholder for a stream.
+  if (rmdir((to.directory + "/wal").c_str()) == 0) {
+    rmdir((to.directory + "/snapshot").c_str());
+    unlink((to.directory + "/lock").c_str());
   }
-  const auto snapshot = shard->open(files, options.source);
-  if (!snapshot) return snapshot.error();
-  auto cluster = replica::NewCluster::begin(files, options.directory, random, options.node);
-  if (!cluster) return cluster.error();
-  const snapshot::Metadata& metadata = (*snapshot)->metadata();
-  Status added = (*cluster)->add(**snapshot);
-  if (added) added = (*cluster)->add(entry_of_restore(*manifest, metadata, random));
-  const Result<std::string> id = added ? (*cluster)->finish() : added.error();
-  if (!id) return id.error();
-  return RestoreSummary{
-      *id,
-      {.index = raft::LogIndex{metadata.index}, .clock_ms = metadata.clock_ms},
-      fmt::format("Restored {} as the only node of shard {} of a new cluster, at Raft index {}, {}\n"
-                  "Restore all of the shards {}, and start each but the first with --meet and the first one's address",
-                  options.directory, shard->number, metadata.index, format_utc(metadata.clock_ms),
-                  manifest->numbers())};
-}
-
-// Waits until the archive covers `time_ms`, if that time has already passed. A running node extends its archive once
-// per interval, even while the cluster is idle. If the archive still ends too early, the restore reports the error.
-void wait_until_archived(FileSystem& files, const std::string& folder, std::uint64_t time_ms) {
-  constexpr std::uint64_t kSlack_ms = 3000;
-  for (bool first = true;; first = false) {
-    const Result<replica::ArchiveManifest> manifest = replica::ArchiveManifest::read(files, folder);
-    if (!manifest || manifest->idle_until_ms.empty()) return;
-    const std::uint64_t end_ms = manifest->idle_until_ms.rbegin()->second;
-    const std::uint64_t overdue_ms = end_ms + manifest->interval_ms + kSlack_ms;
-    const std::uint64_t now_ms = net::read_clocks().wall_ms;
-    if (time_ms <= end_ms || time_ms > now_ms + kSlack_ms || now_ms >= overdue_ms) return;
-    if (first) {
-      std::fprintf(stderr, "The archive ends at %s. Waiting until %s for its node to archive the requested time\n",
-                   format_utc(end_ms).c_str(), format_utc(overdue_ms).c_str());
+  for (const RestorePlan::Shard& shard : plan.shards) {
+    const std::string directory = BackupManifest::shard_path(to.directory, shard.number);
+    const std::string unfinished = directory + std::string(kUnfinishedShardSuffix);
+    const Status removed = remove_restored_tree(unfinished);
+    Result<RestoreSummary> summary = removed ? source.restore(shard.number, {unfinished, to.node}) : removed.error();
+    result.groups.push_back({shard.number, directory, summary ? *summary : RestoreSummary()});
+    if (summary) continue;
+    for (const OfflineRestore::Group& group : result.groups) {
+      // The next restore removes whatever is left.
+      static_cast<void>(remove_restored_tree(group.directory + std::string(kUnfinishedShardSuffix)));
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    return summary.error();
   }
+  for (const OfflineRestore::Group& group : result.groups) {
+    if (Status named = name_shard_directory(files, group.directory); !named) return named;
+  }
+  return files.sync_directory(to.directory);
 }
 
-Result<RestoreSummary> fill_directory(FileSystem& files, const RestoreOptions& options) {
-  const std::string& source = options.source;
-  if (source != "-" && !files.exists(source)) {
-    return Error{ErrorCode::kNotFound, fmt::format("{}: no such file or directory", source)};
+Result<OfflineRestore> restore_lone_shard(RestoreSource& source, const RestoreDestination& to) {
+  const std::uint32_t shard = source.lone_shard();
+  const Result<RestoreSummary> summary = source.restore_alone(shard, to);
+  if (!summary) return summary.error();
+  return OfflineRestore{
+      {{shard, to.directory, *summary}},
+      {summary->text},
+      {fmt::format("this is only shard {} of a cluster with several shards. Shards that are restored one by one do not "
+                   "fit together: a command across shards may be in one and not in another. To restore the cluster, "
+                   "give the backup or the archives of all shards at once",
+                   shard)}};
+}
+
+Result<OfflineRestore> fill_directories(FileSystem& files, const RestoreOptions& options) {
+  const Result<std::unique_ptr<RestoreSource>> opened = open_restore_source(files, options);
+  if (!opened) return opened.error();
+  RestoreSource& source = **opened;
+  if (source.lone_shard() != 0 && options.shard == 0) return restore_lone_shard(source, options.to);
+  const Result<RestorePlan> plan = source.plan(options.shard);
+  if (!plan) return plan.error();
+  OfflineRestore result;
+  const std::uint32_t shard = options.shard != 0 ? options.shard : plan->shards.front().number;
+  if (options.shard == 0 && plan->shards.size() > 1) {
+    if (const Status all = restore_all_shards(files, source, *plan, options.to, result); !all) return all.error();
+  } else {
+    Result<RestoreSummary> summary = source.restore(shard, options.to);
+    if (!summary) return summary.error();
+    result.groups.push_back({shard, options.to.directory, std::move(*summary)});
   }
-  const bool of_shards = source != "-" && is_backup_of_shards(files, source);
-  if (options.shard != 0 && !of_shards) {
-    return Error{ErrorCode::kInvalid, "--shard needs the directory of a backup of several shards"};
+  result.lines = plan->lines;
+  for (const auto& [number, directory, summary] : result.groups) {
+    result.lines.push_back(
+        number == 0
+            ? summary.text
+            : fmt::format("Restored {} as the only node of shard {} of the new cluster {}, at Raft index {}, {}",
+                          directory, number, hex_number(plan->id), summary.point.index.value,
+                          format_utc(summary.point.clock_ms)));
   }
-  std::optional<std::string> archive;
-  if (std::error_code unknown; source != "-" && !of_shards && std::filesystem::is_directory(source, unknown)) {
-    Result<std::string> found = replica::find_archive(files, source, options.target);
-    if (!found) return found.error();
-    archive = std::move(*found);
-    if (options.target.time_ms) wait_until_archived(files, *archive, *options.target.time_ms);
-  } else if (options.target.index || options.target.time_ms) {
-    return Error{ErrorCode::kInvalid, "a backup holds one point in time: --to-index and --to-time need an archive"};
+  if (plan->shards.size() > 1) {
+    result.lines.push_back(fmt::format("{} all of the shards {}, each with --meet and the address of the first",
+                                       options.shard == 0 ? "Start" : "Restore and start", shard_numbers(*plan)));
   }
-  replica::NewNames random{};
-  net::random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
-  if (of_shards) return restore_shard(files, options, random);
-  auto cluster = replica::NewCluster::begin(files, options.directory, random, options.node);
-  if (!cluster) return cluster.error();
-  const Result<replica::RestoredPoint> moment =
-      archive ? replica::restore_archive(files, *archive, options.target, **cluster)
-              : restore_backup(files, options, **cluster);
-  if (!moment) return moment.error();
-  const Result<std::string> id = (*cluster)->finish();
-  if (!id) return id.error();
-  for (const std::string& warning : moment->warnings) {
-    std::fprintf(stderr, "Warning: the restore skipped a corrupt file: %s\n", warning.c_str());
-  }
-  return RestoreSummary{
-      *id, *moment,
-      fmt::format("Restored {} as the only node of the new cluster {}, at Raft index {}, {}{}", options.directory, *id,
-                  moment->index.value, format_utc(moment->clock_ms),
-                  moment->certain ? "" : "\nWarning: the last restored entries may never have been committed")};
+  return result;
 }
 
 }  // namespace
@@ -217,37 +166,35 @@ Status RestoreOptions::set(const std::string& name, const std::string& value) {
   const auto invalid = [](const std::string& why) { return Error{ErrorCode::kInvalid, why}; };
   const std::optional<std::uint64_t> number = resp::parse_uint64(value);
   if (name == "--dir") {
-    directory = value;
+    to.directory = value;
   } else if (name == "--node-id") {
     if (resp::parse_int64(value).value_or(0) < 1 || !number) {
       return invalid(fmt::format("invalid --node-id '{}': expected a positive integer", value));
     }
-    node = raft::NodeId{*number};
+    to.node = raft::NodeId{*number};
   } else if (name == "--shard") {
     if (number.value_or(0) == 0 || *number > replica::kShardIdMax) {
       return invalid(fmt::format("invalid --shard '{}': expected a shard's number, starting at 1", value));
     }
     shard = static_cast<std::uint32_t>(*number);
-  } else if (name == "--to-index") {
-    if (!number) return invalid(fmt::format("invalid --to-index '{}': expected a Raft log index", value));
-    target.index = raft::LogIndex{*number};
-  } else if (name == "--to-time") {
-    target.time_ms = number ? number : parse_time_with_zone(value);
-    if (!target.time_ms) return invalid(fmt::format("--to-time '{}' is not a valid time, or has no time zone", value));
   } else {
-    return invalid(fmt::format("unknown option '{}'", name));
+    return source.set(name, value);
   }
-  if (target.index && target.time_ms) return invalid("give only one of --to-index and --to-time");
   return Done{};
 }
 
-Result<RestoreSummary> restore(FileSystem& files, const RestoreOptions& options) {
-  const DirectoryOwner owner(options.directory);
-  Result<RestoreSummary> summary = fill_directory(files, options);
+Result<OfflineRestore> restore(FileSystem& files, const RestoreOptions& options) {
+  const DirectoryOwner owner(options.to.directory);
+  Result<OfflineRestore> result = fill_directories(files, options);
   // Change the owner even after a failed restore, which leaves the lock file and the folders behind.
   const Status owned = owner.chown_new_files();
-  if (summary && !owned) return owned.error();
-  return summary;
+  if (!result || !owned) return result ? owned.error() : result.error();
+  for (const OfflineRestore::Group& group : result->groups) {
+    for (const std::string& warning : group.summary.point.warnings) {
+      result->warnings.push_back("the restore skipped a corrupt file: " + warning);
+    }
+  }
+  return result;
 }
 
 std::optional<int> run_restore_tool(std::span<const std::string> arguments) {
@@ -257,12 +204,13 @@ std::optional<int> run_restore_tool(std::span<const std::string> arguments) {
     std::fprintf(stderr, "%s\n%s\n", options.error().message.c_str(), kUsage);
     return static_cast<int>(net::ExitStatus::kConfiguration);
   }
-  const Result<RestoreSummary> summary = restore(*posix_file_system(), *options);
-  if (!summary) {
-    std::fprintf(stderr, "Restore failed: %s\n", summary.error().message.c_str());
-    return static_cast<int>(net::status_of_start(summary.error()));
+  const Result<OfflineRestore> result = restore(*posix_file_system(), *options);
+  if (!result) {
+    std::fprintf(stderr, "Restore failed: %s\n", result.error().message.c_str());
+    return static_cast<int>(net::status_of_start(result.error()));
   }
-  std::printf("%s\n", summary->text.c_str());
+  for (const std::string& warning : result->warnings) std::fprintf(stderr, "Warning: %s\n", warning.c_str());
+  for (const std::string& line : result->lines) std::printf("%s\n", line.c_str());
   return static_cast<int>(net::ExitStatus::kClean);
 }
 

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_table.h"
 
 namespace redraft::tools {
 namespace {

@@ -69,6 +69,7 @@ Status ShardLoader::find_shards() {
   redis_link::BlockingClient client(login_.tls.get());
   client.set_timeout(kShardListTimeout_ms);
   if (Status connected = login_.log_in(client, node); !connected) return connected;
+  if (Status expected = login_.expect_cluster_of(client); !expected) return expected;  // shards may have joined
   const Result<resp::Reply> reply = client.call({"CLUSTER", "SHARDS"});
   if (!reply) return reply.error();
   if (reply->elements.empty()) return Error{ErrorCode::kIo, node.text() + " does not list the shards: " + reply->text};

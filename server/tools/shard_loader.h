@@ -36,7 +36,7 @@ class ShardLoader {
   using Answered = std::function<void(const ImportRequest& request, const resp::Reply& reply)>;
   using Replies = std::map<std::string, resp::Reply>;  // by the lowest node id of each shard
 
-  // `nodes` are the main ports of one or more nodes. `login` must outlive this object.
+  // `nodes` are the main ports of one or more nodes.
   ShardLoader(const ToolOptions& login, std::vector<redis_link::ServerAddress> nodes, std::chrono::seconds patience)
       : login_(login), patience_(patience), nodes_(std::move(nodes)) {}
 
@@ -63,7 +63,7 @@ class ShardLoader {
   [[nodiscard]] std::vector<Positions> route(const std::deque<ImportRequest>& requests) const;
   [[nodiscard]] Status send_round(std::deque<ImportRequest>& requests, const Answered& answered);
 
-  const ToolOptions& login_;
+  ToolOptions login_;
   std::chrono::seconds patience_;
   std::vector<redis_link::ServerAddress> nodes_;  // all that were ever listed; they are asked in turn
   std::size_t next_node_ = 0;

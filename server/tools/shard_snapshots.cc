@@ -63,7 +63,8 @@ class SnapshotRound {
   // Connects to every leader, and sets the options of the transfers.
   Status connect(const redis_link::ServerAddress& server, const std::vector<std::string_view>& format) {
     coordinator_.set_timeout(kStepTimeout_ms);
-    const Status connected = login_.log_in(coordinator_, server);
+    Status connected = login_.log_in(coordinator_, server);
+    if (connected) connected = login_.expect_cluster_of(coordinator_);
     const Result<resp::Reply> leaders = connected ? run_step(coordinator_, "list") : connected.error();
     if (!leaders) return leaders.error();
     std::vector<std::string_view> options{"REPLCONF", "capa", "pieces", "capa", "progress"};
@@ -74,6 +75,7 @@ class SnapshotRound {
       const redis_link::ServerAddress address{leader.elements[1].text, std::to_string(leader.elements[2].integer)};
       redis_link::BlockingClient client(login_.tls.get());
       client.set_timeout(kStepTimeout_ms);
+      login_.shard = shard;
       Status ready = login_.log_in(client, address);
       if (ready && streams_.empty()) ready = login_.log_in(coordinator_, address);
       const Result<resp::Reply> configured = ready ? step_result(client.call(options)) : ready.error();
@@ -149,7 +151,7 @@ class SnapshotRound {
     return Done{};
   }
 
-  const ToolOptions& login_;
+  ToolOptions login_;
   redis_link::BlockingClient coordinator_;
   std::vector<ShardStream> streams_;
   store::SlotSet served_;

@@ -9,6 +9,7 @@
 #include "base/result.h"
 #include "server/net/tls/context.h"
 #include "server/redis_link/blocking_client.h"
+#include "server/tools/cluster_identity.h"
 
 namespace redraft::tools {
 
@@ -19,6 +20,11 @@ struct ToolOptions {
   std::string user;
   std::string password;
   std::shared_ptr<const net::tls::Context> tls;  // null without TLS
+  // If set, `log_in` accepts only a node that this cluster has in this shard.
+  std::shared_ptr<const ClusterIdentity> cluster;
+  std::uint64_t shard = ClusterIdentity::kAnyShard;
+  // Keeps the connection at the node even with `redirect-mode proxy`, where it would wait for a leader.
+  bool stays_at_node = false;
 
   // `values` and `flags` map the tool's own options, with and without a value, to their destinations. `parse` returns
   // kInvalid for any other option.
@@ -28,6 +34,8 @@ struct ToolOptions {
                                                  Flags flags = {});
   // Connects and logs in. Returns kInvalid if the server refuses.
   [[nodiscard]] Status log_in(redis_link::BlockingClient& client, const redis_link::ServerAddress& address) const;
+  // Makes `log_in` accept only the nodes of the cluster to which `client` is connected, unless that node does not tell.
+  [[nodiscard]] Status expect_cluster_of(redis_link::BlockingClient& client);
 };
 
 // Returns the number of shards in the server's cluster. A server that does not tell counts as one.

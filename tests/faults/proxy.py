@@ -83,12 +83,12 @@ class Proxy:
 
 
 class CuttableCluster(Cluster):
-    """A cluster whose nodes can be isolated: `isolate(node)`, `heal()`."""
+    """A cluster whose nodes can be isolated: `isolate(node)`, `cut(node, other)`, `heal()`."""
 
     def __init__(self, size=3, options=()):
         super().__init__(size, options, short_timeout=True)
         fronts = free_ports(size)
-        self.isolated = None
+        self.isolated, self.separated = None, ()
         self.proxies = []
         for i, node in enumerate(self.nodes):
             peer_port = node.port + PEER_PORT_OFFSET
@@ -103,6 +103,8 @@ class CuttableCluster(Cluster):
 
     def blocker(self, target):
         def blocked(pid):
+            if target in self.separated and any(node.pid == pid for node in self.separated):
+                return True
             lonely = self.isolated
             return lonely is not None and (lonely is target or (lonely.alive and lonely.pid == pid))
         return blocked
@@ -110,8 +112,11 @@ class CuttableCluster(Cluster):
     def isolate(self, node):
         self.isolated = node
 
+    def cut(self, node, other):
+        self.separated = (node, other)
+
     def heal(self):
-        self.isolated = None
+        self.isolated, self.separated = None, ()
 
     def __exit__(self, *error):
         super().__exit__(*error)

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/check.h"
-#include "server/replica/settings.h"
-#include "server/replica/settings_file.h"
+#include "server/replica/settings/settings.h"
+#include "server/replica/settings/settings_file.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using redraft::replica::Settings;

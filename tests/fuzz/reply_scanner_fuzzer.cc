@@ -9,14 +9,14 @@
 
 #include "base/check.h"
 #include "resp/reply_reader.h"
-#include "server/proxy/reply_scanner.h"
+#include "resp/reply_scanner.h"
 
 namespace redraft {
 namespace {
 
 // The offsets at which replies end when `stream` arrives in pieces of `piece_size` bytes.
 std::vector<std::size_t> scan_ends(std::string_view stream, std::size_t piece_size) {
-  proxy::ReplyScanner scanner;
+  resp::ReplyScanner scanner;
   std::vector<std::size_t> ends;
   std::size_t offset = 0;
   while (offset < stream.size()) {

@@ -19,6 +19,7 @@ set_target_properties(fake_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BIN
 target_link_libraries(fake_clock PRIVATE warnings)
 add_dependencies(redraft-generate fake_clock)
 
-redraft_test(generator_test generator_test.cc recording_test.cc regression_test.cc LINK generator ZLIB::ZLIB)
+redraft_test(generator_test generator_test.cc journal_test.cc recording_test.cc regression_test.cc
+             LINK generator ZLIB::ZLIB)
 target_compile_definitions(generator_test PRIVATE REDRAFT_RECORDINGS="${CMAKE_CURRENT_SOURCE_DIR}/recordings")
 redraft_fuzzer(state_machine_fuzzer ../fuzz/state_machine_fuzzer.cc LINK generator)

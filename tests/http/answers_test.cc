@@ -138,6 +138,7 @@ TEST(Health, ProbeMetricsAndPageAgreeOnEveryState) {
       {"raft_shard_state:joining", "shard", "has not joined the other shards"},
       {"raft_shard_state:left", "shard", "has left its cluster"},
       {"raft_stopping:1", "running", "shutting down"},
+      {"raft_drained:1\r\nnode1:drained=1", "drained", "is drained"},
       {"raft_halted:1", "apply", "is halted"},
       {"raft_writes_refused:disk-full", "writes", "disk is full"},
       {"raft_writes_refused:no-commits", "writes", "no quorum"},
@@ -225,6 +226,27 @@ TEST(Events, AnOutageLeavesATrace) {
   EXPECT_EQ(log.down_since_s("3"), 0U);
   EXPECT_EQ(log.quorum_losses(), 1U);
   EXPECT_EQ(log.member_changes(), 1U);
+}
+
+TEST(Events, ShardsJoinMoveSlotsAndLeave) {
+  EventLog log;
+  for (const std::string shards :
+       {"", "shard1:slots=16384\r\nshard2:slots=0", "shard1:slots=16000,moves=2:7808\r\nshard2:slots=384",
+        "shard1:slots=9000,moves=2:808\r\nshard2:slots=7384",
+        "shard1:slots=9000,last_move_failed=1\r\nshard2:slots=7384", "shard1:slots=16384"}) {
+    log.observe(
+        Info(three_nodes("server_time_usec:1000000000\r\nraft_commit_index:9\r\nraft_applied_index:9\r\n"
+                         "shard_id:1\r\nshard_home:1\r\n" +
+                         shards + "\r\n")));
+  }
+  std::vector<std::string> texts;
+  for (const EventLog::Event& event : log.events()) texts.push_back(event.text);
+  std::erase_if(texts, [](const std::string& text) { return text.find("hard") == std::string::npos; });
+  EXPECT_THAT(texts,
+              ::testing::ElementsAre("Shard 2 joined the cluster.", ::testing::StartsWith("Shard 1 began moving 7"),
+                                     "A move of slots from shard 1 failed.",
+                                     "Slots have moved: shard 1 has 9000, shard 2 has 7384.", "Shard 2 was removed.",
+                                     "Slots have moved: shard 1 has 16384."));
 }
 
 TEST(History, KeepsAnHourAndItsWorstLatency) {

@@ -271,6 +271,64 @@ const Rule kElections[] = {
        bench.tick(1);
        EXPECT_EQ(bench.said<TimeoutNow>(), nullptr);
      }},
+    {"DrainedIsNoTarget", "3.10: no transfer goes to a drained voter, whatever its reason",
+     [] {
+       Bench bench;
+       bench.lead();
+       bench.persist();
+       AppendEntriesReply reply;
+       reply.term = bench.raft->term();
+       reply.match_index = bench.raft->last_index();
+       reply.has_room = true;
+       for (const std::uint64_t follower : {2u, 3u}) bench.receive(follower, reply);
+       bench.step(Drained{NodeId{2}, true});
+       bench.step(TransferLeadership{NodeId{2}});
+       EXPECT_EQ(bench.raft->transfer_target(), NodeId{});
+       bench.step(DiskRoom{.full = true});
+       bench.tick(1);
+       EXPECT_EQ(bench.raft->transfer_target(), NodeId{3});
+     }},
+    {"DrainedLeaderHandsOver", "3.10: a drained leader leads only until a voter that is not drained has caught up",
+     [] {
+       Bench bench;
+       bench.lead();
+       bench.persist();
+       AppendEntriesReply reply;
+       reply.term = bench.raft->term();
+       reply.match_index = bench.raft->last_index();
+       reply.has_room = true;
+       bench.receive(2, reply);
+       for (const std::uint64_t node : {1u, 2u}) bench.step(Drained{NodeId{node}, true});
+       bench.tick(1);
+       EXPECT_EQ(bench.raft->transfer_target(), NodeId{});
+       bench.receive(3, reply);
+       bench.tick(1);
+       EXPECT_NE(bench.said<TimeoutNow>(3), nullptr);
+     }},
+    {"DrainedStandsLast", "5.2: a drained voter campaigns only if no other one has won",
+     [] {
+       Bench bench;
+       bench.receive(2, append(1, 1, 1));
+       bench.step(Drained{NodeId{1}, true});
+       bench.receive(2, TimeoutNow{Term{1}});
+       bench.step(LinkRefused{NodeId{2}});
+       bench.tick(3 * bench.config.election_timeout_ticks - 1);
+       EXPECT_EQ(bench.raft->role(), Role::kFollower);
+       bench.tick(bench.config.election_timeout_ticks);
+       EXPECT_EQ(bench.raft->role(), Role::kPreCandidate);
+     }},
+    {"DrainedRelievesAnOldLeader", "3.10: a leader that keeps choosing a drained voter does not know better",
+     [] {
+       Bench bench;
+       bench.step(Drained{NodeId{1}, true});
+       for (int offer = 0; offer < 3; ++offer) {
+         EXPECT_EQ(bench.raft->role(), Role::kFollower);
+         bench.tick(bench.config.election_timeout_ticks);
+         bench.receive(2, append(1, 1, 1));
+         bench.receive(2, TimeoutNow{Term{1}});
+       }
+       EXPECT_EQ(bench.raft->role(), Role::kCandidate);
+     }},
     {"DiskFullStandsLast", "Storage-faults row 7: who has no room leads only where nobody else stands",
      [] {
        Bench bench;

@@ -79,7 +79,6 @@ class FakeNode final : public Actions {
   void add_usage(NodeView& view) override {
     for (const auto& session : sessions) view.clients.add(*session);
   }
-  std::uint64_t term() const override { return node.term; }
   Settings& settings() override { return settings_value; }
   Statistics& statistics() override { return statistics_value; }
   CommandLog& command_log(CommandLog::Kind kind) override { return command_logs[static_cast<std::size_t>(kind)]; }
@@ -167,6 +166,7 @@ class FakeNode final : public Actions {
     done += "transfer " + std::to_string(to) + ";";
     return Done{};
   }
+  Status drain(std::uint64_t, bool) override { return Done{}; }
   Status shutdown(Session&, const ShutdownOptions& options) override {
     done += std::string("shutdown") + (options.now ? " now" : "") + (options.force ? " force" : "") + ";";
     return Done{};

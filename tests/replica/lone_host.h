@@ -14,7 +14,7 @@
 #include "server/replica/local/node_view.h"
 #include "server/replica/replica.h"
 #include "server/replica/session.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "tests/base/fault_file_system.h"
 
 namespace redraft::replica {

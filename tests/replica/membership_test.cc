@@ -9,7 +9,7 @@
 #include "server/replica/peers/member_rules.h"
 #include "server/replica/peers/peer_status.h"
 #include "server/replica/peers/peers.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 namespace {

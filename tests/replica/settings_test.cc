@@ -1,4 +1,4 @@
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 #include <gtest/gtest.h>
 
@@ -8,8 +8,8 @@
 #include <fstream>
 #include <utility>
 
-#include "server/replica/settings_file.h"
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_file.h"
+#include "server/replica/settings/settings_table.h"
 
 namespace redraft::replica {
 namespace {

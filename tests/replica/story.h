@@ -29,8 +29,9 @@ inline Plan plan_of(std::uint64_t nodes) {
 // A client that says exactly what the test wants and shows exactly what came.
 class Talker final : public ClientEnd {
  public:
-  Talker(World& world, std::uint64_t node) : world_(world), node_(world.node(node)) {
-    number_ = node_.client_connects(*this, 1);
+  enum class Kind : std::uint8_t { kClient, kProxy };
+  Talker(World& world, std::uint64_t node, Kind kind = Kind::kClient) : world_(world), node_(world.node(node)) {
+    number_ = kind == Kind::kProxy ? node_.proxy_connects(*this, 1) : node_.client_connects(*this, 1);
   }
   void say(const std::string& bytes) { node_.client_sends(number_, bytes); }
   void say(const std::vector<Command>& commands) {

@@ -5,6 +5,8 @@
 
 namespace redraft::sim {
 
+constexpr std::size_t kReplyDepthMax = 256;  // JSON.RESP nests as deeply as its document
+
 std::string to_text(const Command& command) {
   std::string text;
   for (const std::string& argument : command) {
@@ -75,12 +77,13 @@ void Client::connect() {
   connecting_ = true;
   const std::uint64_t token = ++token_;
   Node& node = *nodes_[target_];
-  schedule_.after(random_.between(node.client_delay_low_us, node.client_delay_high_us), [this, token, &node] {
+  ClientPort& to = port();
+  schedule_.after(random_.between(node.client_delay_low_us, node.client_delay_high_us), [this, token, &node, &to] {
     if (token != token_) return;
-    const std::uint64_t number = node.client_connects(*this, token);
-    schedule_.after(random_.between(node.client_delay_low_us, node.client_delay_high_us), [this, token, number, &node] {
+    const std::uint64_t number = to.client_connects(*this, token);
+    schedule_.after(random_.between(node.client_delay_low_us, node.client_delay_high_us), [this, token, number, &to] {
       if (token != token_) {
-        if (number != 0) node.client_closes(number);
+        if (number != 0) to.client_closes(number);
         return;
       }
       connecting_ = false;
@@ -135,8 +138,8 @@ void Client::to_node(std::string bytes) {
     schedule_.at(last_arrival_us_, [this, token = token_, bytes] { proxy_->client_sends(token, bytes); });
     return;
   }
-  schedule_.at(last_arrival_us_, [&node, number = number_, bytes = std::move(bytes)]() mutable {
-    node.client_sends(number, std::move(bytes));
+  schedule_.at(last_arrival_us_, [&to = port(), number = number_, bytes = std::move(bytes)]() mutable {
+    to.client_sends(number, std::move(bytes));
   });
 }
 
@@ -149,7 +152,8 @@ void Client::on_bytes(std::uint64_t token, std::string_view bytes) {
 void Client::take_replies() {
   std::size_t begin = 0;
   while (busy() && sent_ && answered_ < commands_.size()) {
-    const resp::ReplyRead read = resp::read_reply(std::string_view(input_).substr(begin));
+    const resp::ReplyRead read =
+        resp::read_reply(std::string_view(input_).substr(begin), {.depth_max = kReplyDepthMax});
     ensure(read.outcome != resp::ReplyRead::Outcome::kError, "a node answers in RESP");
     if (read.outcome == resp::ReplyRead::Outcome::kIncomplete) break;
     begin += read.consumed;
@@ -172,7 +176,7 @@ Fate fate_of(const resp::Reply& reply) {
   if (text.starts_with("INDOUBT")) return Fate::kUnknown;
   for (const std::string_view word :
        {"MOVED ", "CLUSTERDOWN ", "LOADING ", "MASTERDOWN ", "READONLY ", "EXECABORT ", "TRYAGAIN ", "MISCONF ",
-        "ERR EXEC without MULTI", "ERR The command did not run ", "POISON "}) {
+        "ERR EXEC without MULTI", "ERR The command did not run ", "ERR The command had no effect", "POISON "}) {
     if (text.starts_with(word)) return Fate::kRefused;
   }
   return Fate::kDone;
@@ -187,7 +191,7 @@ void Client::answered() {
   if (elsewhere != answers_.end()) {
     const std::string text = elsewhere->reply.text;
     const bool moved = text.starts_with("MOVED ");
-    ensure(!moved || !proxy_, "a proxy port redirects nobody");
+    ensure(!moved || (!proxy_ && proxy_port_ == nullptr), "a proxy port redirects nobody");
     const std::optional<std::size_t> known = moved ? node_at(text, nodes_.size()) : std::nullopt;
     end_connection();
     target_ = known ? *known : random_.below(nodes_.size());
@@ -246,7 +250,7 @@ void Client::end_connection() {
   } else if (connected_) {
     Node& node = *nodes_[target_];
     const std::uint64_t at = std::max(last_arrival_us_, schedule_.now_us() + node.client_delay_low_us);
-    schedule_.at(at, [&node, number = number_] { node.client_closes(number); });
+    schedule_.at(at, [&to = port(), number = number_] { to.client_closes(number); });
   }
   ++token_;
   connected_ = connecting_ = false;

@@ -52,6 +52,8 @@ class Client final : public ClientEnd {
   void aim_at(std::uint64_t node);
   // Before its first request: it speaks to a proxy port.
   void use_proxy() { proxy_.emplace(*this, id_, random_.next(), schedule_, ledger_, nodes_); }
+  // Before its first request: it connects to this proxy port of a sharded cluster instead of to a main port.
+  void use_proxy_port(ClientPort& port) { proxy_port_ = &port; }
   // READONLY on every new connection: followers serve its reads at the leader's read index.
   bool follower_reads = false;
   // Workloads ask it for no writes; where nobody answers it gives up soon and asks the same node again.
@@ -65,6 +67,7 @@ class Client final : public ClientEnd {
   void on_closed(std::uint64_t token) override;
 
  private:
+  [[nodiscard]] ClientPort& port() const { return proxy_port_ != nullptr ? *proxy_port_ : *nodes_[target_]; }
   void connect();
   void transmit();
   void send(const Command& command, std::string& bytes);
@@ -84,6 +87,7 @@ class Client final : public ClientEnd {
 
   // The connection.
   std::optional<Proxy> proxy_;
+  ClientPort* proxy_port_ = nullptr;
   std::size_t target_;
   std::uint64_t token_ = 0;
   bool connecting_ = false;

@@ -11,13 +11,14 @@
 
 #include "tests/sim/planted_table.h"
 #include "tests/sim/runner.h"
+#include "tests/sim/shards/scenarios.h"
 
 namespace redraft::sim {
 namespace {
 
 constexpr std::string_view kUsage =
-    "redraft-sim [--seeds N] [--first S] [--jobs J] [--aim AIM | --shards N [--searches]] [--bug NAME]\n"
-    "            [--trace] [--twice]\n"
+    "redraft-sim [--seeds N] [--first S] [--jobs J] [--aim AIM | --shards N [--searches | --scenario NAME]]\n"
+    "            [--bug NAME] [--trace] [--twice]\n"
     "redraft-sim --table [--bug NAME] [--seeds N]\n"
     "  --seeds N   how many seeds (200)\n"
     "  --first S   the first one (1)\n"
@@ -27,6 +28,7 @@ constexpr std::string_view kUsage =
     "  --crashes   the same as --aim crashes\n"
     "  --shards N  simulate sharded clusters of N shards; with a range such as 1-5, each seed draws a number\n"
     "  --searches  with --shards: further clients search documents, and create and drop indexes\n"
+    "  --scenario NAME  with --shards: run only this scenario (docs/internals/testing.md), or with `mixed` none\n"
     "  --bug NAME  plant a bug (docs/internals/testing.md has the names); the run succeeds when it is found\n"
     "  --twice     run each seed twice and compare the traces\n"
     "  --trace     print everything that happens, with one seed\n"
@@ -70,6 +72,9 @@ bool take(Wish& wish, std::string_view name, const std::string& value) {
     options.aim = *aim_by_name(value);
   } else if (name == "--shards" && parse_shard_count(value)) {
     options.shards = *parse_shard_count(value);
+  } else if (name == "--scenario" &&
+             (value == shards::ShardPlan::kMixedRun || shards::find_scenario(value) != nullptr)) {
+    options.scenario = value;
   } else if (name == "--crashes") {
     options.aim = Aim::kCrashes;
   } else if (name == "--searches") {
@@ -103,6 +108,7 @@ int run(const std::vector<std::string>& arguments) {
   if (wish.options.shards.high != 0 && (wish.options.aim != Aim::kAll || wish.options.bug != Bug::kNone))
     return usage();
   if (wish.options.searches && wish.options.shards.high == 0) return usage();
+  if (!wish.options.scenario.empty() && (wish.options.shards.high == 0 || wish.options.searches)) return usage();
   if (wish.table) return print_planted_table(wish.options) ? 0 : 1;
   const RunSummary summary = run_seeds(wish.options);
   std::fputs(summary.describe().c_str(), stdout);

@@ -46,6 +46,16 @@ class ClientEnd {
   virtual void on_closed(std::uint64_t token) = 0;  // reset or closed by the node
 };
 
+// The server's side of the clients' sockets. Calls come at the time at which they arrive.
+class ClientPort {
+ public:
+  virtual ~ClientPort() = default;
+  // Returns the port's number for the connection, or 0 if it is refused.
+  virtual std::uint64_t client_connects(ClientEnd& end, std::uint64_t token) = 0;
+  virtual void client_sends(std::uint64_t number, std::string bytes) = 0;
+  virtual void client_closes(std::uint64_t number) = 0;
+};
+
 struct Limits {
   std::uint64_t disk_low_us = 100;
   std::uint64_t disk_high_us = 400;
@@ -56,7 +66,7 @@ struct Limits {
 // Host of virtual time. The process lives from `start` to `kill`, `cut_power` or its own end; the disk and the settings
 // stay. Driven by the schedule, as the libuv server drives it: turns in which peers, disk, time and clients are served
 // in that order.
-class Node final : public replica::Host, public Endpoint {
+class Node final : public replica::Host, public Endpoint, public ClientPort {
  public:
   // What the world wants to know. All are called between calls of the replica.
   class Watcher {
@@ -74,7 +84,7 @@ class Node final : public replica::Host, public Endpoint {
     // read and ran.
     virtual void client_known(Node& node, std::uint64_t number, std::uint64_t log_connection) = 0;
     virtual void read_ran(Node& node, std::uint64_t number, std::uint64_t request, const replica::ReadPlace& place) = 0;
-    virtual void lost_process(Node& node) = 0;  // about to go, by whatever: the last look at it
+    virtual void lost_process(Node& node) = 0;    // about to go, by whatever: the last look at it
     virtual bool dies_of_poison(Node& node) = 0;  // called in the middle of DEBUG POISON
   };
 
@@ -119,10 +129,12 @@ class Node final : public replica::Host, public Endpoint {
   // What the process reads now: it counts suspended time.
   [[nodiscard]] std::uint64_t monotonic_us() const override { return read_clocks().monotonic_us; }
 
-  // Clients. Calls come from the client's side of the network, at the time they arrive; the number is 0 when refused.
-  std::uint64_t client_connects(ClientEnd& end, std::uint64_t token);
-  void client_sends(std::uint64_t number, std::string bytes);
-  void client_closes(std::uint64_t number);
+  // ClientPort
+  std::uint64_t client_connects(ClientEnd& end, std::uint64_t token) override;
+  void client_sends(std::uint64_t number, std::string bytes) override;
+  void client_closes(std::uint64_t number) override;
+  // Like `client_connects`, but at the internal socket for this node's own proxy port.
+  std::uint64_t proxy_connects(ClientEnd& end, std::uint64_t token);
   // For tests of one node: runs in the next turn, between peers and clients.
   void at_turn(std::function<void()> action);
   [[nodiscard]] replica::Session* session_of(std::uint64_t number);
@@ -183,6 +195,7 @@ class Node final : public replica::Host, public Endpoint {
     bool reading = true;
     bool closing = false;
     bool half_closed = false;
+    bool from_own_proxy = false;
     std::uint64_t last_arrival_us = 0;  // at the client
     // With io-threads.
     std::string mailed;  // read by its thread, not yet given to the replica

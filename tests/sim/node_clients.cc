@@ -24,6 +24,12 @@ std::uint64_t Node::client_connects(ClientEnd& end, std::uint64_t token) {
   return number;
 }
 
+std::uint64_t Node::proxy_connects(ClientEnd& end, std::uint64_t token) {
+  const std::uint64_t number = client_connects(end, token);
+  if (number != 0) connections_.at(number).from_own_proxy = true;
+  return number;
+}
+
 void Node::client_sends(std::uint64_t number, std::string bytes) {
   const auto found = connections_.find(number);
   if (found == connections_.end()) return;
@@ -56,6 +62,7 @@ void Node::serve_clients() {
     if (connection.session == nullptr) {
       replica::ClientAddress address;
       address.peer = "10.0.0.1:" + std::to_string(10'000 + number);
+      if (connection.from_own_proxy) address.peer = replica::kProxySocketAddress;
       address.local = "10.0.1." + std::to_string(id_) + ":7000";
       address.fd = static_cast<int>(number);
       address.loopback = true;

@@ -4,6 +4,8 @@
 #include <array>
 #include <cstdio>
 
+#include "tests/sim/shards/scenarios.h"
+
 namespace redraft::sim {
 namespace {
 
@@ -36,12 +38,20 @@ Aim aim_at(planted::Bug bug) {
   }
 }
 
+std::string_view scenario_for(planted::Bug bug) {
+  for (const shards::Scenario& scenario : shards::scenarios()) {
+    if (std::ranges::find(scenario.finds, bug) != scenario.finds.end()) return scenario.name;
+  }
+  return shards::ShardPlan::kMixedRun;
+}
+
 bool print_row(const RunOptions& options, std::string_view name) {
   RunOptions search = options;
   search.progress = false;
   search.stop_at_failure = true;
   const RunSummary summary = run_seeds(search);
-  const std::string aim(options.shards.high != 0 ? "shards" : kAimNames[static_cast<std::size_t>(options.aim)]);
+  const std::string aim(options.shards.high != 0 ? std::string_view(options.scenario)
+                                                 : kAimNames[static_cast<std::size_t>(options.aim)]);
   const std::string row = "| " + std::string(name) + " | " + aim + " | ";
   if (summary.failures.empty()) {
     std::printf("%snot in %llu | |\n", row.c_str(), static_cast<unsigned long long>(summary.seeds));
@@ -77,6 +87,7 @@ bool print_planted_table(const RunOptions& options) {
     if ((only_shards && !needs_shards) || (one && options.planted != named.bug)) continue;
     RunOptions search = options;
     if (needs_shards && !only_shards) search.shards = {1, shards::ShardPlan::kSmallMax};
+    if (needs_shards && options.scenario.empty() && !options.searches) search.scenario = scenario_for(named.bug);
     search.aim = aim_at(named.bug);
     search.planted = named.bug;
     all = print_row(search, named.name) && all;

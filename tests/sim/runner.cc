@@ -61,7 +61,8 @@ Outcome run_seed(const RunOptions& options, std::uint64_t seed) {
     return simulate(plan);
   };
   if (options.shards.high != 0) {
-    shards::ShardPlan plan = shards::ShardPlan::draw(seed, options.shards);
+    shards::ShardPlan plan = shards::ShardPlan::draw(
+        seed, options.shards, options.searches ? shards::ShardPlan::kMixedRun : options.scenario);
     plan.searches = options.searches;
     return run(plan);
   }
@@ -243,6 +244,7 @@ std::string command_for(const RunOptions& options, std::uint64_t seed) {
   if (options.shards.high != 0) command += " --shards " + std::to_string(options.shards.low);
   if (options.shards.high != options.shards.low) command += "-" + std::to_string(options.shards.high);
   if (options.searches) command += " --searches";
+  if (!options.scenario.empty()) command += " --scenario " + options.scenario;
   if (options.bug != Bug::kNone) command += " --bug " + std::string(name_of(options.bug));
   if (planted) command += " --bug " + std::string(planted::name_of(options.planted));
   return command;

@@ -16,6 +16,7 @@ struct RunOptions {
   Aim aim = Aim::kAll;
   shards::ShardCount shards;  // if it is not 0, the seeds run sharded clusters and `aim` has no effect
   bool searches = false;      // in sharded clusters
+  std::string scenario;       // in sharded clusters; if it is empty, each seed chooses
   bool twice = false;
   bool print_trace = false;
   bool progress = false;

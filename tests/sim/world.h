@@ -42,7 +42,7 @@ inline constexpr std::array<std::string_view, 11> kAimNames{
     "all", "crashes", "elections", "reads", "rot", "members", "audits", "copies", "proxies", "threads", "poison"};
 
 // What happens again and again, by the words of the summary.
-inline constexpr std::array<std::string_view, 37> kFaultNames{
+inline constexpr std::array<std::string_view, 38> kFaultNames{
     "kill",          "power",           "power of many", "pause",        "partition",
     "one way",       "reset",           "slow link",     "disk stall",   "disk error",
     "clock",         "hang up",         "terminate",     "suspend",      "disk full",
@@ -50,7 +50,7 @@ inline constexpr std::array<std::string_view, 37> kFaultNames{
     "wipe",          "figure 8",        "amnesia",       "memory",       "old copy",
     "fallen leader", "aimed power cut", "deaf leader",   "all clocks",   "poison",
     "archive",       "shard partition", "no quorum",     "shard clocks", "before a step",
-    "after a step",  "slow term start"};
+    "after a step",  "slow term start", "lasting cut"};
 enum class FaultKind : std::uint8_t {
   kKill,
   kPower,
@@ -90,6 +90,7 @@ enum class FaultKind : std::uint8_t {
   kBeforeStep,
   kAfterStep,
   kSlowTermStart,
+  kLastingCut,
 };
 using FaultCounts = std::array<std::uint64_t, kFaultNames.size()>;
 

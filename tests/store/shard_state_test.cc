@@ -73,6 +73,29 @@ TEST(LockTable, KeysAndSlotsExcludeEachOther) {
   EXPECT_FALSE(locks.blocks_any());
 }
 
+TEST(LockTable, ALockOnDefinitionsBlocksOnlyItsOwnKeys) {
+  LockTable locks;
+  SlotSet all_slots;
+  all_slots.add({0, kSlotCount - 1});
+  const Lock on_definitions{.kind = Lock::Kind::kDefinitions, .keys = {"reserved"}};
+  locks.add({1, 1, 1}, on_definitions);
+  EXPECT_FALSE(locks.blocks_any());
+  EXPECT_FALSE(locks.blocks_part_of(slot_of("reserved")));
+  EXPECT_FALSE(locks.conflicts_with({.kind = Lock::Kind::kExport, .slots = all_slots}));
+  EXPECT_TRUE(locks.conflicts_with(on_definitions));
+  EXPECT_TRUE(locks.conflicts_with({.kind = Lock::Kind::kExport, .keys = {"reserved"}, .slots = all_slots}));
+  locks.remove({1, 1, 1});
+
+  locks.add({1, 1, 2}, {.kind = Lock::Kind::kDefinitions, .keys = {"a", "reserved"}});
+  EXPECT_TRUE(locks.blocks_any());
+  EXPECT_TRUE(locks.blocks_part_of(slot_of("a")));
+  locks.remove({1, 1, 2});
+  EXPECT_FALSE(locks.blocks_part_of(slot_of("a")));
+
+  locks.add({1, 1, 3}, {.kind = Lock::Kind::kExport, .slots = all_slots});
+  EXPECT_FALSE(locks.conflicts_with(on_definitions));
+}
+
 std::unique_ptr<Store> finish_snapshot(Store& store, Restorer& restorer) {
   for (bool more = true; more;) {
     std::string piece;

@@ -4,6 +4,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/json/call.h"
+#include "server/commands/json/mset_checks.h"
 #include "server/commands/memory_claims.h"
 #include "server/commands/table/json.h"
 #include "server/commands/transient_memory.h"
@@ -69,8 +70,8 @@ class JsonKeyPlan {
   void add(const Assignment& assignment) { assignments_.push_back(assignment); }
 
   // Returns false after an error reply.
-  [[nodiscard]] bool prepare() {
-    if (!call_.find_for_change(key_, document_)) return false;
+  [[nodiscard]] bool prepare(bool for_change = true) {
+    if (!(for_change ? call_.find_for_change(key_, document_) : call_.find(key_, document_))) return false;
     if (assignments_.size() > 1 && call_.context.level >= kFourthLevel) return prepare_draft();
     if (document_ && assignments_.size() > 1 && prepare_independent()) return true;
     edits_.reset();
@@ -222,6 +223,33 @@ void json_mset(Context& context) {
     plan.commit();
   }
   context.reply.ok();
+}
+
+bool check_json_mset_values(Context& context) {
+  JsonCall call(context);
+  for (std::size_t i = 3; i < context.argument_count(); i += 3) {
+    if (!call.value(i)) return false;
+  }
+  return true;
+}
+
+bool check_json_mset_key(Context& context) {
+  JsonCall call(context);
+  JsonKeyPlan plan(call, context.argument(1));
+  for (std::size_t i = 3; i < context.argument_count(); i += 3) {
+    const std::optional<json::Parsed> value = call.value(i);
+    if (!value || (!call.budget.spend(50) && !call.check(json::too_many_steps()))) return false;
+    plan.add({i - 1, *value});
+  }
+  call.budget.spend(20);
+  if (!plan.prepare(false) || !WorkingMemory(context).add(plan.working_memory())) return false;
+  // The assignments will run without a budget, so their growth is checked here.
+  if (context.applying) return claim_memory(context, plan.size_after(), plan.size_before());
+  const MemoryLimit limit = MemoryLimit::of(context.store);
+  const bool evicts = context.store.setting("maxmemory-policy").value_or("").starts_with("allkeys-");
+  const std::uint64_t available = limit.headroom(evicts ? 0 : context.store.used_memory());
+  if (limit.bytes == 0 || plan.size_after() <= plan.size_before() + available) return true;
+  return context.reply.error(kOverBudget), false;
 }
 
 void json_merge(Context& context) {

@@ -112,6 +112,7 @@ inline constexpr Record kAclCommands[] = {
      .arity = -2,
      .flags = kAdmin | kNoScript | kLoading | kStale,
      .handler = replica::local::acl_log,
+     .reach = Reach::kEveryLeader,
      .since = "6.0.0",
      .summary = "Returns or clears this node's log of denied commands and failed authentications.",
      .complexity = "O(N), N: entries shown",

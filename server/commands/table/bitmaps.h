@@ -65,6 +65,7 @@ inline constexpr Record kBitmapCommands[] = {
      .handler = bitop,
      .effect = Effect::kValues,
      .growth = Growth::kOpenEnded,
+     .uses = {KeyUse::kPresence, KeyUse::kWhole},
      .since = "2.6.0",
      .summary = "Combines strings with a bitwise operation and stores the result in a key.",
      .complexity = "O(N), N: bytes of the longest string",

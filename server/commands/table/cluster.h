@@ -8,11 +8,13 @@ namespace redraft::replica::local {
 
 void asking(LocalContext& context);
 void cluster_audit(LocalContext& context);
+void cluster_bootstrap(LocalContext& context);
 void cluster_bumpepoch(LocalContext& context);
 void cluster_cancelslotmigrations(LocalContext& context);
 void cluster_change(LocalContext& context);
 void cluster_count_failure_reports(LocalContext& context);
 void cluster_countkeysinslot(LocalContext& context);
+void cluster_drain(LocalContext& context);
 void cluster_failover(LocalContext& context);
 void cluster_getkeysinslot(LocalContext& context);
 void cluster_getslotmigrations(LocalContext& context);
@@ -27,6 +29,7 @@ void cluster_myshardid(LocalContext& context);
 void cluster_nodes(LocalContext& context);
 void cluster_poison(LocalContext& context);
 void cluster_rebalance(LocalContext& context);
+void cluster_recover(LocalContext& context);
 void cluster_refuse(LocalContext& context);
 void cluster_replicas(LocalContext& context);
 void cluster_saveconfig(LocalContext& context);
@@ -80,6 +83,7 @@ inline constexpr Record kClusterCommands[] = {
      .arity = -3,
      .flags = kAdmin | kStale | kNoAsyncLoading,
      .handler = replica::local::cluster_refuse,
+     .traits = kAssignsSlots,
      .since = "3.0.0",
      .summary = "Assigns unassigned hash slots to this shard.",
      .complexity = "O(N), N: slots",
@@ -90,6 +94,7 @@ inline constexpr Record kClusterCommands[] = {
      .arity = -4,
      .flags = kAdmin | kStale | kNoAsyncLoading,
      .handler = replica::local::cluster_refuse,
+     .traits = kAssignsSlots,
      .since = "7.0.0",
      .summary = "Assigns ranges of unassigned hash slots to this shard.",
      .complexity = "O(N), N: slots",
@@ -104,6 +109,17 @@ inline constexpr Record kClusterCommands[] = {
      .summary = "Starts a background consistency check that compares the data of all nodes.",
      .complexity = "O(1)",
      .differs = "Specific to redraft. Starts a consistency check, which compares the data of all nodes."},
+    {.id = CommandId::kClusterBootstrap,
+     .name = "cluster|bootstrap",
+     .arity = -3,
+     .flags = kAdmin | kStale | kNoScript | kNoAsyncLoading,
+     .handler = replica::local::cluster_bootstrap,
+     .since = "8.2.0",
+     .summary = "Gives a group that waits for its cluster an empty one, or restored data.",
+     .complexity = "O(N), N: bytes of the restored data",
+     .arguments = "step:string argument?*:string",
+     .differs = "Specific to redraft. Used by `redraft-admin bootstrap` and "
+                "[`restore --nodes`](../operate/recovery.md)."},
     {.id = CommandId{154},
      .name = "cluster|bumpepoch",
      .arity = 2,
@@ -174,6 +190,18 @@ inline constexpr Record kClusterCommands[] = {
      .complexity = "O(1)",
      .arguments = "node-id*:string options?:oneof{force:pure-token=FORCE}",
      .differs = "Specific to redraft. Turns voters into learners."},
+    {.id = CommandId{636},
+     .name = "cluster|drain",
+     .arity = -3,
+     .flags = kAdmin | kStale | kNoScript,
+     .handler = replica::local::cluster_drain,
+     .traits = kInServerLog,
+     .since = "7.2.0",
+     .summary = "Keeps a node from being ready and from leading until it restarts.",
+     .complexity = "O(1)",
+     .arguments = "node-id:string options?:oneof{abort:pure-token=ABORT}",
+     .differs = "Specific to redraft. Marks a member as [drained](../operate/deploy.md#drain-a-node-for-maintenance), "
+                "without checking the quorum. `ABORT` removes the mark."},
     {.id = CommandId{159},
      .name = "cluster|failover",
      .arity = -2,
@@ -334,17 +362,28 @@ inline constexpr Record kClusterCommands[] = {
      .complexity = "O(1)",
      .arguments = "node-id*:string options?:oneof{force:pure-token=FORCE}",
      .differs = "Specific to redraft. Turns learners into voters."},
-    {.id = CommandId{570},
+    {.id = CommandId::kClusterRebalance,
      .name = "cluster|rebalance",
      .arity = -2,
      .flags = kAdmin | kStale | kNoScript | kNoAsyncLoading,
      .handler = replica::local::cluster_rebalance,
+     .traits = kAssignsSlots,
      .since = "8.2.0",
      .summary = "Starts the jobs that give each shard its share of the slots.",
      .complexity = "O(N), N: slots and shards",
      .arguments = "share?*+:block=WEIGHT{node-id:string weight:integer}",
      .differs = "Specific to redraft. [Evens out the slots](../operate/shards.md#rebalance) of all shards.",
      .level = kThirdLevel},
+    {.id = CommandId{660},
+     .name = "cluster|recover",
+     .arity = -3,
+     .flags = kAdmin | kStale | kNoScript | kNoAsyncLoading,
+     .handler = replica::local::cluster_recover,
+     .since = "8.2.0",
+     .summary = "Restarts a node whose group has lost its quorum as a new group, or as a new member of one.",
+     .complexity = "O(1)",
+     .arguments = "action:oneof{show:pure-token=SHOW keep-group:string=KEEP discard-group:string=DISCARD}",
+     .differs = "Specific to redraft. `redraft-admin recover` uses it for a running node."},
     {.id = CommandId{171},
      .name = "cluster|replicas",
      .arity = 3,
@@ -427,6 +466,7 @@ inline constexpr Record kClusterCommands[] = {
      .arity = 2,
      .flags = kLoading | kStale,
      .handler = replica::local::cluster_shards,
+     .traits = kDescribesSlots,
      .since = "7.0.0",
      .summary = "Returns the cluster's shards, with their hash slots and nodes.",
      .complexity = "O(N), N: nodes",
@@ -461,6 +501,7 @@ inline constexpr Record kClusterCommands[] = {
      .arity = 2,
      .flags = kLoading | kStale,
      .handler = replica::local::cluster_slots,
+     .traits = kDescribesSlots,
      .since = "3.0.0",
      .summary = "Returns the ranges of hash slots with the nodes that serve them.",
      .complexity = "O(N), N: nodes",

@@ -15,7 +15,7 @@
 #include "server/net/passed_client.h"
 #include "server/net/tls/codec.h"
 #include "server/replica/session.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::net {
 

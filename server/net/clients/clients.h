@@ -18,7 +18,7 @@
 #include "server/net/clients/client_sink.h"
 #include "server/net/clients/io_dispatcher.h"
 #include "server/net/handle.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::net {
 

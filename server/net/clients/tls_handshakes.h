@@ -12,7 +12,7 @@
 #include "server/net/handle.h"
 #include "server/net/tls/certificates.h"
 #include "server/net/tls/codec.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::net {
 

@@ -11,7 +11,7 @@
 #include "server/net/tls/context.h"
 #include "server/net/worker.h"
 #include "server/replica/local/node_view.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::net::tls {
 

@@ -5,7 +5,7 @@
 
 #include "server/net/tls/codec.h"
 #include "server/net/tls/context.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::net::tls {
 

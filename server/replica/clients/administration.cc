@@ -12,7 +12,7 @@
 #include "base/json.h"
 #include "server/commands/letter_case.h"
 #include "server/replica/metrics/command_log.h"
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_table.h"
 
 namespace redraft::replica {
 namespace {

@@ -77,6 +77,13 @@ void ClientLayer::reach_other_shards(OtherShards& shards) {
   other_shards_ = &shards;
   events_.reach_other_shards(shards);
   config_sync_.reach_other_shards(shards);
+  search_dispatch_.reach_other_shards(shards);
+  proxy_limits_.reach_other_shards(shards);
+  commit_protocol_.remote_queries().answer_info_with([this](const commands::Context& query) {
+    Session stand_in(kNoSession, {});
+    stand_in.proxy.sharded = true;
+    local_commands_.run_queued(&stand_in, *query.command, query.arguments, query.reply);
+  });
 }
 
 void ClientLayer::start(std::span<const UserChange> user_changes, bool has_cluster) {
@@ -96,7 +103,7 @@ void ClientLayer::start(std::span<const UserChange> user_changes, bool has_clust
 void ClientLayer::run_reads() {
   searches_.indexes().catch_up();
   blocked_reads_.wake();
-  reads_.serve_passed_rounds();
+  reply_order_.serve_passed_rounds();
   search_dispatch_.release();
 }
 
@@ -111,12 +118,13 @@ void ClientLayer::end_waits() {
   blocked_.time_out();
   pause_.end_if_due();
   proxied_.turn();
+  identity_gate_.turn();
   startup_wait_.release();
   const bool is_sharded = state_.store()->shards().active();
   if (is_sharded && std::exchange(slots_have_left_, false)) blocked_reads_.restart();
-  gate_.release([this](Session& session) { reply_order_.drain(session); });
+  gate_.release(drain_);
   if (is_sharded) cross_shard_.turn();
-  searches_.turn([this](Session& session) { reply_order_.drain(session); });
+  searches_.turn(drain_);
   input_.process_resumed();
   // Clients that have waited for a lock go first, before the next lock on their keys is proposed.
   if (is_sharded) commit_protocol_.turn();
@@ -165,6 +173,7 @@ void ClientLayer::follow(bool led) {
 
 void ClientLayer::lead() {
   proxied_.term_began();
+  identity_gate_.term_began();
   cancel_reads();  // cancels the ReadIndex rounds that this node began as a follower
   // Fragments of an earlier term remain if this node lost and regained leadership within one event loop iteration.
   lost_writes_.cancel_fragments();
@@ -181,12 +190,12 @@ void ClientLayer::leave() {
 
 void ClientLayer::close_all() {
   closer_.begin_shutdown();
-  reads_.cancel();
+  reply_order_.cancel_reads();
   closer_.kill_all();
 }
 
 void ClientLayer::cancel_reads() {
-  reads_.cancel();
+  reply_order_.cancel_reads();
   searches_.scans().rounds_cancelled();
   search_dispatch_.rounds_cancelled();
 }
@@ -225,6 +234,7 @@ void ClientLayer::reset(Session& session) {
 
 // Updates the state that this node derives from the cluster's settings.
 void ClientLayer::settings_changed() {
+  shared_settings_.adopt(*state_.store());
   const std::uint32_t databases = state_.store()->database_count();
   if (databases < std::exchange(databases_, databases)) {
     sessions_.for_each([&](Session& session) {

@@ -21,11 +21,11 @@
 #include "server/replica/clients/config_sync.h"
 #include "server/replica/clients/dispatcher.h"
 #include "server/replica/clients/events.h"
+#include "server/replica/clients/identity_gate.h"
 #include "server/replica/clients/leader_wait.h"
 #include "server/replica/clients/local_commands.h"
 #include "server/replica/clients/proxied_clients.h"
 #include "server/replica/clients/rdb_saver.h"
-#include "server/replica/clients/reads/read_runner.h"
 #include "server/replica/clients/reads/reads.h"
 #include "server/replica/clients/reads/reply_order.h"
 #include "server/replica/clients/ready_queue.h"
@@ -36,6 +36,7 @@
 #include "server/replica/clients/scripts.h"
 #include "server/replica/clients/search/search_dispatch.h"
 #include "server/replica/clients/search/searches.h"
+#include "server/replica/clients/shared_settings.h"
 #include "server/replica/clients/startup_wait.h"
 #include "server/replica/clients/users.h"
 #include "server/replica/clients/writes/applied_replies.h"
@@ -110,7 +111,7 @@ class ClientLayer final : public GroupClients {
   [[nodiscard]] std::uint64_t next_step_us() const;
   [[nodiscard]] bool work_is_left() const {
     return !ready_.empty() || events_.work_is_left() || config_sync_.work_is_left() || gate_.work_is_left() ||
-           searches_.work_is_left();
+           searches_.work_is_left() || identity_gate_.work_is_left();
   }
 
   // ---- Called by node-local commands
@@ -165,6 +166,8 @@ class ClientLayer final : public GroupClients {
     applied_replies_.queued_ran(transaction, command, arguments, reply);
   }
   void run_on_node(const commands::Command& command, Arguments arguments, resp::Writer& reply) override {
+    // CONFIG GET must show a shared setting that the same transaction has changed.
+    if (command.id == commands::CommandId::kConfigGet) shared_settings_.adopt(*state_.store());
     local_commands_.run_queued(sessions_.find(running_.session), command, arguments, reply);
   }
   void denied(std::uint32_t db, const commands::Command& command, Arguments arguments, std::string_view where) override;
@@ -181,6 +184,7 @@ class ClientLayer final : public GroupClients {
     events_.notify(event, name, key, db);
   }
   void count_expired_key() override { events_.count_expired_key(); }
+  [[nodiscard]] bool wants_events() const override { return events_.any_enabled(); }
   [[nodiscard]] bool wants_event_fields() const override { return events_.wants_fields(); }
   void notify_fields(std::string_view name, std::string_view key, std::uint32_t db,
                      const commands::EventFields& fields) override {
@@ -188,6 +192,9 @@ class ClientLayer final : public GroupClients {
   }
   std::uint64_t publish_applied(std::string_view channel, std::string_view message, bool sharded) override {
     return events_.publish_applied(channel, message, sharded);
+  }
+  std::uint64_t count_receivers(std::string_view channel, bool sharded) override {
+    return events_.count_receivers(channel, sharded);
   }
   [[nodiscard]] std::string refusal(std::uint32_t user, std::uint32_t db, const commands::Command& command,
                                     Arguments arguments) const override {
@@ -222,7 +229,7 @@ class ClientLayer final : public GroupClients {
   OtherShards* other_shards_ = nullptr;
 
   // Each component below calls only components that are declared before it. The exceptions are the callbacks that
-  // `users_`, `pushes_` and `tracking_` are given.
+  // `users_`, `pushes_`, `tracking_` and `reads_` are given.
   Sessions sessions_;
   Users users_{settings_, state_.users(), sessions_, state_.breather(),
                [this](Session& session) { closer_.close_deleted(session); }};
@@ -234,6 +241,7 @@ class ClientLayer final : public GroupClients {
   ClientOutput output_;
   const ClientServices services_;
   ConfigSync config_sync_{settings_, host_, group_, services_.peers, users_, self_, now_};
+  SharedSettings shared_settings_{settings_, host_, actions_};
   RdbSaver rdb_saver_{group_, host_, settings_, statistics_, now_};
   RunningCommand running_;
   Closer closer_{services_};
@@ -266,13 +274,13 @@ class ClientLayer final : public GroupClients {
   Migrations migrations_{services_, proposer_};
 
   // Reads and replies
+  const std::function<void(Session&)> drain_ = [this](Session& session) { reply_order_.drain(session); };
   ReadWaits read_waits_{state_.breather()};
   Searches searches_{services_};
-  ReadRunner read_runner_{services_,    running_,    users_,      pushes_,  monitors_,  events_,
-                          proxied_,     read_waits_, migrations_, closer_,  redirects_, watched_keys_,
-                          idempotency_, writes_,     gate_,       searches_};
-  ReplyOrder reply_order_{services_, closer_, ready_, backpressure_, read_runner_};
-  Reads reads_{services_, read_runner_, reply_order_};
+  Reads reads_{services_,    running_,    users_,      pushes_,   monitors_,  events_,
+               proxied_,     read_waits_, migrations_, closer_,   redirects_, watched_keys_,
+               idempotency_, writes_,     gate_,       searches_, drain_};
+  ReplyOrder reply_order_{services_, closer_, ready_, backpressure_, reads_};
   BlockedReads blocked_reads_{services_, read_waits_, redirects_, reply_order_};
   BlockedClients blocked_{services_, proxied_, redirects_, proposer_, reply_order_};
   LostWrites lost_writes_{services_, redirects_, proposer_, reply_order_};
@@ -290,10 +298,13 @@ class ClientLayer final : public GroupClients {
   KeyRouter key_router_{services_, redirects_, watched_keys_, idempotency_, refusals_, gate_, cross_shard_};
   SearchDispatch search_dispatch_{services_, ready_, redirects_, refusals_, forwarded_changes_,
                                   writes_,   reads_, searches_,  users_};
-  Dispatcher dispatcher_{services_,     users_,   config_sync_, proxied_,        closer_,
-                         startup_wait_, pause_,   redirects_,   min_replicas_,   idempotency_,
-                         refusals_,     memory_,  writes_,      reads_,          local_commands_,
-                         transactions_, scripts_, key_router_,  search_dispatch_};
+  ProxyLimits proxy_limits_{services_, ready_, idempotency_, refusals_};
+  IdentityGate identity_gate_{services_, ready_, refusals_, closer_};
+  RequestChecks checks_{services_, users_,     config_sync_, proxied_, closer_,       startup_wait_,
+                        pause_,    redirects_, refusals_,    scripts_, identity_gate_};
+  const Dispatcher::Handlers handlers_{writes_, reads_, local_commands_, transactions_, scripts_, search_dispatch_};
+  Dispatcher dispatcher_{services_, checks_, redirects_,    min_replicas_, idempotency_,
+                         refusals_, memory_, proxy_limits_, key_router_,   handlers_};
   ClientInput input_{services_, closer_, ready_, leader_wait_, backpressure_, memory_, scripts_, dispatcher_};
 
   bool slots_have_left_ = false;  // since the blocked reads were last run

@@ -29,6 +29,24 @@ void ClientOutput::end_reply(Session& session, bool silent, std::size_t begin) {
   report(session);
 }
 
+// In RESP2, a message must not overtake the reply of the transaction that has subscribed to it.
+void ClientOutput::commit_replied(Session& session, std::size_t begin) {
+  const auto withheld = withheld_.find(session.id());
+  if (withheld == withheld_.end() || (session.subscribed() && !session.writer().resp3())) return;
+  withheld->second = session.output_from(begin);
+  session.output().resize(begin);
+}
+
+bool ClientOutput::withholds_reply(SessionId session) const {
+  const auto withheld = withheld_.find(session);
+  return withheld != withheld_.end() && !withheld->second.empty();
+}
+
+std::string ClientOutput::release_reply(SessionId session) {
+  auto withheld = withheld_.extract(session);
+  return withheld ? std::move(withheld.mapped()) : std::string();
+}
+
 void ClientOutput::answer(Session& session, const std::function<void(resp::Writer&)>& write) {
   if (session.pending.empty()) {
     const Reply written(*this, session, session.silent);

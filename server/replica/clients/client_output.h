@@ -3,7 +3,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "server/commands/command.h"
@@ -58,6 +60,14 @@ class ClientOutput {
   // Answers the request that is being dispatched. If the session has pending requests, the reply is queued after them.
   void answer(Session& session, const std::function<void(resp::Writer&)>& write);
 
+  // The reply to a session's cross-shard commit can be withheld until the other shards have run their parts.
+  void withhold_commit_reply(SessionId session) { withheld_[session].clear(); }
+  // Call it when a commit has written its reply from offset `begin` on.
+  void commit_replied(Session& session, std::size_t begin);
+  [[nodiscard]] bool withholds_reply(SessionId session) const;
+  // Ends the withholding, and returns the reply, which is empty if none was withheld.
+  std::string release_reply(SessionId session);
+
   // Counts an accepted command in the statistics of the node and of the session.
   void count(Session& session, const commands::Command& command);
   [[nodiscard]] static bool is_own(const Session& session, const commands::Command& command);
@@ -97,6 +107,7 @@ class ClientOutput {
   const Self& self_;
   const Time& now_;
   InnerRuns inner_runs_{statistics_, timings_};
+  std::map<SessionId, std::string> withheld_;
 };
 
 }  // namespace redraft::replica

@@ -3,7 +3,7 @@
 #include "server/replica/clients/client_output.h"
 #include "server/replica/group/group.h"
 #include "server/replica/host.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/statistics.h"
 #include "server/replica/subscribers/sessions.h"
 

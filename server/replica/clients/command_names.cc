@@ -4,6 +4,7 @@
 #include <array>
 
 #include "server/commands/letter_case.h"
+#include "server/replica/proxy_link.h"
 
 namespace redraft::replica {
 Result<CommandNames> CommandNames::of(std::span<const std::pair<std::string, std::string>> renamed) {
@@ -37,8 +38,11 @@ std::string CommandNames::own_name(const std::string& name) const {
 const commands::Command* CommandNames::find_renamed(Arguments& arguments,
                                                     std::vector<std::string_view>& storage) const {
   const auto found = renamed_.find(commands::lowercase(arguments.front()));
-  if (found == renamed_.end()) return commands::find_command(arguments);
-  if (found->second.empty()) return nullptr;
+  // The proxy port sends its own requests under their real names, and keeps its clients from sending those names.
+  const bool is_of_proxy = arguments.size() > 2 && (commands::equals_ignoring_case(arguments[1], "proxied") ||
+                                                    arguments[2].find(kProxyIdTag) != std::string_view::npos);
+  if (found == renamed_.end() || (is_of_proxy && found->first == "client")) return commands::find_command(arguments);
+  if (found->second.empty() || (is_of_proxy && found->second == "client")) return nullptr;
   storage.assign(arguments.begin(), arguments.end());
   storage.front() = found->second;
   arguments = storage;

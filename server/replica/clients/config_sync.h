@@ -10,7 +10,7 @@
 #include "server/replica/clients/users.h"
 #include "server/replica/group/group.h"
 #include "server/replica/host.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/state/config_plan.h"
 #include "server/replica/state/config_record.h"
 

@@ -1,25 +1,19 @@
 #pragma once
 
-#include <cstdint>
+#include <optional>
 #include <span>
-#include <string>
 #include <string_view>
 
-#include "server/replica/clients/client_pause.h"
 #include "server/replica/clients/client_services.h"
-#include "server/replica/clients/closer.h"
-#include "server/replica/clients/command_names.h"
-#include "server/replica/clients/config_sync.h"
 #include "server/replica/clients/cross_shard/key_router.h"
+#include "server/replica/clients/cross_shard/proxy_limits.h"
 #include "server/replica/clients/local_commands.h"
-#include "server/replica/clients/proxied_clients.h"
 #include "server/replica/clients/reads/reads.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/refusals.h"
+#include "server/replica/clients/request_checks.h"
 #include "server/replica/clients/scripts.h"
 #include "server/replica/clients/search/search_dispatch.h"
-#include "server/replica/clients/startup_wait.h"
-#include "server/replica/clients/users.h"
 #include "server/replica/clients/writes/idempotency.h"
 #include "server/replica/clients/writes/memory_admission.h"
 #include "server/replica/clients/writes/min_replicas.h"
@@ -28,28 +22,37 @@
 
 namespace redraft::replica {
 
-// Looks up the command of a parsed request, checks whether it may run now, and passes it to the class that handles its
-// kind (architecture, "The life of a SET").
+// Passes a parsed request through the stages that are listed in `route`, and then to the class that handles its kind
+// (architecture, "The life of a SET").
 class Dispatcher {
  public:
   using Arguments = std::span<const std::string_view>;
+  struct Handlers {
+    Writes& writes;
+    Reads& reads;
+    LocalCommands& local;
+    Transactions& transactions;
+    Scripts& scripts;
+    SearchDispatch& searches;
+  };
 
-  Dispatcher(const ClientServices& services, Users& users, ConfigSync& config_sync, ProxiedClients& proxied,
-             Closer& closer, StartupWait& startup_wait, ClientPause& pause, Redirects& redirects,
-             MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory,
-             Writes& writes, Reads& reads, LocalCommands& local_commands, Transactions& transactions, Scripts& scripts,
-             KeyRouter& key_router, SearchDispatch& search_dispatch);
+  Dispatcher(const ClientServices& services, RequestChecks& checks, Redirects& redirects, MinReplicas& min_replicas,
+             Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory, ProxyLimits& proxy_limits,
+             KeyRouter& key_router, const Handlers& handlers);
 
   // Returns true if the request is consumed: answered, queued or pending. Returns false if the session is held; the
   // request is then parsed and dispatched again when the hold is released.
   [[nodiscard]] bool dispatch(Session& session, Arguments arguments);
 
  private:
+  // Empty if a stage lets the request continue, and otherwise the result of `dispatch`.
+  using Outcome = std::optional<bool>;
+
   bool route(Session& session, Arguments arguments);
-  [[nodiscard]] std::string check(Session& session, const commands::Command* command, Arguments arguments);
-  [[nodiscard]] bool debug_allowed(const Session& session) const;
-  void drop_http(Session& session);
-  bool dispatch_while_loading(Session& session, const commands::Command& command, Arguments arguments);
+  Outcome check_limits(Session& session, const commands::Command& command, Arguments arguments);
+  Outcome check_id(Session& session, const commands::Command& command, Arguments arguments);
+  Outcome route_by_keys(Session& session, const commands::Command& command, Arguments arguments);
+  bool pass_to_handler(Session& session, const commands::Command& command, Arguments arguments);
   bool dispatch_client_once(Session& session, const commands::Command& command, Arguments arguments);
   bool dispatch_data(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] bool changes_count(const Session& session, const commands::Command& command, Arguments arguments) const;
@@ -61,27 +64,15 @@ class Dispatcher {
   StateMachine& state_;
   const Time& now_;
   ClientOutput& output_;
-  Users& users_;
-  ConfigSync& config_sync_;
-  ProxiedClients& proxied_;
-  Closer& closer_;
-  StartupWait& startup_wait_;
-  ClientPause& pause_;
+  RequestChecks& checks_;
   Redirects& redirects_;
   MinReplicas& min_replicas_;
   Idempotency& idempotency_;
   Refusals& refusals_;
   MemoryAdmission& memory_;
-  Writes& writes_;
-  Reads& reads_;
-  LocalCommands& local_commands_;
-  Transactions& transactions_;
-  Scripts& scripts_;
+  ProxyLimits& proxy_limits_;
   KeyRouter& key_router_;
-  SearchDispatch& search_dispatch_;
-
-  CommandNames command_names_ = CommandNames::of(settings_.values().renamed_commands).value();
-  std::uint64_t http_logged_us_ = 0;
+  const Handlers handlers_;
 };
 
 }  // namespace redraft::replica

@@ -48,15 +48,28 @@ std::uint64_t Events::publish(std::string_view channel, std::string_view message
       static_cast<void>(peers_.send_relay(member.id.value, header, bytes));
     }
   });
-  if (!sharded) other_shards_->publish(channel, message, false);
+  other_shards_->publish(channel, message, sharded, false);
   return pubsub_.publish(channel, message, sharded);
 }
 
 std::uint64_t Events::publish_applied(std::string_view channel, std::string_view message, bool sharded) {
   if (group_.state().replaying()) return 0;
   recent_channels_.published(channel, now_.monotonic_us);
-  if (!sharded) other_shards_->publish(channel, message, true);
-  return pubsub_.publish(channel, message, sharded);
+  other_shards_->publish(channel, message, sharded, true);
+  const std::uint64_t receivers = pubsub_.publish(channel, message, sharded);
+  return receivers + receivers_at_home(channel, sharded);
+}
+
+std::uint64_t Events::count_receivers(std::string_view channel, bool sharded) {
+  return group_.state().replaying() ? 0 : pubsub_.receivers(channel, sharded) + receivers_at_home(channel, sharded);
+}
+
+std::uint64_t Events::receivers_at_home(std::string_view channel, bool sharded) const {
+  const Session* const publisher = running_.session == kNoSession ? nullptr : sessions_.find(running_.session);
+  if (publisher == nullptr || publisher->proxy.link == nullptr) return 0;
+  const auto& at_home = publisher->proxy.link->home_receivers;
+  const auto found = at_home.find({sharded, std::string(channel)});
+  return found == at_home.end() ? 0 : found->second;
 }
 
 void Events::relay_ready(std::uint64_t node) {

@@ -14,7 +14,7 @@
 #include "server/replica/clients/relay.h"
 #include "server/replica/clients/running_command.h"
 #include "server/replica/session.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/statistics.h"
 #include "server/replica/subscribers/pubsub.h"
 #include "server/replica/subscribers/recent_channels.h"
@@ -42,6 +42,8 @@ class Events final : public store::Observer {
   // Publishes a message from an applied log entry. Every node applies the entry, so each delivers the message only to
   // its own subscribers.
   std::uint64_t publish_applied(std::string_view channel, std::string_view message, bool sharded);
+  // Returns what `publish_applied` would return, without sending anything.
+  [[nodiscard]] std::uint64_t count_receivers(std::string_view channel, bool sharded);
   void relay_ready(std::uint64_t node);
   // Queues a message that another node has published. The frame may arrive while a command yields to Raft, when nothing
   // may be sent to clients. `publish_relayed` delivers the queue, for one time slice per event loop iteration.
@@ -54,6 +56,7 @@ class Events final : public store::Observer {
 
   // Publishes a keyspace event, if notify-keyspace-events enables its class.
   void notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db);
+  [[nodiscard]] bool any_enabled() const { return event_bits_ != 0; }
   [[nodiscard]] bool wants_fields() const { return wants_fields_; }
   void count_expired_key() { ++statistics_.expired_keys; }
   // Publishes a hash event on the subkey channels that notify-keyspace-events enables. Requires `wants_fields`.
@@ -92,6 +95,8 @@ class Events final : public store::Observer {
   void detect_isolation();
 
  private:
+  // Returns the subscribers at the home shard that count for the running transaction of a proxied client.
+  [[nodiscard]] std::uint64_t receivers_at_home(std::string_view channel, bool sharded) const;
   struct Relayed {
     bool sharded;
     std::string channel;

@@ -10,26 +10,25 @@
 #include "resp/number.h"
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
-#include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
 namespace {
 
-// A proxied client's id is this base, plus the term of its first leader times 2^32, plus a counter. So it is unique in
-// the cluster, above the ids of other connections, and exact as a JavaScript number.
-constexpr std::uint64_t kProxiedIdBase = std::uint64_t{1} << 48;
-// With several shards a client uses its id on all of them. The base is doubled, and each shard gives out the ids that
-// equal its number modulo this stride.
-constexpr std::uint64_t kShardedIdStride = 1024;
-
-// A new leader assumes that all proxied connections have moved to it once none has arrived for `kReturnPause_us`.
-// Commands that concern other connections also wait until `kReturnMin_us` into the term, because after a crash the
-// proxies find the new leader at different times. No command waits beyond `kReturnMax_us` into the term.
+// A new leader assumes that all proxied connections have moved to it once none has arrived for `kReturnPause_us`, or
+// for `kMissingPopPause_us` if it knows that a blocked client is still missing. Commands that concern other connections
+// also wait until `kReturnMin_us` into the term, because after a crash the proxies find the new leader at different
+// times. No command waits beyond `kReturnMax_us` into the term.
 constexpr std::uint64_t kReturnPause_us = 50'000;
+constexpr std::uint64_t kMissingPopPause_us = 500'000;
 constexpr std::uint64_t kReturnMin_us = 300'000;
 constexpr std::uint64_t kReturnMax_us = 1'000'000;
 constexpr std::uint64_t kMovesMax_us = 2'000'000;
 constexpr std::uint64_t kUnranked = ~std::uint64_t{0};
+// The bits of a rank above these hold the number of pops that were interrupted together. Earlier releases leave them 0.
+constexpr int kRankBits = 44;
+constexpr std::uint64_t kPopCountMax = 1 << 18;
+
+constexpr std::string_view kOnlyForProxies = "ERR Only the proxy port of a node may send CLIENT PROXIED";
 
 bool concerns_other_connections(const commands::Command& command, ProxiedClients::Arguments arguments) {
   if (command.id == commands::CommandId::kClientTracking) {
@@ -62,16 +61,20 @@ ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwor
       pushes_(pushes),
       events_(events),
       closer_(closer),
-      ready_(ready) {}
+      ready_(ready),
+      proofs_(services, shard_network) {}
 
 // ---- CLIENT PROXIED
 
 void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& reply) {
-  const bool introduces = (commands::equals_ignoring_case(arguments[2], "address") && arguments.size() == 6) ||
-                          (commands::equals_ignoring_case(arguments[2], "shared") && arguments.size() == 4);
+  if (!session.proxy.active && session.address().peer == kProxySocketAddress)
+    return serve_own_port(session, arguments, reply);
+  if (!session.proxy.active || arguments[2] == "REFUSED") return reply.error(kOnlyForProxies);
+  const bool introduces =
+      (arguments[2] == "ADDRESS" && arguments.size() == 5) || (arguments[2] == "SHARED" && arguments.size() == 3);
   if (introduces) return introduce(session, arguments, reply);
   std::vector<std::uint64_t> numbers;
-  for (const std::string_view text : arguments.subspan(3)) {
+  for (const std::string_view text : ProxyProofs::without_proof(arguments).subspan(3)) {
     const std::optional<std::uint64_t> number = resp::parse_uint64(text);
     if (!number) return reply.error("ERR value is not an integer or out of range");
     numbers.push_back(*number);
@@ -79,9 +82,8 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   const auto is = [&](std::string_view form, std::size_t count) {
     return commands::equals_ignoring_case(arguments[2], form) && numbers.size() == count;
   };
-  if (is("leader", 0)) return name_leader(session, reply);
   if (session.proxy.link == nullptr) {
-    if (is("shards", 0) && session.address().peer == kProxySocketAddress) return describe_shards(session, reply);
+    if (is("local", 0) || is("remote", 0)) return accept_basic_handshake(session, reply);
     const bool is_handshake = is("local", 3) || is("remote", 3) || is("local", 4) || is("remote", 4);
     if (is_handshake && group_.leading()) return handshake(session, numbers, reply);
   } else if (is("resume", 0)) {
@@ -95,14 +97,20 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   } else if (is("missed", 1)) {
     return missed_messages(session, numbers[0]) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
   } else if (is("watched", 2)) {
-    return reply.integer(watched_keys_changed(session, numbers[0], numbers[1]) ? 1 : 0);
+    // Index 0 stands for watched keys that the proxy has lost. With 2, the next EXEC is aborted here, so that the abort
+    // is stored under its CLIENT ONCE id.
+    const bool changed = numbers[0] == 0 || watched_keys_changed(session, numbers[0], numbers[1]);
+    const bool aborts = numbers[0] == 0 || (changed && group_.state().store()->shards().several);
+    if (aborts) session.watched.push_back({.key = {}, .seen = {.db = commands::WatchedKey::kAlwaysChanged}});
+    return reply.integer(aborts ? 2 : changed ? 1 : 0);
   }
   reply.error("ERR syntax error");
 }
 
 // Handles the handshake CLIENT PROXIED LOCAL or REMOTE. `numbers` holds the client's id, the milliseconds for which it
 // has been blocked, and its rank among the blocked clients; each is 0 if it does not apply. An optional fourth number
-// is 1 if the client uses TLS. The last number of the reply says that this release has ADDRESS, SHARED and FOR.
+// is 1 if the client uses TLS. The last number of the reply says that this release has ADDRESS, SHARED and FOR. This
+// node's signature follows if the proxy has sent a proof.
 void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
   const std::uint64_t term = group_.raft()->term().value;
   ProxyLink link{.client_id = numbers[0], .handshake_us = now_.monotonic_us};
@@ -115,41 +123,47 @@ void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> 
     link.inherited_index = group_.raft()->last_index().value;
     if (numbers[1] != 0) link.wait_began_us = earlier_by(session.connected_ms * 1000 + 1000, numbers[1]);
     link.wait_rank = numbers[2];
+    expected_pops_ = std::max(expected_pops_, link.wait_rank >> kRankBits);
     last_return_us_ = now_.monotonic_us;
   }
   sessions_.link(session, link);
   const store::Store* const store = group_.state().store();
   const std::int64_t wall_ms = store == nullptr ? 0 : store->to_wall_ms(group_.clock_ms());
-  reply.simple(fmt::format("{} {} {} {} 1", term, link.client_id, session.authenticated ? 1 : 0, wall_ms));
+  const std::unique_ptr<std::string> signature = std::move(session.proxy.proof);
+  reply.simple(fmt::format("{} {} {} {} 1{}", term, link.client_id, session.authenticated ? 1 : 0, wall_ms,
+                           signature ? ' ' + *signature : ""));
   if (transferring_) note(session, {"transfer"});
 }
 
-// Handles CLIENT PROXIED ADDRESS token peer local, and CLIENT PROXIED SHARED token. Any client can send the handshake,
-// so the token proves that the sender is a node. Only the request right after the handshake counts, because a proxy
-// forwards its client's requests after that one.
-void ProxiedClients::introduce(Session& session, Arguments arguments, resp::Writer& reply) const {
-  // Comparing digests takes no longer for a token that is partly right.
-  const bool is_node =
-      local::password_hash(arguments[3]) == local::password_hash(local::proxy_token(settings_.values().cluster_secret));
-  if (!is_node || !may_be_node(session) || !session.proxy.active || session.command_number != 2) {
-    return reply.error("ERR Only the proxy port of a node may name a client's address");
+// Handles a handshake without numbers, which asks for no notes.
+void ProxiedClients::accept_basic_handshake(Session& session, resp::Writer& reply) const {
+  const std::uint64_t term = group_.raft() == nullptr ? 0 : group_.raft()->term().value;
+  const std::unique_ptr<std::string> signature = std::move(session.proxy.proof);
+  signature ? reply.simple(fmt::format("{} {}", term, *signature)) : reply.integer(static_cast<std::int64_t>(term));
+}
+
+// Handles CLIENT PROXIED ADDRESS peer local, and CLIENT PROXIED SHARED. Only the request right after a proven handshake
+// counts, because a proxy forwards its client's requests after that one.
+void ProxiedClients::introduce(Session& session, Arguments arguments, resp::Writer& reply) {
+  if (session.proxy.proven_request == 0 || session.command_number != session.proxy.proven_request + 1) {
+    return reply.error(kOnlyForProxies);
   }
-  if (arguments.size() == 4) {
+  if (arguments.size() == 3) {
     session.proxy.readers = std::make_unique<SharedReaders>();
   } else {
-    session.set_client_address(arguments[4], arguments[5]);
+    session.set_client_address(arguments[3], arguments[4]);
   }
   reply.ok();
 }
 
-// Without a cluster-secret anyone can compute the token. All other nodes are then on this machine, if there are any.
-bool ProxiedClients::may_be_node(const Session& session) const {
-  const std::string& peer = session.address().peer;
-  if (!settings_.values().cluster_secret.empty() || peer == kProxySocketAddress) return true;
-  const store::Store* const store = group_.state().store();
-  const bool has_peers = (group_.raft() != nullptr && group_.raft()->configuration().members().size() > 1) ||
-                         (store != nullptr && store->shards().several);
-  return has_peers && (peer.starts_with("127.") || peer.starts_with("[::1]:"));
+// Handles the forms with which this process's proxy port follows the cluster.
+void ProxiedClients::serve_own_port(const Session& session, Arguments arguments, resp::Writer& reply) {
+  if (arguments[2] == "LEADER") return name_leader(session, reply);
+  if (arguments[2] == "SHARDS") return describe_shards(session, reply);
+  if (arguments[2] == "IDENTITIES") return proofs_.list_identities(reply);
+  if (arguments[2] != "MISMATCH" || arguments.size() != 6) return reply.error("ERR syntax error");
+  proofs_.note_mismatch(arguments[3], arguments[4], arguments[5]);
+  reply.ok();
 }
 
 bool ProxiedClients::note_readers(Session& session, Arguments arguments) {
@@ -255,10 +269,18 @@ void ProxiedClients::note(Session& session, std::initializer_list<std::string_vi
 
 void ProxiedClients::pop_blocked(Session& session) {
   if (session.proxy.link != nullptr) session.proxy.link->blocked_rank = ++last_rank_;
+  report_blocked(session);
 }
 
-void ProxiedClients::pop_interrupted(Session& session) {
-  if (session.proxy.link != nullptr) note(session, {"rank", std::to_string(session.proxy.link->blocked_rank)});
+// With several shards, the proxy passes on a client's disconnect only when it knows that no later request will run.
+void ProxiedClients::report_blocked(Session& session) {
+  if (session.proxy.link != nullptr && session.proxy.sharded) note(session, {"blocked"});
+}
+
+void ProxiedClients::pop_interrupted(Session& session, std::uint64_t count) {
+  if (session.proxy.link == nullptr) return;
+  note(session,
+       {"rank", std::to_string(std::min(count, kPopCountMax) << kRankBits | session.proxy.link->blocked_rank)});
 }
 
 // Tells the proxy how to resend a blocked XREAD to the next leader. `resolved` is the request with each "$" replaced by
@@ -308,6 +330,7 @@ bool ProxiedClients::awaits_moves() const {
 
 void ProxiedClients::term_began() {
   term_began_us_ = now_.monotonic_us;
+  expected_pops_ = returned_pops_ = 0;
   must_name_successor_ = true;
 }
 
@@ -316,12 +339,18 @@ void ProxiedClients::term_began() {
 bool ProxiedClients::hold(Session& session, const commands::Command& command, Arguments arguments) {
   std::uint64_t rank = kUnranked;
   if (ProxyLink* const link = session.proxy.link.get(); link != nullptr && commands::may_block(command)) {
-    if (link->wait_request == 0) link->wait_request = session.command_number;
+    if (link->wait_request == 0) {
+      link->wait_request = session.command_number;
+      if (link->wait_rank != 0) {
+        ++returned_pops_;
+        last_return_us_ = now_.monotonic_us;
+      }
+    }
     if (link->wait_request == session.command_number && link->wait_rank != 0) rank = link->wait_rank;
   }
   const std::uint64_t latest_us = term_began_us_ + kReturnMax_us;
   if (now_.monotonic_us >= latest_us) return false;
-  std::uint64_t until_us = last_return_us_ + kReturnPause_us;
+  std::uint64_t until_us = last_return_us_ + (returned_pops_ < expected_pops_ ? kMissingPopPause_us : kReturnPause_us);
   if (concerns_other_connections(command, arguments)) {
     until_us = std::max(until_us, term_began_us_ + kReturnMin_us);
   } else if (rank == kUnranked) {

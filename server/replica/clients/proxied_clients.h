@@ -11,6 +11,7 @@
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/events.h"
+#include "server/replica/clients/proxy_proofs.h"
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/session.h"
 #include "server/replica/shards/link/shard_network.h"
@@ -29,6 +30,7 @@ class ProxiedClients {
   ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Pushes& pushes,
                  const Events& events, Closer& closer, ReadyQueue& ready);
 
+  [[nodiscard]] ProxyProofs& proofs() { return proofs_; }
   // Runs the forms of CLIENT PROXIED that have to do with shards or a change of leader.
   void serve(Session& session, Arguments arguments, resp::Writer& reply);
   // Handles CLIENT PROXIED FOR, which has no reply and does not wait for earlier requests. Returns false for any other
@@ -39,12 +41,14 @@ class ProxiedClients {
   [[nodiscard]] bool hold(Session& session, const commands::Command& command, Arguments arguments);
 
   // These functions report an event to the session's proxy in a note (a push message), if the proxy accepts notes.
-  // `pop_blocked` only records the client's rank among the blocked clients, which `pop_interrupted` reports later.
-  void pop_interrupted(Session& session);
+  // `pop_blocked` also records the client's rank among the blocked clients, which `pop_interrupted` reports later,
+  // together with the `count` of the proxied clients that were blocked.
+  void pop_interrupted(Session& session, std::uint64_t count);
   void read_blocked(Session& session, Arguments resolved);
   void key_watched(Session& session);
   void tracking_redirected(Session& receiver);
   void pop_blocked(Session& session);
+  void report_blocked(Session& session);
 
   void term_began();
   void turn();
@@ -55,8 +59,9 @@ class ProxiedClients {
 
  private:
   void handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply);
-  void introduce(Session& session, Arguments arguments, resp::Writer& reply) const;
-  [[nodiscard]] bool may_be_node(const Session& session) const;
+  void accept_basic_handshake(Session& session, resp::Writer& reply) const;
+  static void introduce(Session& session, Arguments arguments, resp::Writer& reply);
+  void serve_own_port(const Session& session, Arguments arguments, resp::Writer& reply);
   [[nodiscard]] std::uint64_t new_client_id();
   void describe_shards(const Session& session, resp::Writer& reply) const;
   void name_leader(const Session& session, resp::Writer& reply) const;
@@ -76,12 +81,15 @@ class ProxiedClients {
   const Events& events_;
   Closer& closer_;
   ReadyQueue& ready_;
+  ProxyProofs proofs_;
   std::uint64_t next_client_id_ = 0;
   std::uint64_t last_rank_ = 0;
 
   // The state that this node uses as the new leader.
   std::uint64_t term_began_us_ = 0;
   std::uint64_t last_return_us_ = 0;  // when the newest connection from an earlier leader arrived
+  std::uint64_t expected_pops_ = 0;   // that were blocked on the previous leader
+  std::uint64_t returned_pops_ = 0;
   // The held sessions, ordered by their rank among the previous leader's blocked clients. Sessions that were not
   // blocked come last.
   std::multimap<std::uint64_t, SessionId> held_;

@@ -9,7 +9,7 @@
 #include "base/result.h"
 #include "server/replica/clients/reads/snapshot_barrier.h"
 #include "server/replica/host.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/statistics.h"
 
 namespace redraft::replica {

@@ -73,6 +73,10 @@ void Redirects::redirect_to_slot(Session& session, std::uint32_t slot, resp::Wri
   const ShardId owner = store->shards().slots.at(slot).owner;
   const std::optional<ShardNetwork::Endpoint> leader =
       owner == store::kNoShard ? std::nullopt : shard_network_.leader_of(owner);
+  if (leader && peers_.mismatches().contains(owner, leader->host, leader->port)) {
+    return reply.error(
+        "CLUSTERDOWN The shard of the key is down, and a node of another cluster or shard answers at its address");
+  }
   leader ? write_moved(session, slot, *leader, reply) : reply.error("CLUSTERDOWN Hash slot not served");
 }
 

@@ -18,7 +18,7 @@
 #include "server/replica/host.h"
 #include "server/replica/local/actions.h"
 #include "server/replica/session.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 

@@ -51,12 +51,14 @@ bool Refusals::refuse_exec(Session& session, const Command& command, std::string
 // A write that gets this error has certainly not run, because it was never proposed. Reads continue, and writes resume
 // as soon as the disk has free space (storage-faults row 7).
 bool Refusals::refuse_write(Session& session, const Command& command) {
-  answer_error(
-      session, command,
-      group_.disk_full()
-          ? "MISCONF Errors writing to the log: No space left on device"
-          : "MISCONF Writes are refused because disk writes have stalled on a majority of the nodes: see their logs");
+  answer_error(session, command, disk_error());
   return true;
+}
+
+std::string_view Refusals::disk_error() const {
+  return group_.disk_full()
+             ? "MISCONF Errors writing to the log: No space left on device"
+             : "MISCONF Writes are refused because disk writes have stalled on a majority of the nodes: see their logs";
 }
 
 void Refusals::answer_error(Session& session, const Command& command, std::string_view error) {

@@ -20,6 +20,8 @@ class Refusals {
   bool refuse_write(Session& session, const commands::Command& command);
   // Replies with `error`, unless the session's idempotency key shows that an earlier attempt has run or may still run.
   void answer_error(Session& session, const commands::Command& command, std::string_view error);
+  // Returns the error of `refuse_write`.
+  [[nodiscard]] std::string_view disk_error() const;
 
  private:
   bool refuse_exec(Session& session, const commands::Command& command, std::string_view why);

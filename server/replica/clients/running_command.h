@@ -6,7 +6,7 @@
 
 namespace redraft::replica {
 
-// The command that is running for a client of this node. `AppliedReplies` sets it for a write, and `ReadRunner` for a
+// The command that is running for a client of this node. `AppliedReplies` sets it for a write, and `Reads` for a
 // read.
 struct RunningCommand {
   SessionId session = 0;              // 0 if no command runs, or its client is on another node

@@ -15,7 +15,7 @@
 #include "server/commands/command.h"
 #include "server/replica/host.h"
 #include "server/replica/local/acl_log.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/state/user_changes.h"
 #include "server/replica/subscribers/sessions.h"
 #include "server/store/store.h"

@@ -18,25 +18,6 @@ namespace {
 constexpr std::string_view kTimelineInfix = "-timeline";
 constexpr std::uint64_t kTimelinesListedMax = 1000;
 
-bool is_archive(FileSystem& files, const std::string& path) {
-  const auto names = files.list(path);
-  const auto snapshots = snapshot::list_snapshots(files, path);
-  const auto belongs = [](const std::string& name) {
-    return name == kManifestName || parse_archived_log_name(name) || wal::parse_piece_name(name);
-  };
-  return (names && std::ranges::any_of(*names, belongs)) || (snapshots && !snapshots->empty());
-}
-
-// Returns true if the timeline in `folder` begins after `target`. Every timeline but the first begins with a snapshot.
-bool begins_after(FileSystem& files, const std::string& folder, const RestoreTarget& target) {
-  if (!target.index && !target.time_ms) return false;
-  const Result<ArchiveContents> contents = ArchiveContents::list(files, folder);
-  // Leave it to the restore to report an unreadable or empty folder.
-  if (!contents || contents->snapshots.empty() || !contents->unreadable.empty()) return false;
-  const ArchivedSnapshot& first = contents->snapshots.front();
-  return target.index ? first.index > target.index->value : first.clock_ms > *target.time_ms;
-}
-
 // Moves the corrupt snapshots out of `contents.snapshots`.
 Status verify_snapshots(FileSystem& files, ArchiveContents& contents) {
   for (ArchivedSnapshot& file : std::exchange(contents.snapshots, {})) {
@@ -109,6 +90,25 @@ void describe_other_timelines(FileSystem& files, const std::string& folder, Arch
 }
 
 }  // namespace
+
+bool is_archive(FileSystem& files, const std::string& path) {
+  const auto names = files.list(path);
+  const auto snapshots = snapshot::list_snapshots(files, path);
+  const auto belongs = [](const std::string& name) {
+    return name == kManifestName || parse_archived_log_name(name) || wal::parse_piece_name(name);
+  };
+  return (names && std::ranges::any_of(*names, belongs)) || (snapshots && !snapshots->empty());
+}
+
+// Every timeline but the first begins with a snapshot.
+bool begins_after(FileSystem& files, const std::string& folder, const RestoreTarget& target) {
+  if (!target.index && !target.time_ms) return false;
+  const Result<ArchiveContents> contents = ArchiveContents::list(files, folder);
+  // Leave it to the restore to report an unreadable or empty folder.
+  if (!contents || contents->snapshots.empty() || !contents->unreadable.empty()) return false;
+  const ArchivedSnapshot& first = contents->snapshots.front();
+  return target.index ? first.index > target.index->value : first.clock_ms > *target.time_ms;
+}
 
 std::string timeline_name(const std::string& node_name, std::uint64_t timeline) {
   return timeline == 1 ? node_name : node_name + std::string(kTimelineInfix) + std::to_string(timeline);

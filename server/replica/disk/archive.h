@@ -37,6 +37,11 @@ struct Timeline {
 };
 [[nodiscard]] Timeline parse_timeline_name(const std::string& name);
 
+// Returns true if the folder `path` has any file of an archive.
+[[nodiscard]] bool is_archive(FileSystem& files, const std::string& path);
+// Returns true if the timeline in `folder` begins after `target`.
+[[nodiscard]] bool begins_after(FileSystem& files, const std::string& folder, const RestoreTarget& target);
+
 // Returns the archive folder to restore from, which is `path` itself or one of its subfolders. If the node has several
 // timelines, the newest timeline that begins at or before `target` is chosen. If the subfolders belong to several
 // nodes, fails with kInvalid and lists them.
@@ -48,6 +53,10 @@ struct Timeline {
 // needed file is corrupt or missing. After an error, `cluster` must be discarded.
 [[nodiscard]] Result<RestoredPoint> restore_archive(FileSystem& files, const std::string& folder,
                                                     const RestoreTarget& target, NewCluster& cluster);
+
+// Returns the point that restore_archive would reach, or its error. Of the snapshot it reads only header and footer.
+[[nodiscard]] Result<RestoredPoint> find_restore_point(FileSystem& files, const std::string& folder,
+                                                       const RestoreTarget& target);
 
 // Visits every readable entry once, in order and across gaps. Returns one sentence for each corrupt log file.
 [[nodiscard]] std::vector<std::string> scan_archive(FileSystem& files, const ArchiveContents& contents,

@@ -60,6 +60,11 @@ std::optional<ArchiveFeed::SnapshotRequest> ArchiveFeed::node_progress(std::uint
   return request_;
 }
 
+void ArchiveFeed::set_shard(std::uint32_t shard) {
+  const Guard guard(*this);
+  offer_.shard = shard;
+}
+
 local::ArchiveView ArchiveFeed::view() const {
   const Guard guard(*this);
   local::ArchiveView view = view_;

@@ -53,6 +53,8 @@ class ArchiveFeed {
 
   [[nodiscard]] std::optional<SnapshotRequest> node_progress(std::uint64_t now_us, std::uint64_t clock_ms,
                                                              EntryId committed, const Confirmation& confirmed);
+  // Tells the archive the number of this node's shard, or 0 without shards.
+  void set_shard(std::uint32_t shard);
   [[nodiscard]] local::ArchiveView view() const;
 
   // ---- The archive thread
@@ -63,6 +65,7 @@ class ArchiveFeed {
     wal::Sequence next_sequence;     // the sequence number of the first record after `pieces`
     EntryId committed;
     Confirmation confirmed;
+    std::uint32_t shard = 0;
   };
   [[nodiscard]] Offer offer() const;
   // Shows that the archive thread is not stuck in a system call.

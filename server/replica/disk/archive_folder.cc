@@ -178,11 +178,25 @@ Status ArchiveFolder::copy(snapshot::SnapshotReader& source, const std::string& 
 Status ArchiveFolder::rename_temporary(const std::string& name) {
   if (Status named = files_.rename(path_of(kIncomingName), path_of(name)); !named) return named;
   if (Status synced = files_.sync_directory(contents_.folder); !synced) return synced;
-  if (name == kManifestName) return Done{};
+  if (!is_data_file(name)) return Done{};
   names_.insert(name);
   newest_scrub_.done.insert(path_of(name));
   ++files_written_;
   return Done{};
+}
+
+// The folder's name cannot tell the shard, because a group archives before it becomes one.
+Status ArchiveFolder::label(std::uint32_t shard) {
+  const std::string name = "shard-" + std::to_string(shard) + ".txt";
+  if (shard == 0 || files_.exists(path_of(name))) return Done{};
+  const auto names = files_.list(contents_.folder);
+  if (!names) return names.error();
+  for (const std::string& other : *names) {
+    if (!other.starts_with("shard-") || !other.ends_with(".txt")) continue;
+    if (Status removed = files_.remove(path_of(other)); !removed) return removed;
+  }
+  return write_text(name, "This folder has an archive of shard " + std::to_string(shard) +
+                              ". To restore the cluster, give redraft-admin restore the archives of all shards.\n");
 }
 
 void ArchiveFolder::discard_unfinished() {
@@ -312,13 +326,15 @@ Status ArchiveFolder::write_manifest() {
   }
   if (!contents_.legacy.empty()) manifest.files.push_back(file_name(contents_.legacy.back().path));
   for (const ArchivedLog& run : contents_.runs()) manifest.runs[run.first] = run.last;
+  return write_text(kManifestName, manifest.encode());
+}
 
-  const std::string text = manifest.encode();
+Status ArchiveFolder::write_text(const std::string& name, std::string_view text) {
   const auto file = files_.open(path_of(kIncomingName), OpenMode::kCreateOrTruncate);
   if (!file) return file.error();
-  if (Status written = (*file)->write_at(0, std::array{std::string_view(text)}); !written) return written;
+  if (Status written = (*file)->write_at(0, std::array{text}); !written) return written;
   if (Status synced = (*file)->sync_data(); !synced) return synced;
-  return rename_temporary(kManifestName);
+  return rename_temporary(name);
 }
 
 }  // namespace redraft::replica

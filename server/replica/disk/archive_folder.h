@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -64,6 +65,8 @@ class ArchiveFolder {
   [[nodiscard]] Status finish_log();
   // Copies the snapshot unless the archive has the same bytes. kCorrupt if the source cannot be read or verified.
   [[nodiscard]] Status add(snapshot::SnapshotReader& source);
+  // Gives the folder the file shard-N.txt, which tells operators its shard. Does nothing if `shard` is 0.
+  [[nodiscard]] Status label(std::uint32_t shard);
   // Removes the temporary file that a failed call has left behind.
   void discard_unfinished();
 
@@ -95,6 +98,7 @@ class ArchiveFolder {
   [[nodiscard]] Error quarantine(const std::string& path, Error error);
   [[nodiscard]] std::vector<std::string> forget_before(std::uint64_t horizon);
   [[nodiscard]] Status write_manifest();
+  [[nodiscard]] Status write_text(const std::string& name, std::string_view text);
 
   FileSystem& files_;
   const std::uint64_t interval_ms_;

@@ -1,4 +1,4 @@
-// Implements restore_archive(), which archive.h declares.
+// Implements restore_archive() and find_restore_point(), which archive.h declares.
 
 #include <fmt/core.h>
 
@@ -70,7 +70,7 @@ class ConsecutiveReader {
 class ArchiveRestorer {
  public:
   ArchiveRestorer(FileSystem& files, const ArchiveContents& contents, const Result<ArchiveManifest>& manifest,
-                  const RestoreTarget& target, NewCluster& cluster)
+                  const RestoreTarget& target, NewCluster* cluster)
       : files_(files), contents_(contents), manifest_(manifest), target_(target), cluster_(cluster) {}
 
   Result<RestoredPoint> run() {
@@ -95,7 +95,7 @@ class ArchiveRestorer {
     for (auto file = contents_.snapshots.rbegin(); file != contents_.snapshots.rend(); ++file) {
       if (beyond(raft::LogIndex{file->index}, file->clock_ms)) continue;
       const auto reader = snapshot::SnapshotReader::open(files_, file->path);
-      const Status added = reader ? cluster_.add(**reader) : Status(reader.error());
+      const Status added = !reader ? reader.error() : cluster_ != nullptr ? cluster_->add(**reader) : Done{};
       if (!added && added.error().code != ErrorCode::kCorrupt) return added;
       if (!added) {
         point_.warnings.push_back(added.error().message);
@@ -118,7 +118,7 @@ class ArchiveRestorer {
     const std::uint64_t clock_ms = clock_of(entry, point_.clock_ms);
     reached_ = beyond(entry.index, clock_ms);
     if (reached_) return false;
-    added_ = cluster_.add(entry);
+    if (cluster_ != nullptr) added_ = cluster_->add(entry);
     point_.index = entry.index;
     point_.clock_ms = clock_ms;
     point_.certain = certain;
@@ -182,7 +182,7 @@ class ArchiveRestorer {
   // crashing command that lies before the target. The search stops silently at a corrupt file, because corruption after
   // the target must not fail the restore.
   Status add_later_decisions() {
-    if (!reached_ || point_.index == snapshot_index_) return Done{};
+    if (cluster_ == nullptr || !reached_ || point_.index == snapshot_index_) return Done{};
     const raft::LogIndex horizon = search_horizon();
     std::vector<raft::Entry> found;
     const auto look = [&](const raft::Entry& entry, bool /*certain*/) {
@@ -195,10 +195,10 @@ class ArchiveRestorer {
     for (raft::Entry& entry : found) {
       PayloadHeader header = read_payload(entry.payload.view())->header;
       header.clock_ms = point_.clock_ms;  // a later clock would expire keys
-      entry.index = cluster_.last_index() + 1;
+      entry.index = cluster_->last_index() + 1;
       entry.payload = SkipDecision::in_entry(entry)->to_payload(header);
       entry.payload_crc = crc32c(entry.payload.view());
-      if (Status added = cluster_.add(entry); !added) return added;
+      if (Status added = cluster_->add(entry); !added) return added;
     }
     return Done{};
   }
@@ -216,22 +216,31 @@ class ArchiveRestorer {
   const ArchiveContents& contents_;
   const Result<ArchiveManifest>& manifest_;
   const RestoreTarget& target_;
-  NewCluster& cluster_;
+  NewCluster* cluster_;  // null if nothing is to be written
   RestoredPoint point_;
   raft::LogIndex snapshot_index_;  // the index of the snapshot that the restore begins with
   Status added_ = Done{};          // the result of the last write to the new directory
   bool reached_ = false;           // the target entry was restored, or the next entry is beyond the target
 };
 
-}  // namespace
-
-Result<RestoredPoint> restore_archive(FileSystem& files, const std::string& folder, const RestoreTarget& target,
-                                      NewCluster& cluster) {
+Result<RestoredPoint> run_archive_restorer(FileSystem& files, const std::string& folder, const RestoreTarget& target,
+                                           NewCluster* cluster) {
   // Read the manifest before listing the folder, because a running node adds files first and updates the manifest last.
   const Result<ArchiveManifest> manifest = ArchiveManifest::read(files, folder);
   const Result<ArchiveContents> contents = ArchiveContents::list(files, folder);
   if (!contents) return contents.error();
   return ArchiveRestorer(files, *contents, manifest, target, cluster).run();
+}
+
+}  // namespace
+
+Result<RestoredPoint> restore_archive(FileSystem& files, const std::string& folder, const RestoreTarget& target,
+                                      NewCluster& cluster) {
+  return run_archive_restorer(files, folder, target, &cluster);
+}
+
+Result<RestoredPoint> find_restore_point(FileSystem& files, const std::string& folder, const RestoreTarget& target) {
+  return run_archive_restorer(files, folder, target, nullptr);
 }
 
 }  // namespace redraft::replica

@@ -76,6 +76,7 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
   // The manifest is left as it is while there is a problem, so that --check and --restore see what is missing.
   const std::optional<Problem> problem = find_problem(snapshots);
   if (problem || folder_.ranges().empty()) return problem;
+  if (Status labeled = folder_.label(offer_.shard); !labeled) return labeled.error();
   const bool confirmed = confirmed_since_open() && offer_.confirmed.applied.index.value <= session_->cursor.committed;
   const std::uint64_t idle_until_ms = confirmed ? offer_.confirmed.clock_ms : 0;
   if (Status done = folder_.commit(idle_until_ms, folder_.retention_horizon(options_.keep_ms)); !done) {

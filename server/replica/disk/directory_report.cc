@@ -3,15 +3,20 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <utility>
 
 #include "base/crc32c.h"
 #include "base/little_endian.h"
 #include "raft/stored.h"
+#include "server/commands/feature_level.h"
 #include "server/replica/cluster_id.h"
 #include "server/replica/disk/log_contents.h"
 #include "server/replica/disk/new_cluster.h"
+#include "server/replica/state/copy_marks.h"
+#include "server/replica/state/entry_payload.h"
+#include "server/replica/state/map_changes.h"
 #include "snapshot/snapshot_directory.h"
 #include "wal/inspect.h"
 
@@ -93,6 +98,7 @@ class Reporter {
       out_.snapshot_index = raft::LogIndex{key.index};
       out_.last_term = raft::Term{key.term};
       out_.configuration = std::move(*members);
+      out_.feature_level = static_cast<std::uint8_t>((*reader)->metadata().feature_level);
     }
     return Done{};
   }
@@ -110,7 +116,11 @@ class Reporter {
       if (contents.malformed()) blame(directory + ": the log has records that this version cannot read");
     }
     for (const raft::Entry& entry : contents.entries) {
-      if (entry.type != raft::EntryType::kConfiguration) continue;
+      if (entry.type != raft::EntryType::kConfiguration) {
+        const Result<Payload> payload = read_payload(entry.payload.view());
+        if (payload) out_.feature_level = payload->header.feature_level;
+        continue;
+      }
       Result<raft::Configuration> members = raft::decode_configuration(entry.payload.view());
       if (members) out_.configuration = std::move(*members);
     }
@@ -245,8 +255,8 @@ Status note_decision(FileSystem& files, const std::string& path, const std::stri
   return done;
 }
 
-// The entry that makes this node the only member, and everything before it committed.
-Status append_configuration(FileSystem& files, wal::DataDirectory& data, const DirectoryReport& report,
+// The entry that makes this node the only member, and everything before it committed. `report` then ends with it.
+Status append_configuration(FileSystem& files, wal::DataDirectory& data, DirectoryReport& report,
                             const raft::Configuration& alone, std::uint64_t salt_seed) {
   Result<std::string> directory = data.log_directory();
   if (!directory) return directory.error();
@@ -264,13 +274,48 @@ Status append_configuration(FileSystem& files, wal::DataDirectory& data, const D
       {kRepairRecord, behind, {}, 0}, {kHardStateRecord, state, {}, 0}, {kEntryRecord, header, payload, crc}};
   if (auto written = (*log)->append(records); !written) return written.error();
   if (Status synced = (*log)->sync(); !synced) return synced;
+  report.last_index = report.last_index + 1;
+  report.last_term = term;
   auto vote = data.open_vote();
   if (!vote && vote.error().code != ErrorCode::kCorrupt) return vote.error();
   wal::TwoSlotFile file = vote ? std::move(*vote) : data.new_vote();
   return file.write(state);
 }
 
+// Appends an entry with the marks of the copy `group` after the entry `last`. Below feature level 3 there are no
+// shards.
+Status append_marks(FileSystem& files, wal::DataDirectory& data, const DirectoryReport& last,
+                    const wal::Identity& identity, const CopyMarks& marks) {
+  if (last.feature_level < commands::kThirdLevel) return Done{};
+  Result<std::string> directory = data.log_directory();
+  if (!directory) return directory.error();
+  auto log = wal::Log::open(files, *directory, {.salt_seed = identity.incarnation + 1}, [](const wal::RecordView&) {});
+  if (!log) return log.error();
+  PayloadWriter writer;
+  for (const std::string& note : marks.notes(std::string(identity.cluster_id.begin(), identity.cluster_id.end()))) {
+    const std::string change = encode_map_change(map_change::NoteMet{note});
+    writer.add({.id = commands::CommandId::kShardMap}, std::array{std::string_view(change)});
+  }
+  const SharedBytes payload = writer.finish({.feature_level = last.feature_level, .seed = identity.incarnation});
+  const std::uint32_t crc = crc32c(payload.view());
+  std::string header(raft::kEntryHeaderSize, '\0');
+  raft::encode_entry_header({last.last_index + 1, last.last_term, raft::EntryType::kCommand, crc, last.commit_index},
+                            header.data());
+  const wal::Record record{kEntryRecord, header, payload, crc};
+  if (auto written = (*log)->append(std::span(&record, 1)); !written) return written.error();
+  return (*log)->sync();
+}
+
 }  // namespace
+
+Status request_reattachment(FileSystem& files, const std::string& path, const std::vector<std::string>& witnesses) {
+  const Result<DirectoryReport> report = report_directory(files, path);
+  if (!report) return report.error();
+  if (!report->identity) return Error{ErrorCode::kCorrupt, path + ": the identity file is missing or corrupt"};
+  Result<wal::DataDirectory> data = wal::DataDirectory::open(files, path);
+  if (!data) return data.error();
+  return append_marks(files, *data, *report, *report->identity, {.returns = true, .witnesses = witnesses});
+}
 
 Result<DirectoryReport> report_directory(FileSystem& files, const std::string& path) {
   return Reporter(files, path).run();
@@ -290,7 +335,7 @@ Status dump_directory(FileSystem& files, const std::string& path, const std::fun
 }
 
 Result<std::string> force_new_cluster(FileSystem& files, const std::string& path, const std::string& decision,
-                               const NewNames& random) {
+                                      const NewNames& random, bool reattaches) {
   Result<DirectoryReport> report = report_directory(files, path);
   if (!report) return report.error();
   if (!report->identity) return Error{ErrorCode::kCorrupt, path + ": the identity file is missing or corrupt"};
@@ -309,6 +354,7 @@ Result<std::string> force_new_cluster(FileSystem& files, const std::string& path
   const std::string cluster = to_hex(identity.cluster_id);
   const raft::Configuration alone(cluster, {self}, report->configuration.highest_id());
   Status done = append_configuration(files, *data, *report, alone, identity.incarnation);
+  if (done) done = append_marks(files, *data, *report, identity, {.recovered = true, .returns = reattaches});
   if (done) {
     Result<RepairMark> mark = RepairMark::open(files, data->group_path());
     if (!mark) return mark.error();

@@ -28,6 +28,7 @@ struct DirectoryReport {
   raft::Term last_term;
   raft::LogIndex commit_index;  // known to be committed by what is written here; more may be
   Repair repair = Repair::kNone;
+  std::uint8_t feature_level = 1;  // of the last entry that has one
 
   std::vector<std::string> lines;   // what is there, a sentence each
   std::vector<std::string> damage;  // what is damaged, with file and offset; empty: nothing
@@ -43,7 +44,14 @@ struct DirectoryReport {
 // For a cluster that has lost its majority for good: makes the node of `path` the only member of a cluster of its own,
 // with all entries that its log holds, committed or not. `decision` is kept in D/recovery.txt. May be repeated after
 // a crash. `random` names the new cluster and incarnation. Returns the new cluster's id in hex.
+// With `reattaches`, a shard takes its place among the other shards again when it starts.
 [[nodiscard]] Result<std::string> force_new_cluster(FileSystem& files, const std::string& path,
-                                                    const std::string& decision, const NewNames& random);
+                                                    const std::string& decision, const NewNames& random,
+                                                    bool reattaches = false);
+
+// Makes the restored copy of a shard in `path` reattach itself when it starts. `witnesses` are the addresses of nodes
+// of other shards, as host:port@peer-port.
+[[nodiscard]] Status request_reattachment(FileSystem& files, const std::string& path,
+                                          const std::vector<std::string>& witnesses);
 
 }  // namespace redraft::replica

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/file_system.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 

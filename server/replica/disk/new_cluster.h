@@ -42,6 +42,8 @@ class NewCluster {
   [[nodiscard]] Result<std::string> finish();
 
   [[nodiscard]] raft::LogIndex last_index() const { return last_index_; }
+  [[nodiscard]] raft::Term last_term() const { return last_term_; }
+  [[nodiscard]] const auto& id() const { return identity_.cluster_id; }
 
  private:
   void remove_all();

@@ -108,6 +108,9 @@ BulkDone SnapshotFiles::execute(BulkRequest request) {
       status = keep_skipped_command(files_, directory_.substr(0, directory_.rfind('/')),
                                     {request.index, request.offset}, request.command);
       break;
+    case BulkRequest::Kind::kIncoming:
+      status = incoming_.execute(request.incoming);
+      break;
   }
   if (!status) {
     done.error = status.error();

@@ -10,6 +10,7 @@
 
 #include "base/file_system.h"
 #include "raft/message.h"
+#include "server/replica/disk/incoming_directory.h"
 #include "server/replica/disk/snapshot_dump.h"
 #include "server/replica/state/fragments.h"
 #include "server/store/store.h"
@@ -52,6 +53,7 @@ struct BulkRequest {
     kDumpNoMore,   // it takes no more of them
     kDumpFile,     // as an RDB file into the file `bytes`, which gets its name when it is whole and durable
     kKeepSkipped,  // write `command`, which was skipped at `index` and position `offset`, to its file
+    kIncoming,     // for the client `node`: the step `incoming` of a restore
   };
   Kind kind;
   snapshot::Metadata metadata = {};
@@ -65,6 +67,7 @@ struct BulkRequest {
   snapshot::FileKey key = {};
   std::unique_ptr<store::Store> old_store = {};
   std::string command = {};
+  IncomingDirectory::Step incoming = {};
 };
 
 struct BulkDone {
@@ -108,6 +111,7 @@ class SnapshotFiles {
   std::map<std::uint64_t, std::unique_ptr<SnapshotDump>> dumps_;  // by client; 0: the file
   std::unique_ptr<File> dump_file_;
   std::uint64_t dump_size_ = 0;
+  IncomingDirectory incoming_{files_, directory_.substr(0, directory_.rfind('/'))};
 };
 
 }  // namespace redraft::replica

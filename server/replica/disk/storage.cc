@@ -9,6 +9,7 @@
 #include "base/crc32c.h"
 #include "base/little_endian.h"
 #include "raft/stored.h"
+#include "server/replica/disk/incoming_directory.h"
 #include "server/replica/disk/long_log.h"
 #include "server/replica/disk/snapshot_files.h"
 #include "snapshot/snapshot_directory.h"
@@ -51,6 +52,7 @@ Result<std::unique_ptr<Storage>> Storage::open(FileSystem& files, const std::str
   if (!opened) return opened.error();
   std::unique_ptr<Storage> storage(new Storage(files, std::move(*opened), options));
   wal::DataDirectory& data = storage->directory_;
+  if (Status settled = IncomingDirectory(files, directory).settle(data); !settled) return settled.error();
   if (Status resumed = storage->resume_group_change(); !resumed) return resumed.error();
   if (!data.identity()) {
     Result<bool> has_log = data.has_log();

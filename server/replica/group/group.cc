@@ -153,7 +153,7 @@ void Group::expire() {
   statistics_.lazyfreed_objects += state_.store()->take_freed_count();
   make_room();
   if (!leading() || !active || !pipeline_.empty()) return;
-  const std::uint64_t next = state_.store()->next_deadline();
+  const std::uint64_t next = state_.store()->next_deadline(true);
   if (next == 0 || now_.monotonic_us < last_expiry_entry_us_ + kExpiryEntryInterval_us) return;
   if (next > state_.store()->clock_ms() && next <= clock_.read_ms(now_)) {
     last_expiry_entry_us_ = now_.monotonic_us;
@@ -386,12 +386,19 @@ void Group::adapt_to_distance() {
 void Group::peer_status(std::uint64_t node, const PeerStatus& status) {
   clock_.peer_wall(node, status.wall_ms, now_);
   if (!holds_term()) clock_.heard(status.clock_ms, now_);
-  if (raft() != nullptr) adapt_to_distance();
+  if (raft() == nullptr) return;
+  adapt_to_distance();
+  if (const raft::NodeId peer{node}; raft()->is_drained(peer) != (status.drained != 0))
+    feed(raft::Drained{peer, status.drained != 0});
+}
+
+bool Group::impaired() const {
+  return stopping_ || removed_ || halted() || diverged() || log_.disk_full() || !raft()->may_vote();
 }
 
 bool Group::fit_to_lead() const {
   const bool replayed = state_.applied() >= std::min(state_.log_end(), raft()->commit_index());
-  return replayed && !stopping_ && !removed_ && !halted() && !diverged() && !log_.disk_full();
+  return replayed && !impaired() && !drained();
 }
 
 PeerStatus Group::status() {
@@ -417,7 +424,9 @@ PeerStatus Group::status() {
           .http_port = process_.public_http_port,
           .snapshot_s = process_.snapshot_s,
           .commit_p50_us = recent_commits_.p50(),
-          .commit_p99_us = recent_commits_.p99()};
+          .commit_p99_us = recent_commits_.p99(),
+          .drained = drained() ? 1U : 0U,
+          .impaired = impaired() ? 1U : 0U};
 }
 
 void Group::audit_reported(std::uint64_t node, std::uint64_t index, std::string digest) {
@@ -471,6 +480,7 @@ void Group::take_snapshots(bool hurry) {
 void Group::serve_archive() {
   ArchiveFeed* const feed = host_.archive();
   if (feed == nullptr || raft() == nullptr || !archive_link_.due(now_)) return;
+  if (state_.store() != nullptr) feed->set_shard(state_.store()->shards().self);
   const raft::LogIndex commit_index = raft()->commit_index();
   archive_link_.exchange(*feed, now_,
                          {.committed = {commit_index, raft()->term_of(commit_index).value_or(raft::Term{})},

@@ -97,6 +97,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // Returns the status that this node sends to its peers. Memory and disk usage are from the last `sample_process`.
   [[nodiscard]] PeerStatus status();
   void sample_process() { process_ = host_.process(); }
+  [[nodiscard]] std::uint16_t public_http_port() const { return process_.public_http_port; }
   // Serves peers and the disk for the given time, without applying any entries.
   void sleep(std::uint64_t microseconds);
   // `next_step_us` returns the time at which the group next has work. `work_is_left` returns true if it has work now.
@@ -132,6 +133,9 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] bool removed() const { return removed_; }
   // A node that is shutting down does not ask for leadership.
   void set_stopping(bool stopping) { stopping_ = stopping; }
+  // A drained node leads only if no other node can (raft::Drained). Both functions need Raft to be running.
+  void set_drained(bool drained) { feed(raft::Drained{raft()->id(), drained}); }
+  [[nodiscard]] bool drained() const { return raft()->is_drained(raft()->id()); }
   [[nodiscard]] bool raft_leads() const;
   // Returns true if commands may be proposed: this node is the Raft leader and has proposed its term's first entry.
   [[nodiscard]] bool leading() const override;
@@ -259,6 +263,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void loaded(DiskDone done);
   void adapt_to_distance();
   [[nodiscard]] bool fit_to_lead() const;
+  [[nodiscard]] bool impaired() const;
 
   void seed_users();
   [[nodiscard]] PayloadHeader own_header();

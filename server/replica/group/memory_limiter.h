@@ -8,7 +8,7 @@
 #include "server/replica/group/eviction.h"
 #include "server/replica/group/reservations.h"
 #include "server/replica/host.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::replica {

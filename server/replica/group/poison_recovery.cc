@@ -109,6 +109,30 @@ const raft::Entry* PoisonRecovery::halted_entry() const {
   return backlog.ready() && backlog.front().index.value == halted_at_.index ? &backlog.front() : nullptr;
 }
 
+// Returns true if the command, or the one of which it is a fragment, is this shard's part of a write or slot move that
+// another shard has committed. That shard may have acknowledged it. Requires that the entries before `entry` are
+// applied.
+bool PoisonRecovery::is_committed_part(const raft::Entry& entry, std::uint64_t position) const {
+  const std::optional<LoggedCommand> command = command_in(entry, position);
+  if (!command || planted::is(planted::Bug::kCommittedPartSkipped)) return false;
+  const CommandHeader& header = command->header;
+  if (header.id == commands::CommandId::kShardStep) {
+    return command->arguments.front() == ShardStep{.type = ShardStep::Type::kUnlock}.name();
+  }
+  if (header.id != commands::CommandId::kFragment) return false;
+  // The first fragment is in this entry, or has been applied.
+  const Payload payload = read_payload(entry.payload.view()).value();
+  const auto earlier = state_.fragments().all().find({payload.header.node, header.connection, header.number});
+  std::string_view begin = earlier == state_.fragments().all().end() ? std::string_view() : earlier->second;
+  CommandReader reader(payload.commands);
+  for (LoggedCommand other; begin.empty() && reader.next(other.header, other.arguments);) {
+    const bool is_same = other.header.connection == header.connection && other.header.number == header.number;
+    if (is_same && other.header.id == header.id && other.header.details[1] == 0) begin = other.arguments[2];
+  }
+  const std::optional<ShardStep> step = read_step_head(begin);
+  return step && step->type == ShardStep::Type::kUnlock;
+}
+
 // Forgets the recorded crash if the state already includes the command's entry, or if the log no longer has the command
 // because entries were lost (appendfsync, --recover).
 void PoisonRecovery::forget_obsolete_crash() {
@@ -272,7 +296,8 @@ HaltReport PoisonRecovery::own_report() const {
   if (const raft::Entry* entry = place.index != 0 ? halted_entry() : nullptr) {
     report.term = raft().term().value;
     report.halted_at = place;
-    report.may_have_completed = record().may_have_completed(place, entry->term.value);
+    report.may_have_completed =
+        record().may_have_completed(place, entry->term.value) || is_committed_part(*entry, place.position);
     report.operator_confirmed = confirmed_ == halted_at_;
     report.recipients = record().recipients(halted_at_.index);
   }
@@ -383,6 +408,13 @@ Result<std::string> PoisonRecovery::describe_loss() const {
   const raft::Entry* entry = halted_by_crash() ? halted_entry() : nullptr;
   if (entry == nullptr) return Error{ErrorCode::kInvalid, "ERR This node is halted: " + explain()};
   const LoggedCommand command = command_in(*entry, halted_at_.position).value();
+  if (is_committed_part(*entry, halted_at_.position)) {
+    return fmt::format(
+        "log index {}, position {}: this shard's part of a write or slot move that another shard has committed\nBy "
+        "skipping it, this part is lost while the other shards keep theirs. A renamed key, or all keys of the moved "
+        "slots, then exist nowhere.",
+        halted_at_.index, halted_at_.position);
+  }
   return fmt::format(
       "log index {}, position {}, database {}: {}\nEverything that this command wrote is lost by skipping it, although "
       "a client may have seen it acknowledged. All other commands are kept: the {} log entries after it are applied "

@@ -98,6 +98,7 @@ class PoisonRecovery {
   [[nodiscard]] ApplyRecord& record() const { return state_.record(); }
   [[nodiscard]] const raft::Entry* halted_entry() const;
   [[nodiscard]] std::string_view halted_command() const;
+  [[nodiscard]] bool is_committed_part(const raft::Entry& entry, std::uint64_t position) const;
   [[nodiscard]] bool halted_by_crash() const { return halted() && diverged_at_ == 0 && !halted_for_snapshot_; }
   void update_halt();
   [[nodiscard]] bool no_member_sends_snapshots() const;

@@ -12,7 +12,7 @@
 #include "server/replica/group/backlog.h"
 #include "server/replica/host.h"
 #include "server/replica/metrics/timings.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 

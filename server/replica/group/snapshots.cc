@@ -505,6 +505,7 @@ void Snapshots::bulk_done(BulkDone done) {
     case BulkRequest::Kind::kDump:
     case BulkRequest::Kind::kDumpFile:
     case BulkRequest::Kind::kDumpNoMore:
+    case BulkRequest::Kind::kIncoming:
       return;
   }
 }

@@ -15,7 +15,7 @@
 #include "server/replica/group/transfer_window.h"
 #include "server/replica/host.h"
 #include "server/replica/peers/peers.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 

@@ -11,7 +11,7 @@
 #include "server/commands/table/acl.h"
 #include "server/replica/local/acl_log.h"
 #include "server/replica/local/handlers.h"
-#include "server/replica/settings_file.h"
+#include "server/replica/settings/settings_file.h"
 #include "server/replica/state/acl_file.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"

@@ -17,7 +17,7 @@
 #include "server/replica/metrics/command_log.h"
 #include "server/replica/metrics/hot_keys.h"
 #include "server/replica/session.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/statistics.h"
 #include "server/store/breather.h"
 
@@ -78,8 +78,6 @@ class Actions {
   virtual void add_usage(NodeView& view) = 0;
   // Returns all shards of the cluster. Requires NodeView::sharded.
   [[nodiscard]] virtual ClusterLayout layout(const NodeView& /*view*/) const { return {}; }
-  // As `view` has it, at no cost.
-  [[nodiscard]] virtual std::uint64_t term() const = 0;
   [[nodiscard]] virtual Settings& settings() = 0;
   [[nodiscard]] virtual Statistics& statistics() = 0;
   [[nodiscard]] virtual CommandLog& command_log(CommandLog::Kind kind) = 0;
@@ -88,6 +86,8 @@ class Actions {
   // The replicated value of a setting with Scope::kCluster; nothing while the store has none, then the file's counts.
   [[nodiscard]] virtual std::optional<std::string> cluster_setting(std::string_view name) const = 0;
 
+  // Returns false if this group, or another shard of its cluster, is below feature level 4.
+  [[nodiscard]] virtual bool all_at_fourth_level() const { return false; }
   // Returns nullptr unless this group is a member of a sharded cluster.
   [[nodiscard]] virtual ShardCommands* shard_commands() { return nullptr; }
 
@@ -158,6 +158,8 @@ class Actions {
   // All these nodes at once; +OK when that is committed. `force`: also if no healthy majority would be left.
   virtual void change_members(Session& session, MemberChange change, std::span<const std::uint64_t> nodes,
                               bool force) = 0;
+  // CLUSTER BOOTSTRAP, with the arguments after its name.
+  virtual void bootstrap(Session& /*session*/, std::span<const std::string_view> /*arguments*/) {}
   // The following commands require NodeView::sharded. Nodes are named by their 40 digits.
   virtual void add_slots(Session& /*session*/, const store::SlotSet& /*slots*/) {}
   virtual void change_named_members(Session& /*session*/, MemberChange /*change*/,
@@ -186,8 +188,13 @@ class Actions {
   [[nodiscard]] virtual Result<std::string> describe_halt() const = 0;
   // Hands leadership to that node, on whatever node this is called. Returns once it is under way.
   [[nodiscard]] virtual Status transfer_leadership(std::uint64_t to_node) = 0;
+  // CLUSTER DRAIN, for any member. Returns once another member has been asked.
+  [[nodiscard]] virtual Status drain(std::uint64_t node, bool drained) = 0;
   // Never answers when it succeeds: the process ends.
   [[nodiscard]] virtual Status shutdown(Session& session, const ShutdownOptions& options) = 0;
+  // For CLUSTER RECOVER. `status` is one of restart_status.h.
+  [[nodiscard]] virtual std::uint64_t last_log_term() const { return 0; }
+  virtual void restart(int /*status*/) {}
   // The text of MEMORY MALLOC-STATS; empty if the allocator has none.
   [[nodiscard]] virtual std::string allocator_report() const { return {}; }
   // Writes a warning to the server log.

@@ -20,6 +20,23 @@ struct ClientCounts {
   std::size_t largest_input = 0;
   std::size_t largest_output = 0;
   std::uint64_t memory = 0;
+  // The proxied clients among the above that another shard counts, if INFO sums up all shards.
+  struct Elsewhere {
+    std::uint64_t connected = 0;
+    std::uint64_t subscribed = 0;
+    std::uint64_t tracking = 0;
+  };
+  Elsewhere elsewhere;
+
+  // A proxied client has a connection to each shard that it uses. The shard that has given it its id counts it, and the
+  // home shard counts its subscriptions. An id from before there were shards is the home shard's.
+  void note_proxied(const Session& session, std::uint32_t shard, bool is_home) {
+    const std::uint64_t id = session.client_id();
+    const bool is_own = id < 2 * kProxiedIdBase ? is_home : id % kShardedIdStride == shard % kShardedIdStride;
+    elsewhere.connected += is_own ? 0U : 1U;
+    elsewhere.tracking += !is_own && session.tracking != nullptr ? 1U : 0U;
+    elsewhere.subscribed += !is_home && session.subscribed() ? 1U : 0U;
+  }
 
   void add(const Session& session) {
     memory += session.memory();

@@ -51,6 +51,15 @@ void add_slots(LocalContext& context, const NodeView& view) {
   context.actions.add_slots(context.session, *slots);
 }
 
+// Returns the member of this group with that number or that id of CLUSTER NODES, or null.
+const MemberView* member_named(const NodeView& view, std::string_view name) {
+  const std::optional<std::int64_t> number = resp::parse_int64(name);
+  const auto member = std::ranges::find_if(view.members, [&](const MemberView& one) {
+    return number ? one.node == static_cast<std::uint64_t>(*number) : node_name(view, one.node) == name;
+  });
+  return member == view.members.end() ? nullptr : &*member;
+}
+
 }  // namespace
 
 // Also on a single node and with cluster-enabled no: this is how a single node becomes a cluster.
@@ -77,6 +86,11 @@ void cluster_meet(LocalContext& context) {
                        static_cast<std::uint16_t>(*peer_port));
 }
 
+void cluster_bootstrap(LocalContext& context) {
+  if (context.in_transaction) return context.reply.error(kNotInTransaction);
+  context.actions.bootstrap(context.session, context.arguments.subspan(2));
+}
+
 // CLUSTER FORGET, PROMOTE, DEMOTE <node-id> [<node-id> ...] [FORCE]: the 40 digits of CLUSTER NODES or the number of
 // INFO's raft_node_id.
 void cluster_change(LocalContext& context) {
@@ -90,17 +104,27 @@ void cluster_change(LocalContext& context) {
   std::vector<std::uint64_t> nodes;
   std::vector<std::string> names;
   for (const std::string_view name : context.arguments.subspan(2, context.arguments.size() - (force ? 3 : 2))) {
-    const std::optional<std::int64_t> number = resp::parse_int64(name);
-    const auto member = std::ranges::find_if(view.members, [&](const MemberView& one) {
-      return number ? one.node == static_cast<std::uint64_t>(*number) : node_name(view, one.node) == name;
-    });
-    const bool is_member = member != view.members.end();
+    const MemberView* const member = member_named(view, name);
+    const bool is_member = member != nullptr;
     if (!is_member && !view.sharded) return context.reply.error("ERR Unknown node " + std::string(name));
     if (is_member) nodes.push_back(member->node);
     names.push_back(is_member ? node_name(view, member->node) : std::string(name));
   }
   if (view.sharded) return context.actions.change_named_members(context.session, change, names, force);
   context.actions.change_members(context.session, change, nodes, force);
+}
+
+// CLUSTER DRAIN <node-id> [ABORT]. Any member accepts it for any other, because with `redirect-mode proxy` a client
+// reaches only the leader.
+void cluster_drain(LocalContext& context) {
+  if (context.in_transaction) return context.reply.error(kNotInTransaction);
+  const bool aborts = context.arguments.size() == 4 && argument_is(context, 3, "abort");
+  if (context.arguments.size() > 3 && !aborts) return context.reply.error(kSyntaxError);
+  const NodeView view = view_for(context);
+  const MemberView* const member = member_named(view, context.arguments[2]);
+  if (member == nullptr) return context.reply.error("ERR Unknown node " + std::string(context.arguments[2]));
+  const Status asked = context.actions.drain(member->node, !aborts);
+  asked ? context.reply.ok() : context.reply.error(asked.error().message);
 }
 
 void cluster_refuse(LocalContext& context) {

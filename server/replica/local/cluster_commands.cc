@@ -118,7 +118,7 @@ std::string node_line(const Shard& shard, const ShardNode& member) {
   if (!member.hostname.empty()) line += "," + member.hostname;
   line += member.self ? " myself," : " ";
   line += member.node == owner ? "master" : "slave";
-  if (!member.link_up && !member.self) line += ",fail?";
+  if (!member.link_up && !member.self) line += shard.health == ShardHealth::kDown ? ",fail" : ",fail?";
   line += " " + (member.node == owner || !shard.has_master() ? std::string("-") : shard.members.front().name);
   line += " 0 0 " + std::to_string(shard.epoch);
   line += member.self || member.link_up ? " connected" : " disconnected";
@@ -216,22 +216,31 @@ void cluster_info(LocalContext& context) {
   };
   const ClusterLayout layout = layout_for(context, view);
   std::uint32_t assigned = 0;
+  std::uint32_t suspected = 0;
   std::uint32_t failing = 0;
+  std::size_t reachable = 0;  // of the shards with slots
   std::size_t nodes = 0;
   std::size_t size = 0;
   std::uint64_t epoch = 0;
   for (const Shard& shard : layout.shards) {
     const std::uint32_t slots = shard.master == 0 ? 0 : shard.slots.count();
     assigned += slots;
-    failing += shard.own && view.leader == 0 ? slots : 0;
+    const ShardHealth health = shard.own && view.leader == 0 ? ShardHealth::kDown : shard.health;
+    suspected += health == ShardHealth::kSuspected ? slots : 0;
+    failing += health == ShardHealth::kDown ? slots : 0;
+    reachable += health == ShardHealth::kUp && !shard.slots.empty() ? 1U : 0U;
     nodes += shard.members.size();
     size += shard.slots.empty() ? 0U : 1U;
     epoch = std::max(epoch, shard.epoch);
   }
-  field("cluster_state", view.leader != 0 && assigned == store::kSlotCount ? "ok" : "fail");
+  // The rules of Redis Cluster. They only decide what is reported here: a shard serves its keys in any case.
+  const bool is_covered = (assigned == store::kSlotCount && failing == 0) ||
+                          *context.actions.settings().find("cluster-require-full-coverage") == "no";
+  field("cluster_state",
+        view.leader != 0 && view.fence_state.empty() && is_covered && 2 * reachable > size ? "ok" : "fail");
   field("cluster_slots_assigned", std::to_string(assigned));
-  field("cluster_slots_ok", std::to_string(assigned - failing));
-  field("cluster_slots_pfail", "0");
+  field("cluster_slots_ok", std::to_string(assigned - suspected - failing));
+  field("cluster_slots_pfail", std::to_string(suspected));
   field("cluster_slots_fail", std::to_string(failing));
   field("cluster_known_nodes", std::to_string(nodes));
   field("cluster_size", std::to_string(size));
@@ -376,6 +385,8 @@ void cluster_help(LocalContext& context) {
       "    Assign slots which are between <start-slot> and <end-slot> to current node.",
       "AUDIT",
       "    Compare the data of all nodes, in the background.",
+      "BOOTSTRAP <step> [<argument> ...]",
+      "    Give a waiting group its cluster. Used by redraft-admin bootstrap and restore.",
       "BUMPEPOCH",
       "    Advance the cluster config epoch.",
       "CANCELSLOTMIGRATIONS",
@@ -390,6 +401,8 @@ void cluster_help(LocalContext& context) {
       "    Delete slots information which are between <start-slot> and <end-slot> from current node.",
       "DEMOTE <node-id> [<node-id> ...] [FORCE]",
       "    Make voters learners.",
+      "DRAIN <node-id> [ABORT]",
+      "    Keep a node from being ready and from leading until it restarts.",
       "FAILOVER [FORCE|TAKEOVER]",
       "    Promote current replica node to being a master.",
       "FORGET <node-id> [<node-id> ...] [FORCE]",
@@ -421,6 +434,8 @@ void cluster_help(LocalContext& context) {
       "    Make learners voters.",
       "REBALANCE [WEIGHT <node-id> <weight> ...]",
       "    Move slots so that each shard has its share.",
+      "RECOVER (SHOW|KEEP <group-id>|DISCARD <group-id>)",
+      "    After a loss of quorum, restart this node as a new group or as a new member. See redraft-admin recover.",
       "REPLICATE <node-id>",
       "    Configure current node as replica to <node-id>.",
       "RESET [HARD|SOFT]",

@@ -7,8 +7,9 @@
 #include "server/replica/local/handlers.h"
 #include "server/replica/local/shard_commands.h"
 #include "server/replica/metrics/latency_monitor.h"
-#include "server/replica/settings_file.h"
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_file.h"
+#include "server/replica/settings/settings_table.h"
+#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/password_hash.h"
 
 namespace redraft::replica::local {
@@ -70,6 +71,21 @@ std::string_view why_unusable(LocalContext& context, std::string_view name, std:
   return {};
 }
 
+// Returns true if this node setting is to be set on all nodes, because its client sees them as one Redis.
+bool is_set_for_all(LocalContext& context, const Directive& directive) {
+  return context.session.proxy.active && can_be_shared(directive) && context.actions.all_at_fourth_level();
+}
+
+// Returns why a client that sees several shards as one Redis may not change this directive, or an empty string.
+std::string_view why_not_for_all_shards(LocalContext& context, const Directive& directive) {
+  if (!context.session.proxy.active || !has_several_shards(context.actions)) return {};
+  if (directive.is(Directive::kCluster) || directive.is(Directive::kImmutable)) return {};
+  if (!can_be_shared(directive)) return "each node has its own value. Set it at the main port of each node";
+  // During an upgrade, the proxy sends this one to the leader of every shard, as release 0.3.0 did.
+  if (directive.name == "notify-keyspace-events" && !context.in_transaction) return {};
+  return context.actions.all_at_fourth_level() ? "" : "at the proxy port it needs feature level 4 on all shards";
+}
+
 }  // namespace
 
 void config_get(LocalContext& context) {
@@ -123,7 +139,14 @@ void config_set(LocalContext& context) {
     if (const std::string_view why = why_unusable(context, directives[n]->name, *text); !why.empty()) {
       return failed(directives[n]->name, why);
     }
+    if (const std::string_view why = why_not_for_all_shards(context, *directives[n]); !why.empty()) {
+      return failed(directives[n]->name, why);
+    }
     if (directives[n]->is(Directive::kCluster)) replicated.emplace_back(directives[n]->name, *text);
+    if (is_set_for_all(context, *directives[n])) {
+      replicated.emplace_back(shared_setting_name(*directives[n]),
+                              shared_setting_record(*text, context.actions.view().wall_us));
+    }
   }
   const auto password = std::ranges::find(replicated, "requirepass", &std::pair<std::string, std::string>::first);
   if (password != replicated.end()) context.actions.password_requested(password->second);
@@ -145,6 +168,7 @@ void config_set(LocalContext& context) {
   };
   for (std::size_t n = 0; n < directives.size(); ++n) {
     if (directives[n]->is(Directive::kCluster) || directives[n]->is(Directive::kImmutable)) continue;
+    if (is_set_for_all(context, *directives[n])) continue;
     before.emplace_back(directives[n]->name, *settings.find(directives[n]->name));
     changed.push_back(directives[n]->name);
     Status set = settings.set(directives[n]->name, arguments[2 * n + 3]);

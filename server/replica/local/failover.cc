@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <utility>
 
 #include "resp/number.h"
 #include "server/replica/local/handlers.h"
@@ -15,12 +16,15 @@ struct Target {
   }
 };
 
-// Returns the connected voter, matching `target` if one is given, whose log is most up to date.
+// Returns the connected voter, matching `target` if one is given, whose log is most up to date. A drained one
+// comes last.
 const MemberView* best_follower(const NodeView& view, const Target& target) {
   const MemberView* best = nullptr;
   for (const MemberView& member : view.members) {
     if (member.self || !member.voter || !member.link_up || (target.given() && !target.is(member))) continue;
-    if (best == nullptr || member.match_index > best->match_index) best = &member;
+    if (best == nullptr ||
+        std::pair(!member.drained, member.match_index) > std::pair(!best->drained, best->match_index))
+      best = &member;
   }
   return best;
 }

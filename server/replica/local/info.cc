@@ -23,10 +23,6 @@ std::string fixed(double value, int decimals) {
   return {buffer.data(), static_cast<std::size_t>(size)};
 }
 
-namespace {
-
-// redis.io/commands/info has the sections and fields; ours are `redraft_version` and the last three sections.
-
 std::string human(std::uint64_t bytes) {
   if (bytes < 1024) return std::to_string(bytes) + "B";
   double value = static_cast<double>(bytes);
@@ -36,6 +32,10 @@ std::string human(std::uint64_t bytes) {
   }
   return {};
 }
+
+namespace {
+
+// redis.io/commands/info has the sections and fields; ours are `redraft_version` and the last three sections.
 
 std::string as_milliseconds(std::uint64_t microseconds) {
   return fixed(static_cast<double>(microseconds) / 1000, 2);
@@ -108,7 +108,7 @@ void Info::clients() {
   number("client_recent_max_input_buffer", counts.largest_input);
   number("client_recent_max_output_buffer", counts.largest_output);
   number("blocked_clients", counts.blocked);
-  number("tracking_clients", context_.actions.tracking().client_count());
+  number("tracking_clients", context_.actions.tracking().client_count() - counts.elsewhere.tracking);
   number("pubsub_clients", counts.subscribed);
   number("watching_clients", counts.watching);
   number("clients_in_timeout_table", counts.timed);

@@ -12,6 +12,7 @@ namespace redraft::replica::local {
 namespace {
 
 std::string_view shard_state(Actions& actions, const NodeView& view) {
+  if (!view.fence_state.empty()) return view.fence_state;
   if (const ShardCommands* const shards = actions.shard_commands()) {
     return shards->has_left_cluster() ? "left" : shards->is_detached() ? "detached" : "member";
   }
@@ -30,9 +31,11 @@ void Info::raft() {
   constexpr std::array<std::string_view, 4> kRoles{"follower", "pre-candidate", "candidate", "leader"};
   const MemberView* leader = member_of(view_, view_.leader);
   section("Raft");
-  field("raft_role", view_.joining   ? "joining"
-                     : view_.removed ? "removed"
-                                     : kRoles[static_cast<std::size_t>(view_.role)]);
+  field("raft_role", view_.joining                   ? "joining"
+                     : !view_.waiting_reason.empty() ? "waiting"
+                     : view_.removed                 ? "removed"
+                                                     : kRoles[static_cast<std::size_t>(view_.role)]);
+  if (!view_.waiting_reason.empty()) field("raft_waiting_reason", view_.waiting_reason);
   number("raft_node_id", view_.node);
   number("raft_term", view_.term);
   number("raft_leader_id", view_.leader);
@@ -69,7 +72,14 @@ void Info::raft() {
   number("raft_disk_stalled", view_.disk_stalled ? 1 : 0);
   number("raft_repairing", view_.repairing ? 1 : 0);
   number("raft_stopping", view_.stopping ? 1 : 0);
+  const MemberView* const self = member_of(view_, view_.node);
+  number("raft_drained", self != nullptr && self->drained ? 1 : 0);
   field("raft_shard_state", shard_state(context_.actions, view_));
+  number("raft_shard_epoch", view_.shard_epoch);
+  number("raft_fenced", view_.fence_state.empty() ? 0 : 1);
+  if (!view_.fence_state.empty()) field("raft_fenced_reason", view_.fence_explanation);
+  number("raft_identity_mismatches", view_.mismatches.size());
+  if (!view_.mismatches.empty()) field("raft_identity_mismatch", view_.mismatches.front());
   const PoisonView& poison = view_.poison;
   number("raft_halted", poison.waits_for != HaltWait::kNothing ? 1 : 0);
   if (poison.waits_for != HaltWait::kNothing) {
@@ -128,6 +138,8 @@ void Info::nodes() {
     add("leader_priority", member.leader_priority);
     add("http_port", member.http_port);
     add("level", member.level);
+    add("drained", member.drained ? 1 : 0);
+    add("impaired", member.impaired ? 1 : 0);
     line += ",version=" + member.version + ",commit=" + member.commit;
     field("node" + std::to_string(member.node), line);
   }

@@ -12,6 +12,8 @@
 namespace redraft::replica::local {
 
 [[nodiscard]] std::string fixed(double value, int decimals);
+// Returns a size as in `used_memory_human`.
+[[nodiscard]] std::string human(std::uint64_t bytes);
 
 // Builds the reply of INFO, with one function per section.
 class Info {

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "base/hex.h"
 #include "server/replica/local/info_page.h"
 #include "server/replica/local/shard_commands.h"
 
@@ -39,6 +40,8 @@ std::string shard_line(const Shard& shard, const AgedShardReport& aged, bool use
   add("oldest_lock_shard", report.oldest_lock_coordinator);
   add("last_move_failed", report.last_job_failed ? 1 : 0);
   add("report_age_ms", aged.age_ms);
+  add("down", shard.health == ShardHealth::kDown ? 1 : 0);
+  add("http_port", report.http_port);
   return line + "moves=" + moves + ",addrs=" + addresses + ",names=" + names;
 }
 
@@ -52,6 +55,7 @@ void Info::shards() {
   section("Shards");
   number("shard_id", overview.self);
   number("shard_home", overview.home);
+  field("shard_cluster_id", hex_number(overview.cluster));
   number("shard_slots_moving", layout.slots_moving);
   // The layout and the reports both have the shards of the map in ascending order.
   auto report = overview.reports.begin();

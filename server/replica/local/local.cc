@@ -1,10 +1,12 @@
 #include "server/replica/local/local.h"
 
+#include <algorithm>
 #include <array>
 
 #include "resp/number.h"
 #include "server/commands/table/families.h"
 #include "server/replica/local/handlers.h"
+#include "server/replica/subscribers/tracking.h"
 
 namespace redraft::replica::local {
 
@@ -63,6 +65,12 @@ NodeView view_for(const LocalContext& context) {
 NodeView view_with_usage(const LocalContext& context) {
   NodeView view = view_for(context);
   context.actions.add_usage(view);
+  ClientCounts& clients = view.clients;
+  if (!context.session.proxy.sharded) clients.elsewhere = {};
+  clients.connected -= std::min(clients.connected, clients.elsewhere.connected);
+  clients.subscribed -= clients.elsewhere.subscribed;
+  clients.elsewhere.tracking =
+      std::min<std::uint64_t>(clients.elsewhere.tracking, context.actions.tracking().client_count());
   return view;
 }
 

@@ -55,6 +55,8 @@ struct MemberView {
   std::uint64_t snapshot_s = 0;
   std::uint64_t commit_p50_us = 0;
   std::uint64_t commit_p99_us = 0;
+  bool drained = false;
+  bool impaired = false;
 };
 
 struct DatabaseView {
@@ -109,6 +111,11 @@ struct NodeView {
   std::map<std::uint64_t, std::string> kept_names;  // by node: the names that members brought along from other shards
   bool cluster_enabled = false;                     // the setting, with `auto` resolved
 
+  std::uint64_t shard_epoch = 0;
+  std::string_view fence_state;  // these two are empty unless the group is fenced (peers/fence.h)
+  std::string fence_explanation;
+  std::vector<std::string> mismatches;  // a sentence for each address at which an unexpected node answers
+
   // Time.
   std::uint64_t wall_us = 0;
   std::uint64_t monotonic_ms = 0;
@@ -117,8 +124,9 @@ struct NodeView {
   // Life.
   bool loading = false;
   bool stopping = false;
-  bool joining = false;  // has no cluster yet and asks for one
-  bool removed = false;  // from its cluster
+  bool joining = false;             // has no cluster yet and asks for one
+  bool removed = false;             // from its cluster
+  std::string_view waiting_reason;  // empty unless `bootstrap no` keeps the node waiting for a cluster
   std::uint64_t loading_started_s = 0;
   std::uint64_t loading_bytes_total = 0;
   std::uint64_t loading_bytes_read = 0;

@@ -4,7 +4,7 @@ namespace redraft::replica::local {
 
 // Handles CLIENT PROXIED, the command with which a proxy port talks to a node
 // (docs/internals/decisions/0018-proxy-connections.md). The forms LOCAL and REMOTE are the handshake, which a proxy
-// sends first on each connection. A handshake without further arguments is answered with this leader's term.
+// sends first on each connection. ProxyProofs has already checked who sent it.
 void client_proxied(LocalContext& context) {
   Session& session = context.session;
   const bool remote = argument_is(context, 2, "remote");
@@ -18,9 +18,6 @@ void client_proxied(LocalContext& context) {
           "default user. In this mode connections are only accepted from the loopback interface.");
       return context.actions.kill(session);
     }
-  }
-  if (is_handshake && context.arguments.size() == 3) {
-    return context.reply.integer(static_cast<std::int64_t>(context.actions.term()));
   }
   context.actions.serve_proxy(session, context.arguments, context.reply);
 }

@@ -16,6 +16,7 @@ struct ShardOverview {
   store::ShardId self = store::kNoShard;
   store::ShardId home = store::kNoShard;
   std::map<store::ShardId, AgedShardReport> reports = {};  // empty if this shard is detached or has left the cluster
+  std::uint64_t cluster = 0;
 };
 
 // What INFO and the commands that move slots ask of a node in a sharded cluster. Each function that takes a session

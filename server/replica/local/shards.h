@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "server/replica/local/node_view.h"
+#include "server/replica/state/shard_report.h"
 #include "server/store/slot_set.h"
 
 namespace redraft::replica::local {
@@ -21,7 +22,8 @@ struct Shard {
   std::uint64_t epoch = 0;
   bool own = false;  // the nodes belong to this node's Raft group
   store::SlotSet slots = {};
-  std::vector<ShardNode> members = {};  // the master is first
+  std::vector<ShardNode> members = {};    // the master is first
+  ShardHealth health = ShardHealth::kUp;  // not set for this node's own group
 
   void add(ShardNode node);
   [[nodiscard]] bool has_master() const { return !members.empty() && members.front().node == master; }

@@ -2,7 +2,7 @@
 
 #include "server/commands/letter_case.h"
 #include "server/commands/migrate.h"
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_table.h"
 
 namespace redraft::replica {
 namespace {

@@ -12,7 +12,7 @@
 #include "server/replica/metrics/hot_keys.h"
 #include "server/replica/metrics/latency_monitor.h"
 #include "server/replica/session.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 

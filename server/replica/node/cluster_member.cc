@@ -4,7 +4,8 @@
 
 #include <algorithm>
 #include <optional>
-#include <span>
+
+#include "server/replica/peers/founding.h"
 
 namespace redraft::replica {
 namespace {
@@ -40,11 +41,11 @@ void ClusterMember::restore(Recovered& recovered) {
   identity_ = recovered.identity;
 }
 
-void ClusterMember::start() {
+void ClusterMember::start(Time now) {
   if (cluster_ != ClusterId{}) {
     begin_raft();
   } else {
-    form_cluster();
+    form_cluster(now);
   }
 }
 
@@ -107,7 +108,7 @@ void ClusterMember::bootstrap_again_if_lost() {
 
 // Bootstraps or joins a cluster. A single node bootstraps at once, while a cluster of several nodes waits until each
 // initial member has connected once. A node that was started with `join` asks an existing cluster to add it.
-void ClusterMember::form_cluster() {
+void ClusterMember::form_cluster(Time now) {
   if (self_.node == 0 || !settings_.values().join.empty()) {
     // A directory that was meant to bootstrap a cluster, and is now told to join one, gives up its node id.
     if (self_.node != 0) {
@@ -123,10 +124,19 @@ void ClusterMember::form_cluster() {
     return;
   }
   link_to_initial_members();
-  if (settings_.values().initial_cluster.size() > 1) return;
-  ClusterId cluster;
-  host_.random_bytes(std::span(reinterpret_cast<char*>(cluster.data()), cluster.size()));
-  cluster[0] |= 1;  // an all-zero cluster id means "no cluster"
+  if (peers_.bootstrap().waits()) return host_.log(LogLevel::kWarning, std::string(Bootstrap::kWaitingReason));
+  if (settings_.values().initial_cluster.size() <= 1) bootstrap_alone(now);
+}
+
+void ClusterMember::bootstrap_now(Time now) {
+  host_.log(LogLevel::kWarning, "Bootstrapping a new, empty cluster, as CLUSTER BOOTSTRAP EMPTY has asked");
+  peers_.bootstrap().permit();
+  if (settings_.values().initial_cluster.size() <= 1) return bootstrap_alone(now);
+  if (const auto cluster = peers_.bootstrap().try_create(now)) cluster_agreed(cluster->id, cluster->configuration);
+}
+
+void ClusterMember::bootstrap_alone(Time now) {
+  const ClusterId cluster = new_group_id(host_, now.wall_ms, own_address().peer_port);
   raft::Member self;
   self.id = raft::NodeId{self_.node};
   self.incarnation = incarnation_;
@@ -137,7 +147,7 @@ void ClusterMember::form_cluster() {
 }
 
 void ClusterMember::cluster_agreed(const ClusterId& cluster, const raft::Configuration& configuration) {
-  if (cluster_ != ClusterId{}) return;
+  if (cluster_ != ClusterId{} || held_) return;
   cluster_ = cluster;
   forming_ = configuration;
   DiskRequest request;
@@ -184,6 +194,7 @@ void ClusterMember::announce() {
 
 std::string ClusterMember::no_leader_reason() const {
   if (group_.halted()) return "is down at this node: " + group_.poison().explain();
+  if (peers_.bootstrap().waits()) return "is down. " + std::string(Bootstrap::kWaitingReason);
   if (const std::string missing = peers_.missing(); !missing.empty()) return "waits for " + missing;
   const std::string why = membership_.last_error();
   return why.empty() ? why : "is down: " + why;
@@ -255,14 +266,14 @@ void ClusterMember::assigned(const ClusterId& cluster, std::uint64_t node) {
 // because the directory was emptied or the member was removed. The node gives up the id (storage-faults row 16, pitfall
 // D10) and joins under a new one.
 void ClusterMember::must_join(const std::string& sentence) {
-  if (cluster_ != ClusterId{} || self_.node == 0 || group_.bootstrapping()) return;
+  if (cluster_ != ClusterId{} || self_.node == 0 || group_.bootstrapping() || held_) return;
   host_.log(LogLevel::kWarning,
             fmt::format("A member rejected node id {}: {}. This node joins as a new member.", self_.node, sentence));
   std::vector<MemberAddress> contacts;
   for (const InitialMember& member : settings_.values().initial_cluster) {
     if (member.node != settings_.values().node_id) contacts.push_back({member.host, member.port, member.peer_port});
   }
-  self_.node = 0;
+  identity_.claimed_node = std::exchange(self_.node, 0);
   identity_.node_id = 0;
   peers_.set_members({});
   peers_.set_identity(identity_);

@@ -11,7 +11,7 @@
 #include "server/replica/host.h"
 #include "server/replica/peers/membership.h"
 #include "server/replica/peers/peers.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/shards/map/group_change.h"
 
 namespace redraft::replica {
@@ -33,13 +33,18 @@ class ClusterMember final : public Membership::Node, public GroupChange::Node {
   // Restores the node's identity and the group from the data directory.
   void restore(Recovered& recovered);
   // Starts Raft if this node has a cluster, and otherwise begins to bootstrap or join one. Call it after `restore`.
-  void start();
+  void start(Time now);
   // Called when all initial members have agreed on a new cluster. Its id is written to the data directory.
   void cluster_agreed(const ClusterId& cluster, const raft::Configuration& configuration);
   // Called once the id of this node's cluster is durable. Starts Raft.
   void cluster_id_saved();
   // Bootstraps again if the cluster's first entry was lost before any other member had it. Raft must be running.
   void bootstrap_again_if_lost();
+  // Ends the wait that `bootstrap no` causes, and bootstraps an empty cluster. Bootstrap::obstacle must be empty.
+  void bootstrap_now(Time now);
+  // A node that is held neither bootstraps nor joins a cluster, because its data directory is about to be replaced.
+  void hold(bool held) { held_ = held; }
+  [[nodiscard]] bool is_held() const { return held_; }
 
   // Updates the peer links after the Raft configuration has changed.
   void follow_configuration();
@@ -68,7 +73,8 @@ class ClusterMember final : public Membership::Node, public GroupChange::Node {
 
  private:
   void begin_raft();
-  void form_cluster();
+  void form_cluster(Time now);
+  void bootstrap_alone(Time now);
   [[nodiscard]] bool bootstrap_was_interrupted(bool alone) const;
   void link_to_initial_members();
   [[nodiscard]] bool own_host_is_guessed() const;
@@ -87,6 +93,7 @@ class ClusterMember final : public Membership::Node, public GroupChange::Node {
   wal::Identity identity_;
   raft::Configuration forming_;            // the initial configuration, if this node bootstraps the cluster
   std::vector<PeerAddress> next_members_;  // of the group that this node is entering
+  bool held_ = false;
   bool removal_due_ = false;  // this node was removed from the cluster, and its clients have yet to be told
 };
 

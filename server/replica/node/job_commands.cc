@@ -67,7 +67,7 @@ bool JobCommands::is_detached() const {
 local::ShardOverview JobCommands::overview() const {
   const ShardMap& map = control_plane_.map();
   if (!map.attached() || map.left()) return {};
-  return {map.self(), map.cluster().home, control_plane_.reports().all()};
+  return {map.self(), map.cluster().home, control_plane_.reports().all(), map.cluster().id};
 }
 
 void JobCommands::migrate_slots(Session& session, std::vector<SlotMove> moves) {

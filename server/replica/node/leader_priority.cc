@@ -19,7 +19,7 @@ bool is_ready_to_lead(const raft::Progress& progress, const Peers::View& peer, r
                       std::uint64_t now_us) {
   const bool reachable = peer.up && now_us < peer.status_us + kStatusAgeMax_us;
   return reachable && progress.vouches && progress.has_room && progress.match_index >= earlier_commit_index &&
-         peer.status.unapplied_bytes <= kUnappliedMax;
+         peer.status.unapplied_bytes <= kUnappliedMax && peer.status.drained == 0;
 }
 
 raft::NodeId LeaderPriority::choose(const raft::Raft& raft, const Peers& peers, std::uint64_t own_priority,

@@ -21,6 +21,7 @@ constexpr std::uint64_t kFreshReport_ms = 3000;
 bool LeaderSpread::volunteers() const {
   Group& group = node_.group();
   const StateMachine& state = group.state();
+  if (cut_off_us_ != 0 && node_.now().monotonic_us < cut_off_us_ + kForgetSpreadTransfers_us) return false;
   return *node_.settings().find("leader-spread") == "yes" && node_.phase() != Phase::kStopping && !group.removed() &&
          !group.halted() && !group.diverged() && !group.disk_full() &&
          state.applied() >= std::min(state.log_end(), group.raft()->commit_index());
@@ -45,7 +46,8 @@ void LeaderSpread::tick() {
   std::erase_if(volunteers_, [&](const auto& one) { return now_us > one.second.heard_us + kFreshReport_ms * 1000; });
   if (now_us >= last_transfer_us_ + kForgetSpreadTransfers_us) recent_transfers_ = 0;
   ShardReports& all_reports = node_.control_plane().reports();
-  const bool may_transfer = node_.control_plane().map().leads() && *node_.settings().find("leader-spread") == "yes";
+  const bool may_transfer =
+      !leave_if_cut_off() && node_.control_plane().map().leads() && *node_.settings().find("leader-spread") == "yes";
   const Reports reports = may_transfer ? all_reports.all() : Reports();
   const raft::NodeId best = may_transfer ? best_successor(reports) : raft::NodeId();
   earlier_commit_index_ = node_.group().raft()->commit_index();
@@ -55,21 +57,53 @@ void LeaderSpread::tick() {
   const bool wants_transfer = best.value != 0 && now_us + kSuccessorReadyFor_us >= due_us;
   all_reports.set_placement(machine(), wants_transfer);
   if (!wants_transfer || now_us < due_us || !is_due(reports)) return;
+  transfer_to(best, "whose machine leads at least two shards fewer than this one (leader-spread)");
+}
 
-  successor_ = {};
-  last_transfer_us_ = now_us;
-  recent_transfers_ = std::min(recent_transfers_ + 1, kSpreadDoublingsMax);
-  node_.host().log(LogLevel::kNotice,
-                   fmt::format("Transferring leadership to node {}, whose machine leads at least two shards fewer than "
-                               "this one (leader-spread)",
-                               best.value));
-  node_.group().feed(raft::TransferLeadership{best});
+// The decision stands when the relay is no longer needed, which happens as soon as the other leader has transferred.
+// The delay gives that leader time to decide too.
+bool LeaderSpread::leave_if_cut_off() {
+  const std::uint64_t now_us = node_.now().monotonic_us;
+  if (!node_.control_plane().map().leads()) {
+    cut_off_from_ = store::kNoShard;
+    return false;
+  }
+  if (cut_off_from_ == store::kNoShard) {
+    cut_off_from_ = node_.control_plane().routes().shard_behind_follower();
+    if (cut_off_from_ == store::kNoShard) return false;
+    cut_off_us_ = now_us;
+  }
+  if (now_us < cut_off_us_ + (kSuccessorReadyFor_us << recent_transfers_)) return true;
+  const store::ShardId shard = std::exchange(cut_off_from_, store::kNoShard);
+  for (const raft::Progress& progress : node_.group().raft()->progress()) {
+    if (!may_succeed(progress)) continue;
+    transfer_to(progress.node,
+                fmt::format("because this node reaches the leader of shard {} only through another node", shard));
+    return true;
+  }
+  return false;
 }
 
 // Only a node with this node's leader-priority qualifies, because one with a lower priority would transfer back.
-raft::NodeId LeaderSpread::best_successor(const Reports& reports) const {
+bool LeaderSpread::may_succeed(const raft::Progress& progress) const {
   const raft::Raft& consensus = *node_.group().raft();
-  if (consensus.transfer_target().value != 0 || consensus.configuration_index() > consensus.commit_index()) return {};
+  if (consensus.transfer_target().value != 0 || consensus.configuration_index() > consensus.commit_index())
+    return false;
+  const Peers::View peer = node_.peers().view(progress.node.value);
+  return consensus.configuration().is_voter(progress.node) &&
+         peer.status.leader_priority == node_.settings().values().leader_priority &&
+         is_ready_to_lead(progress, peer, earlier_commit_index_, node_.now().monotonic_us);
+}
+
+void LeaderSpread::transfer_to(raft::NodeId successor, std::string_view reason) {
+  successor_ = {};
+  last_transfer_us_ = node_.now().monotonic_us;
+  recent_transfers_ = std::min(recent_transfers_ + 1, kSpreadDoublingsMax);
+  node_.host().log(LogLevel::kNotice, fmt::format("Transferring leadership to node {}, {}", successor.value, reason));
+  node_.group().feed(raft::TransferLeadership{successor});
+}
+
+raft::NodeId LeaderSpread::best_successor(const Reports& reports) const {
   const auto other_leaders_on = [&](const std::string& name) {
     return std::ranges::count_if(reports, [&](const auto& one) {
       return one.first != node_.control_plane().map().self() && one.second.age_ms < kFreshReport_ms &&
@@ -78,15 +112,11 @@ raft::NodeId LeaderSpread::best_successor(const Reports& reports) const {
   };
   raft::NodeId best;
   auto fewest = other_leaders_on(machine());
-  for (const raft::Progress& progress : consensus.progress()) {
+  for (const raft::Progress& progress : node_.group().raft()->progress()) {
     const auto volunteer = volunteers_.find(progress.node.value);
-    if (volunteer == volunteers_.end() || !consensus.configuration().is_voter(progress.node)) continue;
-    const Peers::View peer = node_.peers().view(progress.node.value);
+    if (volunteer == volunteers_.end() || !may_succeed(progress)) continue;
     const auto leaders = other_leaders_on(volunteer->second.machine);
-    if (leaders >= fewest || peer.status.leader_priority != node_.settings().values().leader_priority ||
-        !is_ready_to_lead(progress, peer, earlier_commit_index_, node_.now().monotonic_us)) {
-      continue;
-    }
+    if (leaders >= fewest) continue;
     best = progress.node;
     fewest = leaders;
   }

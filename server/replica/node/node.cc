@@ -39,14 +39,16 @@ void Node::start(std::unique_ptr<Recovered> recovered) {
   group_.adopt_settings();
   clients_.start(recovered->user_changes, member_.cluster() != ClusterId{});
   phase_ = Phase::kServing;
-  member_.start();
+  member_.start(now_);
 }
 
 void Node::disk_done(DiskDone done) {
   const bool bootstrapped = done.bootstrapped && !done.no_space;
   if (member_.changes_group() && !bootstrapped) return;  // the result is about the log of the old group
   group_.disk_done(std::move(done));
-  if (bootstrapped) member_.cluster_id_saved();
+  if (!bootstrapped) return;
+  member_.cluster_id_saved();
+  bootstrap_commands_.cluster_formed();
 }
 
 // ---- Time and event loop iterations
@@ -92,6 +94,7 @@ void Node::end_turn() {
     ask_to_wake();
     return;
   }
+  // First bring the role and the state up to date, because every later step decides by them.
   settle_role();
   group_.refuse_batches();
   apply_committed();
@@ -99,6 +102,7 @@ void Node::end_turn() {
   group_.acknowledge();
   control_plane_.begin_turn();
   if (control_plane_.map().expelled()) member_.was_removed("its shard was removed with CLUSTER FORGET ... FORCE");
+  // Then run everything that can propose, so that it shares this turn's batch and sync.
   group_.recover_from_poison();
   skip_requests_.turn(now_);
   clients_.config_sync().turn();
@@ -112,8 +116,10 @@ void Node::end_turn() {
   group_.update_defaults();
   group_.serve_archive();
   group_.close_due_batches();
+  // Closing a batch can commit it at once, or end the leadership, so the first step is repeated.
   settle_role();
   if (!slice_is_spent) apply_committed();
+  // Last come the steps that pass on what this turn has applied, and the background work that no reply waits for.
   follow_source();
   group_.replicated_log().plan_spread(now_);
   shard_services_.turn();
@@ -227,6 +233,14 @@ void Node::transfer_asked(std::uint64_t to_node) {
   if (group_.raft_leads() && to_node != self().node) group_.feed(raft::TransferLeadership{raft::NodeId{to_node}});
 }
 
+void Node::drain_asked(bool drained) {
+  if (group_.raft() == nullptr || group_.drained() == drained) return;
+  host_.log(LogLevel::kNotice, drained ? "This node is drained until it restarts: it is not ready, and avoids leading"
+                                       : "This node is no longer drained");
+  group_.set_drained(drained);
+  peers_.send_status(group_.status());
+}
+
 // A follower has forwarded its client's change to settings, users or search indexes. This node proposes it, and the
 // follower replies.
 void Node::settings_forwarded(SharedBytes command) {
@@ -293,6 +307,7 @@ void Node::transfer_leadership() {
   const raft::Progress* best = nullptr;
   for (const raft::Progress& peer : group_.raft()->progress()) {
     const bool voter = group_.raft()->configuration().is_voter(peer.node);
+    if (group_.raft()->is_drained(peer.node)) continue;
     if (voter && peer.recently_active && (best == nullptr || peer.match_index > best->match_index)) best = &peer;
   }
   if (best != nullptr) group_.feed(raft::TransferLeadership{best->node});

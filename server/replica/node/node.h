@@ -10,6 +10,7 @@
 #include "server/replica/disk/storage.h"
 #include "server/replica/group/group.h"
 #include "server/replica/metrics/timings.h"
+#include "server/replica/node/bootstrap_commands.h"
 #include "server/replica/node/cluster_member.h"
 #include "server/replica/node/leader_priority.h"
 #include "server/replica/node/maintenance.h"
@@ -19,7 +20,7 @@
 #include "server/replica/peers/membership.h"
 #include "server/replica/peers/peers.h"
 #include "server/replica/replica.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/shards/commit/commit_protocol.h"
 #include "server/replica/shards/map/control_plane.h"
 #include "server/replica/statistics.h"
@@ -70,6 +71,7 @@ class Node final : public Peers::Listener {
   [[nodiscard]] ClientLayer& clients() { return clients_; }
   [[nodiscard]] ShardServices& shard_services() { return shard_services_; }
   [[nodiscard]] SkipRequests& skip_requests() { return skip_requests_; }
+  [[nodiscard]] BootstrapCommands& bootstrap_commands() { return bootstrap_commands_; }
 
   // Called when a setting has changed this node's advertised address or hostname.
   void announce() { member_.announce(); }
@@ -83,6 +85,7 @@ class Node final : public Peers::Listener {
   void peer_refused(std::uint64_t node) override;
   void peer_status(std::uint64_t node, const PeerStatus& status) override;
   void transfer_asked(std::uint64_t to_node) override;
+  void drain_asked(bool drained) override;
   void settings_forwarded(SharedBytes command) override;
   void audit_reported(std::uint64_t node, std::uint64_t index, std::string digest) override {
     group_.audit_reported(node, index, std::move(digest));
@@ -138,6 +141,7 @@ class Node final : public Peers::Listener {
   Maintenance maintenance_{*this, actions_};
   SkipRequests skip_requests_{group_.poison(), clients_};
   ShardServices shard_services_{*this};
+  BootstrapCommands bootstrap_commands_{*this, member_};
 
   std::string source_;     // the source of REPLICAOF that the host was told to connect to
   bool diverged_ = false;  // the state has diverged, and the clients were closed

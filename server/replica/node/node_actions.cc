@@ -26,10 +26,6 @@ raft::MemberChangeKind raft_change_kind(local::MemberChange change) {
 
 }  // namespace
 
-std::uint64_t NodeActions::term() const {
-  return node_.group().raft() == nullptr ? 0 : node_.group().raft()->term().value;
-}
-
 Settings& NodeActions::settings() {
   return node_.settings();
 }
@@ -69,6 +65,10 @@ void NodeActions::password_accepted(std::string_view password) {
   if (!required.empty() && local::requirepass_hash(required) == local::password_hash(password)) {
     accepted_password_ = password;
   }
+}
+
+bool NodeActions::all_at_fourth_level() const {
+  return node_.shard_services().all_at_fourth_level();
 }
 
 local::ShardCommands* NodeActions::shard_commands() {
@@ -309,6 +309,10 @@ void NodeActions::change_members(Session& session, local::MemberChange change, s
   node_.membership().change(session.id(), std::move(request));
 }
 
+void NodeActions::bootstrap(Session& session, std::span<const std::string_view> arguments) {
+  node_.bootstrap_commands().run(session, arguments);
+}
+
 // ---- Shards
 
 std::function<void(const std::string&)> NodeActions::block(Session& session) {
@@ -389,6 +393,10 @@ void NodeActions::sleep(Session& session, std::uint64_t microseconds) {
 }
 
 Status NodeActions::transfer_leadership(std::uint64_t to_node) {
+  if (node_.group().raft() != nullptr && node_.group().raft()->is_drained(raft::NodeId{to_node})) {
+    return Error{ErrorCode::kInvalid,
+                 "ERR Cannot transfer leadership: node " + std::to_string(to_node) + " is drained"};
+  }
   if (!node_.group().raft_leads()) {
     return node_.peers().ask_transfer(node_.group().raft() == nullptr ? 0 : node_.group().raft()->leader().value,
                                       to_node)
@@ -397,6 +405,15 @@ Status NodeActions::transfer_leadership(std::uint64_t to_node) {
   }
   if (to_node == node_.self().node) return Done{};
   node_.group().feed(raft::TransferLeadership{raft::NodeId{to_node}});
+  return Done{};
+}
+
+Status NodeActions::drain(std::uint64_t node, bool drained) {
+  if (node == node_.self().node) {
+    node_.drain_asked(drained);
+  } else if (!node_.peers().ask_drain(node, drained)) {
+    return Error{ErrorCode::kInvalid, "ERR Node " + std::to_string(node) + " is unreachable, or below feature level 4"};
+  }
   return Done{};
 }
 
@@ -423,6 +440,15 @@ Status NodeActions::shutdown(Session& session, const local::ShutdownOptions& opt
         client != nullptr ? node_.shut_down(*client, options.now) : node_.terminate(0);
       });
   return Done{};
+}
+
+std::uint64_t NodeActions::last_log_term() const {
+  const raft::Raft* const raft = node_.group().raft();
+  return raft == nullptr ? 0 : raft->term_of(raft->last_index()).value_or(raft::Term{}).value;
+}
+
+void NodeActions::restart(int status) {
+  node_.terminate(status);
 }
 
 void NodeActions::warn(std::string_view message) {

@@ -30,13 +30,13 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] local::NodeView view() const override { return views_.view(); }
   void add_usage(local::NodeView& view) override { views_.add_usage(view); }
   [[nodiscard]] local::ClusterLayout layout(const local::NodeView& view) const override { return views_.layout(view); }
-  [[nodiscard]] std::uint64_t term() const override;
   [[nodiscard]] Settings& settings() override;
   [[nodiscard]] Statistics& statistics() override;
   [[nodiscard]] local::CommandLog& command_log(local::CommandLog::Kind kind) override;
   [[nodiscard]] local::LatencyMonitor& latency() override;
   [[nodiscard]] local::HotKeys& hot_keys() override;
   [[nodiscard]] std::optional<std::string> cluster_setting(std::string_view name) const override;
+  [[nodiscard]] bool all_at_fourth_level() const override;
   [[nodiscard]] local::ShardCommands* shard_commands() override;
   [[nodiscard]] bool may_use_index(const commands::AclUser& user, const commands::Command& command,
                                    std::span<const std::string_view> arguments,
@@ -70,6 +70,7 @@ class NodeActions final : public local::Actions {
   void meet(Session& session, const std::string& host, std::uint16_t port, std::uint16_t peer_port) override;
   void change_members(Session& session, local::MemberChange change, std::span<const std::uint64_t> nodes,
                       bool force) override;
+  void bootstrap(Session& session, std::span<const std::string_view> arguments) override;
   void add_slots(Session& session, const store::SlotSet& slots) override;
   void change_named_members(Session& session, local::MemberChange change, const std::vector<std::string>& names,
                             bool force) override;
@@ -85,7 +86,10 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] Status start_snapshot() override;
   [[nodiscard]] Status start_audit() override;
   [[nodiscard]] Status transfer_leadership(std::uint64_t to_node) override;
+  [[nodiscard]] Status drain(std::uint64_t node, bool drained) override;
   [[nodiscard]] Status shutdown(Session& session, const local::ShutdownOptions& options) override;
+  [[nodiscard]] std::uint64_t last_log_term() const override;
+  void restart(int status) override;
   [[nodiscard]] bool abort_shutdown() override;
   [[nodiscard]] Status write_config_file(const std::string& path, const std::string& text) override;
   [[nodiscard]] std::optional<std::string> read_config_file(const std::string& path) override;

@@ -27,10 +27,12 @@ void show_report(const PeerStatus& status, local::MemberView& shown) {
   shown.snapshot_s = status.snapshot_s;
   shown.commit_p50_us = status.commit_p50_us;
   shown.commit_p99_us = status.commit_p99_us;
+  shown.drained = status.drained != 0;
+  shown.impaired = status.impaired != 0;
 }
 
-local::Shard shown_shard(const ShardDescription& description) {
-  local::Shard shard{.master = description.leader, .epoch = description.version.term};
+local::Shard shown_shard(const ShardDescription& description, ShardHealth health = ShardHealth::kUp) {
+  local::Shard shard{.master = description.leader, .epoch = description.version.term, .health = health};
   for (const ShardDescription::Member& member : description.members) {
     const MemberAddress address = parse_member_address(member.address).value_or(MemberAddress{});
     local::ShardNode node;
@@ -41,7 +43,7 @@ local::Shard shown_shard(const ShardDescription& description) {
     node.port = address.port;
     node.peer_port = address.peer_port;
     node.tls_port = member.tls_port;
-    node.link_up = member.reachable;
+    node.link_up = member.reachable && health == ShardHealth::kUp;
     shard.add(std::move(node));
   }
   return shard;
@@ -67,12 +69,17 @@ local::NodeView NodeViews::view() const {
   view.cluster_enabled = node_.clients().redirects().cluster_enabled();
   view.sharded = node_.control_plane().map().sharded();
   view.kept_names = node_.control_plane().map().kept_names();
+  view.shard_epoch = node_.control_plane().map().epoch();
+  view.fence_state = node_.peers().fence().state();
+  view.fence_explanation = node_.peers().fence().explanation();
+  for (const Mismatches::Mismatch& one : node_.peers().mismatches().all()) view.mismatches.push_back(one.text());
   view.wall_us = node_.now().wall_ms * 1000;
   view.monotonic_ms = node_.now().monotonic_us / 1000;
   view.started_monotonic_ms = node_.started().monotonic_us / 1000;
   view.loading = node_.phase() == Phase::kLoading;
   view.stopping = node_.phase() == Phase::kStopping;
   view.joining = node_.membership().joining();
+  if (node_.peers().bootstrap().waits()) view.waiting_reason = Bootstrap::kWaitingReason;
   view.removed = node_.group().removed();
   view.loading_started_s = node_.started().wall_ms / 1000;
   view.loading_bytes_total = node_.loading().bytes_total;
@@ -103,7 +110,9 @@ local::NodeView NodeViews::view() const {
 local::ClusterLayout NodeViews::layout(const local::NodeView& view) const {
   const ShardMap& map = node_.control_plane().map();
   std::map<ShardId, local::Shard> shards;
-  for (const auto& [id, description] : map.others()) shards[id] = shown_shard(description);
+  for (const auto& [id, description] : map.others()) {
+    shards[id] = shown_shard(description, node_.control_plane().reports().health(id));
+  }
   local::Shard& own = shards[map.self()];
   own = map.carried() != nullptr ? shown_shard(*map.carried()) : local::shards_of(view, false).front();
   own.own = true;
@@ -156,8 +165,13 @@ local::ClientCounts NodeViews::count_clients() {
   if (sessions.count() <= kManyClients || node_.now().monotonic_us >= counted_us_ + kFresh_us) {
     counted_us_ = node_.now().monotonic_us;
     counted_ = {};
-    sessions.for_each([this](const Session& session) {
+    const bool several = node_.shard_services().several();
+    const ShardId shard = several ? node_.group().state().store()->shards().self : store::kNoShard;
+    const bool is_home = several && shard == node_.shard_network().home();
+    sessions.for_each([&](const Session& session) {
       counted_.add(session);
+      if (several && session.proxy.link != nullptr) counted_.note_proxied(session, shard, is_home);
+      if (!session.is_client() && !session.address().own_process) ++counted_.elsewhere.connected;  // the proxy's own
       const bool recent = session.active_ms + kActive_ms > counted_us_ / 1000 && session.traffic.reads() != 0;
       if (recent && !session.address().own_process) ++counted_.active;
     });

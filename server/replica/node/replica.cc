@@ -72,6 +72,7 @@ void Replica::disk_done(DiskDone done) {
   node_->disk_done(std::move(done));
 }
 void Replica::bulk_done(BulkDone done) {
+  if (done.kind == BulkRequest::Kind::kIncoming) return node_->bootstrap_commands().step_done(done);
   node_->group().bulk_done(std::move(done));
 }
 void Replica::call_done(ServerCallDone done) {

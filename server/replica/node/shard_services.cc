@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -12,21 +13,46 @@ namespace {
 
 // The first byte of a relay frame with messages between shards. The frames of Relay begin with a lower number.
 constexpr char kShardRelayFrame = 3;
-constexpr char kShardReportsFrame = 4;  // from the leader, with the reports of all shards
-constexpr char kVolunteerFrame = 5;     // to the leader, with the machine of a follower that is willing to lead
+constexpr char kShardReportsFrame = 4;     // from the leader, with the reports of all shards
+constexpr char kVolunteerFrame = 5;        // to the leader, with the machine of a follower that is willing to lead
+constexpr char kOlderShardFrame = 9;       // from the leader, while another shard is below feature level 4
+constexpr char kShardHttpPortsFrame = 12;  // from the leader, before the reports; from feature level 4
+constexpr std::uint64_t kOlderShardAssumed_us = 3'000'000;
 // A batch is not sent to a member while this many bytes are waiting to be sent to it. The member detects the gap.
 constexpr std::size_t kShardRelayUnsentMax = std::size_t{64} << 20;
 constexpr int kBadConfigurationStatus = 1;  // net::ExitStatus::kConfiguration
 
+// In the batches between shards, a channel that begins with this mark is followed by its kind and its real name.
+constexpr std::string_view kChannelMark = "\001redraft-channel:";
+constexpr char kMarkedShardChannel = 's';
+constexpr char kMarkedPlainChannel = 'p';  // only for one whose own name begins with the mark
+
+// A transaction that publishes waits this long for the home shard's count, and does not ask again during the pause.
+constexpr std::uint64_t kReceiverCountWait_us = 500'000;
+constexpr std::uint64_t kReceiverCountPause_us = 2'000'000;
+
 }  // namespace
+
+// For the home shard. The result is a number.
+struct ShardServices::CountReceivers {
+  static constexpr RequestId kId{ShardChannel::kPublish, 1};
+  std::string channel;
+  bool sharded = false;
+
+  void fields(auto& codec) { codec(channel, sharded); }
+};
 
 ShardServices::ShardServices(Node& node)
     : node_(node),
       calls_(node.control_plane().calls()),
       job_commands_(calls_, node.clients(), node.control_plane()),
-      catalog_(calls_, node.host(), node.cluster()) {
+      catalog_(calls_, node.host(), node.cluster()),
+      searches_(node.clients().searches()),
+      index_changes_(calls_, node.commit_protocol()) {
+  searches_.reach_other_shards(calls_);
   node.shard_network().listen(ShardChannel::kPublish,
                               [this](ShardId, std::string_view batch) { publisher_.receive_from_shard(batch); });
+  calls_.handle(this, &ShardServices::count_receivers);
   node.clients().reach_other_shards(*this);
 }
 
@@ -34,10 +60,23 @@ bool ShardServices::several() const {
   return node_.group().state().store() != nullptr && calls_.shard().several;
 }
 
+bool ShardServices::all_at_fourth_level() const {
+  if (node_.group().feature_level() < commands::kFourthLevel) return false;
+  if (!several()) return true;
+  if (!node_.group().leading()) return calls_.now_us() >= older_shard_until_us_;
+  const ShardNetwork& network = node_.shard_network();
+  return std::ranges::none_of(network.shards(), [&](ShardId shard) {
+    return shard != calls_.shard().self && network.level_of(shard) == commands::kThirdLevel;
+  });
+}
+
 void ShardServices::turn() {
   // A copy of the home shard has an old catalog, which must not be on its way when the copy is reattached.
   if (!node_.control_plane().map().copied()) catalog_.turn();
-  searches_.turn();
+  remote_scans_.turn();
+  node_.commit_protocol().pause_moves(remote_scans_.pauses_moves());
+  index_changes_.turn();
+  searches_.gather();
   const raft::Raft* const raft = node_.group().raft();
   if (several() && !std::exchange(settings_checked_, true)) check_settings();
   starting_ = starting_ && node_.group().state().applied() < node_.group().state().log_end();
@@ -62,7 +101,15 @@ void ShardServices::tick() {
   };
   if (control_plane.map().leads()) {
     const std::string frame = kShardReportsFrame + control_plane.reports().encode_all();
-    for (const raft::Member& member : consensus.configuration().members()) send(member.id, frame);
+    const std::string ports = control_plane.reports().encode_http_ports();
+    for (const raft::Member& member : consensus.configuration().members()) {
+      const bool takes_ports = node_.peers().view(member.id.value).features >= commands::kFourthLevel;
+      if (takes_ports && !ports.empty()) send(member.id, kShardHttpPortsFrame + ports);
+      send(member.id, frame);
+    }
+    if (node_.group().feature_level() >= commands::kFourthLevel && !all_at_fourth_level()) {
+      for (const raft::Member& member : consensus.configuration().members()) send(member.id, {kOlderShardFrame});
+    }
   } else if (spread_.volunteers()) {
     send(consensus.leader(), kVolunteerFrame + spread_.machine());
   }
@@ -113,6 +160,15 @@ bool ShardServices::change_catalog_for(Session& session, commands::CommandId id,
   return true;
 }
 
+void ShardServices::change_indexes(Session& session, std::span<const std::string_view> command) {
+  session.hold(Hold::kBlocked);
+  session.awaits_catalog = true;
+  index_changes_.change(command, [this, client = session.id(), silent = session.silent](std::string_view reply) {
+    node_.clients().answer_later(client,
+                                 [&](resp::Writer& writer) { writer.raw(silent ? std::string_view() : reply); });
+  });
+}
+
 void ShardServices::admin_entry_applied(const Caller& origin, std::string_view reply) {
   calls_.applied(origin, reply);
   catalog_.note_change();
@@ -120,15 +176,42 @@ void ShardServices::admin_entry_applied(const Caller& origin, std::string_view r
 
 // ---- PUBLISH
 
-void ShardServices::publish(std::string_view channel, std::string_view message, bool applied) {
+void ShardServices::publish(std::string_view channel, std::string_view message, bool sharded, bool applied) {
   // Of all the members that apply an entry, the one that proposed it forwards its messages.
   if (!several() || (applied && node_.group().state().applied_term().value != led_term_)) return;
-  publisher_.publish(channel, message);
+  if (!sharded && !channel.starts_with(kChannelMark)) return publisher_.publish(channel, message);
+  // Proxied clients subscribe to shard channels at the home shard, and publish on them from any shard.
+  if (sharded && !all_at_fourth_level()) return;
+  const char kind = sharded ? kMarkedShardChannel : kMarkedPlainChannel;
+  publisher_.publish(fmt::format("{}{}{}", kChannelMark, kind, channel), message);
+}
+
+bool ShardServices::count_home_receivers(std::string_view channel, bool sharded,
+                                         std::function<void(std::uint64_t count)> finish) {
+  if (!all_at_fourth_level() || calls_.now_us() < ask_home_at_us_) return false;
+  const auto answered = [this, then = std::move(finish)](const CallReply& reply) {
+    if (!reply.is_done()) ask_home_at_us_ = calls_.now_us() + kReceiverCountPause_us;
+    then(reply.result<std::uint64_t>().value_or(0));
+  };
+  calls_.repeat({ShardCalls::kHome, CountReceivers{std::string(channel), sharded}, kReceiverCountWait_us}, answered);
+  return true;
+}
+
+void ShardServices::count_receivers(const CountReceivers& request, const ShardCalls::Answer& answer) {
+  answer(CallReply::done(store::encode(node_.clients().pubsub().receivers(request.channel, request.sharded))));
 }
 
 bool ShardServices::receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) {
+  if (frame.starts_with(kOlderShardFrame)) {
+    older_shard_until_us_ = calls_.now_us() + kOlderShardAssumed_us;
+    return true;
+  }
   if (frame.starts_with(kVolunteerFrame)) {
     spread_.receive_volunteer(from, frame.substr(1));
+    return true;
+  }
+  if (frame.starts_with(kShardHttpPortsFrame)) {
+    node_.control_plane().reports().receive_http_ports(frame.substr(1));
     return true;
   }
   if (frame.starts_with(kShardReportsFrame)) {
@@ -174,7 +257,12 @@ void ShardServices::send_to_shard(ShardId shard, std::string_view batch) {
 }
 
 void ShardServices::deliver(std::string_view channel, std::string_view text) {
-  node_.clients().events().keep_relayed({false, channel, text});
+  bool sharded = false;
+  if (channel.size() > kChannelMark.size() && channel.starts_with(kChannelMark)) {
+    sharded = channel[kChannelMark.size()] == kMarkedShardChannel;
+    channel.remove_prefix(kChannelMark.size() + 1);
+  }
+  node_.clients().events().keep_relayed({sharded, channel, text});
 }
 
 void ShardServices::missed(ShardId shard) {

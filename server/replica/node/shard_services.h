@@ -10,9 +10,10 @@
 #include "server/replica/clients/relay.h"
 #include "server/replica/node/job_commands.h"
 #include "server/replica/node/leader_spread.h"
-#include "server/replica/node/shard_searches.h"
 #include "server/replica/shards/moves/job_service.h"
 #include "server/replica/shards/services/catalog_service.h"
+#include "server/replica/shards/services/index_changes.h"
+#include "server/replica/shards/services/remote_scans.h"
 #include "server/replica/shards/services/shard_publisher.h"
 
 namespace redraft::replica {
@@ -41,14 +42,22 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
 
   // OtherShards
   bool change_catalog(std::span<const UserChange> changes, std::function<void(std::string_view reply)> finish) override;
+  void change_indexes(Session& session, std::span<const std::string_view> command) override;
   void admin_entry_applied(const Caller& origin, std::string_view reply) override;
-  void publish(std::string_view channel, std::string_view message, bool applied) override;
+  void publish(std::string_view channel, std::string_view message, bool sharded, bool applied) override;
+  bool count_home_receivers(std::string_view channel, bool sharded,
+                            std::function<void(std::uint64_t count)> finish) override;
   bool receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) override;
 
   // Returns true if the cluster has other shards.
   [[nodiscard]] bool several() const;
+  // Returns false if this shard, or as far as this node knows another one, is below feature level 4.
+  [[nodiscard]] bool all_at_fourth_level() const;
 
  private:
+  struct CountReceivers;
+
+  void count_receivers(const CountReceivers& request, const ShardCalls::Answer& answer);
   void check_settings();
   void relay(std::string_view batch, std::span<const std::uint64_t> nodes);
 
@@ -66,13 +75,17 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   JobService job_service_{calls_};
   JobCommands job_commands_;
   CatalogService catalog_;
-  ShardSearches searches_{node_, calls_};
+  Searches& searches_;
+  RemoteScans remote_scans_{calls_, searches_.scans()};
+  IndexChanges index_changes_;
   LeaderSpread spread_{node_};
   ShardPublisher publisher_{*this};
   Relay relay_;           // splits the publisher's batches into frames for the members of this shard
   bool starting_ = true;  // entries that were in the log at startup remain to be applied
   bool settings_checked_ = false;
-  std::uint64_t led_term_ = 0;  // the latest term in which this node was the leader
+  std::uint64_t led_term_ = 0;              // the latest term in which this node was the leader
+  std::uint64_t older_shard_until_us_ = 0;  // until then, a follower assumes that a shard is below feature level 4
+  std::uint64_t ask_home_at_us_ = 0;        // the end of the pause after the home shard has not counted its receivers
 };
 
 }  // namespace redraft::replica

@@ -10,7 +10,7 @@
 #include "server/replica/host.h"
 #include "server/replica/peers/advertised_address.h"
 #include "server/replica/peers/link_table.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 

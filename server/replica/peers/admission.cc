@@ -23,7 +23,9 @@ std::string cluster_hex(const wal::Identity& identity) {
 std::string Admission::check_handshake(const raft::Handshake& peer) const {
   const std::string cluster = cluster_hex(identity_);
   if (peer.protocol.lowest > 1 || peer.protocol.highest < 1) return "uses an incompatible version of the peer protocol";
-  if (peer.expected_peer.value != 0 && peer.expected_peer.value != identity_.node_id) {
+  // An emptied node knows this one only by its id in initial-cluster, which it has given up if it has joined again.
+  const bool expects_claimed = peer.cluster_id.empty() && peer.expected_peer.value == identity_.claimed_node;
+  if (peer.expected_peer.value != 0 && peer.expected_peer.value != identity_.node_id && !expects_claimed) {
     return fmt::format("expects node {} at this node's address", peer.expected_peer.value);
   }
   if (peer.node.value == 0 && cluster.empty()) return "wants to join, but this node is not in a cluster yet";
@@ -60,7 +62,10 @@ const PeerLink* Admission::duplicate_of(const PeerLink& link) const {
   for (const auto& [id, other] : table_.links) {
     if (!other.ready || other.dialled_node != 0 || other.lane != Lane::kControl || id == link.id.value) continue;
     if (other.peer.node != link.peer.node || other.peer.incarnation != link.peer.incarnation) continue;
-    const bool elsewhere = other.peer.address != link.peer.address || host_.remote_host(other.id) != host;
+    // A link that its peer has just reset has no remote host any more.
+    const std::string other_host = host_.remote_host(other.id);
+    const bool is_other_host = !host.empty() && !other_host.empty() && other_host != host;
+    const bool elsewhere = other.peer.address != link.peer.address || is_other_host;
     if (other.peer.boot != link.peer.boot || (link.dialled_node == 0 && elsewhere)) return &other;
   }
   return nullptr;

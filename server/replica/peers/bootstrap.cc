@@ -3,26 +3,38 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
 #include "base/hex.h"
 #include "server/replica/peers/admission.h"
+#include "server/replica/peers/founding.h"
 
 namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kWarnInterval_us = 5'000'000;
+constexpr std::uint64_t kWaitingWarnInterval_us = 30'000'000;
 
 }  // namespace
 
-std::optional<Bootstrap::NewCluster> Bootstrap::try_create() {
+bool Bootstrap::waits() const {
+  return identity_.cluster_id == ClusterId{} && identity_.node_id != 0 && !is_permitted();
+}
+
+std::string Bootstrap::obstacle() const {
+  for (const auto& [id, link] : table_.links) {
+    if (!link.proven || link.between_shards || link.peer.node.value == 0 || link.peer.cluster_id.empty()) continue;
+    return fmt::format("node {} at {} is a member of a cluster", link.peer.node.value, link.peer.address);
+  }
+  const std::string awaited = missing();
+  return awaited.empty() ? awaited : "it waits for " + awaited;
+}
+
+std::optional<Bootstrap::NewCluster> Bootstrap::try_create(Time now) {
   if (identity_.node_id == 0) return std::nullopt;  // this node is waiting to be added to a cluster
   std::vector<raft::Member> members = initial_members([](const Peer& peer) { return peer.cluster_id.empty(); });
   if (members.empty()) return std::nullopt;
-  ClusterId cluster;
-  host_.random_bytes(std::span(reinterpret_cast<char*>(cluster.data()), cluster.size()));
-  cluster[0] |= 1;  // the all-zero id means "no cluster"
+  const ClusterId cluster = new_group_id(host_, now.wall_ms, own_.get().peer_port);
   return NewCluster{cluster, raft::Configuration(to_hex(cluster), std::move(members))};
 }
 
@@ -41,6 +53,7 @@ std::optional<raft::Configuration> Bootstrap::lost_configuration() const {
 // Returns the initial members as their handshakes describe them. The result is empty unless this node is the one to
 // bootstrap the cluster and all other members satisfy `fits`.
 std::vector<raft::Member> Bootstrap::initial_members(const std::function<bool(const Peer&)>& fits) const {
+  if (!is_permitted()) return {};
   std::vector<raft::Member> members;
   raft::Member self;
   self.id = raft::NodeId{identity_.node_id};
@@ -80,9 +93,10 @@ std::string Bootstrap::missing() const {
 }
 
 void Bootstrap::warn_if_waiting(Time now) {
-  if (now.monotonic_us < warned_us_ + kWarnInterval_us) return;
+  if (now.monotonic_us < warned_us_ + (waits() ? kWaitingWarnInterval_us : kWarnInterval_us)) return;
   const bool first = warned_us_ == 0;  // skip the first warning, because members start one after another
   warned_us_ = now.monotonic_us;
+  if (waits() && !first) return host_.log(LogLevel::kWarning, std::string(kWaitingReason));
   const std::string text = first ? std::string() : missing();
   if (!text.empty())
     host_.log(LogLevel::kWarning, fmt::format("The cluster is not bootstrapped yet: waiting for {}", text));

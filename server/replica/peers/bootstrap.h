@@ -4,6 +4,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "raft/configuration.h"
@@ -22,9 +23,16 @@ namespace redraft::replica {
 //
 // The member with the lowest id bootstraps the cluster, once it has completed a handshake with every initial member and
 // none of them has a cluster. A wiped node alone therefore cannot create a second cluster (storage-faults row 16,
-// pitfall D10).
+// pitfall D10). With `bootstrap no` it also waits for the operator, because the group may have lost its data.
 class Bootstrap {
  public:
+  // The first sentence says what is wrong, and the rest what to do.
+  static constexpr std::string_view kWaitingReason =
+      "This node has no data and has found no running member of its group, and 'bootstrap no' keeps it from starting "
+      "an empty cluster. If other members still have their data, start them. If all data directories are lost, run "
+      "redraft-admin restore with --nodes, or shard restore for one of several shards. If the group is new, run "
+      "redraft-admin bootstrap";
+
   struct NewCluster {
     ClusterId id;
     raft::Configuration configuration;
@@ -40,8 +48,15 @@ class Bootstrap {
         addresses_(addresses),
         errors_(errors) {}
 
+  // Returns true while this node has no cluster, is not joining one, and is kept from bootstrapping by `bootstrap no`.
+  [[nodiscard]] bool waits() const;
+  // Overrides `bootstrap no` for this process.
+  void permit() { permitted_ = true; }
+  // Returns an empty string if this node is the one to bootstrap the cluster, and is connected to all other initial
+  // members, none of which has a cluster. Otherwise returns the reason.
+  [[nodiscard]] std::string obstacle() const;
   // Returns a cluster with a new random id if this node can bootstrap one now.
-  [[nodiscard]] std::optional<NewCluster> try_create();
+  [[nodiscard]] std::optional<NewCluster> try_create(Time now);
   // Rebuilds the first Raft configuration, if this node bootstrapped the cluster and no member has ever had an entry.
   [[nodiscard]] std::optional<raft::Configuration> lost_configuration() const;
   // Describes the members that the bootstrap waits for. The result is empty if it waits for none.
@@ -50,6 +65,7 @@ class Bootstrap {
   void warn_if_waiting(Time now);
 
  private:
+  [[nodiscard]] bool is_permitted() const { return permitted_ || *settings_.find("bootstrap") == "yes"; }
   [[nodiscard]] std::vector<raft::Member> initial_members(const std::function<bool(const Peer&)>& fits) const;
 
   Host& host_;
@@ -60,6 +76,7 @@ class Bootstrap {
   const AddressBook& addresses_;
   const LinkErrors& errors_;
   std::uint64_t warned_us_ = 0;
+  bool permitted_ = false;
 };
 
 }  // namespace redraft::replica

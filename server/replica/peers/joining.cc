@@ -62,7 +62,8 @@ void Joining::lost(std::uint64_t contact, const std::string& reason) {
   if (contact != contact_) return;
   ready_ = false;
   if (reason.empty()) return;
-  say(fmt::format("Cannot join through the member at {}: {}", to_text(contacts_.front()), reason));
+  say(fmt::format("Cannot join through the member at {}: {}{}", to_text(contacts_.front()), reason,
+                  peer_port_hint(contacts_.front(), reason)));
   if (contacts_.size() > 1) next_us_ = std::min(next_us_, now_us_ + kAskAgain_us);
 }
 

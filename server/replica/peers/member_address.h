@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 
@@ -25,5 +25,8 @@ struct MemberAddress {
 [[nodiscard]] bool is_loopback_host(std::string_view host);
 // Returns true if `host` is a hostname and not an IP address.
 [[nodiscard]] bool is_hostname(std::string_view host);
+// Returns a sentence to append to `reason` if nothing answers on a peer port that was probably derived from the client
+// port. A node cannot ask for the right one, because it has no login for the other node's client port.
+[[nodiscard]] std::string peer_port_hint(const MemberAddress& address, std::string_view reason);
 
 }  // namespace redraft::replica

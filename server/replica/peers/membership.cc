@@ -34,10 +34,14 @@ std::vector<MemberChange> changes_of(const ChangeRequest& request) {
   return changes;
 }
 
-MemberChange addition_of(const raft::Raft& raft, const raft::Member& member) {
+// A restored cluster has never had the ids of initial-cluster. They are skipped, because emptied nodes start under
+// them.
+MemberChange addition_of(const raft::Raft& raft, const Settings& settings, const raft::Member& member) {
+  std::uint64_t highest = raft.configuration().highest_id().value;
+  for (const InitialMember& initial : settings.values().initial_cluster) highest = std::max(highest, initial.node);
   MemberChange add;
   add.member = member;
-  add.member.id = raft::NodeId{raft.configuration().highest_id().value + 1};
+  add.member.id = raft::NodeId{highest + 1};
   return add;
 }
 
@@ -138,9 +142,11 @@ void Membership::settle_meets(const raft::Raft& raft) {
     const bool known =
         meet.incarnation.value != 0 && find_incarnation(raft.committed_configuration(), meet.incarnation) != nullptr;
     if (!known && now_.monotonic_us < meet.until_us) return false;
-    node_.answer_change(meet.session, known ? std::string()
-                                            : fmt::format("ERR The node at {} did not join{}{}", to_text(meet.address),
-                                                          meet.reason.empty() ? "" : ": ", meet.reason));
+    const std::string hint = meet.incarnation.value == 0 ? peer_port_hint(meet.address, meet.reason) : "";
+    node_.answer_change(meet.session, known
+                                          ? std::string()
+                                          : fmt::format("ERR The node at {} did not join{}{}{}", to_text(meet.address),
+                                                        meet.reason.empty() ? "" : ": ", meet.reason, hint));
     channel_.drop_contact(meet.contact);
     return true;
   });
@@ -255,7 +261,8 @@ void Membership::join_asked(LinkId link, const raft::Handshake& joiner) {
 std::string Membership::reason_to_refuse_learner(const raft::Member& member) const {
   const raft::Raft& raft = *node_.raft();
   const bool added = find_incarnation(raft.configuration(), member.incarnation) != nullptr;
-  return added || raft.configuration().is_joint() ? std::string() : reason_not_to_add(raft, addition_of(raft, member));
+  return added || raft.configuration().is_joint() ? std::string()
+                                                  : reason_not_to_add(raft, addition_of(raft, settings_, member));
 }
 
 void Membership::add_learner(raft::Member member) {
@@ -409,7 +416,7 @@ std::string Membership::reason_not_to_add(const raft::Raft& raft, const MemberCh
 bool Membership::add_joiner(const raft::Raft& raft) {
   for (auto join = joins_.begin(); join != joins_.end(); ++join) {
     if (find_incarnation(raft.configuration(), join->member.incarnation) != nullptr) continue;
-    MemberChange add = addition_of(raft, join->member);
+    MemberChange add = addition_of(raft, settings_, join->member);
     const std::string why = reason_not_to_add(raft, add);
     if (!why.empty()) {
       channel_.answer_join(join->link, {JoinAnswer::Kind::kRefused, 0, {}, why});

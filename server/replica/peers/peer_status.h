@@ -40,6 +40,8 @@ struct PeerStatus {
   std::uint64_t snapshot_s = 0;     // when the newest snapshot was written, as Unix time
   std::uint64_t commit_p50_us = 0;  // percentiles of the commit latency in the last few seconds
   std::uint64_t commit_p99_us = 0;
+  std::uint64_t drained = 0;   // 1 after CLUSTER DRAIN
+  std::uint64_t impaired = 0;  // 1 while the node is stopping, halted or being repaired, or its disk is full
 };
 
 // Encodes up to eight characters as one field.
@@ -65,7 +67,8 @@ inline constexpr auto kStatusFields =
                    &PeerStatus::commands,        &PeerStatus::commits,       &PeerStatus::commits_us,
                    &PeerStatus::tls_port,        &PeerStatus::blank,         &PeerStatus::leader_priority,
                    &PeerStatus::version,         &PeerStatus::commit,        &PeerStatus::http_port,
-                   &PeerStatus::snapshot_s,      &PeerStatus::commit_p50_us, &PeerStatus::commit_p99_us});
+                   &PeerStatus::snapshot_s,      &PeerStatus::commit_p50_us, &PeerStatus::commit_p99_us,
+                   &PeerStatus::drained,         &PeerStatus::impaired});
 // The first release has this many status fields and ignores a longer status. Later releases, recognized by the feature
 // level in their handshake, accept a longer status and ignore the fields that they do not know.
 inline constexpr std::size_t kFirstStatusFields = 3;

@@ -35,6 +35,7 @@ void Peers::set_identity(const wal::Identity& identity) {
   const bool another = identity_.incarnation != 0 &&
                        (identity.cluster_id != identity_.cluster_id || identity.node_id != identity_.node_id);
   identity_ = identity;
+  fence_.load(cluster_hex(identity_));
   if (!another) return;
   // The existing links were set up with the old identity. Close them, so that new handshakes are made.
   for (const LinkId id : table_.ids()) {
@@ -157,6 +158,9 @@ void Peers::receive_frame(PeerLink& link, char kind, const SharedBytes& frame) {
     case kTransfer:
       if (body.size() == 8) listener_.transfer_asked(load_little<std::uint64_t>(body.data()));
       return;
+    case kDrain:
+      if (body.size() == 1) listener_.drain_asked(body.front() != 0);
+      return;
     case kForward:
       listener_.settings_forwarded(frame.slice(1, frame.size() - 1));
       return;
@@ -170,6 +174,9 @@ void Peers::receive_frame(PeerLink& link, char kind, const SharedBytes& frame) {
       return;
     case kPoisonReads:
       listener_.poison_reads_reported(link.node, body);
+      return;
+    case kIdentityReport:
+      if (identity_reported_) identity_reported_(body);
       return;
     case kAddress:
       addresses_.receive_address(body);
@@ -337,6 +344,11 @@ bool Peers::ask_transfer(std::uint64_t leader, std::uint64_t to_node) {
   return table_.send_to(leader, kTransfer, body);
 }
 
+bool Peers::ask_drain(std::uint64_t node, bool drained) {
+  return view(node).features >= commands::kFourthLevel &&
+         table_.send_to(node, kDrain, std::string(1, drained ? '\1' : '\0'));
+}
+
 bool Peers::forward(std::uint64_t leader, const std::string& command) {
   return table_.send_to(leader, kForward, command);
 }
@@ -359,6 +371,13 @@ void Peers::send_poison_reads(std::uint64_t node, std::string_view reads) {
   const PeerLink* link = table_.sending_link(node, Lane::kControl);
   if (link != nullptr && link->peer.features.highest >= commands::kFourthLevel) {
     table_.send(link->id, kPoisonReads, reads);
+  }
+}
+
+void Peers::send_identity_report(std::uint64_t node, std::string_view report) {
+  const PeerLink* link = table_.sending_link(node, Lane::kControl);
+  if (link != nullptr && link->peer.features.highest >= commands::kFourthLevel) {
+    table_.send(link->id, kIdentityReport, report);
   }
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -19,13 +20,15 @@
 #include "server/replica/peers/admission.h"
 #include "server/replica/peers/advertised_address.h"
 #include "server/replica/peers/bootstrap.h"
+#include "server/replica/peers/fence.h"
 #include "server/replica/peers/link_errors.h"
 #include "server/replica/peers/link_table.h"
 #include "server/replica/peers/member_address.h"
 #include "server/replica/peers/membership_channel.h"
+#include "server/replica/peers/mismatches.h"
 #include "server/replica/peers/peer_status.h"
 #include "server/replica/peers/shard_links.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "wal/data_directory.h"
 
 namespace redraft::replica {
@@ -49,6 +52,7 @@ class Peers {
     virtual void cluster_agreed(const ClusterId& cluster, const raft::Configuration& configuration) = 0;
     virtual void bulk_frame(std::uint64_t from, SharedBytes frame) = 0;
     virtual void transfer_asked(std::uint64_t to_node) = 0;
+    virtual void drain_asked(bool /*drained*/) {}
     virtual void settings_forwarded(SharedBytes command) = 0;
     virtual void audit_reported(std::uint64_t node, std::uint64_t index, std::string digest) = 0;
     virtual void halt_reported(std::uint64_t /*node*/, std::string_view /*report*/) {}
@@ -100,6 +104,8 @@ class Peers {
   void advance(Time now);
   // Asks the leader to transfer leadership to `to_node`.
   bool ask_transfer(std::uint64_t leader, std::uint64_t to_node);
+  // Asks a member to be drained, or no longer. Returns false if it is unreachable or too old.
+  bool ask_drain(std::uint64_t node, bool drained);
 
   // Forwards a follower's CONFIG SET of cluster-wide settings to the leader. `command` is encoded as in a log entry.
   bool forward(std::uint64_t leader, const std::string& command);
@@ -109,7 +115,13 @@ class Peers {
   void send_halt_report(std::uint64_t node, std::string_view report);
   // The same for the list of PoisonReads.
   void send_poison_reads(std::uint64_t node, std::string_view reads);
+  // The same for a report of IdentityCheck, which receives those of the other members.
+  void send_identity_report(std::uint64_t node, std::string_view report);
+  void on_identity_report(std::function<void(std::string_view)> receive) { identity_reported_ = std::move(receive); }
 
+  [[nodiscard]] Bootstrap& bootstrap() { return bootstrap_; }
+  [[nodiscard]] Fence& fence() { return fence_; }
+  [[nodiscard]] Mismatches& mismatches() { return mismatches_; }
   [[nodiscard]] MembershipChannel& membership_channel() { return channel_; }
   [[nodiscard]] ShardLinks& shard_links() { return shard_links_; }
   // What a node's last handshake announced: its incarnation, address and hostname.
@@ -154,6 +166,8 @@ class Peers {
   void send_handshake(PeerLink& link, bool with_proof);
   void receive_frame(PeerLink& link, char kind, const SharedBytes& frame);
   void receive_hello(PeerLink& link, std::string_view bytes);
+  [[nodiscard]] bool is_at_place_of_member(const PeerLink& link) const;
+  void note_mismatch(const PeerLink& link, std::string_view reason);
   void receive_proof(PeerLink& link, std::string_view bytes, Time now);
   void receive_cluster(PeerLink& link, std::string_view bytes);
   void receive_message(PeerLink& link, const SharedBytes& frame);
@@ -187,6 +201,9 @@ class Peers {
   Bootstrap bootstrap_{host_, settings_, identity_, table_, own_address_, addresses_, errors_};
   MembershipChannel channel_{identity_, table_, own_address_, addresses_};
   ShardLinks shard_links_{host_, addresses_};
+  Fence fence_{host_, settings_};
+  Mismatches mismatches_{host_};
+  std::function<void(std::string_view)> identity_reported_;
   raft::LeaderStatus leader_status_{raft::Role::kFollower, {}, {}};
   raft::WireFrame frame_;  // reused by every send
 };

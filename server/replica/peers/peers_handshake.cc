@@ -67,15 +67,38 @@ void Peers::receive_hello(PeerLink& link, std::string_view bytes) {
   if (const std::string reason = admission_.check_handshake(link.peer); !reason.empty()) {
     // Answer before closing, so that the node that dialled can see the mismatch in this node's handshake.
     if (link.dialled_node == 0) send_handshake(link, false);
-    refuse(link, reason);
-    return;
+    if (!is_at_place_of_member(link)) return refuse(link, reason);
+    // The node that dialled still proves the secret, so that the other one can trust its claim to that address.
+    if (link.dialled_node == 0) return log_refusal(link, reason);
+    send_handshake(link, true);
+    note_mismatch(link, Mismatches::kOtherGroup);
+    return refuse(link, reason);
   }
   const std::uint64_t wanted = link.dialled_node < kContactBase ? link.dialled_node : 0;
-  if (wanted != 0 && link.peer.node.value != 0 && link.peer.node.value != wanted) {
+  // A member that has joined again has an id above those of initial-cluster. It tells an emptied node to do the same.
+  const bool has_rejoined =
+      !has_cluster() && !link.peer.cluster_id.empty() &&
+      std::ranges::count(settings_.values().initial_cluster, link.peer.node.value, &InitialMember::node) == 0;
+  if (wanted != 0 && link.peer.node.value != 0 && link.peer.node.value != wanted && !has_rejoined) {
     return refuse(link, fmt::format("answers at the address of node {}", wanted));
   }
   if (link.dialled_node == 0) send_handshake(link, false);
   send_handshake(link, true);
+}
+
+// Returns true if a member was dialled, and a node of another group has answered under that member's id.
+bool Peers::is_at_place_of_member(const PeerLink& link) const {
+  const raft::Handshake& peer = link.peer;
+  if (!has_cluster() || peer.cluster_id.empty() || peer.cluster_id == cluster_hex(identity_)) return false;
+  if (link.dialled_node == 0) return peer.expected_peer.value == identity_.node_id;
+  // CLUSTER REPLICATE adds a node as a learner just before it changes groups.
+  return link.dialled_node == peer.node.value && admission_.configuration().is_voter(peer.node);
+}
+
+void Peers::note_mismatch(const PeerLink& link, std::string_view reason) {
+  const raft::Member* const member = admission_.configuration().find(raft::NodeId{link.dialled_node});
+  const std::optional<MemberAddress> address = parse_member_address(member == nullptr ? "" : member->address);
+  if (address) mismatches_.note({0, 0, host_and_port(address->host, address->port), std::string(reason)});
 }
 
 void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
@@ -88,13 +111,17 @@ void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
       link.between_shards ? shard_proof(link, false) : proof_of(link.nonce, link.peer_nonce, peer->node.value);
   if (peer->proof.size() != expected.size() ||
       CRYPTO_memcmp(peer->proof.data(), expected.data(), expected.size()) != 0) {
-    return refuse(link, "has a different cluster-secret");
+    if (link.between_shards) shard_links_.link_unproven(link.dialled_node);
+    return refuse(link, std::string(Mismatches::kOtherSecret));
   }
   if (link.between_shards) {
     link.proven = true;
     return shard_link_ready(link);
   }
-  if (const std::string reason = admission_.check_handshake(*peer); !reason.empty()) return refuse(link, reason);
+  if (const std::string reason = admission_.check_handshake(*peer); !reason.empty()) {
+    if (link.dialled_node == 0 && is_at_place_of_member(link)) mismatches_.note_claim({});
+    return refuse(link, reason);
+  }
   link.proven = true;
   if (const auto rejection = admission_.check_membership(*peer)) {
     return refuse(link, rejection->code, rejection->reason);
@@ -121,7 +148,7 @@ void Peers::become_ready(PeerLink& link, Time now) {
   if (link.dialled_node != 0) errors_.reached(link.node);
   link.ready = has_cluster() && link.peer.cluster_id == cluster_hex(identity_);
   if (!has_cluster()) {
-    if (const auto cluster = bootstrap_.try_create()) listener_.cluster_agreed(cluster->id, cluster->configuration);
+    if (const auto cluster = bootstrap_.try_create(now)) listener_.cluster_agreed(cluster->id, cluster->configuration);
     return;
   }
   if (link.dialled_node == 0) {

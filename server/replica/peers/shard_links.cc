@@ -90,9 +90,13 @@ bool ShardLinks::receive(const PeerLink& from, char kind, std::string_view body)
   std::string message = kind == kShardMessage ? std::string(body) : std::exchange(link.incoming, {});
   if (event_bytes_ > kShardEventBytesMax) return true;
   event_bytes_ += message.size() + sizeof(Event);
-  events_.push_back(
-      {Event::Kind::kMessage, from.id, link.dialled, link.same_group, from.peer.address, std::move(message)});
+  events_.push_back({Event::Kind::kMessage, from.id, link.dialled, link.same_group, from.peer.address,
+                     std::move(message), from.peer.cluster_id});
   return true;
+}
+
+void ShardLinks::link_unproven(std::uint64_t dialled) {
+  if (dialled >= kShardDialBase) events_.push_back({Event::Kind::kWrongSecret, {}, dialled});
 }
 
 void ShardLinks::link_closed(LinkId id, std::uint64_t dialled) {

@@ -26,7 +26,7 @@ class ShardLinks {
   static constexpr std::size_t kPieceSize = std::size_t{128} << 10;
 
   struct Event {
-    enum class Kind : std::uint8_t { kUp, kMessage, kDown };
+    enum class Kind : std::uint8_t { kUp, kMessage, kDown, kWrongSecret };
     Kind kind = Kind::kMessage;
     LinkId link;                // 0 if an attempt to dial has failed
     std::uint64_t dialled = 0;  // the number from `dial`; 0 on an incoming link
@@ -34,6 +34,7 @@ class ShardLinks {
     bool same_group = false;
     std::string address = {};  // as advertised by the sender
     std::string message = {};
+    std::string group = {};  // the id of the sender's group, in hexadecimal, as its handshake has proven
   };
 
   ShardLinks(Host& host, AddressBook& addresses) : host_(host), addresses_(addresses) {}
@@ -57,6 +58,7 @@ class ShardLinks {
   void link_ready(const PeerLink& link, bool same_group);
   // Returns false if the frame is not valid on a shard link.
   [[nodiscard]] bool receive(const PeerLink& link, char kind, std::string_view body);
+  void link_unproven(std::uint64_t dialled);
   void link_closed(LinkId link, std::uint64_t dialled);
 
  private:

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/planted.h"
 #include "server/replica/group/group.h"
 #include "server/replica/node_name.h"
 
@@ -27,6 +28,10 @@ std::string_view ShardMap::group_id() const {
 
 bool ShardMap::leads() const {
   return group_.leading() && !carried_ && group_.state().applied_term() == group_.raft()->term();
+}
+
+bool ShardMap::fenced() const {
+  return peers_.fence().raised();
 }
 
 std::uint64_t ShardMap::term() const {
@@ -94,6 +99,10 @@ void ShardMap::read_records() {
 }
 
 bool ShardMap::hear(const ShardDescription& description) {
+  const bool is_rival = description.shard == self() && description.group != group_id() && attached() && !carried_;
+  if (is_rival && description.version.term > term() && !planted::is(planted::Bug::kOldCopyKeepsServing)) {
+    peers_.fence().raise({Fence::Cause::kSuperseded, cluster_.id, self()});
+  }
   if (description.shard == self() || has_left(description.shard)) return false;
   const auto [known, is_new] = others_.try_emplace(description.shard);
   if (!is_new && known->second.version >= description.version) return false;

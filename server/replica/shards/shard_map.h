@@ -44,8 +44,12 @@ class ShardMap {
   // Returns the term under which the leader speaks to other shards.
   [[nodiscard]] std::uint64_t term() const;
   // Returns true if this group is a shard of a cluster. That is false for a copy of a shard that was restored under a
-  // new group id: the copy must not speak for the original until an operator has reattached it.
-  [[nodiscard]] bool attached() const { return cluster_.id != 0 && !copied_; }
+  // new group id: the copy must not speak for the original until an operator has reattached it. It is false for a
+  // fenced group too.
+  [[nodiscard]] bool attached() const { return cluster_.id != 0 && !copied_ && !fenced(); }
+  [[nodiscard]] bool fenced() const;
+  // Counts the reattachments of this shard.
+  [[nodiscard]] std::uint64_t epoch() const { return term_base_ / kTermsPerEpoch; }
   [[nodiscard]] bool copied() const { return copied_; }
   [[nodiscard]] bool left() const { return left_; }
   // Returns true if the cluster has given this shard up as lost while it still has slots.
@@ -74,7 +78,8 @@ class ShardMap {
   // Returns everything that the leader knows, including its own description.
   [[nodiscard]] MapUpdate whole();
 
-  // Keeps a description in memory if it is newer than the known one, and returns true in that case.
+  // Keeps a description in memory if it is newer than the known one, and returns true in that case. One that shows a
+  // later copy of this shard fences this group.
   bool hear(const ShardDescription& description);
   // Returns true if the applied state has this version of the description or a newer one.
   [[nodiscard]] bool is_logged(const ShardDescription& description) const;

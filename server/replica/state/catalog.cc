@@ -1,10 +1,12 @@
 #include "server/replica/state/catalog.h"
 
+#include <algorithm>
 #include <map>
 #include <set>
 
 #include "base/check.h"
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_table.h"
+#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/call_reply.h"
 #include "server/replica/state/map_records.h"
 #include "server/replica/state/own_users.h"
@@ -88,6 +90,8 @@ CatalogVersion CatalogVersion::adopted(const store::Store& store) {
 Catalog Catalog::of(const store::Store& store, CatalogVersion version, bool with_scripts) {
   Catalog catalog{.version = std::move(version)};
   for (const Directive& directive : all_directives()) {
+    const std::string shared = shared_setting_name(directive);
+    if (std::optional<std::string> record = store.setting(shared)) catalog.settings.emplace_back(shared, *record);
     if (!belongs_to_catalog(directive)) continue;
     // A cluster that an earlier release has created lacks the newer settings, and uses their defaults.
     catalog.settings.emplace_back(directive.name, store.setting(directive.name).value_or(std::string(directive.text)));
@@ -104,9 +108,18 @@ Result<Catalog> Catalog::receive(std::string_view bytes, const store::Store& sto
   if (!catalog || (!catalog->scripts.empty() && !decode_catalog_scripts(catalog->scripts))) {
     return Error{ErrorCode::kInvalid, "ERR The catalog of users and settings is malformed"};
   }
-  std::erase_if(catalog->settings, [](const auto& setting) { return find_directive(setting.first) == nullptr; });
+  std::erase_if(catalog->settings, [](const auto& setting) {
+    return find_directive(setting.first) == nullptr && !is_shared_setting_name(setting.first);
+  });
   for (const auto& [name, value] : catalog->settings) {
     if (!is_catalog_setting(name, value)) return Error{ErrorCode::kInvalid, "ERR Invalid value of " + name};
+  }
+  // A group that joins gives up the settings that only its own nodes have shared.
+  for (const Directive& directive : all_directives()) {
+    const std::string shared = shared_setting_name(directive);
+    const auto has_name = [&shared](const auto& setting) { return setting.first == shared; };
+    if (store.setting(shared) && std::ranges::none_of(catalog->settings, has_name))
+      catalog->settings.emplace_back(shared, "");
   }
   const Status valid = check_catalog_users(catalog_user_changes(store, *catalog), commands::kNewestLevel);
   if (!valid) return valid.error();
@@ -133,6 +146,7 @@ void copy_catalog_record(const store::Store& from, store::Store& to) {
 }
 
 bool is_catalog_setting(std::string_view name, std::string_view value) {
+  if (is_shared_setting_name(name)) return true;  // each node checks the value when it adopts it
   const Directive* const directive = find_directive(name);
   if (directive == nullptr || directive->name != name || !belongs_to_catalog(*directive)) return false;
   const std::string word(value);

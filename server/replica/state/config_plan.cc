@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_table.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_table.h"
 #include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/state/acl_file.h"
 
 namespace redraft::replica {

@@ -39,6 +39,9 @@ struct CommandHeader {
   std::array<std::uint64_t, 2> details{};
 };
 
+// From feature level 4 on, this bit in the first detail of a script call or transaction is Context::sees_all_shards.
+inline constexpr std::uint64_t kSeesAllShards = 4;
+
 // One encoded command; also what a transaction queues.
 [[nodiscard]] std::size_t encoded_size(const CommandHeader& header, std::span<const std::string_view> arguments);
 // Writes exactly encoded_size bytes and returns the end.

@@ -1,11 +1,17 @@
 #include "server/replica/state/map_changes.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "server/commands/feature_level.h"
+#include "server/replica/state/copy_marks.h"
 #include "server/store/store.h"
 
 namespace redraft::replica {
 namespace {
+
+// Exceeds the number of log entries that a shard can have lost.
+constexpr std::uint64_t kTokensPerEpoch = 1'000'000'000'000;
 
 // Applies one change. Each function checks its conditions before it modifies the state.
 class MapChanger {
@@ -23,6 +29,8 @@ class MapChanger {
     };
     (apply_if_named(Changes{}), ...);
   }
+
+  [[nodiscard]] const std::optional<store::SlotSet>& dropped() const { return dropped_; }
 
  private:
   using Phase = store::ShardState::Phase;
@@ -147,6 +155,87 @@ class MapChanger {
     put(map_record::kTermBase, store::encode(term_base));
   }
 
+  void apply(const map_change::Reconcile& change) {
+    const Placement& placement = change.placement;
+    if (store_.feature_level() < commands::kFourthLevel || cluster_.id == 0 ||
+        change.update.cluster.id != cluster_.id || change.group == find_record(state_, map_record::kGroup)) {
+      return;
+    }
+    const bool is_renumbered = placement.shard != state_.self;
+    const store::SlotSet before = state_.slots.served();
+    const bool has_same_jobs = placement.last_job == state_.last_job && placement.moving == state_.moving_slots();
+    if (!placement.runs.empty()) adopt_table(placement);
+    if (is_renumbered) state_.decisions.clear();  // the participants have aborted the attempts of a removed shard
+    if (is_renumbered || !has_same_jobs || before != state_.slots.served()) cancel_jobs(change.wall_ms);
+    state_.last_job = std::max(state_.last_job, placement.last_job);
+    state_.self = placement.shard;
+    state_.phase = Phase::kMember;
+    erase_records(CopyMarks::kPrefix);
+    put(map_record::kGroup, change.group);
+    put(map_record::kTermBase, store::encode(change.term_base));
+    merge(change.update);
+    // An earlier copy may have made the same jump without telling any shard, so each jump is longer than the last.
+    const std::uint64_t jump = (change.term_base / kTermsPerEpoch + cluster_.left.size()) * kTokensPerEpoch;
+    state_.token_base = std::max(placement.token, index_ + state_.token_base) - index_ + jump;
+    // An export without ids only says until when ids are forgotten.
+    static_cast<void>(store_.idempotency_table().import_ids(store::encode(change.wall_ms)));
+  }
+
+  void adopt_table(const Placement& placement) {
+    store::SlotSet owned;
+    for (const SlotRun& run : placement.runs) {
+      if (run.owner == placement.shard) owned.add(run.range);
+    }
+    store::SlotSet gone = state_.slots.served();
+    gone.remove(owned);
+    const bool has_adopted = end_old_locks(placement, owned, gone);
+    if (has_adopted || !gone.empty()) dropped_ = gone;
+    store_.drop_slots(gone);
+    state_.slots.hand_over(gone, store::kNoShard);
+    for (const SlotRun& run : placement.runs) {
+      for (std::uint32_t slot = run.range.first; slot <= run.range.last; ++slot) {
+        const std::uint64_t arrived = state_.slots.serves(slot) ? state_.slots.at(slot).arrived : index_;
+        run.owner == placement.shard ? state_.slots.serve(slot, run.epoch, arrived)
+                                     : state_.slots.set_owner(slot, run.owner, run.epoch);
+      }
+    }
+  }
+
+  // The other locks stay, because their coordinators may still have a decision for them, and abort them otherwise.
+  // Returns true if imported keys were adopted.
+  bool end_old_locks(const Placement& placement, const store::SlotSet& owned, const store::SlotSet& gone) {
+    const auto is_gone = [&](const std::string& key) { return gone.contains(store::slot_of(key)); };
+    bool has_adopted = false;
+    for (const auto& [id, lock] : store::LockTable::Locks(state_.locks.all())) {
+      const bool is_complete = lock.kind == store::Lock::Kind::kImported;
+      const bool stays =
+          lock.is_import()
+              ? is_complete && placement.silent.contains(id.shard) && !lock.slots.intersects(owned)
+              : id.shard != state_.self && !lock.slots.intersects(gone) &&
+                    (lock.kind == store::Lock::Kind::kDefinitions || std::ranges::none_of(lock.keys, is_gone));
+      if (stays && placement.shard == state_.self) continue;
+      state_.locks.remove(id);
+      if (!lock.is_import()) continue;
+      store::SlotSet unused = lock.slots;
+      if (is_complete) unused.remove(owned);
+      store::SlotSet adopted = lock.slots;
+      adopted.remove(unused);
+      store_.drop_staged_slots(unused);
+      if (!adopted.empty()) store_.adopt_staged_slots(adopted);
+      has_adopted = has_adopted || !adopted.empty();
+    }
+    for (const auto& [db, key] : std::exchange(state_.postponed_keys, {})) store_.waiters().mark_ready(db, key);
+    return has_adopted;
+  }
+
+  void cancel_jobs(std::uint64_t wall_ms) {
+    for (store::MoveJob& job : state_.jobs) {
+      if (job.state != store::MoveJob::State::kRunning) continue;
+      job.state = store::MoveJob::State::kCancelled;
+      job.updated_ms = wall_ms;
+    }
+  }
+
   void apply(map_change::Restore change) {
     auto& [cluster, group, shards] = change;
     if (cluster_.id == 0 || !shards.contains(state_.self)) return;
@@ -254,16 +343,19 @@ class MapChanger {
   store::ShardState& state_;
   const std::uint64_t index_;
   ClusterRecord cluster_;
+  std::optional<store::SlotSet> dropped_;
 };
 
 }  // namespace
 
-void apply_map_change(store::Store& store, std::uint64_t index, std::span<const std::string_view> arguments) {
+std::optional<store::SlotSet> apply_map_change(store::Store& store, std::uint64_t index,
+                                               std::span<const std::string_view> arguments) {
   using namespace map_change;
-  if (arguments.size() != 1) return;
-  MapChanger(store, index)
-      .apply_one_of<StartWithoutSlots, Serve, Learn, NoteMet, NameMember, BeginJoin, Join, BeginLeave, Resume, Admit,
-                    Assign, Reattach, Restore>(arguments[0]);
+  if (arguments.size() != 1) return std::nullopt;
+  MapChanger changer(store, index);
+  changer.apply_one_of<StartWithoutSlots, Serve, Learn, NoteMet, NameMember, BeginJoin, Join, BeginLeave, Resume, Admit,
+                       Assign, Reattach, Restore, Reconcile>(arguments[0]);
+  return changer.dropped();
 }
 
 }  // namespace redraft::replica

@@ -2,9 +2,12 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/replica/state/map_records.h"
 
@@ -16,6 +19,20 @@ class Store;
 // is applied does nothing, so its proposer looks at the state afterwards. `kNumber` is stored in the log.
 
 namespace redraft::replica {
+
+// The place that the other shards have confirmed for a copy of a lost shard.
+struct Placement {
+  ShardId shard = store::kNoShard;  // a new number if the original was removed
+  std::vector<SlotRun> runs = {};   // the copy's new slot table; empty if it keeps its own
+  std::set<ShardId> silent = {};    // the shards that have not answered
+  std::uint64_t token = 0;          // the highest fencing token of the others
+  // These two are from the last description of the original.
+  std::uint64_t last_job = 0;
+  store::SlotSet moving = {};
+
+  void fields(auto& codec) { codec(store::at_most(shard, kShardIdMax), runs, silent, token, last_job, moving); }
+  [[nodiscard]] bool well_formed() const { return shard != store::kNoShard && are_ascending(runs); }
+};
 
 namespace map_change {
 
@@ -123,6 +140,18 @@ struct Restore {
   }
 };
 
+// The form of Reattach at feature level 4, which also brings the copy's slots in line with the cluster. It drops the
+// keys of the slots that others own now, and serves those that have arrived since without their keys.
+struct Reconcile {
+  static constexpr std::uint8_t kNumber = 20;
+  std::string_view group;
+  std::uint64_t term_base = 0;
+  Placement placement;
+  MapUpdate update;
+  std::uint64_t wall_ms = 0;  // CLIENT ONCE ids from before this time may have been used in the lost entries
+  void fields(auto& codec) { codec(group, term_base, placement, update, wall_ms); }
+};
+
 }  // namespace map_change
 
 // Returns the only argument of a CommandId::kShardMap command.
@@ -131,7 +160,9 @@ template <class Change>
   return store::encode(Change::kNumber, change);
 }
 
-// Applies a CommandId::kShardMap command of the entry at `index`.
-void apply_map_change(store::Store& store, std::uint64_t index, std::span<const std::string_view> arguments);
+// Applies a CommandId::kShardMap command of the entry at `index`. If it has dropped or added keys, returns the slots
+// that are no longer served.
+std::optional<store::SlotSet> apply_map_change(store::Store& store, std::uint64_t index,
+                                               std::span<const std::string_view> arguments);
 
 }  // namespace redraft::replica

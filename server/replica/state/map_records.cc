@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/little_endian.h"
+#include "base/random.h"
 #include "server/replica/cluster_id.h"
 #include "server/replica/node_name.h"
 
@@ -99,6 +101,12 @@ std::string numbered_record(std::string_view prefix, std::uint64_t number) {
 
 std::uint64_t term_base(const store::ShardState& state) {
   return store::Decoder(find_record(state, map_record::kTermBase)).number();
+}
+
+std::uint64_t next_epoch_base(std::uint64_t last_term, std::string_view group) {
+  constexpr std::uint64_t kTermsPerCopy = 1'000'000;
+  const std::uint64_t rank = mix(load_little<std::uint64_t>(group.data())) % (kTermsPerEpoch / kTermsPerCopy);
+  return (last_term / kTermsPerEpoch + 1) * kTermsPerEpoch + rank * kTermsPerCopy;
 }
 
 std::string_view first_awaited_shard(const store::ShardState& state) {

@@ -31,6 +31,13 @@ inline constexpr std::string_view kShard = "map/shard/";        // by number: th
 
 inline constexpr ShardId kShardIdMax = (ShardId{1} << 31U) - 1;
 
+// Each reattachment begins a new epoch of its shard. The epoch is the leading part of the terms under which the shard
+// speaks to others, so whatever orders leaders by their terms also orders the copies of a shard.
+inline constexpr std::uint64_t kTermsPerEpoch = 1'000'000'000'000;
+// Returns the term base with which `group` begins the epoch after that of `last_term`. Copies that begin the same epoch
+// at the same time get different bases.
+[[nodiscard]] std::uint64_t next_epoch_base(std::uint64_t last_term, std::string_view group);
+
 // The facts that the home shard decides. Copies converge when they are merged in any order.
 struct ClusterRecord {
   std::uint64_t id = 0;  // tells sharded clusters apart; 0 until the group has met another

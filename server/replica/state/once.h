@@ -21,7 +21,7 @@ struct Once {
 };
 
 inline void add_id(const Once& once, CommandHeader& header, std::vector<std::string_view>& arguments) {
-  header.details = {once.resp3 ? 3u : 2u, static_cast<std::uint64_t>(header.id)};
+  header.details = {header.details[0] | (once.resp3 ? 3u : 2u), static_cast<std::uint64_t>(header.id)};
   header.id = commands::CommandId::kClientOnce;
   arguments.push_back(once.id);
 }
@@ -29,10 +29,10 @@ inline void add_id(const Once& once, CommandHeader& header, std::vector<std::str
 // Removes the id from a logged command and returns it.
 [[nodiscard]] inline Once take_id(CommandHeader& header, std::vector<std::string_view>& arguments) {
   if (header.id != commands::CommandId::kClientOnce || arguments.empty()) return {};
-  const Once once{arguments.back(), header.details[0] == 3};
+  const Once once{arguments.back(), (header.details[0] & ~kSeesAllShards) == 3};
   arguments.pop_back();
   header.id = static_cast<commands::CommandId>(header.details[1]);
-  header.details = {};
+  header.details = {header.details[0] & kSeesAllShards, 0};
   return once;
 }
 
@@ -43,6 +43,9 @@ inline void add_id(const Once& once, CommandHeader& header, std::vector<std::str
 
 inline constexpr std::string_view kIdTooOldError =
     "ONCELATE The id is too old: it is not known any more whether its command has run, and it does not run now";
+
+inline constexpr std::string_view kIdTooNewError =
+    "ERR The time in the id is in the future: see TIME. The command has not run";
 
 // Writes the reply of a command's first run, or -ONCEDONE if that reply is not kept or not valid in this RESP version.
 void repeat_reply(const store::IdempotencyTable::Answer& answer, resp::Writer& reply);

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "server/commands/acl.h"
-#include "server/replica/settings_file.h"
+#include "server/replica/settings/settings_file.h"
 #include "server/replica/state/acl_file.h"
 #include "server/replica/state/password_hash.h"
 

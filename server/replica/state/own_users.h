@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 

@@ -63,6 +63,8 @@ class Replies : public commands::Surroundings {
   // Runs a queued command that only the client's own node executes (Where::kLocal).
   virtual void run_on_node(const commands::Command& command, std::span<const std::string_view> arguments,
                            resp::Writer& reply) = 0;
+  // Returns what `publish_applied` would return, without sending anything.
+  virtual std::uint64_t count_receivers(std::string_view /*channel*/, bool /*sharded*/) { return 0; }
   // The user no longer has permission to run the command. `where` is the context for ACL LOG.
   virtual void denied(std::uint32_t db, const commands::Command& command, std::span<const std::string_view> arguments,
                       std::string_view where) = 0;

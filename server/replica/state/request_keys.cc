@@ -11,7 +11,7 @@ namespace redraft::replica {
 
 void RequestKeys::clear() {
   keys_.clear();
-  reads_all_ = writes_all_ = changes_indexes_ = false;
+  reads_all_ = writes_all_ = changes_indexes_ = calls_functions_ = false;
 }
 
 void RequestKeys::add_command(const commands::Command& command, Arguments arguments) {
@@ -23,6 +23,9 @@ void RequestKeys::add_command(const commands::Command& command, Arguments argume
   positions_.clear();
   commands::find_key_positions(command, arguments, positions_);
   const bool whole_slot = commands::uses_whole_slots(command, arguments);
+  if (whole_slot && (command.id == commands::CommandId::kFcall || command.id == commands::CommandId::kFcallRo)) {
+    calls_functions_ = true;
+  }
   for (const std::uint32_t position : positions_) {
     keys_.push_back({arguments[position], store::slot_of(arguments[position]), whole_slot});
   }

@@ -31,6 +31,7 @@ class RequestKeys {
 
   void clear();
   void add_command(const commands::Command& command, Arguments arguments);
+  void add_key(std::string_view key) { keys_.push_back({.name = key, .slot = store::slot_of(key)}); }
   // `queued` and `watched` are encoded as in a logged EXEC.
   void add_queued(std::string_view queued);
   void add_watched(std::string_view watched);
@@ -44,6 +45,7 @@ class RequestKeys {
   [[nodiscard]] bool uses_all_keys() const { return reads_all_ || writes_all_; }
   [[nodiscard]] bool writes_all_keys() const { return writes_all_; }
   [[nodiscard]] bool changes_indexes() const { return changes_indexes_; }
+  [[nodiscard]] bool calls_functions() const { return calls_functions_; }
 
   [[nodiscard]] bool any_foreign(const store::SlotTable& slots) const;
   // A read of the whole keyspace waits only for the locks taken up to `arrival_index`. It would starve otherwise.
@@ -55,6 +57,7 @@ class RequestKeys {
   bool reads_all_ = false;
   bool writes_all_ = false;
   bool changes_indexes_ = false;
+  bool calls_functions_ = false;
   std::vector<std::uint32_t> positions_;
   std::vector<std::string_view> words_;
 };

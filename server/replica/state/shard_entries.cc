@@ -7,8 +7,11 @@
 #include "base/check.h"
 #include "base/planted.h"
 #include "server/commands/effects.h"
+#include "server/commands/feature_level.h"
 #include "server/commands/key_transfer.h"
+#include "server/commands/memory_demand.h"
 #include "server/commands/shard_access.h"
+#include "server/replica/state/map_changes.h"
 #include "server/replica/state/map_records.h"
 #include "server/replica/state/state_machine.h"
 #include "server/search/registry.h"
@@ -16,6 +19,9 @@
 namespace redraft::replica {
 
 namespace {
+
+// No release can read these search definitions, so the target of a move keeps its own.
+constexpr std::string_view kWithheldDefinitions = "\xff";
 
 std::uint64_t applied_wall_ms(const store::Store& store) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(store.to_wall_ms(store.clock_ms()), 0));
@@ -46,7 +52,9 @@ bool ShardEntries::admit(commands::Context& context, commands::CommandId id) {
                                                                 : "TRYAGAIN This shard has just joined other shards");
     return false;
   }
-  const RequestKeys::Verdict verdict = keys_.check(shards(), context.index);
+  // From level 4 on, only the gate decides for which locks a read of the whole keyspace waits.
+  const RequestKeys::Verdict verdict =
+      keys_.check(shards(), context.level < commands::kFourthLevel ? context.index : 0);
   if (verdict == RequestKeys::Verdict::kLocked) context.reply.error(kLockedError);
   if (verdict == RequestKeys::Verdict::kForeign)
     replies_.redirect_to_slot(context.origin, keys_.first()->slot, context.reply);
@@ -60,7 +68,7 @@ void ShardEntries::apply_step(commands::Context& context) {
   std::string result;
   switch (step->type) {
     case ShardStep::Type::kLock:
-      outcome = lock(*step);
+      outcome = lock(context, *step, result);
       break;
     case ShardStep::Type::kImport:
       outcome = import(*step, result);
@@ -87,6 +95,14 @@ void ShardEntries::apply_step(commands::Context& context) {
   if (listener_ != nullptr) listener_->step_applied(*step, outcome, result);
 }
 
+void ShardEntries::change_map(commands::Context& context) {
+  const std::optional<store::SlotSet> dropped = apply_map_change(context.store, context.index, context.arguments);
+  if (!dropped) return;
+  redirect_blocked_clients(context, *dropped);
+  end_replication_stream(replies_);
+  replies_.slots_left(*dropped);
+}
+
 void ShardEntries::begin_term() {
   std::vector<AttemptId> own;
   for (const auto& [id, held] : shards().locks.all()) {
@@ -95,22 +111,21 @@ void ShardEntries::begin_term() {
   for (const AttemptId& id : own) release(id);
 }
 
-void ShardEntries::skip_step(std::span<const std::string_view> arguments) {
-  const std::optional<ShardStep> step = store::decode<ShardStep>(arguments.back());
-  if (!step || step->type != ShardStep::Type::kUnlock) return;
-  abort(step->id, step->index);
-  if (listener_ != nullptr) listener_->step_applied(*step, StepOutcome::kUnacceptable, "it crashed the nodes");
+void ShardEntries::skip_step(const ShardStep& step) {
+  if (step.type != ShardStep::Type::kUnlock) return;
+  abort(step.id, step.index);
+  if (listener_ != nullptr) listener_->step_applied(step, StepOutcome::kUnacceptable, "it crashed the nodes");
 }
 
 // ---- Locks
 
-StepOutcome ShardEntries::lock(const ShardStep& step) {
+StepOutcome ShardEntries::lock(commands::Context& context, const ShardStep& step, std::string& error) {
   if (shards().locks.find(step.id) != nullptr) return StepOutcome::kOk;  // a repeated request
   // A coordinator's own lock stands for its undecided attempt, which cannot outlive its term.
   if (step.id.shard == shards().self && step.id.term != term_base(shards()) + state_.applied_term().value) {
     return StepOutcome::kBusy;
   }
-  store::Lock wanted = step.lock();
+  store::Lock wanted = step.lock(state_.applied_level());
   wanted.index = state_.applied().value;
   if (shards().locks.conflicts_with(wanted)) return StepOutcome::kBusy;
   if (state_.watched_changed(step.watched)) return StepOutcome::kChanged;
@@ -119,6 +134,13 @@ StepOutcome ShardEntries::lock(const ShardStep& step) {
   const auto is_served = [this](const std::string& key) { return shards().slots.serves(store::slot_of(key)); };
   if (!std::ranges::all_of(step.keys, is_served) || !shards().slots.serves_all(step.slots))
     return StepOutcome::kForeign;
+  if (context.level >= commands::kFourthLevel && step.scope == LockScope::kKeys) {
+    const std::string part = step.terms().value_or(LockTerms()).rehearsal;
+    // The decision depends on the present state of the keys, so the part must not find them expired.
+    if (step.fetch || !step.probes.empty() || !part.empty()) wanted.clock_ms = context.store.clock_ms();
+    if (!part.empty()) error = rehearse(context, part, wanted);
+    if (!error.empty()) return StepOutcome::kUnacceptable;
+  }
   shards().locks.add(step.id, std::move(wanted));
   return StepOutcome::kOk;
 }
@@ -152,15 +174,25 @@ StepOutcome ShardEntries::unlock(commands::Context& context, const ShardStep& st
       planted::is(planted::Bug::kCopyMissesUnlock) ? state_.store()->observe_mutations(nullptr) : nullptr;
   const std::optional<PartWork> work = store::decode<PartWork>(step.data);
   Status status = Done{};
+  const std::uint64_t entry_ms = context.clock_ms;
+  if (work && work->extension.given && released.clock_ms != 0) {
+    context.clock_ms = std::max(released.clock_ms, std::min(work->extension.clock_ms, entry_ms));
+    context.store.rewind(context.clock_ms);
+  }
   if (!work || work->db >= state_.store()->database_count()) {
     status = Error{ErrorCode::kCorrupt, "it is malformed"};
   } else if (work->kind == PartWork::Kind::kCommands) {
-    Ran unused;
-    result = run_commands(context, *work, unused);
+    UndoLog inactive(context.store, replies_);
+    result = run_part(context, inactive, *work, released);
+  } else if (work->kind == PartWork::Kind::kSteps) {
+    status = run_steps(context, *work, released, step.shift_ms, result);
   } else {
     status = work->kind == PartWork::Kind::kValues ? store_values(*work, released, step.shift_ms)
                                                    : adopt_slots(*work, released);
   }
+  context.store.rewind(0);
+  context.clock_ms = entry_ms;
+  if (status) store_reply(*work, step, result);
   if (hidden_observer != nullptr) state_.store()->observe_mutations(hidden_observer);
   if (status) return StepOutcome::kOk;
   result = status.error().message;
@@ -169,17 +201,29 @@ StepOutcome ShardEntries::unlock(commands::Context& context, const ShardStep& st
 
 Status ShardEntries::store_values(const PartWork& work, const store::Lock& lock, std::int64_t shift_ms) {
   store::Store& store = *state_.store();
+  if (work.extension.given && !planted::is(planted::Bug::kShiftOnEveryCrossing)) shift_ms = work.extension.shift_ms;
   const std::set<std::string_view> locked(lock.keys.begin(), lock.keys.end());
   const auto accept = [&](std::uint32_t db, std::string_view name) {
     if (!locked.contains(name)) return false;
     if (commands::Effects* const effects = replies_.effects()) effects->key_changed(db, name);
     return true;
   };
+  // This node raises the event of a key that has expired here. The coordinator's report must not repeat it.
+  std::vector<bool> is_repeated;
+  is_repeated.reserve(work.events.size());
+  for (const PartWork::Event& event : work.events) {
+    is_repeated.push_back(event.event == commands::Event::kExpired && event.db < store.database_count() &&
+                          commands::peek_key(store, event.db, event.key) == nullptr &&
+                          !planted::is(planted::Bug::kExpiryEventTwice));
+  }
   Status status = commands::load_keys(store, work.values, {.shift_ms = shift_ms, .accept = accept}, state_.breather());
   for (const auto& [db, key] : work.touched) {
     if (db < store.database_count()) store.touch(db, key);
   }
-  for (const PartWork::Event& event : work.events) replies_.notify(event.event, event.name, event.key, event.db);
+  for (std::size_t i = 0; i < work.events.size(); ++i) {
+    const PartWork::Event& event = work.events[i];
+    if (!is_repeated[i]) replies_.notify(event.event, event.name, event.key, event.db);
+  }
   return status;
 }
 
@@ -226,8 +270,12 @@ Status ShardEntries::adopt_slots(const PartWork& work, const store::Lock& lock) 
   // With its first slots a shard takes the source's index definitions, which match the arriving keys. A shard with a
   // lock keeps its own: the lock may be for a change that the source has already applied. Unreadable definitions make
   // searches fail, but lose no slots.
-  if (shards().slots.served().empty() && !shards().locks.blocks_any()) {
+  if (shards().slots.served().empty() && !shards().locks.blocks_any() &&
+      !has_wider_lock(shards().locks, state_.applied().value)) {
     static_cast<void>(search::replace_registry(*state_.store(), work.values));
+  }
+  if (work.extension.given && !planted::is(planted::Bug::kExpiryEventTwice)) {
+    state_.store()->drop_staged_until(lock.slots, work.extension.expired_until_ms);
   }
   state_.store()->adopt_staged_slots(lock.slots);
   for (std::size_t i = 0; i < slots.size(); ++i) shards().slots.serve(slots[i], work.epochs[i], state_.applied().value);
@@ -242,6 +290,8 @@ StepOutcome ShardEntries::hand_over(commands::Context& context, const ShardStep&
   const store::SlotSet slots = release(step.id).slots;
   if (job == nullptr || job->state != store::MoveJob::State::kRunning) return StepOutcome::kBusy;
 
+  // This shard raises the events of all that has expired by now, and the target those of the rest.
+  state_.store()->expire_slots(slots);
   state_.store()->drop_slots(slots);
   shards().slots.hand_over(slots, job->target);
   job->remaining.remove(slots);
@@ -249,6 +299,15 @@ StepOutcome ShardEntries::hand_over(commands::Context& context, const ShardStep&
   if (job->remaining.empty()) job->state = store::MoveJob::State::kSuccess;
 
   PartWork work{.kind = PartWork::Kind::kSlots, .values = search::encode_registry(*state_.store())};
+  if (step.wait) {
+    const std::int64_t until_ms = static_cast<std::int64_t>(state_.store()->expired_until_ms()) + step.shift_ms;
+    work.extension = {.given = true,
+                      .expired_until_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(until_ms, 0))};
+  }
+  // The target may already have applied the change for which the definitions are locked here.
+  if (context.level >= commands::kFourthLevel && has_wider_lock(shards().locks, context.index)) {
+    work.values = kWithheldDefinitions;
+  }
   for (const std::uint32_t slot : slots.slots()) work.epochs.push_back(shards().slots.at(slot).epoch);
   record_decision(step.id, {.parts = {{job->target, {step.index, store::encode(work)}}}});
 

@@ -9,6 +9,7 @@
 #include "server/replica/state/replies.h"
 #include "server/replica/state/request_keys.h"
 #include "server/replica/state/shard_steps.h"
+#include "server/replica/state/undo_log.h"
 
 namespace redraft::replica {
 
@@ -24,18 +25,26 @@ class ShardEntries {
 
   // Returns true if the client's command or transaction may run. Otherwise it replies with an error or a redirect.
   [[nodiscard]] bool admit(commands::Context& context, commands::CommandId id);
+  // Runs a proxied client's request, and returns true, if it has a script (undoable_scripts.cc). The request is undone
+  // and refused if a script needs another shard.
+  [[nodiscard]] bool run_proxied_scripts(commands::Context& context, commands::CommandId id, Ran& ran);
   // Applies kShardStep.
   void apply_step(commands::Context& context);
   // Applies kShardCommit (shard_commit.cc).
   void apply_commit(commands::Context& context, Ran& ran);
+  // Applies kShardMap.
+  void change_map(commands::Context& context);
   // Aborts the undecided attempts of this shard's earlier leaders.
   void begin_term();
   // Called for a kShardStep that is skipped because it crashes the nodes. Releases the lock that it would have ended.
-  void skip_step(std::span<const std::string_view> arguments);
+  void skip_step(const ShardStep& step);
+  // Returns true while a request runs with an UndoLog or at an earlier time. Blocked clients are served afterwards.
+  [[nodiscard]] bool defers_waiters() const { return defers_waiters_; }
+  [[nodiscard]] bool rehearses() const { return rehearses_; }
 
  private:
   [[nodiscard]] store::ShardState& shards();
-  [[nodiscard]] StepOutcome lock(const ShardStep& step);
+  [[nodiscard]] StepOutcome lock(commands::Context& context, const ShardStep& step, std::string& error);
   [[nodiscard]] StepOutcome import(const ShardStep& step, std::string& error);
   [[nodiscard]] StepOutcome unlock(commands::Context& context, const ShardStep& step, std::string& result);
   [[nodiscard]] StepOutcome hand_over(commands::Context& context, const ShardStep& step);
@@ -48,16 +57,28 @@ class ShardEntries {
   [[nodiscard]] Status adopt_slots(const PartWork& work, const store::Lock& lock);
 
   // shard_commit.cc
-  [[nodiscard]] std::string run_commands(const commands::Context& outer, const PartWork& work, Ran& ran);
+  [[nodiscard]] std::string run_commands(const commands::Context& outer, UndoLog& log, const PartWork& work, Ran& ran);
   [[nodiscard]] bool commit_split(commands::Context& context, const CommitPlan& plan, Ran& ran, std::string& replies);
   [[nodiscard]] bool commit_gather(commands::Context& context, const CommitPlan& plan, Ran& ran);
+  void store_reply(const PartWork& work, const ShardStep& unlock, std::string_view own_replies);
+  [[nodiscard]] bool commit_mixed(commands::Context& context, const CommitPlan& plan, Ran& ran, std::string& replies);
+  [[nodiscard]] Status run_steps(const commands::Context& outer, const PartWork& work, const store::Lock& lock,
+                                 std::int64_t shift_ms, std::string& replies);
   void record_decision(const AttemptId& id, store::Decision decision);
   void end_decision(const ShardStep& step);
+
+  // undoable_scripts.cc
+  [[nodiscard]] bool refuse_irreversible(commands::Context& context, std::string_view queued);
+  [[nodiscard]] std::string run_part(commands::Context& context, UndoLog& log, const PartWork& work,
+                                     const store::Lock& lock);
+  [[nodiscard]] std::string rehearse(commands::Context& context, std::string_view part, const store::Lock& lock);
 
   StateMachine& state_;
   Replies& replies_;
   ShardStepListener* listener_ = nullptr;
   RequestKeys keys_;
+  bool defers_waiters_ = false;
+  bool rehearses_ = false;
 };
 
 }  // namespace redraft::replica

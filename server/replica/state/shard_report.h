@@ -23,6 +23,8 @@ struct ShardReport {
   bool last_job_failed = false;
   std::string machine = {};     // of the leader
   bool wants_transfer = false;  // the leader has a follower on a machine that leads fewer shards
+  // The leader's HTTP port, or 0. It travels apart from `fields`, whose layout release 0.3.0 has fixed.
+  std::uint16_t http_port = 0;
 
   void fields(auto& codec) {
     codec(keys, data_bytes, locks, oldest_lock_ms, oldest_lock_coordinator, moves, last_job_failed, machine,
@@ -33,6 +35,9 @@ struct ShardReport {
     return machine.size() <= kMachineMax && std::ranges::all_of(moves, is_slot_count);
   }
 };
+
+// A shard's health, judged by how long its leaders have been silent. The last two are PFAIL and FAIL in Redis Cluster.
+enum class ShardHealth : std::uint8_t { kUp, kSuspected, kDown };
 
 struct AgedShardReport {
   ShardReport report = {};

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "server/commands/feature_level.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
@@ -35,10 +36,13 @@ bool has_wider_lock(const store::LockTable& locks, std::uint64_t until_index) {
   });
 }
 
-store::Lock ShardStep::lock() const {
+store::Lock ShardStep::lock(std::uint32_t level) const {
   store::Lock wanted{
       .kind = slots.empty() ? store::Lock::Kind::kKeys : store::Lock::Kind::kExport, .keys = keys, .slots = slots};
   if (scope != LockScope::kKeys) wanted.keys.emplace_back(kWiderScopeKey);
+  if (scope == LockScope::kScripts && slots.empty() && level >= commands::kFourthLevel) {
+    wanted.kind = store::Lock::Kind::kDefinitions;
+  }
   return wanted;
 }
 
@@ -51,6 +55,22 @@ std::string_view ShardStep::name() const {
 
 bool ShardStep::well_formed() const {
   return is_list_of_watched_keys(watched) && is_list_of_known_commands(probes);
+}
+
+std::optional<ShardStep> read_step_head(std::string_view command) {
+  constexpr int kNumbersAfterId = 7;  // the rest of a CommandHeader, and the count of the arguments
+  store::Decoder from(command);
+  if (from.number() != static_cast<std::uint64_t>(commands::CommandId::kShardStep)) return std::nullopt;
+  for (int i = 0; i < kNumbersAfterId; ++i) from.number();
+  from.bytes();   // the step's name
+  from.number();  // its size
+  ShardStep step;
+  from(store::at_most(step.type, ShardStep::Type::kDone), step.id);
+  from.number();  // the outcome
+  from.number();  // the scope
+  from(step.wait, step.fetch, step.needs_memory, step.last, step.db, step.index);
+  if (!from.ok()) return std::nullopt;
+  return step;
 }
 
 bool PartWork::well_formed() const {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -25,18 +26,20 @@ inline constexpr std::string_view kUndeliveredError =
 // How a participant answers a request.
 enum class StepOutcome : std::uint8_t {
   kOk,
-  kBusy,          // another attempt holds a conflicting lock, or a piece of an import is missing
-  kForeign,       // the shard does not serve a key
-  kChanged,       // a watched key has changed
-  kOutOfMemory,   // the shard has reached maxmemory
-  kTooLarge,      // the values exceed cross-shard-max-bytes
-  kUnacceptable,  // the shard can never accept this import; `data` says why
+  kBusy,         // another attempt holds a conflicting lock, or a piece of an import is missing
+  kForeign,      // the shard does not serve a key
+  kChanged,      // a watched key has changed
+  kOutOfMemory,  // the shard has reached maxmemory
+  kTooLarge,     // the values exceed cross-shard-max-bytes
+  // The shard can never accept this import, and `data` says why. For a lock with LockTerms, `data` is the client's
+  // reply.
+  kUnacceptable,
 };
 
 // The scope of a lock: only the keys in its request, or more of the shard as well.
 enum class LockScope : std::uint8_t {
   kKeys,
-  kScripts,     // the script cache, against other locks of this scope or the next
+  kScripts,     // scripts, functions and search indexes, against other locks of this scope or the next
   kWholeShard,  // all slots that the shard serves, and its scripts and functions
 };
 
@@ -45,29 +48,76 @@ inline constexpr std::string_view kWiderScopeKey = "\xff(scripts and functions)"
 // Returns whether a lock of a wider scope that was taken at or before the log index is still held.
 [[nodiscard]] bool has_wider_lock(const store::LockTable& locks, std::uint64_t until_index);
 
+// Two last fields of a record, which are left out as far as they have their default values.
+template <class First, class Second>
+struct BothIfSet {
+  First& first;
+  Second& second;
+
+  void encode(store::Encoder& to) const { second != Second{} ? to(first, second) : to(store::if_set(first)); }
+  void decode(store::Decoder& from) { from(store::if_set(first), store::if_set(second)); }
+};
+
+// The conditions that a participant checks before it grants a lock, because it can refuse nothing afterwards. They
+// travel in a field that release 0.3.0 ignores in a kLock.
+struct LockTerms {
+  std::uint64_t fingerprint = 0;            // of the client's request (skipped_commands.h)
+  bool writes = false;                      // the request may change keys of this shard
+  std::uint64_t bytes = 0;                  // the memory that it is expected to add here
+  std::uint64_t required_bytes = 0;         // the part of `bytes` without which it is refused
+  bool replaces = false;                    // it frees the present values of the locked keys
+  std::string once_id = {};                 // its CLIENT ONCE id, if this shard keeps that id for the coordinator
+  bool resp3 = false;                       // the client's protocol
+  std::vector<std::string> functions = {};  // that this shard's part calls
+  std::string rehearsal = {};               // an encoded PartWork with scripts, which the Lock entry runs and undoes
+
+  void fields(auto& codec) {
+    codec(fingerprint, writes, bytes, required_bytes, replaces, once_id, resp3, functions, rehearsal);
+  }
+};
+
+// The result of a participant's checks. It is part of the grant at feature level 4, if the coordinator can read it.
+struct Vote {
+  static constexpr std::uint64_t kUnlimited = ~std::uint64_t{0};
+
+  bool given = false;
+  std::int64_t clock_lead_ms = 0;  // an upper bound of its logical clock minus the coordinator's
+  std::int64_t wall_offset_ms = 0;
+  std::uint64_t free_bytes = 0;  // how much the request may add to the shard
+  bool rejects_scripts = false;  // one of LockTerms::functions is not loaded, or the rehearsal has not run
+
+  void fields(auto& codec) { codec(given, clock_lead_ms, wall_offset_ms, free_bytes, rejects_scripts); }
+  friend bool operator==(const Vote&, const Vote&) = default;
+};
+
 // One message between the leaders of two shards. A leader logs the requests that change its shard's state, and the log
 // entry has the same form. Each type uses only the fields that its comment names, besides `id`.
 struct ShardStep {
   enum class Type : std::uint8_t {
     // Requests that a participant logs
-    kLock,    // scope, keys, slots, watched, wait, fetch, max_bytes, needs_memory, probes
-    kImport,  // piece, last, slots (in piece 0), data: keys, once_ids, shift_ms
-    kUnlock,  // index, token, data: a PartWork, shift_ms, wait: its entry may be deferred
+    kLock,    // scope, keys, slots, watched, wait, fetch, max_bytes, needs_memory, probes,
+              // data: a FetchRequest, last: the attempt will never commit
+    kImport,  // piece, last, slots (in piece 0), data: keys, once_ids, shift_ms, wait: the source sets shift_ms
+    kUnlock,  // index, token, data: a PartWork, shift_ms, wait: its entry may be deferred, once_ids: the other shards'
+              // replies, if the receiver keeps the request's CLIENT ONCE id
     kAbort,   // index, or 0 for whichever lock the attempt holds
     // Entries that a coordinator logs
-    kHandOver,  // job, index: the target's lock
+    kHandOver,  // job, index: the target's lock, wait: all pieces had the same shift_ms, which is given
     kFailJob,   // job, data: the reason
     kDone,      // data: the other shards' replies, if the decision has an unjoined reply
     // Messages that are never logged
     kGrant,      // answers kLock and kImport: outcome, index, token, piece, slots, readiness, data: values, or for a
-                 // wider scope the shards that the sender knows
+                 // wider scope the shards that the sender knows, vote. With kBusy, wait: the conflicting lock is stuck.
+                 // last: all keys are strings without an expiry time
     kFinished,   // answers kUnlock: data: the replies of the part's commands, if they are still known
     kAsk,        // index: a participant asks for the decision on its lock
-    kRead,       // db, keys, fetch, max_bytes, watched: a state of the receiver from before the read began
+    kRead,       // db, keys, fetch, max_bytes, watched: a state of the receiver from before the read began,
+                 // data: a FetchRequest
     kValues,     // answers kRead and the last three types: outcome, watched, data: values, last: they are confirmed
-    kConfirm,    // watched, last: it belongs to the second round
+    kConfirm,    // watched, last: it belongs to the second round. With a wider scope, see remote_queries.h
     kConfirmed,  // answers kConfirm: outcome, last: as in the request
-    kQuery,      // db, probes: one command without keys. The answer has slots, index: the key count, data: the reply
+    kQuery,      // db, probes: one command without keys. The answer has slots, index: the key count, data: the reply.
+                 // See remote_queries.h for last, readiness and keys
     kPoll,       // probes, index: a state from before the poll. The answer has outcome and readiness
     kAwait,      // probes. The answer is kChanged once a command would not block, or kOk after a while
   };
@@ -94,17 +144,42 @@ struct ShardStep {
   std::string once_ids = {};
   std::string probes = {};     // commands that the receiver only inspects or reads with, encoded as in a logged EXEC
   std::string readiness = {};  // for each probe, whether it would block (shards/commit/key_readiness.h)
+  Vote vote = {};
+  // Set by the receiver and not encoded: an upper bound of its logical clock minus the sender's.
+  std::int64_t clock_lead_ms = 0;
 
-  // Returns the lock that a kLock asks for, without its index.
-  [[nodiscard]] store::Lock lock() const;
+  // Returns the lock that a kLock asks for, without its index, in an entry of this feature level.
+  [[nodiscard]] store::Lock lock(std::uint32_t level) const;
+  // A kLock may have terms. They use the field `readiness`.
+  void set_terms(const LockTerms& terms) { readiness = store::encode(terms); }
+  [[nodiscard]] std::optional<LockTerms> terms() const { return store::decode<LockTerms>(readiness); }
   // Returns the step's name, which is the first argument of its log entry.
   [[nodiscard]] std::string_view name() const;
   void fields(auto& codec) {
     codec(store::at_most(type, Type::kAwait), id, store::at_most(outcome, StepOutcome::kUnacceptable),
           store::at_most(scope, LockScope::kWholeShard), wait, fetch, needs_memory, last, db, index, token, piece, job,
-          max_bytes, shift_ms, keys, slots, watched, data, once_ids, probes, readiness);
+          max_bytes, shift_ms, keys, slots, watched, data, once_ids, probes, readiness, store::if_set(vote));
   }
   [[nodiscard]] bool well_formed() const;
+};
+
+// Reads the type, id and index of a logged kShardStep from the first bytes of that encoded command. Returns nothing for
+// another command.
+[[nodiscard]] std::optional<ShardStep> read_step_head(std::string_view command);
+
+// The fields of PartWork that only a participant gets which has given a Vote.
+struct PartExtension {
+  bool given = false;
+  std::uint64_t fingerprint = 0;  // as in LockTerms
+  std::string user = {};          // kCommands: whose permissions apply to scripts
+  std::int64_t shift_ms = 0;      // kValues: undoes the shift with which the values were borrowed
+  // The time of the commit by this shard's clock, at which the part runs. With 0 it runs at the time of its lock.
+  std::uint64_t clock_ms = 0;
+  std::uint64_t expired_until_ms = 0;  // kSlots: the source has raised the expiry events up to this time
+  std::string once = {};               // an UnjoinedReply, if the participant keeps the request's CLIENT ONCE id
+
+  void fields(auto& codec) { codec(given, fingerprint, user, shift_ms, clock_ms, expired_until_ms, once); }
+  friend bool operator==(const PartExtension&, const PartExtension&) = default;
 };
 
 // What a participant does when it learns that an attempt has committed.
@@ -113,6 +188,7 @@ struct PartWork {
     kCommands,  // runs `commands`
     kValues,    // stores `values`, and raises `events`
     kSlots,     // starts serving the imported slots, with `epochs`; `values` has the source's search definitions
+    kSteps,     // runs the PartSteps in `values` (mixed_steps.h)
   };
   struct Event {
     commands::Event event = commands::Event::kGeneric;
@@ -132,12 +208,35 @@ struct PartWork {
   std::vector<Event> events = {};
   std::vector<std::uint32_t> epochs = {};  // one for each slot, in ascending order of the slots
   bool drops_indexes = false;              // as in CommitPlan
+  PartExtension extension = {};
 
   void fields(auto& codec) {
-    codec(store::at_most(kind, Kind::kSlots), resp3, db, commands, values, touched, events, epochs,
-          store::if_set(drops_indexes));
+    codec(store::at_most(kind, Kind::kSteps), resp3, db, commands, values, touched, events, epochs,
+          BothIfSet<bool, PartExtension>{drops_indexes, extension});
   }
   [[nodiscard]] bool well_formed() const;
+};
+
+// The coordinator's record of a shard that has sent a Vote.
+struct Voter {
+  std::int64_t wall_offset_ms = 0;
+  std::int64_t uncertainty_ms = 0;  // by how much the part's shift_ms may exceed the difference of the clocks
+  std::uint64_t free_bytes = 0;
+
+  void fields(auto& codec) { codec(wall_offset_ms, uncertainty_ms, free_bytes); }
+  friend bool operator==(const Voter&, const Voter&) = default;
+};
+
+// The fields of CommitPlan that exist from feature level 4.
+struct PlanExtension {
+  bool given = false;
+  std::uint64_t fingerprint = 0;  // as in LockTerms
+  std::map<ShardId, Voter> voters = {};
+  ShardId id_shard = store::kNoShard;  // another shard that keeps the request's CLIENT ONCE id
+  bool undoable = false;               // the request may have to be refused after it has run
+
+  void fields(auto& codec) { codec(given, fingerprint, voters, id_shard, undoable); }
+  friend bool operator==(const PlanExtension&, const PlanExtension&) = default;
 };
 
 // The second argument of the entry kShardCommit. In the gather form, the client's command follows as further arguments.
@@ -146,6 +245,7 @@ struct CommitPlan {
     kGather,     // the coordinator runs the command on borrowed values, and replies
     kSplit,      // each shard runs some commands, and the leader joins their replies later
     kSplitMset,  // as kSplit, but the reply is known to be OK
+    kMixed,      // the coordinator's part is a MixedProgram, and the others hold what it borrows (mixed_steps.h)
   };
   struct Part {
     std::uint64_t lock_index = 0;
@@ -164,11 +264,12 @@ struct CommitPlan {
   std::map<ShardId, Part> parts = {};  // including the coordinator's
   std::string reply_layout = {};       // in the split form with CLIENT ONCE: an encoded ReplyLayout
   bool drops_indexes = false;          // in the split form: each shard also drops all search indexes
+  PlanExtension extension = {};
 
   void fields(auto& codec) {
-    codec(id, store::at_most(form, Form::kSplitMset),
+    codec(id, store::at_most(form, Form::kMixed),
           store::at_most(command, commands::CommandId{commands::kCommandIdsEnd}), resp3, parts, reply_layout,
-          store::if_set(drops_indexes));
+          BothIfSet<bool, PlanExtension>{drops_indexes, extension});
   }
 };
 

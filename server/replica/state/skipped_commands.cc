@@ -8,8 +8,10 @@
 
 #include "base/check.h"
 #include "base/little_endian.h"
+#include "base/planted.h"
 #include "resp/number.h"
 #include "server/commands/feature_level.h"
+#include "server/replica/state/shard_steps.h"
 
 namespace redraft::replica {
 namespace {
@@ -39,7 +41,41 @@ std::uint64_t fingerprint_of(const CommandHeader& header, SkippedCommands::Argum
   return hash;
 }
 
+// The entries of the commit protocol name their attempt, so they differ at each retry. Returns the fingerprint of the
+// request or import behind such an entry, if it has one. An Unlock counts only `with_parts`.
+std::optional<std::uint64_t> cause_of_entry(CommandId id, SkippedCommands::Arguments arguments, bool with_parts) {
+  if (arguments.size() < 2 || planted::is(planted::Bug::kCrossShardPoisonIgnored)) return std::nullopt;
+  if (id == CommandId::kShardCommit) {
+    const std::optional<CommitPlan> plan = store::decode<CommitPlan>(arguments[1]);
+    if (plan && plan->extension.given) return plan->extension.fingerprint;
+  } else if (id == CommandId::kShardStep) {
+    const std::optional<ShardStep> step = store::decode<ShardStep>(arguments.back());
+    if (step && step->type == ShardStep::Type::kImport) return import_fingerprint(step->id.shard);
+    const std::optional<LockTerms> terms = step && step->type == ShardStep::Type::kLock ? step->terms() : std::nullopt;
+    if (terms && !terms->rehearsal.empty() && with_parts) return terms->fingerprint;
+    if (!step || step->type != ShardStep::Type::kUnlock || !with_parts) return std::nullopt;
+    const std::optional<PartWork> work = store::decode<PartWork>(step->data);
+    if (work && work->kind == PartWork::Kind::kSlots) return import_fingerprint(step->id.shard);
+    if (work && work->extension.given) return work->extension.fingerprint;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
+
+std::uint64_t request_fingerprint(CommandId id, std::span<const std::string_view> arguments) {
+  return fingerprint_of({.id = id}, arguments) + static_cast<std::uint64_t>(id);
+}
+
+std::uint64_t import_fingerprint(store::ShardId source) {
+  constexpr std::string_view kImport = "import";
+  return XXH3_64bits_withSeed(kImport.data(), kImport.size(), source);
+}
+
+std::string SkippedCommands::Skipped::error() const {
+  return "POISON The same command crashed the nodes at log index " + std::to_string(decision.place.index) +
+         ", so it is refused for an hour";
+}
 
 SharedBytes SkipDecision::to_payload(const PayloadHeader& header) const {
   const std::string index = std::to_string(place.index);
@@ -103,7 +139,9 @@ void SkippedCommands::save(store::Store& store) {
 void SkippedCommands::add(store::Store& store, const SkipDecision& decision, const CommandHeader& header,
                           Arguments arguments) {
   ++total_;
-  recent_.push_back({decision, header.id, fingerprint_of(header, arguments)});
+  const std::optional<std::uint64_t> cause =
+      store.feature_level() >= commands::kFourthLevel ? cause_of_entry(header.id, arguments, true) : std::nullopt;
+  recent_.push_back({decision, header.id, cause ? *cause : fingerprint_of(header, arguments)});
   // A skipped command stays in the list until its decision's entry is applied, because `contains` must find it then.
   // From level 4 it also stays while it is refused, or a client that retries many commands in turn would crash the
   // nodes forever. The list remains short, because each of its commands has caused an outage within the last hour.
@@ -139,7 +177,17 @@ const SkippedCommands::Skipped* SkippedCommands::refusal(const CommandHeader& he
     if (!fingerprint) fingerprint = fingerprint_of(header, arguments);
     if (skipped.fingerprint == *fingerprint) return &skipped;
   }
-  return nullptr;
+  // The part of a committed request is never refused.
+  const std::optional<std::uint64_t> cause = fingerprint ? cause_of_entry(header.id, arguments, false) : std::nullopt;
+  return cause ? refusal(*cause, clock_ms) : nullptr;
+}
+
+const SkippedCommands::Skipped* SkippedCommands::refusal(std::uint64_t fingerprint, std::uint64_t clock_ms) const {
+  const auto found = std::ranges::find_if(recent_, [&](const Skipped& skipped) {
+    const bool spans_shards = skipped.id == CommandId::kShardCommit || skipped.id == CommandId::kShardStep;
+    return spans_shards && skipped.fingerprint == fingerprint && clock_ms < refused_until_ms(skipped);
+  });
+  return found == recent_.end() ? nullptr : &*found;
 }
 
 std::uint64_t SkippedCommands::count_refused(std::uint64_t clock_ms) const {

@@ -28,6 +28,12 @@ struct SkipDecision {
   [[nodiscard]] static std::optional<SkipDecision> from_arguments(std::span<const std::string_view> arguments);
 };
 
+// Identifies a client's cross-shard request on all shards, whichever attempt runs it. For a transaction, `id` and
+// `arguments` are those of a logged EXEC.
+[[nodiscard]] std::uint64_t request_fingerprint(commands::CommandId id, std::span<const std::string_view> arguments);
+// Identifies all imports of slots from one shard.
+[[nodiscard]] std::uint64_t import_fingerprint(store::ShardId source);
+
 // The replicated list of the most recently skipped commands. Identical commands are refused for an hour, so that a
 // client's retries do not crash the cluster again. The list is stored as a setting, which puts it into snapshots.
 class SkippedCommands {
@@ -43,6 +49,9 @@ class SkippedCommands {
     commands::CommandId id = commands::CommandId::kNone;
     std::uint64_t fingerprint = 0;
     std::uint64_t decided_ms = 0;  // the clock of the decision's entry; 0 until that entry is applied
+
+    // Returns the error that a retry gets.
+    [[nodiscard]] std::string error() const;
   };
 
   // Reads the list from the store. Call it whenever the store or its settings were changed from outside.
@@ -56,6 +65,8 @@ class SkippedCommands {
   [[nodiscard]] bool may_refuse(std::uint64_t clock_ms) const { return clock_ms < refuses_until_ms_; }
   // Returns the skipped command of which the given command is a retry, or null if the given command may run.
   [[nodiscard]] const Skipped* refusal(const CommandHeader& header, Arguments arguments, std::uint64_t clock_ms) const;
+  // The same for a cross-shard request or an import, given its fingerprint.
+  [[nodiscard]] const Skipped* refusal(std::uint64_t fingerprint, std::uint64_t clock_ms) const;
   [[nodiscard]] std::uint64_t count_refused(std::uint64_t clock_ms) const;
 
   [[nodiscard]] bool contains(CommandPlace place) const;

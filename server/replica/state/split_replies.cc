@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "base/planted.h"
 #include "resp/number.h"
 #include "resp/reply_reader.h"
+#include "resp/reply_scanner.h"
 #include "server/store/codec.h"
 
 namespace redraft::replica {
@@ -55,18 +57,15 @@ void intersect_script_flags(std::span<const ShardReply> replies, resp::Writer& r
   for (const bool flag : exists) reply.integer(flag ? 1 : 0);
 }
 
-// Returns the elements of an encoded array, or none if it is malformed.
-std::vector<std::string_view> elements_of_array(std::string_view array) {
-  std::vector<std::string_view> elements;
-  const std::size_t header_end = array.find('\n');
-  if (header_end == std::string_view::npos) return elements;
-  for (std::string_view rest = array.substr(header_end + 1); !rest.empty();) {
-    const resp::ReplyRead read = resp::read_reply(rest);
-    if (read.outcome != resp::ReplyRead::Outcome::kReply) return {};
-    elements.push_back(rest.substr(0, read.consumed));
-    rest.remove_prefix(read.consumed);
-  }
-  return elements;
+// Returns the elements of an encoded array, or none if it is malformed. Before feature level 4, an array with an
+// element that is nested more than 32 levels deep counts as malformed.
+std::vector<std::string_view> elements_of_array(std::string_view array, std::uint8_t level) {
+  std::vector<std::string_view> elements = resp::split_array(array);
+  if (level >= commands::kFourthLevel && !planted::is(planted::Bug::kShallowReplyScanner)) return elements;
+  const auto is_readable = [](std::string_view element) {
+    return resp::read_reply(element).outcome == resp::ReplyRead::Outcome::kReply;
+  };
+  return std::ranges::all_of(elements, is_readable) ? elements : std::vector<std::string_view>();
 }
 
 }  // namespace
@@ -93,9 +92,15 @@ std::string encode_part_replies(const PartReplies& replies) {
   return bytes > store::IdempotencyTable::kReplyMax ? std::string() : store::encode(store::until_end(replies));
 }
 
-bool ReplyLayout::join(const PartReplies& replies, std::uint64_t random, resp::Writer& reply) const {
+bool ReplyLayout::needs_others(store::ShardId coordinator) const {
+  const auto is_foreign = [coordinator](const auto& place) { return place.first != coordinator; };
+  return std::ranges::any_of(sources, [&](const Source& one) { return std::ranges::any_of(one.places, is_foreign); });
+}
+
+bool ReplyLayout::join(const PartReplies& replies, std::uint64_t random, resp::Writer& reply,
+                       std::uint8_t level) const {
   std::map<store::ShardId, std::vector<std::string_view>> elements;
-  for (const auto& [shard, array] : replies) elements[shard] = elements_of_array(array);
+  for (const auto& [shard, array] : replies) elements[shard] = elements_of_array(array, level);
   for (const Source& source : sources) {
     for (const auto& [shard, position] : source.places) {
       if (position >= elements[shard].size()) return false;
@@ -111,13 +116,14 @@ bool ReplyLayout::join(const PartReplies& replies, std::uint64_t random, resp::W
   return true;
 }
 
-std::string UnjoinedReply::join(std::string_view other_replies, std::uint64_t random) const {
+std::string UnjoinedReply::join(std::string_view other_replies, std::uint64_t random, std::uint8_t level) const {
+  if (layout.empty()) return std::string(own_replies);
   PartReplies replies;
   for (const std::string_view part : {other_replies, own_replies}) store::Decoder{part}(store::until_end(replies));
   const std::optional<ReplyLayout> decoded = store::decode<ReplyLayout>(layout);
   std::string text;
   resp::Writer writer(text, resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
-  return decoded && decoded->join(replies, random, writer) ? text : std::string();
+  return decoded && decoded->join(replies, random, writer, level) ? text : std::string();
 }
 
 bool awaits_parts(const store::ShardState& shards, const store::IdempotencyTable::Id& id) {

@@ -11,6 +11,7 @@
 
 #include "resp/writer.h"
 #include "server/commands/command.h"
+#include "server/commands/feature_level.h"
 #include "server/store/idempotency_table.h"
 #include "server/store/shard_state.h"
 
@@ -47,8 +48,12 @@ struct ReplyLayout {
   bool is_transaction = false;
   std::vector<Source> sources;  // one for each command of the client
 
-  // Writes the request's reply. Returns false, and writes nothing, if a part's reply is missing.
-  [[nodiscard]] bool join(const PartReplies& replies, std::uint64_t random, resp::Writer& reply) const;
+  // Returns true if the request's reply needs that of a shard other than `coordinator`.
+  [[nodiscard]] bool needs_others(store::ShardId coordinator) const;
+  // Writes the request's reply. Returns false, and writes nothing, if a part's reply is missing. `level` is that of the
+  // entry, if the reply is stored.
+  [[nodiscard]] bool join(const PartReplies& replies, std::uint64_t random, resp::Writer& reply,
+                          std::uint8_t level = commands::kNewestLevel) const;
   void fields(auto& codec) { codec(is_transaction, store::until_end(sources)); }
 };
 
@@ -57,12 +62,14 @@ struct ReplyLayout {
 struct UnjoinedReply {
   store::IdempotencyTable::Id id;
   bool resp3 = false;
-  std::string_view layout;       // an encoded ReplyLayout
+  std::string_view layout;       // an encoded ReplyLayout; empty if `own_replies` is the whole reply already
   std::string_view own_replies;  // encoded PartReplies
+  // Another shard that keeps the id. It runs its part last, and gets the replies of the others.
+  store::ShardId id_shard = store::kNoShard;
 
-  void fields(auto& codec) { codec(id.made_ms, id.hash, resp3, layout, own_replies); }
+  void fields(auto& codec) { codec(id.made_ms, id.hash, resp3, layout, own_replies, store::if_set(id_shard)); }
   // Returns the reply, given the encoded PartReplies of the other shards. It is empty if a part's reply is missing.
-  [[nodiscard]] std::string join(std::string_view other_replies, std::uint64_t random) const;
+  [[nodiscard]] std::string join(std::string_view other_replies, std::uint64_t random, std::uint8_t level) const;
 };
 
 // Returns true if the command with this id has committed on this shard, and its reply is still unjoined.

@@ -20,7 +20,6 @@
 #include "server/replica/state/catalog.h"
 #include "server/replica/state/logged_command.h"
 #include "server/replica/state/lookahead.h"
-#include "server/replica/state/map_changes.h"
 #include "server/replica/state/move_jobs.h"
 #include "server/replica/state/once.h"
 #include "server/replica/state/password_hash.h"
@@ -188,6 +187,7 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
       shard_entries_.apply_step(context);
       break;
     case CommandId::kShardCommit:
+      context.sees_all_shards = (command.header.details[0] & kSeesAllShards) != 0;
       shard_entries_.apply_commit(context, ran);
       break;
     case CommandId::kUnblockWaiter:
@@ -203,7 +203,7 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
       apply_search_change(*this, replies_, context, ran);
       break;
     case CommandId::kShardMap:
-      apply_map_change(*store_, applied_.value, context.arguments);
+      shard_entries_.change_map(context);
       break;
     case CommandId::kCatalog:
       adopt_catalog(context, users_, replies_, [this](commands::Context& settings) { change_settings(settings); });
@@ -239,9 +239,13 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
     case CommandId::kFragment:
       return add_fragment(context, command, ran);
     default:
-      if (store_->shards().active() && !shard_entries_.admit(context, command.header.id)) {
-        ran.refused = true;
-        break;
+      if (store_->shards().active()) {
+        context.sees_all_shards = (command.header.details[0] & kSeesAllShards) != 0;
+        if (!shard_entries_.admit(context, command.header.id)) {
+          ran.refused = true;
+          break;
+        }
+        if (context.sees_all_shards && shard_entries_.run_proxied_scripts(context, command.header.id, ran)) break;
       }
       if (memory_budget_.overdrawn()) [[unlikely]] {
         return run_overdrawn(context, command.header.id, ran);
@@ -337,6 +341,10 @@ void StateMachine::add_fragment(commands::Context& context, const Applied& comma
 void StateMachine::skip(const Applied& command, const SkipDecision& decision, resp::Writer& reply, Ran& ran) {
   std::string encoded = fragments_.take(command.caller());
   const std::uint64_t offset = command.header.details[1];
+  std::optional<ShardStep> begun;  // the step that this fragment belongs to
+  if (command.header.id == CommandId::kFragment && applied_level() >= commands::kFourthLevel) {
+    begun = read_step_head(offset == 0 ? command.arguments[2] : std::string_view(encoded));
+  }
   if (command.header.id == CommandId::kFragment && command.arguments[1] == "1" && offset == encoded.size()) {
     encoded += command.arguments[2];
   } else {
@@ -346,7 +354,8 @@ void StateMachine::skip(const Applied& command, const SkipDecision& decision, re
   const std::optional<LoggedCommand> whole = LoggedCommand::read(encoded, 0);
   const CommandHeader& header = whole ? whole->header : command.header;
   skipped_.add(*store_, decision, header, whole ? whole->arguments : command.arguments);
-  if (whole && header.id == CommandId::kShardStep) shard_entries_.skip_step(whole->arguments);
+  if (whole && header.id == CommandId::kShardStep) begun = store::decode<ShardStep>(whole->arguments.back());
+  if (begun) shard_entries_.skip_step(*begun);
   effects_.skipped.push_back({decision, header.id, std::move(encoded)});
   ran.refused = true;
   reply.error("POISON This command crashed the nodes and was skipped");
@@ -357,8 +366,7 @@ bool StateMachine::refuse_skipped(const Applied& command, resp::Writer& reply, R
   if (skipped == nullptr) return false;
   static_cast<void>(fragments_.take(command.caller()));
   ran.refused = true;
-  reply.error("POISON The same command crashed the nodes at log index " +
-              std::to_string(skipped->decision.place.index) + ", so it is refused for an hour");
+  reply.error(skipped->error());
   return true;
 }
 
@@ -507,7 +515,7 @@ void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran
     case store::IdempotencyTable::Use::kForgotten:
       return reply.error(kIdTooOldError);
     case store::IdempotencyTable::Use::kTooNew:
-      return reply.error("ERR The time in the id is in the future: see TIME. The command has not run");
+      return reply.error(kIdTooNewError);
     case store::IdempotencyTable::Use::kNever:
       break;
   }

@@ -85,8 +85,13 @@ class StateMachine {
   void run_transaction(commands::Context& context);
   // Runs a client's command or transaction without checking that this shard serves its keys.
   void run_unchecked(commands::Context& context, commands::CommandId id, Ran& ran);
+  // Takes the place of `run_unchecked` while the memory budget is overdrawn.
+  void run_overdrawn(commands::Context& context, commands::CommandId id, Ran& ran);
   // Runs the queued commands of a transaction, starting in `db`, without checking the user's permissions.
   void run_permitted_commands(commands::Context& context, std::uint32_t db);
+  // Runs the context's command as one of those, and serves no blocked clients. The transaction's reply begins at offset
+  // 0.
+  void run_permitted_command(commands::Context& context);
   // Returns whether any key in `seen`, the first argument of a logged EXEC, has changed since it was watched.
   [[nodiscard]] bool watched_changed(std::string_view seen) const;
 
@@ -145,7 +150,6 @@ class StateMachine {
   [[nodiscard]] store::IdempotencyTable::Policy id_policy() const;
   void execute_once(const Applied& command, resp::Writer& reply, Ran& ran);
   void execute_for_client(commands::Context& context, commands::CommandId id, Ran& ran);
-  void run_overdrawn(commands::Context& context, commands::CommandId id, Ran& ran);
   void run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);
   void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments);
   void run_change_for_all(commands::Context& context, const commands::Command& command, Arguments arguments);

@@ -158,6 +158,24 @@ void StateMachine::run_permitted_commands(commands::Context& context, std::uint3
   permitted_ = false;
 }
 
+void StateMachine::run_permitted_command(commands::Context& context) {
+  const Command& command = *context.command;
+  const Arguments arguments = context.arguments;
+  if (command.id == CommandId::kClientOnce) return context.reply.ok();
+  // The replies may become replicated state, so every node answers PING and ECHO, and not only the client's.
+  if (command.reach == commands::Reach::kAnyShard) {
+    if (arguments.size() > 2) return context.reply.error("ERR wrong number of arguments for 'ping' command");
+    return arguments.size() == 2 ? context.reply.bulk(arguments[1]) : context.reply.simple("PONG");
+  }
+  if (command.id == CommandId::kSelect) {
+    context.db = select_queued(*store_, arguments, context.reply, context.db);
+    return;
+  }
+  const std::size_t begin = context.reply.out().size();
+  run_queued(context, command, arguments);
+  bound_reply(context, 0, begin);
+}
+
 void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory) {
   CommandReader reader(context.arguments[2]);
   CommandHeader header;
@@ -187,30 +205,39 @@ void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
     }
     if (refuse_queued(context, *command, arguments)) continue;
     const std::size_t begin = context.reply.out().size();
+    const bool is_surrounded = shard_entries_.defers_waiters();
+    context.command = command;
+    context.arguments = arguments;
+    if (is_surrounded && !context.surroundings.enter_command(context)) break;
     header.number == kForAllNodes ? run_change_for_all(context, *command, arguments)
                                   : run_queued(context, *command, arguments);
-    replies_.queued_ran(context, *command, arguments, std::string_view(context.reply.out()).substr(begin));
+    if (is_surrounded) context.surroundings.leave_command(context);
+    if (!shard_entries_.rehearses()) {
+      replies_.queued_ran(context, *command, arguments, std::string_view(context.reply.out()).substr(begin));
+    }
     bound_reply(context, first, begin);
     if (scripts_.wants_log()) return;  // the whole transaction will run again as a log entry
   }
   scripts_.set_entry_lacks_memory(false);
   context.may_block = true;
-  commands::serve_waiters(context);
+  if (!shard_entries_.defers_waiters()) commands::serve_waiters(context);
   context.db = db;
 }
 
 void StateMachine::run_queued(commands::Context& context, const Command& command, Arguments arguments) {
   if (command.where == commands::Where::kForward) {
     const bool sharded = command.id == CommandId::kSpublish;
-    context.reply.integer(static_cast<std::int64_t>(replies_.publish_applied(arguments[1], arguments[2], sharded)));
+    // An UndoLog holds the message back while the transaction can be undone.
+    const bool may_defer = &context.surroundings != &replies_;
+    const std::uint64_t reached = context.surroundings.publish_applied(arguments[1], arguments[2], sharded);
+    const std::uint64_t receivers = may_defer ? replies_.count_receivers(arguments[1], sharded) : reached;
+    context.reply.integer(static_cast<std::int64_t>(receivers));
     return;
   }
   if (command.where == commands::Where::kLocal || command.id == CommandId::kUnwatch) {
     replies_.run_on_node(command, arguments, context.reply);
     return;
   }
-  context.command = &command;
-  context.arguments = arguments;
   context.may_block = false;
   const std::size_t begin = context.reply.out().size();
   if (memory_budget_.has_extra_margin()) {

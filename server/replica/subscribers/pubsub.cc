@@ -141,6 +141,15 @@ std::vector<std::string_view> PubSub::names(Kind kind) const {
   return all;
 }
 
+std::uint64_t PubSub::receivers(std::string_view channel, bool sharded) {
+  if (sharded) return subscribers(Kind::kShardChannel, channel);
+  std::uint64_t count = subscribers(Kind::kChannel, channel);
+  for (const auto& [pattern, sessions] : patterns_) {
+    if (commands::glob_matches(pattern, channel, pushes_.steps())) count += sessions.size();
+  }
+  return count;
+}
+
 std::uint64_t PubSub::subscribers(Kind kind, std::string_view name) const {
   const Listeners& all = listeners(kind);
   const auto found = all.find(name);

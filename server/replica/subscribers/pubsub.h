@@ -39,6 +39,8 @@ class PubSub {
   // Names that somebody listens to, in their order.
   [[nodiscard]] std::vector<std::string_view> names(Kind kind) const;
   [[nodiscard]] std::uint64_t subscribers(Kind kind, std::string_view name) const;
+  // Returns what `publish` would return, without sending anything.
+  [[nodiscard]] std::uint64_t receivers(std::string_view channel, bool sharded);
   [[nodiscard]] bool any() const { return !channels_.empty() || !patterns_.empty() || !shard_channels_.empty(); }
   [[nodiscard]] bool listens(Kind kind) const { return !listeners(kind).empty(); }
   [[nodiscard]] std::size_t pattern_count() const { return patterns_.size(); }

@@ -75,6 +75,8 @@ replica::Settings Shard::settings_of(std::uint64_t member) const {
   if (number_ > 1 || plan.first_shards > 1) set("initial-slots", "none");
   if (plan.nodes_per_shard == 1) set("cluster-enabled", "yes");
   if (number_ > 1 && plan.meets_by_directive) set("meet", "10.0.1.1:7001@17001");
+  set("enable-debug-command", "yes");
+  set("notify-keyspace-events", plan.keyspace_events);
   set("slot-migration-rate", std::to_string(plan.migration_rate));
   replica::Values& values = settings.values();
   values.node_id = member;
@@ -124,6 +126,13 @@ std::uint64_t Shard::clock_gain_us(std::uint64_t from_us, std::uint64_t until_us
   return static_cast<std::uint64_t>(gain_us);
 }
 
+std::int64_t Shard::wall_error_us(std::uint64_t at_us) const {
+  if (clock_samples_.empty()) return 0;
+  auto sample = std::ranges::lower_bound(clock_samples_, at_us, {}, &ClockSample::true_us);
+  if (sample == clock_samples_.end()) --sample;
+  return sample->ahead_us + sample->wall_offset_us;
+}
+
 void Shard::start_nodes() {
   for (const auto& node : nodes_) {
     if (!retired_ && !node->up()) node->start();
@@ -142,12 +151,23 @@ void Shard::retire() {
   for (const auto& node : nodes_) node->kill();
 }
 
+void Shard::lose() {
+  lost_ = true;
+  for (const auto& node : nodes_) node->kill();
+}
+
 void Shard::report(const Verdict& broken) {
   if (broken) cluster_.fail(name() + ": " + *broken);
 }
 
 void Shard::started(Node& node, const replica::Recovered& recovered) {
+  if (lost_) return;
   report(observer_.started(node, recovered));
+  if (cluster_.listener != nullptr) cluster_.listener->started(node, *recovered.store);
+}
+
+void Shard::lost_process(Node& node) {
+  if (!lost_) observer_.lost_process(node);
 }
 
 void Shard::ended(Node& node, const std::string& reason) {
@@ -164,11 +184,13 @@ void Shard::cannot_start(Node& node, const Error& error) {
 }
 
 void Shard::frame_sent(Node& node, const replica::Frame& frame) {
+  if (lost_) return;
   report(observer_.frame_sent(node, frame));
   if (cluster_.listener != nullptr) cluster_.listener->frame_sent(node, frame);
 }
 
 void Shard::turn_over(Node& node) {
+  if (lost_) return;
   report(observer_.turn_over(node));
   if (const store::Store* store = node.replica().store()) note_state(node, *store);
   if (cluster_.listener == nullptr) return;
@@ -208,6 +230,7 @@ void Shard::note_state(Node& node, const store::Store& store) {
 }
 
 void Shard::entries_written(const std::vector<raft::Entry>& entries) {
+  if (lost_) return;
   observer_.entries_written(entries);
   for (const raft::Entry& entry : entries) {
     raft::LogIndex& last = last_proposed_[entry.term];
@@ -224,7 +247,9 @@ void Shard::note_proposal(Node* leader, const raft::Entry& entry) {
   if (!payload) return report("entry " + std::to_string(entry.index.value) + " has no payload");
   const std::uint64_t now_us = cluster_.now_us();
   const auto ahead_us = static_cast<std::int64_t>(payload->header.clock_ms * kMillisecond_us - now_us);
-  if (leader != nullptr) clock_samples_.push_back({now_us, ahead_us});
+  if (leader != nullptr) {
+    clock_samples_.push_back({now_us, ahead_us, leader->replica().store()->wall_offset_ms() * 1000});
+  }
   replica::CommandReader reader(payload->commands);
   replica::CommandHeader header;
   std::vector<std::string_view> arguments;
@@ -267,6 +292,22 @@ Shard* Cluster::owner_of(std::uint32_t slot) const {
     if (shard->newest().served.contains(slot)) return shard.get();
   }
   return nullptr;
+}
+
+ProxyPort& Cluster::proxy_port(Node& node) {
+  return proxy_ports_.try_emplace(node.id(), node, nodes_, schedule, network, plan.seed + node.id()).first->second;
+}
+
+Outcome Cluster::summary() const {
+  Outcome total = outcome;
+  total.trace = trace.digest();
+  total.simulated_us = now_us();
+  total.events = schedule.steps();
+  for (const auto& shard : shards_) {
+    total.entries += shard->observer().committed();
+    total.leaders += shard->observer().leaders();
+  }
+  return total;
 }
 
 void Cluster::fail(const std::string& what) {

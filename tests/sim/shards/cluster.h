@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "server/store/shard_state.h"
 #include "tests/sim/shards/atomicity.h"
 #include "tests/sim/shards/plan.h"
+#include "tests/sim/shards/proxy_port.h"
 
 namespace redraft::sim::shards {
 
@@ -39,12 +41,19 @@ class Shard final : public Node::Watcher {
   [[nodiscard]] Observer& observer() { return observer_; }
   // Returns how much the shard's logical clock has gained on true time between two moments, at most.
   [[nodiscard]] std::uint64_t clock_gain_us(std::uint64_t from_us, std::uint64_t until_us) const;
+  // Returns the shard's wall time minus true time at its first entry from that moment on, or else at its last one.
+  [[nodiscard]] std::int64_t wall_error_us(std::uint64_t at_us) const;
 
   void start_nodes();
   void restart_later(Node& node, std::uint64_t delay_us);
   // Ends the processes for good, after the shard has left the cluster.
   void retire();
   [[nodiscard]] bool retired() const { return retired_; }
+  // Ends the processes, and the Raft group for good. The machines may start again as other groups, which nobody
+  // observes, so `newest` goes on describing the lost group.
+  void lose();
+  // Lets other shards take the slots of the lost group, as they may once a copy continues its moves.
+  void release_slots() { newest_.unlocked = {}; }
 
   // Node::Watcher
   void started(Node& node, const replica::Recovered& recovered) override;
@@ -55,13 +64,14 @@ class Shard final : public Node::Watcher {
   void entries_written(const std::vector<raft::Entry>& entries) override;
   void client_known(Node&, std::uint64_t, std::uint64_t) override {}
   void read_ran(Node&, std::uint64_t, std::uint64_t, const replica::ReadPlace&) override {}
-  void lost_process(Node& node) override { observer_.lost_process(node); }
+  void lost_process(Node& node) override;
   bool dies_of_poison(Node&) override { return true; }
 
  private:
   struct ClockSample {
     std::uint64_t true_us = 0;
     std::int64_t ahead_us = 0;  // the logical clock minus true time
+    std::int64_t wall_offset_us = 0;
   };
 
   [[nodiscard]] replica::Settings settings_of(std::uint64_t member) const;
@@ -78,6 +88,7 @@ class Shard final : public Node::Watcher {
   std::map<raft::Term, raft::LogIndex> last_proposed_;
   std::vector<ClockSample> clock_samples_;  // one for each proposed entry
   bool retired_ = false;
+  bool lost_ = false;
 };
 
 // The shards of one run, with their network and virtual time.
@@ -87,11 +98,13 @@ class Cluster {
   class Listener {
    public:
     virtual ~Listener() = default;
-    virtual void elected(Shard& shard) = 0;
+    // A process has loaded `store`, and has not applied any entry to it yet.
+    virtual void started(Node& /*node*/, store::Store& /*store*/) {}
+    virtual void elected(Shard& /*shard*/) {}
     // `step` names a kind of entry that only sharded clusters have.
-    virtual void proposed(Shard& shard, Node& leader, raft::LogIndex index, const std::string& step) = 0;
-    virtual void turn_over(Node& node) = 0;
-    virtual void frame_sent(Node& node, const replica::Frame& frame) = 0;
+    virtual void proposed(Shard& /*shard*/, Node& /*leader*/, raft::LogIndex /*index*/, const std::string& /*step*/) {}
+    virtual void turn_over(Node& /*node*/) {}
+    virtual void frame_sent(Node& /*node*/, const replica::Frame& /*frame*/) {}
   };
 
   explicit Cluster(const ShardPlan& shard_plan);
@@ -101,6 +114,10 @@ class Cluster {
   [[nodiscard]] const std::vector<Node*>& nodes() const { return nodes_; }
   // Returns the shard that serves the slot according to the newest states, or null.
   [[nodiscard]] Shard* owner_of(std::uint32_t slot) const;
+  // Returns the node's proxy port. The first call opens it, because even an idle port costs time.
+  [[nodiscard]] ProxyPort& proxy_port(Node& node);
+  // Returns `outcome` with the totals of the run so far.
+  [[nodiscard]] Outcome summary() const;
 
   // Ends the run. Only the first violation is kept.
   void fail(const std::string& what);
@@ -122,6 +139,7 @@ class Cluster {
  private:
   std::vector<std::unique_ptr<Shard>> shards_;
   std::vector<Node*> nodes_;
+  std::map<std::uint64_t, ProxyPort> proxy_ports_;  // by node
 };
 
 [[nodiscard]] std::string host_of(const Node& node);

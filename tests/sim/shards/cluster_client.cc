@@ -10,11 +10,12 @@ ClusterClient::ClusterClient(Cluster& cluster, std::uint64_t id, std::uint64_t p
     : cluster_(cluster), id_(id), patience_us_(patience_us), random_(cluster.random.next()) {}
 
 void ClusterClient::send(const std::string& key, std::vector<Command> pipeline, Client::Done done) {
-  const std::uint32_t slot = store::slot_of(key);
+  const std::uint32_t slot = proxy_nodes.empty() ? store::slot_of(key) : 0;
+  const std::vector<Node*>& nodes = proxy_nodes.empty() ? cluster_.nodes() : proxy_nodes;
   const Node*& route = routes_[slot];
   if (random_.chance(1, follower_reads ? 4 : 40)) route = nullptr;
   for (int tries = 0; route == nullptr || (!route->up() && tries < 4); ++tries) {
-    route = cluster_.nodes()[random_.below(cluster_.nodes().size())];
+    route = nodes[random_.below(nodes.size())];
   }
   send_to(*route, std::move(pipeline), [this, slot, done = std::move(done)](const std::vector<Answer>& answers) {
     learn(slot, answers);
@@ -28,6 +29,7 @@ void ClusterClient::send_to(const Node& node, std::vector<Command> pipeline, Cli
     connection = std::make_unique<Client>(id_, random_.next(), cluster_.schedule, cluster_.trace, cluster_.ledger,
                                           cluster_.nodes());
     connection->follower_reads = follower_reads;
+    if (!proxy_nodes.empty()) connection->use_proxy_port(cluster_.proxy_port(*cluster_.nodes()[node.id() - 1]));
   }
   last_ = connection.get();
   if (last_->connection() == 0) last_->aim_at(node.id());

@@ -11,7 +11,8 @@
 namespace redraft::sim::shards {
 
 // A client with a connection to each node that it uses. It learns where a slot is only from -MOVED, so its map is often
-// out of date. It sends one pipeline at a time, and never sends anything again by itself.
+// out of date. It sends one pipeline at a time, and never sends anything again by itself. If it has
+// `proxy_nodes`, it connects only to their proxy ports, and stays at one until a request fails.
 class ClusterClient {
  public:
   ClusterClient(Cluster& cluster, std::uint64_t id, std::uint64_t patience_us);
@@ -28,6 +29,7 @@ class ClusterClient {
   [[nodiscard]] bool redirected() const { return redirected_; }
 
   bool follower_reads = false;
+  std::vector<Node*> proxy_nodes;
 
  private:
   void learn(std::uint32_t slot, const std::vector<Answer>& answers);

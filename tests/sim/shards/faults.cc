@@ -137,6 +137,10 @@ void Faults::inject_in_network(FaultKind kind, Shard& shard, Node& node) {
       return cut(paths_between(node, shard), duration_us());
     case FaultKind::kOneWay:
       return cut({{node.id(), peer}}, duration_us());
+    case FaultKind::kLastingCut:  // until all faults are healed
+      cluster_.network.cut(node.id(), peer);
+      if (random_.chance(3, 4)) cluster_.network.cut(peer, node.id());
+      return;
     case FaultKind::kReset:
       return cluster_.network.reset_links(node.id(), peer);
     case FaultKind::kSlowLink: {

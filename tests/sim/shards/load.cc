@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <utility>
 
+#include "server/replica/state/borrowed_keys.h"
 #include "server/store/slot.h"
 
 namespace redraft::sim::shards {
@@ -23,9 +25,29 @@ bool blocks(const Request& request) {
   return request.commands[0][0] == "BLPOP";
 }
 
-void read_token(const Answer& answer, Request& request) {
+// A proxy port answers 0 if the leader has changed since the write.
+void read_token(const Answer& answer, Request& request, bool may_be_lost) {
   if (request.fate != Fate::kDone || answer.reply.type != resp::Reply::Type::kInteger) return;
+  if (may_be_lost && answer.reply.integer == 0) return;
   request.token = static_cast<std::uint64_t>(answer.reply.integer);
+}
+
+// Returns by how much a request may shorten a TTL. RENAME and COPY keep the absolute expiry time between two shards
+// whose clocks differ only a little.
+std::uint64_t ttl_loss_us(const Cluster& cluster, const Request& request) {
+  const auto copies = [](const Command& command) { return command[0] == "RENAME" || command[0] == "COPY"; };
+  if (std::ranges::none_of(request.commands, copies)) return 0;
+  constexpr std::int64_t kSkewMax_us = (replica::BorrowedKeys::kSkewMax_ms + 10) * 1000;
+  std::int64_t loss_us = 0;
+  for (const auto& from : cluster.shards()) {
+    for (const auto& to : cluster.shards()) {
+      for (const std::uint64_t at_us : {request.begin_us, request.end_us}) {
+        const std::int64_t skew_us = std::abs(from->wall_error_us(at_us) - to->wall_error_us(at_us));
+        if (skew_us <= kSkewMax_us) loss_us = std::max(loss_us, skew_us);
+      }
+    }
+  }
+  return static_cast<std::uint64_t>(loss_us * std::ranges::count_if(request.commands, copies));
 }
 
 }  // namespace
@@ -41,6 +63,15 @@ Load::Load(Cluster& cluster)
     const std::uint64_t patience_ms = random_.chance(1, 4) ? 8'000 : random_.between(200, 1'000);
     clients_.push_back(std::make_unique<ClusterClient>(cluster, id, patience_ms * kMillisecond_us));
     clients_.back()->follower_reads = cluster.plan.follower_reads && random_.chance(1, 2);
+  }
+  // The ports are on two shards, because one shard may be removed.
+  std::vector<Node*> proxy_nodes;
+  for (std::size_t i = 0; i < 2 && cluster.plan.proxied_clients > 0; ++i) {
+    proxy_nodes.push_back(&cluster.shards()[(cluster.plan.seed / 2 + i) % cluster.shards().size()]->any_node(random_));
+  }
+  for (std::uint64_t i = 0; i < cluster.plan.proxied_clients; ++i) {
+    clients_[i]->follower_reads = false;
+    clients_[i]->proxy_nodes = proxy_nodes;
   }
   for (std::uint64_t i = 0; i < cluster.plan.groups; ++i) active_.push_back(&new_group());
 }
@@ -83,7 +114,10 @@ std::size_t Load::begin(ClusterClient& client, Group& group, Request request) {
 
 void Load::conclude(Group& group, Request& request, std::span<const Answer> answers) {
   if (const Verdict broken = read_answers(answers, request)) cluster_.fail(*broken + ": " + request.describe());
-  if (calm_ && answers.back().reply.text.starts_with("TRYAGAIN")) {
+  // Ids that have moved from a shard with a wrong clock can make a leader refuse the id that a proxy has given a write.
+  const std::string& text = answers.back().reply.text;
+  const bool id_was_late = cluster_.plan.has_wrong_clocks() && text.ends_with("because it was delayed");
+  if (calm_ && text.starts_with("TRYAGAIN") && !id_was_late) {
     cluster_.fail("-TRYAGAIN without any fault: " + request.describe());
   }
   if (request.fate != Fate::kDone) return;
@@ -111,7 +145,9 @@ void Load::bound_expiry(GroupHistory& history) const {
     for (const auto& shard : cluster_.shards()) slack_us += shard->clock_gain_us(request.begin_us, due_us);
     for (const Request& other : history.requests) {
       const bool overlaps = other.begin_us <= due_us && other.end_us >= request.begin_us;
-      if (overlaps && other.fate != Fate::kRefused && other.writes()) slack_us += 2 * kMillisecond_us;
+      if (overlaps && other.fate != Fate::kRefused && other.writes()) {
+        slack_us += 2 * kMillisecond_us + ttl_loss_us(cluster_, other);
+      }
     }
     request.may_expire_us = due_us - std::min(slack_us, ttl_us);
   }
@@ -205,7 +241,7 @@ void Load::send_pipeline(ClusterClient& client, Group& group, std::size_t first_
     for (const Sent& one : sent) {
       Request& request = group.history.requests[one.position];
       conclude(group, request, answers.first(one.commands));
-      if (one.asks_token) read_token(answers[one.commands], request);
+      if (one.asks_token) read_token(answers[one.commands], request, !client.proxy_nodes.empty());
       answers = answers.subspan(one.commands + (one.asks_token ? 1 : 0));
       request.after = previous;
       if (request.fate == Fate::kDone) previous = one.position;
@@ -292,7 +328,7 @@ void Load::once_answered(ClusterClient& client, Once once, const std::vector<Ans
     attempt.end_us = cluster_.now_us();
   } else {
     conclude(*once.group, attempt, own);
-    read_token(answers[answers.size() - 2], attempt);
+    read_token(answers[answers.size() - 2], attempt, !client.proxy_nodes.empty());
   }
   if (is_repeated) {
     compare_retry(request, attempt);

@@ -14,7 +14,7 @@ constexpr std::uint64_t kGoalLimit_us = 60'000'000;
 
 bool is_ready(const Shard& shard) {
   Node* leader = shard.leader();
-  return leader != nullptr && leader->replica().store()->feature_level() >= commands::kThirdLevel;
+  return leader != nullptr && leader->replica().store()->feature_level() == commands::kNewestLevel;
 }
 
 }  // namespace
@@ -126,6 +126,12 @@ void Operator::finish() {
   if (!cluster_.plan.removes_shard) return;
   pursue(
       "remove a shard", [this] { return leaving_ != nullptr && leaving_->retired(); }, [this] { remove_shard(); });
+}
+
+std::string Operator::name_in(Shard& shard) {
+  pursue(
+      "get the names of nodes", [&] { return knows_names(shard); }, [] {});
+  return cluster_.outcome.broken ? std::string() : any_name(shard);
 }
 
 void Operator::rebalance_evenly() {

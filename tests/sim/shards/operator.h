@@ -25,6 +25,8 @@ class Operator {
   void finish();
   // Runs the cluster until it has accepted a CLUSTER REBALANCE.
   void rebalance_evenly();
+  // Runs the cluster until the shard's nodes have told their names, and returns one.
+  [[nodiscard]] std::string name_in(Shard& shard);
   // Returns true if the outcome of a command is unknown, so that it may still take effect.
   [[nodiscard]] bool has_unanswered() const { return has_unanswered_; }
   // Checks that CLUSTER SLOTS names the leader of each slot's shard, on one node of every shard.

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "tests/sim/shards/scenarios.h"
+
 namespace redraft::sim::shards {
 namespace {
 
@@ -62,7 +64,7 @@ void draw_node_tuning(Random& random, ShardPlan& plan) {
 }
 
 // Some interleavings need several faults in a row, or a rare load, and independent draws hardly ever produce them.
-void draw_scenario(Random& random, ShardPlan& plan) {
+void draw_interleaving(Random& random, ShardPlan& plan) {
   const std::uint64_t dice = random.below(10);
   if (dice == 0 && plan.nodes_per_shard > 1) {
     plan.fault_ms[FaultKind::kDeafLeader] = 500;
@@ -77,6 +79,33 @@ void draw_scenario(Random& random, ShardPlan& plan) {
     plan.disorder_one_of = random.between(2, 6);
     plan.disorders_only_pieces = true;
   }
+}
+
+void draw_proxies_and_lasting_cuts(Random& random, ShardPlan& plan) {
+  if (random.chance(1, 2)) plan.proxied_clients = random.between(1, plan.clients);
+  if (random.chance(1, 5)) plan.fault_ms[FaultKind::kLastingCut] = random.skewed(500, 2'000);
+}
+
+// Returns null if the seed is a mixed run.
+const Scenario* choose_scenario(std::uint64_t seed, ShardCount count, std::string_view kind) {
+  if (!kind.empty()) return find_scenario(kind);
+  const Scenario& scenario = scenarios()[seed / 2 % scenarios().size()];
+  const bool fits = scenario.shards_min <= count.high && count.low <= ShardPlan::kSmallMax;
+  return seed % 2 == 1 && fits ? &scenario : nullptr;
+}
+
+// A scenario makes its own faults and knows which results they allow, so only the cluster's shape and speed are drawn.
+void draw_for_scenario(Random& random, ShardCount count, ShardPlan& plan) {
+  const std::uint64_t fewest = std::max(count.low, plan.scenario->shards_min);
+  plan.shards = plan.first_shards = fewest + (fewest < count.high && random.chance(1, 3) ? 1 : 0);
+  plan.nodes_per_shard = random.chance(1, 3) ? 1 : 3;
+  plan.meets_by_directive = random.chance(1, 2);
+  draw_node_tuning(random, plan);
+  plan.migration_rate = 0;
+  plan.stubborn_leaders = false;
+  plan.fault_ms.clear();
+  if (random.chance(1, 3)) plan.shard_skew_ms = random.skewed(20, 1'000);
+  if (plan.scenario->adjust != nullptr) plan.scenario->adjust(random, plan);
 }
 
 void enlarge(ShardPlan& plan) {
@@ -99,20 +128,27 @@ void enlarge(ShardPlan& plan) {
 
 }  // namespace
 
-ShardPlan ShardPlan::draw(std::uint64_t seed, ShardCount count) {
+ShardPlan ShardPlan::draw(std::uint64_t seed, ShardCount count, std::string_view kind) {
   Random random(seed * 0xe220a8397b1dcdafU + 31);
   ShardPlan plan;
   plan.seed = seed;
+  plan.scenario = choose_scenario(seed, count, kind);
+  if (plan.scenario != nullptr) {
+    draw_for_scenario(random, count, plan);
+    return plan;
+  }
   draw_layout(random, count, plan);
   draw_load(random, plan);
   draw_faults(random, plan);
   draw_node_tuning(random, plan);
-  plan.shards > kSmallMax ? enlarge(plan) : draw_scenario(random, plan);
+  plan.shards > kSmallMax ? enlarge(plan) : draw_interleaving(random, plan);
+  draw_proxies_and_lasting_cuts(random, plan);
   return plan;
 }
 
 std::string ShardPlan::describe() const {
   std::string text = std::to_string(shards) + " shards of " + std::to_string(nodes_per_shard);
+  if (scenario != nullptr) text += ", scenario " + std::string(scenario->name);
   const auto say = [&text](std::string_view what, std::uint64_t value) {
     if (value != 0) text += ", " + std::string(what) + " " + std::to_string(value);
   };
@@ -120,6 +156,7 @@ std::string ShardPlan::describe() const {
   say("meet directive", meets_by_directive ? 1 : 0);
   say("removal", removes_shard ? 1 : 0);
   say("clients", clients);
+  say("proxied", proxied_clients);
   say("follower reads", follower_reads ? 1 : 0);
   say("cold bytes", cold_bytes);
   for (const auto& [kind, mean_ms] : fault_ms) say(kFaultNames[static_cast<std::size_t>(kind)], mean_ms);

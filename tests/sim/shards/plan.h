@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 
 #include "tests/sim/world.h"
 
@@ -14,12 +15,17 @@ struct ShardCount {
   std::uint64_t high = 0;
 };
 
+struct Scenario;
+
 // The cluster, the load and the faults of one seed.
 struct ShardPlan {
   // A cluster with more shards than this has three nodes in each, and always ends with a rebalance.
   static constexpr std::uint64_t kSmallMax = 5;
+  // The name for a seed without a scenario.
+  static constexpr std::string_view kMixedRun = "mixed";
 
   std::uint64_t seed = 1;
+  const Scenario* scenario = nullptr;  // if it is set, it replaces the random operator, load and faults
   std::uint64_t shards = 3;
   std::uint64_t nodes_per_shard = 3;
   // So many shards form the cluster before the load starts. If that is 1, the first shard starts unsharded, with all
@@ -31,6 +37,7 @@ struct ShardPlan {
   std::uint64_t operator_ms = 300;  // the mean pause between the operator's commands
 
   std::uint64_t clients = 5;
+  std::uint64_t proxied_clients = 0;  // how many of the clients use proxy ports
   std::uint64_t groups = 2;           // how many groups of keys are in use at a time
   std::uint64_t slots = 8;            // how many slots have keys
   std::uint64_t burst_ms = 200;       // the clients start a burst of requests at this interval
@@ -52,13 +59,15 @@ struct ShardPlan {
   std::uint64_t tail_entries = 10'000;
   std::uint64_t migration_rate = 0;
   bool leases = false;
+  std::string keyspace_events;
   // Each shard's first node is its preferred leader, and has such a long election timeout that it goes on leading for
   // seconds after the others have replaced it.
   bool stubborn_leaders = false;
 
   bool print_trace = false;
 
-  [[nodiscard]] static ShardPlan draw(std::uint64_t seed, ShardCount count);
+  // `kind` is the name of a scenario, or kMixedRun. If it is empty, the odd seeds take turns among the scenarios.
+  [[nodiscard]] static ShardPlan draw(std::uint64_t seed, ShardCount count, std::string_view kind = {});
   [[nodiscard]] bool has_wrong_clocks() const {
     return shard_skew_ms != 0 || fault_ms.contains(FaultKind::kShardClocks);
   }

@@ -10,11 +10,12 @@
 #include "tests/sim/shards/faults.h"
 #include "tests/sim/shards/operator.h"
 #include "tests/sim/shards/search_load.h"
+#include "tests/sim/shards/settle.h"
+#include "tests/sim/shards/stage.h"
 
 namespace redraft::sim::shards {
 namespace {
 
-constexpr std::uint64_t kSettleLimit_us = 60'000'000;
 // After this time, no node retries a CLUSTER command any more.
 constexpr std::uint64_t kAdminRetriesEnd_us = 15'000'000;
 // A handshake that a fault has interrupted is given up after 2 s, by a check that runs once a second.
@@ -23,19 +24,6 @@ constexpr std::uint64_t kCalmLoad_us = 40'000;
 // Without faults, only a deadlock keeps a key locked for this long.
 constexpr std::uint64_t kCalmLockMax_us = 900'000;
 constexpr std::uint64_t kOrphanedLocksEnd_us = 1'000'000;
-
-// Returns what a node's state still has to finish, if anything.
-Verdict unfinished_work(const store::Store& store) {
-  const store::ShardState& state = store.shards();
-  if (!state.locks.empty()) {
-    const auto& [id, lock] = *state.locks.all().begin();
-    return "has a lock of shard " + std::to_string(id.shard) + " from entry " + std::to_string(lock.index);
-  }
-  if (!state.decisions.empty()) return "has a decision";
-  if (!state.postponed_keys.empty()) return "has postponed blocked clients";
-  if (!state.moving_slots().empty()) return "has a running job for " + state.moving_slots().text();
-  return std::nullopt;
-}
 
 class Run {
  public:
@@ -47,15 +35,7 @@ class Run {
     for (const auto phase : {&Run::create, &Run::suffer, &Run::recover, &Run::work_calmly, &Run::check}) {
       if (!cluster_.outcome.broken) (this->*phase)();
     }
-    Outcome outcome = cluster_.outcome;
-    outcome.trace = cluster_.trace.digest();
-    outcome.simulated_us = cluster_.now_us();
-    outcome.events = cluster_.schedule.steps();
-    for (const auto& shard : cluster_.shards()) {
-      outcome.entries += shard->observer().committed();
-      outcome.leaders += shard->observer().leaders();
-    }
-    return outcome;
+    return cluster_.summary();
   }
 
  private:
@@ -78,16 +58,16 @@ class Run {
     stop_clients();
     operator_.finish();
     finish_requests();
-    settle();
+    settle(cluster_);
     if (!cluster_.plan.ends_balanced) return;
     operator_.rebalance_evenly();
-    settle();
+    settle(cluster_);
     if (imbalance() && operator_.has_unanswered()) {
       // A move that the operator gave up on may have started after the rebalance.
       cluster_.run_for(kAdminRetriesEnd_us);
-      settle();
+      settle(cluster_);
       operator_.rebalance_evenly();
-      settle();
+      settle(cluster_);
     }
     if (const Verdict uneven = imbalance()) cluster_.fail(*uneven);
   }
@@ -99,13 +79,13 @@ class Run {
     cluster_.run_for(kCalmLoad_us);
     stop_clients();
     finish_requests();
-    settle();
+    settle(cluster_);
   }
 
   void check() {
     load_.read_everything();
     operator_.check_slots_replies();
-    settle();
+    settle(cluster_);
     for (const auto& shard : cluster_.shards()) {
       if (!shard->retired() && !cluster_.outcome.broken) check_state(*shard);
     }
@@ -147,51 +127,6 @@ class Run {
       }
     }
     cluster_.schedule.after(20'000, [this] { watch_locks(); });
-  }
-
-  [[nodiscard]] static Verdict unsettled(const Shard& shard) {
-    Node* leader = shard.leader();
-    if (leader == nullptr) return shard.name() + " has no leader";
-    for (const auto& node : shard.nodes()) {
-      const std::string name = "node " + std::to_string(node->id()) + " ";
-      const raft::Raft* raft = node->up() ? node->replica().raft() : nullptr;
-      if (raft == nullptr || raft->applied_index() != leader->replica().raft()->last_index()) return name + "is behind";
-      if (const Verdict work = unfinished_work(*node->replica().store())) return name + *work;
-    }
-    return std::nullopt;
-  }
-
-  // Requires that every shard has a leader.
-  [[nodiscard]] Verdict disagreeing_map() const {
-    std::uint32_t served = 0;
-    for (const auto& owner : cluster_.shards()) served += owner->newest().served.count();
-    if (served != store::kSlotCount) return "the shards serve " + std::to_string(served) + " slots";
-    for (const auto& shard : cluster_.shards()) {
-      for (const auto& owner : cluster_.shards()) {
-        if (shard->retired() || owner == shard) continue;
-        const store::SlotTable& table = shard->leader()->replica().store()->shards().slots;
-        for (const std::uint32_t slot : owner->newest().served.slots()) {
-          if (table.active() && table.at(slot).owner == owner->newest().id) continue;
-          return shard->name() + " does not know that " + owner->name() + " serves slot " + std::to_string(slot);
-        }
-      }
-    }
-    return std::nullopt;
-  }
-
-  // Runs the cluster until it has nothing left to do.
-  void settle() {
-    Verdict obstacle;
-    const auto settled = [&] {
-      for (const auto& shard : cluster_.shards()) {
-        obstacle = shard->retired() ? Verdict() : unsettled(*shard);
-        if (obstacle) return false;
-      }
-      obstacle = disagreeing_map();
-      return !obstacle;
-    };
-    if (cluster_.run_until(kSettleLimit_us, settled)) return;
-    cluster_.fail("a minute after the last fault, " + obstacle.value_or(""));
   }
 
   [[nodiscard]] Verdict imbalance() const {
@@ -239,7 +174,7 @@ class Run {
 
 Outcome simulate(const ShardPlan& plan) {
   // The run is never destroyed, because the process ends with its seed.
-  return (new Run(plan))->run();
+  return plan.scenario != nullptr ? (new Stage(plan))->play() : (new Run(plan))->run();
 }
 
 }  // namespace redraft::sim::shards

@@ -94,7 +94,8 @@ class Changes(unittest.TestCase):
                     self.assertEqual(ask("leader", "transfer", target, at=at)["leader"], target)
                     self.assertEqual(roles(ask("status", at=at))[target], "leader")
                 ask("drain", f"127.0.0.1:{cluster.nodes[0].port}", at=at)
-                self.assertEqual(roles(ask("status", at=at))[1], "follower")
+                self.assertEqual(roles(ask("status", at=at, status=1))[1], "follower")
+                self.assertIn("Node 1 is drained", ask("drain", 2, at=at, status=1)["error"])
 
     def test_a_preferred_leader_stays_drained(self):
         with Cluster() as cluster:
@@ -160,6 +161,10 @@ class Changes(unittest.TestCase):
                 result = ask(*words, id, at=at, status=None)
                 self.assertEqual(result["ok"], allowed, json.dumps([verb, id, sorted(voters), sorted(down), result]))
                 voters = after if allowed else voters
+                if verb == "drain" and allowed and id not in down:
+                    nodes[id].kill()
+                    nodes[id].start()
+                    wait_for(is_settled, "the restart of the drained node")
                 members = ask("member", "list", at=at)
                 self.assertEqual({one["id"] for one in members["members"] if one["voter"]}, voters)
                 recording.grow(10)

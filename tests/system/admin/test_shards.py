@@ -129,13 +129,17 @@ class Monitoring(unittest.TestCase):
 
             def freeze_with_lock():
                 coordinator.signal(signal.SIGCONT)
+                slow.signal(signal.SIGCONT)
                 with coordinator.connect() as client:
-                    client.send("DEL", *(key_of[node] for node in (coordinator, participant, slow)))
+                    keys = [key_of[node] for node in (coordinator, participant, slow)]
+                    client.ask("DEL", *keys)
+                    slow.signal(signal.SIGSTOP)  # a coordinator that knew of the failure would take no lock
+                    client.send("DEL", *keys)
                     wait_for(lambda: own_locks(participant), "lock")
                     coordinator.signal(signal.SIGSTOP)
                 return own_locks(participant)
-            slow.kill()
             wait_for(freeze_with_lock, "lock that stays")
+            slow.kill()
             wait_for(lambda: "Shard 2 has held a lock on shard 1" in problems(status()), "warning")
             self.assertEqual(get(participant, "/readyz")[0], 200)
             page = get(participant, "/metrics")[1]

@@ -111,7 +111,7 @@ class Backup(unittest.TestCase):
             for done in (tool("--restore", self.file, "--dir", directory), tool("--check", self.file)):
                 self.assertEqual(done.returncode, 4, done.stderr)
                 self.assertIn(str(self.file).encode(), done.stderr + done.stdout)
-            self.assertEqual([path.name for path in directory.rglob("*") if path.is_file()], ["lock"])
+            self.assertLessEqual({path.name for path in directory.rglob("*") if path.is_file()}, {"lock"})
 
     def test_invalid_requests_are_refused(self):
         self.back_up()

@@ -34,7 +34,7 @@ class WallShift:
         return {"LD_PRELOAD": str(self.library), "WALL_SHIFT": str(self.path)}
 
     def set(self, seconds):
-        self.map[0:8] = struct.pack("=q", seconds * 1000)
+        self.map[0:8] = struct.pack("=q", round(seconds * 1000))
 
     def close(self):
         self.map.close()

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+static const int64_t kSecond_ns = 1000000000;
 static _Atomic int64_t none;
 static _Atomic int64_t* shift_ms = &none;
 static int (*real_gettime)(clockid_t, struct timespec*);
@@ -34,7 +35,9 @@ int clock_gettime(clockid_t clock, struct timespec* time) {
   }
   const int result = real_gettime(clock, time);
   if (clock == CLOCK_REALTIME) {
-    time->tv_sec += atomic_load(shift_ms) / 1000;
+    const int64_t ns = time->tv_sec * kSecond_ns + time->tv_nsec + atomic_load(shift_ms) * 1000000;
+    time->tv_sec = ns / kSecond_ns;
+    time->tv_nsec = ns % kSecond_ns;
   }
   return result;
 }

@@ -109,7 +109,7 @@ def with_unit(size: str) -> str:
 
 def read_directives() -> list[Directive]:
     """Parses the entries of kDirectives, such as `memory("name", kOurs | kAtStart, "1024", ...)`."""
-    source = (ROOT / "server/replica/settings_table.cc").read_text()
+    source = (ROOT / "server/replica/settings/settings_table.cc").read_text()
     shorthands = dict(re.findall(r"constexpr std::uint16_t (k\w+) = (.*);", source))
     table = source.partition("kDirectives = ")[2].partition("\n});")[0]
     entry = r'(\w*)[({]"([\w-]+)",\s*(?:(?:[^,]+,\s*)?Type::\w+,\s*)?([\w:| ]+)(?:,\s*(true|false|"[^"]*"))?'

@@ -1,6 +1,5 @@
 """A client of a proxy port is known by its own address, and no client can choose another."""
 
-import hashlib
 import re
 import signal
 import unittest
@@ -16,23 +15,6 @@ def address(connection):
 
 def field(line, name):
     return re.search(rf"\b{name}=(\S*)", line.decode()).group(1)
-
-
-def token(secret):
-    return hashlib.sha256(b"redraft proxy port " + hashlib.sha256(secret).hexdigest().encode()).hexdigest()
-
-
-def claim(client, secret):
-    """Claims another address, and returns the one that the client has afterwards."""
-    client.call("CLIENT", "PROXIED", "ADDRESS", token(secret), "192.0.2.1:1", "192.0.2.2:2")
-    return field(client.ask("CLIENT", "INFO"), "addr")
-
-
-class OneNode(unittest.TestCase):
-    def test_without_a_secret_only_the_own_proxy_names_addresses(self):
-        with Proxied(1) as cluster, cluster.connect() as main, Connection(cluster.nodes[0].proxy_port) as proxied:
-            main.ask("CLIENT", "PROXIED", "LOCAL", 0, 0, 0)
-            self.assertEqual([claim(main, b""), claim(proxied, b"")], [address(main), address(proxied)])
 
 
 class OneGroup(unittest.TestCase):
@@ -111,17 +93,12 @@ class OneGroup(unittest.TestCase):
             self.admin.ask("CLIENT", "KILL", "TYPE", "normal")
 
     def test_a_client_cannot_forge_its_address(self):
-        for secret in (b"", b"guessed", b"of-the-nodes"):
-            with self.cluster.connect() as client:
-                client.ask("CLIENT", "PROXIED", "LOCAL", 0, 0, 0)
-                self.assertEqual(claim(client, secret), "192.0.2.1:1" if secret == b"of-the-nodes" else address(client))
-            for node in self.nodes:
-                with Connection(node.proxy_port) as client:
-                    self.assertEqual(claim(client, secret), address(client))
-        with self.cluster.connect() as client:
-            client.ask("CLIENT", "PROXIED", "LOCAL")
-            self.assertTrue(client.call("CLIENT", "PROXIED", "SHARED", token(b"")).is_error)
-            self.assertTrue(client.call("CLIENT", "PROXIED", "FOR", "12345678").is_error)
+        for port in self.nodes[0].port, *(node.proxy_port for node in self.nodes):
+            for handshake in (), (("CLIENT", "PROXIED", "LOCAL", 0, 0, 0),):
+                with Connection(port) as client:
+                    for words in *handshake, ("CLIENT", "PROXIED", "ADDRESS", "192.0.2.1:1", "192.0.2.2:2"):
+                        self.assertTrue(client.call(*words).is_error)
+                    self.assertEqual(field(client.ask("CLIENT", "INFO"), "addr"), address(client))
 
 
 class Shards(unittest.TestCase):

@@ -56,8 +56,10 @@ class Levels(unittest.TestCase):
         for release, (version, level) in RELEASES.items():
             with self.subTest(release), Cluster(server=unpack_server(release, directory)) as cluster:
                 first = cluster.nodes[0]
+                self.assertFalse(ask("upgrade", "status", at=first)["complete"])
                 for upgraded, node in enumerate(cluster.nodes, 1):
                     ask("drain", upgraded, at=first)
+                    self.assertIn("is drained", ask("drain", upgraded % 3 + 1, at=first, status=1)["error"])
                     node.stop()
                     node.command = [str(SERVER), *node.command[1:], "--feature-level-max", str(level)]
                     cluster.start()

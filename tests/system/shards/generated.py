@@ -1,7 +1,8 @@
 """Adapts the commands of redraft-generate, and their replies, for a comparison of two clusters that run in real time
-and have different hash seeds."""
+and have different hash seeds. One of them may be a real Redis."""
 
 import io
+import math
 import re
 import subprocess
 from typing import NamedTuple
@@ -25,17 +26,27 @@ ARBITRARY = {b"srandmember", b"hrandfield", b"zrandmember", b"dump", b"memory", 
 EXPIRY_READS = re.compile(rb"h?p?(ttl|expiretime)")
 ARBITRARY_FIELDS = {b"radix-tree-keys", b"radix-tree-nodes", b"idle", b"inactive"}
 
+# Redis has changed these since 7.0, which refuses most blocking commands in scripts, or they show its internals.
+CHANGED_COMMANDS = re.compile(rb"geo.*|pf.*|restore.*|dump|object|memory|config|cluster|xinfo|xsetid|x(auto)?claim|lcs"
+                              rb"|.randmember|hrandfield|[hsz]scan|bit(count|pos|field.*)|z.*lex.*|zrange(store)?"
+                              rb"|b[lrz]pop.*|blmove")
+CHANGED_OPTIONS = {b"ifeq", b"ifne", b"ifdeq", b"ifdne", b"keepref", b"delref", b"acked", b"idmp", b"idmpauto", b"diff",
+                   b"diff1", b"andor", b"one", b"withscore", b"aggregate", b"noscores", b"block", b"help"}
+# Versions differ in which of these they accept, and in how they overflow.
+ODD_NUMBER = re.compile(rb"[-(]?(\d{15,}.*|0x.*|.*\de-?\d{3,}|nan)|[-(]0", re.IGNORECASE)
+FLOAT = re.compile(rb"-?\d+(\.\d+)?(e[-+]?\d+)?")
+
 
 class Request(NamedTuple):
-    kind: str  # "command", "transaction" or "script"
+    kind: str  # "command", "transaction", "script", or "scripts": a transaction with one script for each command
     database: int
     commands: list
     watched: list
 
 
-def generated_commands(seed):
-    printed = io.BytesIO(subprocess.run([BUILD / "redraft-generate", "--first", str(seed), "--seeds", "1", "--resp"],
-                                        check=True, capture_output=True).stdout)
+def generated_commands(seed, options):
+    printed = io.BytesIO(subprocess.run([BUILD / "redraft-generate", "--first", str(seed), "--seeds", "1", "--resp",
+                                         *options], check=True, capture_output=True).stdout)
     while header := printed.readline():
         yield [printed.read(int(printed.readline()[1:]) + 2)[:-2] for _ in range(int(header[1:]))]
 
@@ -54,14 +65,16 @@ def calls_of_script(words):
     return calls
 
 
-def script_request(database, commands):
+def script_request(database, commands, kind="script"):
     """A script may read access statistics only if it does not go through the log. That depends on where its keys are
     and on whether it has written on that node before, so these calls are left out."""
     kept = [words for words in commands if [word.lower() for word in words[:2]] not in ACCESS_STATISTICS]
-    return Request("script", database, kept, [])
+    return Request(kind, database, kept, [])
 
 
 class Adapter:
+    generator_options = ()
+
     def __init__(self, rng):
         self.steps = iter(rng.sample(range(1, TIME_STEPS), 20_000))
 
@@ -107,7 +120,7 @@ class Adapter:
 
     def requests(self, seed):
         database, watched, queued = 0, [], None
-        for words in generated_commands(seed):
+        for words in generated_commands(seed, self.generator_options):
             name = words[0]
             if name == b"multi":
                 queued = []
@@ -125,6 +138,32 @@ class Adapter:
             else:
                 for adapted in [words] if name in FOR_ALL_KEYS else self.adapt(words):
                     yield Request("command", database, [adapted], [])
+
+
+class RedisAdapter(Adapter):
+    """Keeps only the commands that Redis 7.0 has, and that later versions run in the same way."""
+
+    generator_options = ("--no-modules",)
+
+    def __init__(self, rng, known_names):
+        super().__init__(rng)
+        self.known_names = known_names
+
+    def adapt(self, words):
+        name, options = words[0].lower(), {word.lower() for word in words[1:]}
+        is_comparable = (name in self.known_names and not CHANGED_COMMANDS.fullmatch(name)
+                         and not options & CHANGED_OPTIONS and not (name.startswith(b"xread") and b"+" in options)
+                         and not any(ODD_NUMBER.fullmatch(word) for word in words[1:]))
+        return super().adapt(words) if is_comparable or name in SCRIPT_CALLS else []
+
+
+def without_versions(value):
+    """Removes from a plain reply what has changed since Redis 7.0: the texts of errors, and the digits of floats."""
+    if isinstance(value, list):
+        return [without_versions(item) for item in value]
+    if isinstance(value, bytes) and (error := re.match(rb"-[A-Z]+ (?=.*\r\n)", value)):
+        return error[0] + b"\r\n"
+    return b"%r" % float(value) if isinstance(value, bytes) and FLOAT.fullmatch(value) else value
 
 
 def plain_with_errors(reply):
@@ -160,19 +199,19 @@ def agreed_part(words, value):
     return value
 
 
-def are_close(words, ours, expected):
-    """Compares expiry times. An absolute one may have grown between shards, but must never have shrunk."""
+def are_close(words, ours, expected, shrink_ms):
+    """Compares expiry times. An absolute one may have grown between shards, but have shrunk only by `shrink_ms`."""
     if isinstance(ours, list) and isinstance(expected, list):
-        return len(ours) == len(expected) and all(are_close(words, *pair) for pair in zip(ours, expected))
+        return len(ours) == len(expected) and all(are_close(words, *pair, shrink_ms) for pair in zip(ours, expected))
     if not isinstance(ours, int) or not isinstance(expected, int) or expected < 0:
         return ours == expected
     scale = 1000 if b"p" in words[0].lower()[:2] else 1
     was_absolute = b"time" in words[0].lower() and 0 <= expected / scale - FUTURE_S <= TIME_STEPS * TIME_STEP_S
-    return (0 if was_absolute else -10 * scale) <= ours - expected <= 30 * scale
+    return -(math.ceil(shrink_ms * scale / 1000) if was_absolute else 10 * scale) <= ours - expected <= 30 * scale
 
 
-def are_equivalent(words, ours, expected):
+def are_equivalent(words, ours, expected, shrink_ms=0):
     """Compares two plain replies to the command."""
     if EXPIRY_READS.fullmatch(words[0].lower()):
-        return are_close(words, ours, expected)
+        return are_close(words, ours, expected, shrink_ms)
     return ours == expected or agreed_part(words, ours) == agreed_part(words, expected)

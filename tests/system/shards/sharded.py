@@ -64,21 +64,26 @@ class Sharded:
 
     `groups[i]` lists the nodes of the i-th group, and `nodes` those of all groups. The first group is the home shard.
     With `shards=0` the test starts its own groups. `short_timeout` is as for Cluster. With `proxy`, each
-    node has a `proxy_port`.
+    node has a `proxy_port`. `environments` has additional environment variables for each of the first groups.
     """
 
-    def __init__(self, shards=3, size=1, options=(), short_timeout=False, proxy=False):
-        self.shards, self.size, self.proxy = shards, size, proxy
+    def __init__(self, shards=3, size=1, options=(), short_timeout=False, proxy=False, server=SERVER,
+                 environments=()):
+        self.shards, self.size, self.proxy, self.server = shards, size, proxy, server
+        self.environments = iter(environments)
         self.options = [*(() if short_timeout else ("--election-timeout", "5000")), *options]
         self.groups, self.started = [], []
 
     def __enter__(self):
         self.directory = Path(tempfile.mkdtemp(prefix="redraft-", dir=Cluster.parent_directory))
         Cluster.live.append(self)
-        groups = [self.start_group(self.size, *NO_SLOTS, wait=False) for _ in range(self.shards)]
+        groups = [self.start_group(self.size, *NO_SLOTS, wait=False, server=self.server) for _ in range(self.shards)]
         for i, group in enumerate(groups):
             first, last = i * SLOTS // self.shards, (i + 1) * SLOTS // self.shards - 1
-            ask(self.leader(group), "CLUSTER", "ADDSLOTSRANGE", first, last)
+            leader = self.leader(group)
+            if self.server != SERVER:  # earlier releases accept ADDSLOTS before they have logged their empty slot table
+                wait_for(lambda: cluster_info(leader)["cluster_slots_assigned"] == "0", "empty slot table")
+            ask(leader, "CLUSTER", "ADDSLOTSRANGE", first, last)
             if i > 0:
                 ask(group[0], "CLUSTER", "MEET", "127.0.0.1", groups[0][0].port)
         if groups:
@@ -100,7 +105,7 @@ class Sharded:
         """Starts a group that has met no other, and returns its nodes. Without options it has all slots."""
         ports = free_ports(size)
         members = ",".join(f"{i + 1}=127.0.0.1:{port}@{port + PEER_PORT_OFFSET}" for i, port in enumerate(ports))
-        group = []
+        group, environment = [], next(self.environments, None)
         for i, port in enumerate(ports):
             directory = self.directory / f"port{port}"
             command = [server, "--port", port, "--bind", "127.0.0.1", "--dir", directory, "--enable-debug-command",
@@ -110,7 +115,7 @@ class Sharded:
             proxy_port = free_ports(1)[0] if self.proxy else 0
             if proxy_port:
                 command += ["--proxy-port", proxy_port]
-            group.append(Process(directory, port, [*command, *self.options, *options]))
+            group.append(Process(directory, port, [*command, *self.options, *options], environment))
             group[-1].proxy_port = proxy_port
             group[-1].start()
         self.groups.append(group)

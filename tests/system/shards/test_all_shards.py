@@ -3,6 +3,7 @@
 import unittest
 
 from cluster import wait_for
+from resp import Connection
 from shards.routing import Movable, new_id, pipeline, transaction
 from shards.sharded import ask, cluster_info
 
@@ -10,18 +11,17 @@ LIBRARY = "#!lua name=library\nredis.register_function('answer', function() retu
 
 
 class AllShards(unittest.TestCase):
-    """`proxied` is connected to the second shard as a proxy would be. Each shard has one of `keys`, but the last one
-    has no slots."""
+    """`proxied` is connected to the second shard's proxy port. Each shard has one of `keys`, but the last one has no
+    slots."""
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Movable(3))
+        cls.cluster = cls.enterClassContext(Movable(3, proxy=True))
         cls.cluster.add_shard()
         cls.leaders = cls.cluster.leaders()
 
     def setUp(self):
-        self.proxied = self.enterContext(self.leaders[1].connect(timeout=20))
-        self.proxied.ask("CLIENT", "PROXIED", "LOCAL")
+        self.proxied = self.enterContext(Connection(self.leaders[1].proxy_port, timeout=20))
         self.proxied.ask("FLUSHALL")
         self.keys = [self.cluster.new_key(position) for position in range(3)]
         for key, leader in zip(self.keys, self.leaders):
@@ -65,7 +65,7 @@ class AllShards(unittest.TestCase):
         for leader in self.leaders:
             self.assertEqual([ask(leader, "EVALSHA", sha, 0), ask(leader, "FCALL", "answer", 0)], [1, 42])
         on_one_shard = ask(self.leaders[1], "SCRIPT", "LOAD", "return 2")
-        self.assertEqual(self.proxied.ask("SCRIPT", "EXISTS", sha, on_one_shard), [1, 0])
+        self.assertEqual(self.proxied.ask("SCRIPT", "EXISTS", sha, on_one_shard), [1, 1])
         self.proxied.ask("SCRIPT", "FLUSH")
         self.proxied.ask("FUNCTION", "DELETE", "library")
         for leader in self.leaders:

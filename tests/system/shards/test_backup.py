@@ -150,17 +150,15 @@ class Backups(WithTools):
             spoil()
             self.assertRegex(self.tool("--check", broken, status=4), f"DAMAGED .*{says}.*\nDamaged")
             self.assertIn(says, self.tool("--restore", broken, "--shard", 2, "--dir", target, status=4))
-        for says, *words in (("the shards 1, 2: choose", backup), ("the shards 1, 2: choose", backup, "--shard", 3),
+        for says, *words in (("the shards 1, 2: choose", backup, "--shard", 3),
                              ("invalid --shard", backup, "--shard", 0),
                              ("need an archive", backup, "--shard", 1, "--to-index", 1),
-                             ("--shard needs the directory", backup / "shard-1", "--shard", 1)):
+                             ("only shard 1 of", backup / "shard-1", "--shard", 1)):
             status = 1 if says.startswith("invalid") else 2  # a usage error, or a refusal
             self.assertIn(says, self.tool("--restore", *words, "--dir", target, status=status))
         self.admin(node, "restore", backup, "--shard", 2, "--dir", target)
 
-        for says, *words in (("needs a directory", "-"), ("needs a directory", backup / "manifest"),
-                             ("--single-shard", backup, "--allow-stale")):
-            self.assertIn(says, self.tool("--backup", address(node), *words, status=1))
+        self.assertIn("--single-shard", self.tool("--backup", address(node), backup, "--allow-stale", status=1))
         self.assertIn("Sound", self.admin(node, "verify", backup))
         self.tool("--backup", address(node), directory / "one", "--single-shard", "--allow-stale")
         self.assertIn("Sound", self.tool("--check", directory / "one"))

@@ -1,5 +1,6 @@
-"""Commands from redraft-generate run on three shards while slots move, and on one node without shards. Both must give
-the same replies, raise the same keyspace events and hold the same data.
+"""Commands from redraft-generate run on three shards with different clocks while slots move, and on a reference: one
+node without shards, or a real Redis. Both must give the same replies, raise the same keyspace events and hold the same
+data.
 
 REDRAFT_SEED is the first seed, and REDRAFT_SEEDS their number.
 """
@@ -12,10 +13,13 @@ import random
 import threading
 import unittest
 
-from cluster import SANITIZED, Cluster, wait_for
+from clocks.test_clocks import WallShift
+from cluster import SANITIZED, Cluster, RedisServer, oracle_differs, wait_for
 from resp import Connection
-from shards.generated import FOR_ALL_KEYS, Adapter, Request, are_equivalent, plain_with_errors, script_request
-from shards.routing import Movable, RoutingClient, new_id, pipeline, redirect_in, transaction
+from shards import large_requests
+from shards.generated import (FOR_ALL_KEYS, Adapter, RedisAdapter, Request, are_equivalent, plain_with_errors,
+                              script_request, without_versions)
+from shards.routing import Movable, RoutingClient, new_id, pipeline, redirect_in, slot_of, transaction
 from shards.sharded import ask
 
 FIRST_SEED = int(os.environ.get("REDRAFT_SEED", 1))
@@ -25,6 +29,9 @@ REQUESTS_PER_SEED = None if LONG else 400
 REQUESTS_PER_MOVE = 40
 REQUESTS_PER_CHECK = 250
 DATABASES = 3
+CLOCK_ERRORS_S = (0, 0.15, -0.05)  # of the three shards
+# These commands may give a key the expiry time that it has already.
+COPIES_EXPIRY = {b"copy", b"rename", b"renamenx", b"move", b"select"}
 OPTIONS = ("--cluster-enabled", "yes", "--appendfsync", "no", "--notify-keyspace-events", "EAn",
            "--stream-idmp-duration", "86400")
 # Runs its arguments as commands. Each command follows its number of words.
@@ -80,20 +87,32 @@ def pending_events(subscribers):
 
 
 class Generated(unittest.TestCase):
+    share_with_ids = 0.3  # of the transactions
+
     def setUp(self):
-        self.sharded = self.enterContext(Movable(3, 1, OPTIONS, proxy=True))
-        single = self.enterContext(Cluster(1, OPTIONS))
-        self.client, self.reference = self.enterContext(RoutingClient(self.sharded)), self.connect(single.nodes[0])
-        self.watchers = {node.port: self.connect(node) for node in (*single.nodes, *self.sharded.nodes)}
-        self.subscribers = [self.connect(node) for node in (*single.nodes, *self.sharded.nodes)]
+        clocks = [self.enterContext(contextlib.closing(WallShift())) for _ in CLOCK_ERRORS_S]
+        for clock, error in zip(clocks, CLOCK_ERRORS_S):
+            clock.set(error)
+        environments = [] if SANITIZED else [clock.environment for clock in clocks]  # ASan must be loaded first
+        self.sharded = self.enterContext(Movable(3, 1, OPTIONS, proxy=True, environments=environments))
+        single = self.start_reference()
+        self.client, self.reference = self.enterContext(RoutingClient(self.sharded)), self.connect(single)
+        self.watchers = {node.port: self.connect(node) for node in (single, *self.sharded.nodes)}
+        self.subscribers = [self.connect(node) for node in (single, *self.sharded.nodes)]
         for subscriber in self.subscribers:
             subscriber.ask("PSUBSCRIBE", "__keyevent@*")
-        for node in (*single.nodes, *self.sharded.nodes):
+        for node in (single, *self.sharded.nodes):
             ask(node, "FUNCTION", "LOAD", LIBRARY)
         self.mover = Mover(self.sharded)
         self.mover.start()
         self.addCleanup(self.mover.stop)
         self.history, self.count = collections.deque(maxlen=8), 0
+
+    def start_reference(self):
+        return self.enterContext(Cluster(1, OPTIONS)).nodes[0]
+
+    def adapter(self):
+        return Adapter(self.rng)
 
     def connect(self, node):
         return self.enterContext(node.connect())
@@ -114,11 +133,13 @@ class Generated(unittest.TestCase):
             ours, expected = [ours], [expected]
         if isinstance(ours, list) and isinstance(expected, list) and len(ours) == len(expected):
             replies = zip(reversed(request.commands), reversed(ours), reversed(expected))  # CLIENT ONCE may be first
-            differences = [(words, *pair) for words, *pair in replies if not are_equivalent(words, *pair)]
+            # A move keeps the TTL, so it changes the expiry time by the difference between the clocks.
+            shrink_ms = (self.mover.moves + 2) * 1000 * (max(CLOCK_ERRORS_S) - min(CLOCK_ERRORS_S))
+            differences = [(words, *pair) for words, *pair in replies if not are_equivalent(words, *pair, shrink_ms)]
         else:
             differences = [] if ours == expected else [(request.kind, ours, expected)]
         for words, sharded, single in differences:
-            self.fail("\n".join([str(words)[:300], f"shards: {str(sharded)[:2000]}", f"one node: {str(single)[:2000]}",
+            self.fail("\n".join([str(words)[:300], f"shards: {str(sharded)[:2000]}", f"reference: {str(single)[:2000]}",
                                  "The latest requests, oldest first:", *self.history]))
 
     def run_request(self, request, once_id=None):
@@ -126,16 +147,59 @@ class Generated(unittest.TestCase):
         self.mover.keys.extend(keys)
         commands = request.commands
         if request.kind == "script":
-            arguments = [word for words in commands for word in (len(words), *words)]
-            commands = [(*self.rng.choice((("EVAL", SCRIPT), ("FCALL", "calls"))), len(keys), *keys, *arguments)]
+            commands = [self.script_call(commands, keys)]
+        elif request.kind == "scripts":
+            return self.run_scripts(request)
         elif request.kind == "transaction":
             commands = transaction(*([("CLIENT", "ONCE", once_id)] if once_id else []), *commands)
         commands = [("SELECT", request.database), *commands]
         self.send(request, keys, commands)
 
+    def script_call(self, commands, keys):
+        arguments = [word for words in commands for word in (len(words), *words)]
+        return *self.rng.choice((("EVAL", SCRIPT), ("FCALL", "calls"))), len(keys), *keys, *arguments
+
+    def run_scripts(self, request):
+        """Runs each command in a script of its own, and all in one transaction. Some scripts declare only another key
+        with the same hash tag as the key that they use. Such a transaction may be refused, but only as a whole."""
+        calls, declared, derives = [], [], False
+        for words in request.commands:
+            keys = self.keys_of([words])
+            if len(keys) == 1 and slot_of(b"{%s}" % keys[0]) == slot_of(keys[0]) and self.rng.random() < 0.3:
+                keys, derives = [b"{%s}" % keys[0]], True
+            calls.append(self.script_call([words], keys))
+            declared += keys
+        commands = [("SELECT", request.database), *transaction(*calls)]
+        ours = plain_with_errors(self.ask_shards(declared, commands)[-1])
+        if derives and isinstance(ours, bytes) and ours.startswith(b"-EXECABORT") and b"non local key" in ours:
+            return
+        expected = plain_with_errors(pipeline(self.reference, commands)[-1])
+        self.assert_equivalent(request, *([reply for replies in side for reply in replies] if isinstance(side, list)
+                                          else side for side in (ours, expected)))
+
+    def run_keeping_expiry_times(self, request):
+        """Checks that every expiry time which the request leaves alone in the reference stays exactly the same."""
+        keys = self.keys_of(request.commands)
+
+        def expiry_times():
+            reads = [("SELECT", request.database), *(("PEXPIRETIME", key) for key in keys)]
+            ours = [self.ask_shards([key], [reads[0], read])[-1].value for key, read in zip(keys, reads[1:])]
+            return list(zip(ours, (reply.value for reply in pipeline(self.reference, reads)[1:])))
+        with self.mover.lock:
+            for key in keys:
+                expire = (b"pexpire", key, self.rng.randrange(1, 1000) * 10**7, b"nx")
+                self.run_request(Request("command", request.database, [expire], []))
+            before = expiry_times()
+            self.run_request(request)
+            for key, old, new in zip(keys, before, expiry_times()):
+                self.assertTrue(old[1] != new[1] or old[0] == new[0], f"{request} moves the expiry time of {key}")
+
+    def ask_shards(self, keys, commands):
+        return self.client.run(keys[0] if keys else "", commands)
+
     def send(self, request, keys, commands):
         expected = pipeline(self.reference, commands)[-1]
-        ours = self.client.run(keys[0] if keys else "", commands)[-1]
+        ours = self.ask_shards(keys, commands)[-1]
         self.assert_equivalent(request, plain_with_errors(ours), plain_with_errors(expected))
 
     def watcher_of(self, key):
@@ -163,14 +227,17 @@ class Generated(unittest.TestCase):
         self.assert_equivalent(Request("command", database, [words], []), ours, expected)
         return expected
 
+    def reads_of(self, key, kind):
+        reads = [[key if word is None else word for word in words] for words in READS[kind]]
+        if kind == b"hash":
+            fields = self.reference.ask("HKEYS", key)
+            reads.append((b"hpexpiretime", key, b"fields", len(fields), *fields))
+        return reads
+
     def compare_data(self):
         for database in range(DATABASES):
             for key in self.run_on_all_shards(database, (b"keys", b"*")):
-                kind = self.reference.ask("TYPE", key)
-                reads = [[key if word is None else word for word in words] for words in READS[kind]]
-                if kind == b"hash":
-                    fields = self.reference.ask("HKEYS", key)
-                    reads.append((b"hpexpiretime", key, b"fields", len(fields), *fields))
+                reads = self.reads_of(key, self.reference.ask("TYPE", key))
                 self.run_request(Request("transaction", database, [(b"pexpiretime", key), *reads], []))
         expected = pending_events(self.subscribers[:1])
         ours = self.events_of_shards(expected)
@@ -180,20 +247,30 @@ class Generated(unittest.TestCase):
     def events_of_shards(self, _expected):
         return pending_events(self.subscribers[1:])
 
+    def uses_keys_in_place(self, request):
+        return (not any(words[0].lower() in COPIES_EXPIRY for words in request.commands)
+                and len(set(self.keys_of(request.commands))) > 1)
+
     def run_seed(self, seed):
         self.rng, with_ids, previous = random.Random(seed), [], Request("script", 0, [], [])
         self.run_on_all_shards(0, (b"flushall",))
         self.events_of_shards(pending_events(self.subscribers[:1]))
-        for number, request in enumerate(itertools.islice(Adapter(self.rng).requests(seed), REQUESTS_PER_SEED), 1):
+        for number, request in enumerate(itertools.islice(self.adapter().requests(seed), REQUESTS_PER_SEED), 1):
             if request.kind == "command" and request.commands[0][0] in FOR_ALL_KEYS:
                 self.run_on_all_shards(request.database, request.commands[0])
             elif request.watched:
                 self.run_watching(request, previous)
             # A repeated transaction that only reads may get its stored reply or a new one.
-            elif request.kind == "transaction" and self.may_write(request.commands) and self.rng.random() < 0.3:
+            elif (request.kind == "transaction" and self.rng.random() < self.share_with_ids
+                  and self.may_write(request.commands)):
                 with_ids.append((request, new_id()))
                 self.run_request(*with_ids[-1])
                 self.run_request(*self.rng.choice(with_ids))
+            elif request.kind != "command" and self.rng.random() < 0.4:
+                commands = [words for words in request.commands if words[0] != b"select"]
+                self.run_request(script_request(request.database, commands, "scripts"))
+            elif self.uses_keys_in_place(request) and self.rng.random() < 0.3:
+                self.run_keeping_expiry_times(request)
             else:
                 is_transaction = request.kind == "transaction"
                 previous = script_request(request.database, request.commands) if is_transaction else request
@@ -204,7 +281,7 @@ class Generated(unittest.TestCase):
                 self.compare_data()
         self.compare_data()
 
-    def test_shards_behave_like_one_node(self):
+    def test_shards_behave_like_the_reference(self):
         for seed in range(FIRST_SEED, FIRST_SEED + SEEDS):
             with self.subTest(seed=seed):
                 self.run_seed(seed)
@@ -238,6 +315,11 @@ class ThroughProxy(Generated):
             *_, last = itertools.islice(pairs, len(commands))
             self.assert_equivalent(request, *map(plain_with_errors, last))
 
+    def ask_shards(self, keys, commands):
+        self.flush()
+        self.database = commands[0][1]
+        return pipeline(self.proxied, commands)
+
     def watcher_of(self, key):
         return self.watcher
 
@@ -270,3 +352,45 @@ class ThroughProxy(Generated):
         with contextlib.suppress(TimeoutError):
             wait_for(complete, "keyspace events", 10)
         return events
+
+
+@unittest.skipIf(oracle_differs(), oracle_differs())
+class AgainstRedis(ThroughProxy):
+    share_with_ids = 0
+
+    def start_reference(self):
+        return self.enterContext(RedisServer("--notify-keyspace-events", "EAn"))
+
+    def adapter(self):
+        return RedisAdapter(self.rng, set(self.reference.ask("COMMAND", "LIST")))
+
+    def assert_equivalent(self, request, ours, expected):
+        super().assert_equivalent(request, without_versions(ours), without_versions(expected))
+
+    def reads_of(self, key, kind):
+        if kind == b"stream":
+            return [(b"xrange", key, b"-", b"+")]
+        return [(b"hgetall", key)] if kind == b"hash" else super().reads_of(key, kind)
+
+    @unittest.skipIf(SANITIZED, "it takes too long, and test_partial_values runs the same code")
+    def test_commands_that_need_a_part_of_a_large_value(self):
+        for seed in range(FIRST_SEED, FIRST_SEED + (10 if LONG else 1)):
+            self.rng = random.Random(seed)
+            self.run_on_all_shards(0, (b"flushall",))
+            for kind in large_requests.KINDS:
+                with self.subTest(seed=seed, kind=kind):
+                    self.run_with_large_value(kind)
+
+    def run_with_large_value(self, kind):
+        large, *small = (self.sharded.new_key(position) for position in self.rng.sample(range(3), 3))
+        for words in large_requests.fill(kind, large, small):
+            self.run_request(Request("command", 0, [words], []))
+        for number in range(30):
+            commands = [large_requests.draw(self.rng, kind, large, small) for _ in range(self.rng.choice((1, 1, 3)))]
+            self.run_request(Request("transaction" if commands[1:] else "command", 0, commands, []))
+            if number == 15:
+                with self.mover.lock:
+                    self.sharded.move(large, self.sharded.position_of(small[0]))
+                    self.sharded.move(small[0], (self.sharded.position_of(small[0]) + 1) % 3)
+        self.compare_data()
+        self.run_request(Request("command", 0, [(b"unlink", large, *small)], []))

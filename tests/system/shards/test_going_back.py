@@ -79,7 +79,7 @@ class Reattachment(WithTools):
         cluster.drop(*originals)
         first, second, third = (self.restore_shard(cluster, f"{backup}{number}") for number in range(3))
         cluster.leaders()
-        self.assertIn("CLUSTER MEET", self.admin(first, "status", status=1))
+        self.assertIn("CLUSTER MEET", self.admin(first, "status", status=2))
         self.assertRegex(meet(first, second), "^-ERR .* still running")
         originals[0].kill()
         originals[1].kill()
@@ -187,14 +187,14 @@ class Unfinished(WithTools):
         for node in self.first, self.third:
             self.assertEqual(ask(self.second, "FUNCTION", "LIST"), ask(node, "FUNCTION", "LIST"))
 
-    def test_a_copy_is_refused_after_a_slot_has_moved_away_and_back(self):
+    def test_a_copy_keeps_a_slot_that_has_moved_away_and_back(self):
+        ask(self.second, *self.mset)
+        self.tool("--backup", address(self.first), self.backup)
         for position in 0, 1:
             self.cluster.move(self.keys[0], position)
         self.second.kill()
-        self.cluster.drop(self.second)
-        copy = self.restore_shard(self.cluster, self.backup / "shard-2")
-        wait_until_leader(copy)
-        self.assertRegex(meet(copy, self.third), "^-ERR Slots have moved")
+        self.replace(self.second, 2, self.third)
+        self.assertEqual(self.cluster.call("MGET", *self.keys), [b"1"] * 3)
 
 
 class Listing(WithTools):

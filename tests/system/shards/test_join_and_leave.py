@@ -100,12 +100,17 @@ class Left(WithTools):
         earlier = self.enterContext(Connection(removed.proxy_port))
         earlier.ask(*create_index(0))
         earlier.ask("HSET", "doc:1", "n", 1)
+        writer = self.enterContext(Connection(first.proxy_port))
+        for position in 0, 2:
+            writer.ask("SET", cluster.new_key(position), 1)
         ask(first, "CLUSTER", "REBALANCE", "WEIGHT", node_id(removed), 0)
         cluster.wait_until_moved()
         ask(first, "CLUSTER", "FORGET", node_id(removed))
         direct, proxied = self.enterContext(removed.connect()), self.enterContext(Connection(removed.proxy_port))
         for connection in earlier, proxied:
             wait_for(lambda: connection.call("SCAN", 0).value == REMOVED, "news of the removal")
+        # The token of the last write has gone with its shard, and that of the write before must not replace it.
+        wait_for(lambda: writer.ask("CLIENT", "LASTINDEX") == 0, "loss of the token")
 
         searches = [("FT.SEARCH", "index0", "*"), ("FT.INFO", "index0"), ("FT._LIST",), create_index(1)]
         everything = [*searches, ("DBSIZE",), ("KEYS", "*"), ("SCAN", 0), ("FLUSHALL",), load_library(0),

@@ -17,11 +17,22 @@ for i = 1, tonumber(ARGV[1]) do
   redis.call('ZADD', KEYS[4], i, text)
   redis.call('APPEND', KEYS[5], text)
   redis.call('XADD', KEYS[6], i .. '-1', 'field', text)
+  redis.call('HSET', KEYS[7], i, text)
+  if i % 2 == 0 then redis.call('HEXPIRE', KEYS[7], 1000, 'FIELDS', 1, i) end
+  redis.call('ARSET', KEYS[8], i * 3, text)
+  if i == 1 then redis.call('JSON.SET', KEYS[9], '$', '[]') end
+  redis.call('JSON.ARRAPPEND', KEYS[9], '$', '"' .. text .. '"')
 end
+redis.call('BF.RESERVE', KEYS[10], 0.000000001, 30000)
+for i = 1, 29990 do redis.call('BF.ADD', KEYS[10], i) end
 redis.call('XGROUP', 'CREATE', KEYS[6], 'group', 0)
+redis.call('XGROUP', 'CREATE', KEYS[6], 'slow', 0)
+redis.call('XREADGROUP', 'GROUP', 'slow', 'owner', 'STREAMS', KEYS[6], '>')
+redis.call('XIDMPRECORD', KEYS[6], 'producer', 'message', ARGV[1] .. '-1')
 redis.call('EXPIRE', KEYS[1], 1000)
 """
-TYPES = ("list", "hash", "set", "zset", "string", "stream")
+PENDING = "local found = redis.pcall('XPENDING', KEYS[1], 'brief') return found.err and 0 or found"
+TYPES = ("list", "hash", "set", "zset", "string", "stream", "expiring", "array", "json", "bloom")
 
 
 def changes(rng, step):
@@ -37,7 +48,19 @@ def changes(rng, step):
             ("SETRANGE", "string", number * 80, step), ("APPEND", "string", step),
             ("XADD", "stream", f"{COUNT + step}-2", "step", step), ("XDEL", "stream", f"{number}-1"),
             ("XTRIM", "stream", "MINID", step // 2), ("XACK", "stream", "group", f"{step * 2}-1"),
-            ("XREADGROUP", "GROUP", "group", f"consumer{step % 3}", "COUNT", 2, "STREAMS", "stream", ">")]
+            ("XREADGROUP", "GROUP", "group", f"consumer{step % 3}", "COUNT", 2, "STREAMS", "stream", ">"),
+            ("XNACK", "stream", "slow", "FAIL", "IDS", 1, f"{number}-1"), ("XACK", "stream", "slow", f"{other}-1"),
+            ("XCLAIM", "stream", "slow", f"thief{step % 4}", 0, f"{rng.randint(1, COUNT)}-1", "JUSTID"),
+            ("XGROUP", "DELCONSUMER", "stream", "slow", f"thief{step % 7}"), ("XGROUP", "DESTROY", "stream", "brief"),
+            ("XGROUP", "CREATE", "stream", "brief", f"{number}-0"),
+            ("XREADGROUP", "GROUP", "brief", step, "COUNT", 2, "STREAMS", "stream", ">"),
+            ("HSET", "expiring", number, step), ("HDEL", "expiring", other),
+            ("HEXPIRE", "expiring", 2000, "FIELDS", 1, rng.randint(1, COUNT)),
+            ("HPERSIST", "expiring", "FIELDS", 1, rng.randint(1, COUNT)),
+            ("ARSET", "array", number * 2, step), ("ARDELRANGE", "array", other * 3, other * 3 + 7),
+            ("ARINSERT", "array", step), ("JSON.SET", "json", f"$[{number // 2}]", f'"{"y" * rng.choice((1, 9000))}"'),
+            ("JSON.DEL", "json", f"$[{other // 2}]"), ("JSON.ARRAPPEND", "json", "$", step),
+            ("BF.MADD", "bloom", f"a{step}", f"b{step}")]
 
 
 class LargeValues(unittest.TestCase):
@@ -74,6 +97,14 @@ class LargeValues(unittest.TestCase):
             ("LRANGE", "list", 0, -1), ("ZRANGE", "zset", 0, -1, "WITHSCORES"), ("GET", "string"),
             ("XINFO", "GROUPS", "stream"), ("XRANGE", "stream", "-", "+"), ("HGETALL", "hash"), ("SMEMBERS", "set"),
             ("XPENDING", "stream", "group", "-", "+", COUNT * 2)])
+        *more, expiring, ttls, slow, brief, stream = self.run_on(tag, [
+            ("ARSCAN", "array", 0, 1 << 60), ("ARNEXT", "array"), ("JSON.GET", "json"), ("DUMP", "bloom"),
+            ("HGETALL", "expiring"), ("HTTL", "expiring", "FIELDS", COUNT, *range(COUNT)),
+            ("XPENDING", "stream", "slow", "-", "+", COUNT), ("EVAL", PENDING, 1, "stream"),
+            ("XINFO", "STREAM", "stream")])
+        stream = {name: value for name, value in zip(stream[::2], stream[1::2]) if not name.startswith(b"radix")}
+        ordered += [*more, dict(zip(expiring[::2], expiring[1::2])), [min(ttl, ttl // 1500) for ttl in ttls],
+                    [(*one[:2], one[3]) for one in slow], brief, stream]
         return [*ordered, dict(zip(fields[::2], fields[1::2])), set(members), [(*one[:2], one[3]) for one in pending]]
 
     def assert_same_contents(self):
@@ -89,7 +120,7 @@ class LargeValues(unittest.TestCase):
     def test_values_that_are_replaced_or_renamed_meanwhile(self):
         def replace(step):
             key = TYPES[step % len(TYPES)]
-            return [("COPY" if step % 30 < 6 else "RENAME", key, "renamed"), ("RENAME", "renamed", key),
+            return [("COPY" if step % 30 < len(TYPES) else "RENAME", key, "renamed"), ("RENAME", "renamed", key),
                     ("LPUSH", "list", step), ("HSET", "hash", step, step)]
         self.move_during(replace)
         self.assert_same_contents()

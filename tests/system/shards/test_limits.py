@@ -36,7 +36,7 @@ class Limits(TwoShards):
         self.second.ask("CONFIG", "SET", "cross-shard-max-bytes", 1000)
         large = bytes(range(256)) * 8
         self.first.ask("MSET", self.here, "small", self.there, large)
-        for commands in ([("MGET", self.here, self.there)], [("RENAME", self.here, self.there)],
+        for commands in ([("MGET", self.here, self.there)], [("BITOP", "NOT", self.here, self.there)],
                          [("EVAL", "return 1", 2, self.here, self.there)],
                          transaction(("SET", self.here, 1), ("COPY", self.there, self.here))):
             self.assert_refused(b"CROSSSLOT .*cross-shard-max-bytes", self.first, *commands)
@@ -142,7 +142,8 @@ class Limits(TwoShards):
         self.start(2, ("--tls-cluster", "yes", *authority.server_options(authority.sign("server"))))
         large = bytes(range(256)) * 8192
         self.first.ask("SET", self.here, large)
-        self.first.ask("RENAME", self.here, self.there)
+        reply = self.first.call("RENAME", self.here, self.there)
+        self.assertRegex(reply.value, b"^(OK|INDOUBT The command has committed)")  # a slow participant is in doubt
         self.cluster.move(self.there, 0)
         self.assertEqual(self.first.ask("GET", self.there), large)
 

@@ -33,6 +33,13 @@ SKIPPED = {
     "a transaction with a command for all shards": names("functions", "functions inside MULTI")
     | names("scripting", "scripts inside MULTI") | names("transactions", "Connection and server commands inside MULTI"),
     "EVAL caches a script on one shard": names("scripting", "numbers of keys and EVALSHA"),
+    "CONFIG SET refuses what each node has for itself": names(
+        "operators", "Passwords are not in the SLOWLOG", "Passwords are not in MONITOR"),
+    "no command for every leader in MULTI": names("server", "EXEC of a DEBUG and CONFIG")
+    | names("operators", "SLOWLOG shows who waited when he is served"),
+    "every leader logs SLOWLOG itself": names(
+        "operators", "SLOWLOG has a length", "SLOWLOG shows commands as they came",
+        "Slow commands inside transactions and scripts are in the SLOWLOG"),
 }
 # These cases run while the shard of the proxy's node has all slots.
 ON_ONE_SHARD = {
@@ -53,14 +60,15 @@ ON_ONE_SHARD = {
         "tracking", "Invalidations by push", "CACHING before MULTI", "Reads inside scripts and transactions"),
     "REDIRECT needs a subscriber": names("tracking", "REDIRECT to a client that is gone"),
     "MONITOR shows each shard's part": names("operators", "MONITOR shows what was refused, and what waits"),
-    "statistics, logs and DEBUG describe one shard": names("server", "DEBUG POPULATE and what it looks at")
-    | names("acl", "ACL LOG has every kind of refusal", "ACL LOG names the refused command")
+    "reports on one node are refused": names("acl", "MEMORY and LOLWUT")
+    | names("server", "SLOWLOG and LATENCY with nothing recorded", "DEBUG POPULATE and what it looks at"),
+    "statistics and logs have each shard's part": names(
+        "acl", "ACL LOG has every kind of refusal", "ACL LOG names the refused command")
     | names("transactions", "What goes wrong with transactions is counted")
     | names("operators", "Commands inside transactions and scripts are counted",
             "Errors of commands that had waited are counted", "RESETSTAT and latency-tracking",
-            "Slow commands inside transactions and scripts are in the SLOWLOG", "Percentiles of latency",
-            "INFO knows scripts, functions and who waits", "SLOWLOG shows commands as they came",
-            "SLOWLOG shows who waited when he is served", "Every kind of refusal is counted"),
+            "Percentiles of latency", "INFO knows scripts, functions and who waits",
+            "Every kind of refusal is counted"),
 }
 # These cases run on three shards whose slots stay.
 WITH_FIXED_SLOTS = {
@@ -180,7 +188,7 @@ class Compatibility(unittest.TestCase):
         return sum(int(observer.info("clients")["blocked_clients"]) for observer in self.observers)
 
     def count_blocked_clients_everywhere(self):
-        """Makes the scripts count those of the oracle and all shards. INFO at a proxy port has those of one shard."""
+        """Makes the scripts count those of the oracle and all shards, without using the proxy port."""
         self.observers = [self.enterContext(server.connect()) for server in (self.oracle, *self.cluster.nodes)]
         self.enterContext(mock.patch.object(differential.Player, "blocked", self.blocked_clients))
 

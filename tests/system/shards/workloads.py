@@ -7,8 +7,9 @@ import random
 import threading
 import time
 
+from cluster import wait_for
 from resp import Closed, Connection
-from shards.routing import InDoubt, RoutingClient, pipeline, plain, transaction
+from shards.routing import InDoubt, RoutingClient, new_id, pipeline, plain, transaction
 
 KEYS = 50  # of each workload
 REPLY_TIMEOUT = 1.0  # seconds; then a client leaves a paused node
@@ -60,6 +61,23 @@ class Counters(Workload):
     def finish(self):
         found = [int(value or 0) for value in self.client.ask("MGET", *self.keys, idempotent=True)]
         expect(found == list(self.values.values()), "wrong counters", found, self.values)
+
+
+class ProxiedCounters(Counters):
+    """Like Counters, but sends each transaction to the proxy port of any node, until one of them has answered it."""
+
+    def step(self):
+        keys = self.rng.sample(self.keys, self.rng.choice((1, 3)))
+        commands = transaction(("CLIENT", "ONCE", new_id()), *(("INCR", key) for key in keys))
+        replies = wait_for(lambda: self.attempt(commands), "answer at a proxy port", 60)[1:]
+        expect(replies == [self.values[key] + 1 for key in keys], "lost or doubled", keys, replies, self.values)
+        self.values.update(zip(keys, replies))
+
+    def attempt(self, commands):
+        port = self.rng.choice(self.client.cluster.nodes).proxy_port
+        with contextlib.suppress(OSError, Closed), Connection(port, timeout=REPLY_TIMEOUT) as connection:
+            reply = pipeline(connection, commands)[-1]
+            return None if reply.is_error else reply.plain()
 
 
 class Reader(Workload):

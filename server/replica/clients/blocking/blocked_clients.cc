@@ -1,5 +1,6 @@
 #include "server/replica/clients/blocking/blocked_clients.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -167,6 +168,10 @@ void BlockedClients::end_in_doubt() {
 
 void BlockedClients::restart() {
   by_end_.clear();
+  const auto proxied_count = static_cast<std::uint64_t>(std::ranges::count_if(waiting_, [this](std::uint64_t id) {
+    const Session* const session = sessions_.find(id);
+    return session != nullptr && session->proxy.link != nullptr;
+  }));
   for (const std::uint64_t id : std::exchange(waiting_, {})) {
     host_.pump();
     Session* session = sessions_.find(id);
@@ -182,7 +187,7 @@ void BlockedClients::restart() {
       proposer_.log_again(*session, header, arguments);
       continue;
     }
-    proxied_.pop_interrupted(*session);
+    proxied_.pop_interrupted(*session, proxied_count);
     {
       const ClientOutput::Reply written(output_, *session, head.silent);
       redirects_.redirect(*session, head, arguments, session->writer());

@@ -6,11 +6,14 @@
 #include <array>
 #include <map>
 
+#include "base/planted.h"
 #include "resp/reply_reader.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shard_access.h"
+#include "server/replica/clients/cross_shard/info_totals.h"
 #include "server/replica/state/entry_payload.h"
+#include "server/search/registry.h"
 
 namespace redraft::replica {
 
@@ -26,10 +29,13 @@ bool info_names_section(std::span<const std::string_view> arguments, std::string
 ShardScope reach_of(const commands::Command& command, std::span<const std::string_view> arguments) {
   using commands::Reach;
   if (command.reach == Reach::kScripts) return ShardScope::kScripts;
+  if (command.reach == Reach::kFunctions) {
+    return planted::is(planted::Bug::kDefinitionsLockKeys) ? ShardScope::kWholeShards : ShardScope::kFunctions;
+  }
   const bool uses_all = command.id == commands::CommandId::kInfo
                             ? is_general_info(command, arguments) || info_names_section(arguments, "keyspace")
                             : command.reach == Reach::kKeyspace && command.id != commands::CommandId::kScan;
-  return uses_all || command.reach == Reach::kFunctions ? ShardScope::kWholeShards : ShardScope::kOneShard;
+  return uses_all ? ShardScope::kWholeShards : ShardScope::kOneShard;
 }
 
 ShardScope reach_of_queued(std::string_view queued) {
@@ -52,10 +58,38 @@ bool drops_indexes(const commands::Command& command, std::span<const std::string
                                                              commands::equals_ignoring_case(arguments[1], "async")));
 }
 
+bool needs_every_shard(const commands::Command& command, std::span<const std::string_view> arguments,
+                       std::string_view queued, std::uint32_t db, const store::Store& store) {
+  if (command.id != commands::CommandId::kExec) {
+    return command.reach == commands::Reach::kScripts || command.reach == commands::Reach::kFunctions ||
+           (drops_indexes(command, arguments, db) && !search::index_names(store).empty());
+  }
+  CommandReader reader(queued);
+  std::vector<std::string_view> words;
+  for (CommandHeader header; reader.next(header, words);) {
+    const commands::Command* const inner = commands::find_command(header.id);
+    if (inner != nullptr && header.number == 0 && needs_every_shard(*inner, words, {}, 0, store)) return true;
+  }
+  return false;
+}
+
+// If a shard that is left out has received slots, the answers of the others do not cover all slots.
+std::vector<ShardId> shards_for_all_keys(const ShardNetwork& network, const store::ShardState& state) {
+  std::vector<ShardId> shards = network.shards();
+  std::erase_if(shards, [&](ShardId shard) {
+    if (shard == state.self || network.reaches(shard)) return false;
+    for (std::uint32_t slot = 0; slot < store::kSlotCount; ++slot) {
+      if (state.slots.at(slot).owner == shard) return false;
+    }
+    return true;
+  });
+  return shards;
+}
+
 bool is_general_info(const commands::Command& command, std::span<const std::string_view> arguments) {
   return command.id == commands::CommandId::kInfo &&
          (arguments.size() == 1 || info_names_section(arguments, "default") || info_names_section(arguments, "all") ||
-          info_names_section(arguments, "everything"));
+          info_names_section(arguments, "everything") || std::ranges::any_of(arguments.subspan(1), has_totals));
 }
 
 std::string with_keyspace_of(std::span<const ShardReply> counts, std::string info, bool with_field_ttls) {

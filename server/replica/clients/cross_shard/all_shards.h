@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "server/commands/command.h"
+#include "server/replica/shards/link/shard_network.h"
 #include "server/replica/state/split_replies.h"
+#include "server/store/store.h"
 
 namespace redraft::replica {
 
@@ -17,7 +19,8 @@ namespace redraft::replica {
 enum class ShardScope : std::uint8_t {
   kOneShard,
   kScripts,      // the script caches of all shards
-  kWholeShards,  // the keys or functions of all shards
+  kFunctions,    // also their functions
+  kWholeShards,  // also their keys
 };
 
 [[nodiscard]] ShardScope reach_of(const commands::Command& command, std::span<const std::string_view> arguments);
@@ -26,7 +29,14 @@ enum class ShardScope : std::uint8_t {
 // Returns true for a well-formed FLUSHALL, or FLUSHDB of database 0, which also drops all search indexes.
 [[nodiscard]] bool drops_indexes(const commands::Command& command, std::span<const std::string_view> arguments,
                                  std::uint32_t db);
-// Returns true for INFO with the keyspace section among others. It must be answered even while a shard is down.
+// Returns true if the request uses the scripts, functions or search indexes of all shards. Others need only the shards
+// that have slots. `queued` has the commands of a transaction.
+[[nodiscard]] bool needs_every_shard(const commands::Command& command, std::span<const std::string_view> arguments,
+                                     std::string_view queued, std::uint32_t db, const store::Store& store);
+// Returns the shards that a request for all keys goes to. It leaves out those that have no slots and do not answer.
+[[nodiscard]] std::vector<ShardId> shards_for_all_keys(const ShardNetwork& network, const store::ShardState& state);
+// Returns true for INFO with totals of all shards besides the keyspace section. It must be answered even while a shard
+// is down.
 [[nodiscard]] bool is_general_info(const commands::Command& command, std::span<const std::string_view> arguments);
 
 // Returns the text of INFO with the sums of all shards' counts in its keyspace section. If `counts` is empty, the

@@ -10,6 +10,7 @@
 #include "server/commands/acl.h"
 #include "server/commands/command.h"
 #include "server/replica/shards/commit/commit_protocol.h"
+#include "server/replica/shards/commit/whole_shards.h"
 #include "server/replica/state/map_records.h"
 
 namespace redraft::replica {
@@ -58,6 +59,18 @@ void BackupLocks::prepare(resp::Writer& reply) {
   reply.integer(group_.snapshots().taking() ? 0 : 1);
 }
 
+// Leaves out the silent shards without slots. Followers have no routes to other shards, but they know the reports.
+std::vector<ShardId> BackupLocks::shards_to_save() const {
+  const std::vector<ShardId> all = protocol_.network().shards();
+  const local::ClusterLayout layout = actions_.layout(actions_.view());
+  if (layout.shards.size() != all.size()) return all;
+  std::vector<ShardId> shards;
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (!layout.shards[i].slots.empty() || layout.shards[i].health == ShardHealth::kUp) shards.push_back(all[i]);
+  }
+  return shards;
+}
+
 void BackupLocks::list_leaders(const Session& session, resp::Writer& reply) const {
   const store::ShardState& state = group_.state().store()->shards();
   if (const std::string_view awaited = first_awaited_shard(state); !awaited.empty()) {
@@ -65,7 +78,7 @@ void BackupLocks::list_leaders(const Session& session, resp::Writer& reply) cons
   }
   if (protocol_.network().shards().size() < 2) return reply.error("TRYAGAIN This node knows no other shard yet");
   std::vector<std::pair<ShardId, ShardNetwork::Endpoint>> leaders;
-  for (const ShardId shard : protocol_.network().shards()) {
+  for (const ShardId shard : shards_to_save()) {
     std::optional<ShardNetwork::Endpoint> leader = protocol_.network().leader_of(shard);
     if (!leader) return reply.error(fmt::format("TRYAGAIN Shard {} has no leader", shard));
     leaders.emplace_back(shard, std::move(*leader));
@@ -86,17 +99,15 @@ void BackupLocks::lock(SessionId session, resp::Writer& reply) {
   if (!protocol_.serving()) return reply.error("TRYAGAIN This node does not lead its shard");
   Attempts& attempts = protocol_.attempts();
   if (!held_.contains(session)) {
-    Attempts::Requests requests;
-    for (const ShardId shard : protocol_.network().shards()) {
-      requests[shard].wait = true;
-      requests[shard].scope = LockScope::kWholeShard;
-    }
+    Attempts::Requests requests = shard_locks(shards_to_save(), LockScope::kWholeShard);
+    for (auto& [shard, request] : requests) request.last = true;
     held_[session].attempt = attempts.begin(kNoSession, std::move(requests));
   }
   const Attempts::Attempt& attempt = attempts.at(held_[session].attempt);
   if (attempt.state == Attempts::State::kAsking) return reply.array(0);
   if (attempt.state != Attempts::State::kAnswered) {
-    const auto missing = std::ranges::find_if(attempt.parts, [](const auto& part) { return !part.second.answer; });
+    const auto is_missing = [](const auto& part) { return part.second.sent && !part.second.answer; };
+    const auto missing = std::ranges::find_if(attempt.parts, is_missing);
     reply.error(missing == attempt.parts.end()
                     ? "TRYAGAIN This node no longer leads its shard"
                     : fmt::format("TRYAGAIN Shard {} has not granted its lock", missing->first));

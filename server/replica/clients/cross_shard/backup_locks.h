@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <string_view>
+#include <vector>
 
 #include "resp/writer.h"
 #include "server/replica/clients/client_services.h"
@@ -16,7 +17,8 @@ class CommitProtocol;
 
 // Serves `REPLCONF shards STEP`, with which a tool locks all shards so that their snapshots begin at one instant
 // (docs/internals/shard-backups.md). The locks belong to an attempt that never commits. They end when the tool
-// disconnects, and at the latest a second after the last shard has granted its lock.
+// disconnects, and at the latest a second after the last shard has granted its lock. A shard also releases
+// its lock if it cannot reach this one.
 class BackupLocks {
  public:
   BackupLocks(const ClientServices& services, const local::Actions& actions, CommitProtocol& protocol);
@@ -38,6 +40,7 @@ class BackupLocks {
 
   [[nodiscard]] bool may_sync(const Session& session) const;
   void prepare(resp::Writer& reply);
+  [[nodiscard]] std::vector<store::ShardId> shards_to_save() const;
   void list_leaders(const Session& session, resp::Writer& reply) const;
   void lock(SessionId session, resp::Writer& reply);
 

@@ -5,6 +5,7 @@
 
 #include "resp/number.h"
 #include "server/commands/blocking.h"
+#include "server/commands/key_uses.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/streams.h"
 #include "server/replica/clients/cross_shard/cross_shard_plan.h"
@@ -45,7 +46,7 @@ BlockingRequest::BlockingRequest(const commands::Command& command, Arguments arg
 }
 
 bool BlockingRequest::moves() const {
-  return command_->effect == commands::Effect::kMoved;
+  return command_->split == commands::Split::kMove;
 }
 
 // Runs the handler with a key of another shard in the place of every key. It finds nothing there and changes nothing.
@@ -66,17 +67,9 @@ std::optional<std::uint64_t> BlockingRequest::validate(commands::Context& contex
   return commands::timeout_argument(context, has_key_count(*command_) ? 1 : words.size() - 1);
 }
 
-std::vector<std::string_view> BlockingRequest::command_for(std::size_t key) const {
-  if (moves()) return arguments();
-  std::vector<std::string_view> words(words_.begin(), words_.begin() + positions_.front());
-  if (has_key_count(*command_)) words.back() = "1";
-  words.push_back(words_[positions_[key]]);
-  if (reads_streams()) {
-    words.push_back(words_[id_position(key)]);
-  } else {
-    words.insert(words.end(), words_.begin() + positions_.back() + 1, words_.end());
-  }
-  return words;
+std::vector<std::string_view> BlockingRequest::command_for(Arguments words, std::size_t key) const {
+  if (moves()) return {words.begin(), words.end()};
+  return commands::with_keys(*command_, words, positions_, std::span(&positions_[key], 1));
 }
 
 std::string BlockingRequest::line() const {
@@ -97,10 +90,11 @@ std::string BlockingRequest::line() const {
 
 std::map<ShardId, std::string> BlockingRequest::probes(const store::ShardState& shards) {
   std::map<ShardId, std::string> by_shard;
+  const std::vector<std::string_view> words = arguments();
   owners_.clear();
   for (std::size_t key = 0; key < key_count(); ++key) {
     owners_.push_back(owner_of_slot(shards, store::slot_of(words_[positions_[key]])));
-    append_command(by_shard[owners_.back()], {.id = command_->id, .db = db_}, command_for(key));
+    append_command(by_shard[owners_.back()], {.id = command_->id, .db = db_}, command_for(words, key));
   }
   return by_shard;
 }
@@ -113,19 +107,20 @@ void BlockingRequest::take_answers(const Attempts::Attempt& attempt) {
   for (std::size_t key = 0; key < owners_.size(); ++key) {
     const std::size_t at = taken[owners_[key]]++;
     if (at < answers[owners_[key]].size()) readiness_[key] = answers[owners_[key]][at];
-    if (reads_streams() && !readiness_[key].last_id.empty()) words_[id_position(key)] = readiness_[key].last_id;
+    if (reads_streams() && !readiness_[key].text.empty()) words_[id_position(key)] = readiness_[key].text;
   }
 }
 
 // A pop looks at its keys in order. The stream commands check all keys first, and then read all that have entries.
 std::optional<SplitPlan> BlockingRequest::plan(bool has_blocked) const {
+  const std::vector<std::string_view> words = arguments();
   std::vector<SplitPlan::Piece> pieces;
   for (std::size_t key = 0; key < readiness_.size(); ++key) {
     const KeyReadiness& found = readiness_[key];
     if (!found.unblocks() && (has_blocked || found.state == KeyReadiness::State::kBlocks)) continue;
     const bool fails = found.state != KeyReadiness::State::kReady;
     if (fails) pieces.clear();
-    pieces.push_back({owners_[key], command_for(key)});
+    pieces.push_back({owners_[key], command_for(words, key)});
     if (fails || !reads_streams()) break;
   }
   if (pieces.empty()) return std::nullopt;

@@ -51,7 +51,7 @@ class BlockingRequest {
   [[nodiscard]] bool reads_streams() const { return (command_->categories & commands::kStream) != 0; }
   [[nodiscard]] std::size_t key_count() const { return moves() ? 1 : positions_.size(); }
   [[nodiscard]] std::size_t id_position(std::size_t key) const { return positions_[key] + positions_.size(); }
-  [[nodiscard]] std::vector<std::string_view> command_for(std::size_t key) const;
+  [[nodiscard]] std::vector<std::string_view> command_for(Arguments words, std::size_t key) const;
 
   const commands::Command* command_;
   std::vector<std::string> words_;

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <cstring>
 #include <utility>
 
 #include "base/planted.h"
 #include "resp/reply_reader.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shard_access.h"
+#include "server/replica/clients/cross_shard/cache_invalidation.h"
 #include "server/replica/clients/cross_shard/shard_gate.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/shards/commit/fetched_values.h"
@@ -38,22 +38,6 @@ constexpr std::string_view kSlotsInFluxError = "TRYAGAIN The shards did not agre
 constexpr std::string_view kTooLargeError =
     "CROSSSLOT The values that the command needs from other shards exceed cross-shard-max-bytes";
 
-// Returns true for a script that declares no-writes or allow-oom.
-bool is_script_for_full_memory(const Command& command, std::span<const std::string_view> arguments,
-                               StateMachine& state) {
-  if (!commands::is_script_call(command)) return false;
-  const store::Store& store = *state.store();
-  return commands::script_declares_writes(command, arguments, store, state.scripts())
-             ? !commands::script_needs_memory(command, arguments, store, state.scripts())
-             : commands::script_path(command, arguments, store, state.scripts()) == commands::ScriptPath::kRead;
-}
-
-std::uint64_t fetched_bytes(const Attempts::Attempt& attempt) {
-  std::uint64_t bytes = 0;
-  for (const auto& [shard, part] : attempt.parts) bytes += part.request.fetch ? part.answer->data.size() : 0;
-  return bytes;
-}
-
 // Returns true if all shards have confirmed in the first round of a read, and the coordinator's keys are still the
 // same.
 bool is_confirmed_early(const Attempts::Attempt& attempt, ShardId self, const StateMachine& state) {
@@ -62,15 +46,6 @@ bool is_confirmed_early(const Attempts::Attempt& attempt, ShardId self, const St
     return shard == self ? !state.watched_changed(part.request.watched) : part.answer->last;
   };
   return attempt.parts.contains(self) && std::ranges::all_of(attempt.parts, has_confirmed);
-}
-
-// Returns how long a committed request waits for the replies of the other shards. Each of them must first receive, log
-// and apply its share, so a large request gets more time.
-std::uint64_t delivery_patience_us(const SplitPlan& plan, const Attempts::Attempt& attempt) {
-  constexpr std::uint64_t kSlowestBytesPerUs = 2;
-  std::uint64_t bytes = 0;
-  for (const auto& [shard, part] : attempt.parts) bytes += plan.commands_of(shard).size();
-  return Group::kDoubtAfter_us + bytes / kSlowestBytesPerUs;
 }
 
 }  // namespace
@@ -96,7 +71,9 @@ CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitPro
       writes_(writes),
       reads_(reads),
       local_commands_(local_commands),
-      waits_(services, protocol, ready, refusals, proxied) {}
+      waits_(services, protocol, ready, refusals, proxied) {
+  protocol.participant().checks().set_write_error([this] { return writes_.error_for_parts(); });
+}
 
 bool CrossShardCommands::means_all_shards(const Session& session, const Command& command, Arguments arguments) const {
   if (!state_.store()->shards().several || !group_.leading()) return false;
@@ -144,14 +121,26 @@ bool CrossShardCommands::advance(Session& session, Request& request, Arguments a
   }
   if (attempt.state == Attempts::State::kRefused) return handle_refusal(session, request, attempt.refusal);
   if (attempt.state == Attempts::State::kSilent || !protocol_.serving()) return handle_refusal(session, request, {});
+  if (request.query.round != Query::Round::kAsking) return continue_count(session, request, arguments);
   if (request.plan.reach == ShardScope::kWholeShards && !covers_all_slots(attempt, state_.store()->shards().slots)) {
     return retry(session, request, kStaleMapPause_us, kSlotsInFluxError);
   }
-  if (request.plan.form == Form::kQuery) return answer_query(session, request, arguments);
-  if (request.plan.reach != ShardScope::kOneShard && !covers_all_shards(attempt, protocol_.network())) {
+  if (request.plan.form == Form::kQuery) return take_query_answers(session, request, arguments);
+  if (request.plan.reach != ShardScope::kOneShard && !covers_all_shards(attempt, protocol_.network()) &&
+      needs_every_shard(*request.command, arguments, session.transaction.commands, session.db, *state_.store())) {
     return retry(session, request, kStaleMapPause_us, kShardDownError);
   }
-  if (fetched_bytes(attempt) > cross_shard_max_bytes(*state_.store())) return fail(session, request, kTooLargeError);
+  if (!request.plan.split && fetched_bytes(attempt) > cross_shard_max_bytes(*state_.store())) {
+    return handle_too_large(session, request);
+  }
+  const MemberFilter::Verdict members =
+      request.read_reply ? MemberFilter::Verdict::kComplete : request.filter.check(attempt, session.db, state_);
+  if (members == MemberFilter::Verdict::kTooLarge) return handle_too_large(session, request);
+  if (members == MemberFilter::Verdict::kStale) return retry(session, request, 0, kLockedError);
+  if (request.plan.split && RequestTerms::rejects_scripts(request.plan, attempt)) {
+    request.findings.gathers_scripts = true;
+    return retry(session, request, 0, kShardDownError);
+  }
   if (request.plan.form == Form::kWatch) return finish_watch(session, request, arguments);
   if (request.blocks) return commit_blocking(session, request, arguments, keys);
   if (request.plan.form != Form::kRead) return commit(session, request, arguments);
@@ -174,26 +163,38 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
   }
   const auto watched_shard_has_left = [this](const Watched& key) { return protocol_.network().has_left(key.shard); };
   if (command.id == CommandId::kExec && std::ranges::any_of(session.watched, watched_shard_has_left)) {
-    return answer_nil(session, request);
+    request.findings.is_aborted = true;
   }
-  const std::vector<ShardId> all =
-      means_all_shards(session, command, arguments) ? protocol_.network().shards() : std::vector<ShardId>();
+  if (request.findings.is_aborted && !key_of_id(session, command, keys)) return answer_nil(session, request);
+  std::vector<ShardId> all;
+  if (means_all_shards(session, command, arguments)) {
+    all = needs_every_shard(command, arguments, session.transaction.commands, session.db, *state_.store())
+              ? protocol_.network().shards()
+              : shards_for_all_keys(protocol_.network(), state_.store()->shards());
+  }
   request.plan = CrossShardPlan::of(session, command, arguments, keys, *state_.store(),
                                     command.id == CommandId::kExec ? watched_keys_.encode(session) : std::string(),
-                                    request.read_failures < kLockFreeReadsMax, all);
+                                    request.read_failures < kLockFreeReadsMax, all, protocol_.network());
   if (!all.empty() && request.plan.form == Form::kGather) return fail(session, request, kUnsplittableError);
-  if (is_script_for_full_memory(command, arguments, state_)) request.plan.needs_memory = false;
-  const bool locks_all = request.plan.reach == ShardScope::kWholeShards && request.plan.form == Form::kSplit;
+  const bool locks_all = request.plan.reach >= ShardScope::kFunctions && request.plan.form == Form::kSplit;
   if (locks_all && !first_awaited_shard(state_.store()->shards()).empty()) {
     return retry(session, request, kStaleMapPause_us, kAwaitedShardError);
   }
   if (request.blocks) plan_blocking(session, request);
+  if (request.plan.takes_locks()) {
+    request.terms = plan_commit(request.plan, request.findings, session, command, arguments, keys, state_);
+  }
   if (request.plan.shares.contains(store::kNoShard)) return fail(session, request, kUnassignedSlotError);
   Attempts::Requests requests = request.plan.requests(*state_.store(), session.db, request.contended);
+  request.terms.add_to(requests);
+  for (auto& [shard, step] : requests)
+    step.fetch = step.fetch && !request.findings.is_aborted && keys.first() != nullptr;
+  request.filter.narrow(requests, state_.store()->shards().self);
   if (request.plan.form == Form::kRead && request.read_failures == 0) {
     const std::vector<std::string>& own_keys = request.plan.shares.at(state_.store()->shards().self).keys;
     protocol_.remote_reads().ask_for_early_confirmation(requests, own_keys, session.db);
   }
+  if (request.plan.form == Form::kQuery) begin_query(request, requests);
   request.attempt = attempts_.begin(session.id(), std::move(requests),
                                     command.id == CommandId::kKeys ? kKeysPatience_us : Attempts::kPatience_us);
   session.hold(Hold::kShards);
@@ -204,7 +205,10 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
 void CrossShardCommands::plan_blocking(const Session& session, Request& request) {
   BlockingRequest& blocking = waits_.of(session).request;
   request.plan.split.reset();
-  request.plan.form = blocking.moves() ? Form::kGather : Form::kSplit;
+  if (!blocking.moves()) {
+    request.plan.mixed.reset();
+    request.plan.form = Form::kSplit;
+  }
   for (auto& [shard, probes] : blocking.probes(state_.store()->shards())) {
     request.plan.shares[shard].probes = std::move(probes);
   }
@@ -230,12 +234,15 @@ bool CrossShardCommands::handle_refusal(Session& session, Request& request, std:
   // After a silence, the lock that an attempt meets is usually that of the previous attempt.
   request.met_silence = request.met_silence || (!refusal && !request.contended);
   const std::string_view timeout_error = request.met_silence ? kShardDownError : kLockedError;
-  if (!refusal) return retry(session, request, 0, timeout_error);
+  request.query.pauses = request.plan.form == Form::kQuery && refusal == StepOutcome::kChanged;
+  if (!refusal || request.query.pauses) return retry(session, request, 0, timeout_error);
   switch (*refusal) {
     case StepOutcome::kOutOfMemory:
       return fail(session, request, "OOM command not allowed when used memory > 'maxmemory'.");
+    case StepOutcome::kUnacceptable:
+      return answer_refusal(session, request);
     case StepOutcome::kTooLarge:
-      return fail(session, request, kTooLargeError);
+      return handle_too_large(session, request);
     case StepOutcome::kForeign:
       return retry(session, request, kStaleMapPause_us, kShardDownError);
     default:
@@ -244,11 +251,18 @@ bool CrossShardCommands::handle_refusal(Session& session, Request& request, std:
   if (request.plan.form == Form::kRead) {
     ++request.read_failures;
   } else if (*refusal == StepOutcome::kChanged && !idempotency_.has_run(session)) {
-    return answer_nil(session, request);
+    if (session.idempotency_key.empty()) return answer_nil(session, request);
+    request.findings.is_aborted = true;
   } else {
     request.contended = true;
   }
   return retry(session, request, 0, timeout_error);
+}
+
+bool CrossShardCommands::handle_too_large(Session& session, Request& request) {
+  const bool may_narrow = request.plan.form != Form::kGather &&
+                          request.filter.choose_next_guide(*request.command, session.parser.arguments());
+  return may_narrow ? retry(session, request, 0, kTooLargeError) : fail(session, request, kTooLargeError);
 }
 
 // The request is dispatched again from the start, because its slots or this node's role may have changed.
@@ -266,6 +280,21 @@ bool CrossShardCommands::fail(Session& session, Request& request, std::string_vi
   if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
   end(session);
   refusals_.answer_error(session, command, error);
+  return true;
+}
+
+// A shard has sent the reply: an error, or what an earlier run with the same CLIENT ONCE id has returned.
+bool CrossShardCommands::answer_refusal(Session& session, Request& request) {
+  const Attempts::Attempt& attempt = attempts_.at(*request.attempt);
+  const std::string stored = attempt.refusal_reply;
+  if (attempt.refusal_token != 0) session.writes.last_token = attempt.refusal_token;
+  if (stored.starts_with('-')) return fail(session, request, resp::read_reply(stored).reply.text);
+  const std::optional<std::uint32_t> selected = session.transaction.selected_db;
+  if (selected && stored.starts_with('*') && !stored.starts_with("*-1")) session.db = *selected;
+  output_.count(session, *request.command);
+  if (request.command->id == CommandId::kExec) watched_keys_.end_transaction(session);
+  end(session);
+  output_.answer(session, [&](resp::Writer& reply) { reply.raw(stored); });
   return true;
 }
 
@@ -299,20 +328,24 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
     planned.data = request.plan.split ? request.plan.split->commands_of(shard) : part.answer->data;
     if (part.request.fetch) planned.keys = part.request.keys;
   }
+  if (request.plan.mixed) request.plan.mixed->complete(plan, attempts_.at(plan.id));
+  if (state_.applied_level() >= commands::kFourthLevel) request.terms.complete(plan, attempts_.at(plan.id));
 
   std::vector<std::string_view> replaced;
-  const std::array<std::string_view, 3> transaction{arguments[0], "", session.transaction.commands};
+  const std::string changed = request.findings.is_aborted ? WatchedKeys::encode_changed() : std::string();
+  const std::array<std::string_view, 3> transaction{
+      arguments[0], changed, request.findings.is_aborted ? std::string_view() : session.transaction.commands};
   Arguments inner = is_transaction ? Arguments(transaction) : arguments;
   if (commands::is_script_call(command)) inner = script_for_log(state_, command, arguments, plan.command, replaced);
   const std::string encoded = store::encode(plan);
   std::vector<std::string_view> logged{"commit", encoded};
-  if (!request.plan.split) logged.insert(logged.end(), inner.begin(), inner.end());
+  if (plan.form == CommitPlan::Form::kGather) logged.insert(logged.end(), inner.begin(), inner.end());
 
-  if (request.plan.split && session.tracking != nullptr) {
+  if (request.plan.awaited_replies() != nullptr && session.tracking != nullptr) {
     request.tracked_commands = is_transaction ? session.transaction.commands : std::string();
     if (command.is(commands::kReadonly)) append_command(request.tracked_commands, {.id = command.id}, arguments);
-    request.caching = session.tracking->caching;
   }
+  request.caching = session.tracking != nullptr && session.tracking->caching;
   request.wake_us = now_.monotonic_us + kIdleAttemptMax_us;
   if (!writes_.propose(session, is_transaction ? CommandId::kTransaction : command.id, command, inner, logged)) {
     return false;
@@ -322,7 +355,8 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
     end(session);
     return true;
   }
-  attempts_.mark_committing(plan.id, is_mset);
+  const bool withholds = withheld_.begin(session, command, plan.id, is_mset);
+  attempts_.mark_committing(plan.id, is_mset && !withholds);
   request.earlier_write_index = session.writes.last_index;
   request.wake_us = 0;
   session.hold(Hold::kShards);
@@ -335,16 +369,24 @@ bool CrossShardCommands::follow_commit(Session& session, Request& request) {
   if (!session.pending.empty()) return false;
   const bool was_applied = session.writes.last_index != request.earlier_write_index;  // rather than reported as lost
   const bool has_committed = attempts_.at(*request.attempt).state == Attempts::State::kCommitted;
-  if (was_applied && has_committed && request.plan.split && request.command->split != commands::Split::kByPair) {
+  if (was_applied && has_committed && request.plan.awaited_replies() != nullptr &&
+      request.command->split != commands::Split::kByPair) {
     const auto has_replies = [](const auto& part) { return part.second.replies.has_value(); };
     if (request.wake_us == 0)
-      request.wake_us = now_.monotonic_us + delivery_patience_us(*request.plan.split, attempts_.at(*request.attempt));
+      request.wake_us = now_.monotonic_us + request.plan.delivery_patience_us(attempts_.at(*request.attempt));
     const bool complete = std::ranges::all_of(attempts_.at(*request.attempt).parts, has_replies);
     if (!complete && now_.monotonic_us < request.wake_us) return false;
     join_replies(session, request);
-    invalidate_split_reads(session, request);
+    invalidate_split_reads(events_, session, request.tracked_commands, request.caching,
+                           request.plan.shares.at(request.attempt->shard).keys);
   }
-  invalidate_foreign_keys(session, request);
+  if (output_.withholds_reply(session.id())) {
+    const AttemptId id = *request.attempt;
+    if (request.wake_us == 0) request.wake_us = now_.monotonic_us + request.plan.delivery_patience_us(attempts_.at(id));
+    const bool is_late = now_.monotonic_us >= request.wake_us;
+    if (!withheld_.release(session, *request.command, id, is_late, request.silent, request.caching)) return false;
+  }
+  invalidate_foreign_keys(events_, session, request.plan, request.attempt->shard);
   ready_.resume(session, Hold::kShards);
   return true;
 }
@@ -355,33 +397,8 @@ void CrossShardCommands::join_replies(Session& session, const Request& request) 
     if (part.replies) replies[shard] = *part.replies;
   }
   const ClientOutput::Reply written(output_, session, request.silent);
-  if (!request.plan.split->replies().join(replies, group_.next_seed(), session.writer())) {
+  if (!request.plan.awaited_replies()->join(replies, group_.next_seed(), session.writer())) {
     session.writer().error(kUndeliveredError);
-  }
-}
-
-// A client must not cache what a split request has read. Other shards run their parts without knowing the client,
-// and this shard's keys may have changed, and been invalidated, while the reply waited for those parts.
-void CrossShardCommands::invalidate_split_reads(Session& session, const Request& request) {
-  if (session.tracking == nullptr || session.tracking->broadcast || request.tracked_commands.empty()) return;
-  CommandReader reader(request.tracked_commands);
-  std::vector<std::string_view> arguments;
-  for (CommandHeader header; reader.next(header, arguments);) {
-    const Command* const command = commands::find_command(header.id);
-    if (command != nullptr) events_.remember_read(session, *command, arguments, request.caching);
-  }
-  // `invalidate_foreign_keys` does the same for the other shards.
-  for (const std::string& key : request.plan.shares.at(request.attempt->shard).keys) {
-    events_.invalidate(key);
-  }
-}
-
-// This node does not see changes to other shards' keys, so a client must not cache what it has read of them.
-void CrossShardCommands::invalidate_foreign_keys(const Session& session, const Request& request) {
-  if (session.tracking == nullptr) return;
-  for (const auto& [shard, share] : request.plan.shares) {
-    if (shard == request.attempt->shard) continue;
-    for (const std::string& key : share.keys) events_.invalidate(key);
   }
 }
 
@@ -413,15 +430,15 @@ bool CrossShardCommands::run_read(Session& session, Request& request, Arguments 
     BorrowedKeys borrowed(store, context.surroundings, state_.breather());
     for (const auto& [shard, part] : attempts_.at(id).parts) {
       if (shard == id.shard) continue;
-      if (!borrowed.borrow(part.request.keys, part.answer->data, part.answer->shift_ms)) {
+      if (!request.plan.split && !borrowed.borrow(part.request.keys, part.answer->data, part.answer->shift_ms)) {
         return handle_refusal(session, request, StepOutcome::kChanged);
       }
       confirmations[shard] = {.type = ShardStep::Type::kConfirm, .last = true, .watched = part.answer->watched};
     }
     store.begin_read(context.clock_ms);
     try {
-      const RunningRead read(group_.poison().reads(), request.command->id, session.db, arguments);
-      read.refused() ? writer.error(PoisonReads::kError) : commands::execute(context);
+      request.plan.split ? request.plan.join_read(attempts_.at(id), id.shard, context, group_.poison().reads())
+                         : run_guarded_read(context, group_.poison().reads());
     } catch (const std::exception& error) {  // a read has changed nothing except this reply
       reply.clear();
       writer.error(std::string("ERR ") + error.what());
@@ -443,39 +460,7 @@ bool CrossShardCommands::answer_read(Session& session, Request& request, Argumen
   output_.executed(session, command, arguments, host_.measure_ns(), *request.read_reply);
   output_.answer(session, [&](resp::Writer& reply) { reply.raw(*request.read_reply); });
   if (session.tracking != nullptr) events_.remember_read(session, command, arguments, session.consume_caching());
-  invalidate_foreign_keys(session, request);
-  end(session);
-  return true;
-}
-
-bool CrossShardCommands::answer_query(Session& session, Request& request, Arguments arguments) {
-  const Command& command = *request.command;
-  std::vector<ShardReply> replies;
-  for (const auto& [shard, part] : attempts_.at(*request.attempt).parts) {
-    replies.push_back({part.answer->data, part.answer->index});
-  }
-  if (command.id == CommandId::kInfo) return answer_info(session, request, replies);
-  output_.count(session, command);
-  output_.answer(session, [&](resp::Writer& reply) {
-    const std::size_t begin = reply.out().size();
-    merge_replies(command, replies, group_.next_seed(), reply);
-    output_.executed(session, command, arguments, host_.measure_ns(), std::string_view(reply.out()).substr(begin));
-  });
-  end(session);
-  return true;
-}
-
-bool CrossShardCommands::answer_info(Session& session, Request& request, std::span<const ShardReply> counts) {
-  const Arguments arguments = session.parser.arguments();
-  const std::uint64_t begin_ns = host_.measure_ns();
-  std::string own;
-  resp::Writer writer(own, resp::Writer::Protocol::kResp2);
-  local_commands_.run_queued(&session, *request.command, arguments, writer);
-  const bool with_field_ttls = strverscmp(settings_.find("redis-version")->c_str(), "7.4") >= 0;
-  const std::string text = with_keyspace_of(counts, resp::read_reply(own).reply.text, with_field_ttls);
-  output_.count(session, *request.command);
-  output_.executed(session, *request.command, arguments, begin_ns, own);
-  output_.answer(session, [&](resp::Writer& reply) { reply.verbatim("txt", text); });
+  invalidate_foreign_keys(events_, session, request.plan, request.attempt->shard);
   end(session);
   return true;
 }
@@ -489,7 +474,8 @@ bool CrossShardCommands::finish_watch(Session& session, Request& request, Argume
       session.watched.push_back(
           {std::string(key[0]),
            {.db = seen.db, .absent = seen.details[0] != 0, .deadline_ms = seen.details[1], .index = seen.number},
-           shard});
+           shard,
+           session.command_number});
     }
   }
   std::vector<std::string_view> own{arguments[0]};
@@ -506,6 +492,7 @@ bool CrossShardCommands::finish_watch(Session& session, Request& request, Argume
 void CrossShardCommands::end_attempt(Request& request) {
   if (request.attempt) attempts_.end(*std::exchange(request.attempt, std::nullopt));
   request.read_reply.reset();
+  request.query.round = Query::Round::kAsking;
 }
 
 void CrossShardCommands::end(const Session& session) {
@@ -537,6 +524,7 @@ void CrossShardCommands::turn() {
       request.wake_us = 0;
       ready_.resume(*session, Hold::kShards);
     }
+    if (ended) output_.release_reply(next->first);
     if (ended) waits_.tried(next->first, request.number);
     next = ended ? requests_.erase(next) : std::next(next);
   }

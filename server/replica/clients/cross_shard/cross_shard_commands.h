@@ -11,6 +11,9 @@
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/cross_shard/cross_shard_plan.h"
 #include "server/replica/clients/cross_shard/cross_shard_waits.h"
+#include "server/replica/clients/cross_shard/member_filter.h"
+#include "server/replica/clients/cross_shard/request_terms.h"
+#include "server/replica/clients/cross_shard/withheld_replies.h"
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/local_commands.h"
 #include "server/replica/clients/reads/reads.h"
@@ -51,6 +54,17 @@ class CrossShardCommands {
   [[nodiscard]] CrossShardWaits& waits() { return waits_; }
 
  private:
+  // The progress of a request in the form kQuery.
+  struct Query {
+    enum class Round : std::uint8_t { kPausing, kAsking, kConfirming };
+    Round round = Round::kAsking;
+    bool is_confirmed = false;         // the answers count only if a further round confirms them
+    bool has_answers = false;          // of any attempt
+    bool pauses = false;               // a confirmation has failed, so the shards must pause their locks first
+    Attempts::Requests requests = {};  // that follow the pause
+    std::vector<ShardStep> answers = {};
+    std::vector<std::string> scripts = {};  // that SCRIPT EXISTS has found on only some shards
+  };
   struct Request {
     std::uint64_t number = 0;  // on its connection
     const commands::Command* command = nullptr;
@@ -62,8 +76,12 @@ class CrossShardCommands {
     std::uint32_t read_failures = 0;
     bool contended = false;    // an attempt has met a lock, so the next ones wait for their locks
     bool met_silence = false;  // a shard has not answered an attempt that did not wait for locks
+    Findings findings = {};
+    Query query = {};
+    MemberFilter filter = {};
     std::optional<AttemptId> attempt = {};
     CrossShardPlan plan = {};
+    RequestTerms terms = {};
     std::optional<std::string> read_reply = {};  // waits for the second round of a read
     std::uint64_t earlier_write_index = 0;       // the connection's newest applied write when the commit was proposed
     // The queued commands of a tracking client's split transaction, and whether CLIENT CACHING came before it.
@@ -76,20 +94,26 @@ class CrossShardCommands {
   void plan_blocking(const Session& session, Request& request);
   bool commit_blocking(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
   bool handle_refusal(Session& session, Request& request, std::optional<StepOutcome> refusal);
+  bool handle_too_large(Session& session, Request& request);
   bool retry(Session& session, Request& request, std::uint64_t pause_us, std::string_view error);
   bool commit(Session& session, Request& request, Arguments arguments);
   bool run_read(Session& session, Request& request, Arguments arguments);
   bool answer_read(Session& session, Request& request, Arguments arguments);
+
+  // cross_shard_queries.cc
+  void begin_query(Request& request, Attempts::Requests& requests);
+  bool take_query_answers(Session& session, Request& request, Arguments arguments);
+  bool continue_count(Session& session, Request& request, Arguments arguments);
   bool answer_query(Session& session, Request& request, Arguments arguments);
   bool answer_info(Session& session, Request& request, std::span<const ShardReply> counts);
+
   bool finish_watch(Session& session, Request& request, Arguments arguments);
   bool fail(Session& session, Request& request, std::string_view error);
+  bool answer_refusal(Session& session, Request& request);
   bool answer_nil(Session& session, Request& request);
   // Returns true if the request has ended.
   [[nodiscard]] bool follow_commit(Session& session, Request& request);
   void join_replies(Session& session, const Request& request);
-  void invalidate_split_reads(Session& session, const Request& request);
-  void invalidate_foreign_keys(const Session& session, const Request& request);
   void end_attempt(Request& request);
   void end(const Session& session);
 
@@ -111,6 +135,7 @@ class CrossShardCommands {
   Reads& reads_;
   LocalCommands& local_commands_;
   CrossShardWaits waits_;
+  WithheldReplies withheld_{state_, attempts_, output_, events_};
   std::map<SessionId, Request> requests_;
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/commands/key_uses.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shard_access.h"
 #include "server/replica/state/entry_payload.h"
@@ -35,22 +36,54 @@ void add_foreign_watches(const Session& session, CrossShardPlan& plan) {
   }
 }
 
-// Any shard can coordinate a command for all shards, so a retry might not find its CLIENT ONCE id.
-std::optional<SplitPlan> split_of(const Session& session, const Command& command, CrossShardPlan::Arguments arguments,
-                                  const store::Store& store, const std::vector<ShardId>& all) {
-  if (!all.empty() && !session.idempotency_key.empty()) return std::nullopt;
-  const auto owner_of = [&](std::string_view key) { return owner_of_slot(store.shards(), store::slot_of(key)); };
+SplitPlan::Layout layout_of(const Session& session, const CrossShardPlan& plan, const store::ShardState& shards,
+                            const std::vector<ShardId>& all, const ShardNetwork& network) {
+  const auto owner_of = [&shards](std::string_view key) { return owner_of_slot(shards, store::slot_of(key)); };
+  const auto is_current = [&](const auto& share) { return network.level_of(share.first) >= commands::kFourthLevel; };
   // A flush at the main port deletes only this shard's keys. The other shards take part to drop the search indexes.
-  const ShardId self = store.shards().self;
-  const SplitPlan::Layout layout{owner_of, self, all.empty() || session.proxy.active ? all : std::vector{self}};
-  if (command.id != CommandId::kExec) return SplitPlan::of_command(command, arguments, session.db, layout);
-  if (session.transaction.local) return std::nullopt;
-  return SplitPlan::of_transaction(session.transaction.commands, session.db, store.database_count(), layout);
+  return {owner_of, shards.self, all.empty() || session.proxy.active ? all : std::vector{shards.self},
+          std::ranges::all_of(plan.shares, is_current)};
+}
+
+// A read that uses whole values fetches them. The owners run the other reads themselves.
+void plan_read(CrossShardPlan& plan, const Session& session, const Command& command,
+               CrossShardPlan::Arguments arguments, const SplitPlan::Layout& layout) {
+  plan.form = CrossShardPlan::Form::kRead;
+  if (!layout.fourth_level) return;
+  if (command.uses.first != commands::KeyUse::kWhole) {
+    plan.split = SplitPlan::of_command(command, arguments, session.db, layout);
+  }
+  for (auto& [shard, share] : plan.shares) {
+    FetchRequest request{.resp3 = session.writer().resp3()};
+    if (plan.split) request.commands = plan.split->commands_of(shard);
+    if (!plan.split) request.whole_types = commands::types_used_by(command);
+    share.fetch = store::encode(request);
+  }
+}
+
+void plan_locks(CrossShardPlan& plan, const Session& session, const Command& command,
+                CrossShardPlan::Arguments arguments, std::uint32_t db_count, const SplitPlan::Layout& layout) {
+  const bool is_transaction = command.id == CommandId::kExec;
+  // Any shard can coordinate a command for all shards, so a retry might not find its CLIENT ONCE id.
+  if (!layout.all.empty() && !session.idempotency_key.empty()) return;
+  if (!is_transaction) {
+    plan.split = SplitPlan::of_command(command, arguments, session.db, layout);
+  } else if (!session.transaction.local) {
+    plan.split = SplitPlan::of_transaction(session.transaction.commands, session.db, db_count, layout);
+  }
+  if (plan.split) plan.form = CrossShardPlan::Form::kSplit;
+  if (plan.split || !layout.all.empty() || !layout.fourth_level) return;
+  plan.mixed = is_transaction ? MixedPlan::of_transaction(session.transaction.commands, session.db, db_count, layout)
+                              : MixedPlan::of_command(command, arguments, session.db, layout);
+  if (!plan.mixed) return;
+  plan.form = CrossShardPlan::Form::kMixed;
+  for (const auto& [shard, request] : plan.mixed->fetches) plan.shares[shard].fetch = store::encode(request);
+  for (const auto& [shard, probes] : plan.mixed->probes) plan.shares[shard].probes = probes;
 }
 
 LockScope lock_scope_of(ShardScope reach) {
   if (reach == ShardScope::kOneShard) return LockScope::kKeys;
-  return reach == ShardScope::kScripts ? LockScope::kScripts : LockScope::kWholeShard;
+  return reach == ShardScope::kWholeShards ? LockScope::kWholeShard : LockScope::kScripts;
 }
 
 }  // namespace
@@ -63,6 +96,12 @@ ShardId owner_of_slot(const store::ShardState& shards, std::uint32_t slot) {
   if (shards.slots.serves(slot)) return shards.self;
   const ShardId owner = shards.slots.at(slot).owner;
   return owner == shards.self ? store::kNoShard : owner;
+}
+
+std::uint64_t fetched_bytes(const Attempts::Attempt& attempt) {
+  std::uint64_t bytes = 0;
+  for (const auto& [shard, part] : attempt.parts) bytes += part.request.fetch ? part.answer->data.size() : 0;
+  return bytes;
 }
 
 std::uint64_t cross_shard_max_bytes(const store::Store& store) {
@@ -82,7 +121,7 @@ std::string_view CrossShardPlan::restriction(const Session& session, const Comma
 
 CrossShardPlan CrossShardPlan::of(const Session& session, const Command& command, Arguments arguments,
                                   const RequestKeys& keys, const store::Store& store, std::string own_watched,
-                                  bool may_read, const std::vector<ShardId>& all) {
+                                  bool may_read, const std::vector<ShardId>& all, const ShardNetwork& network) {
   const store::ShardState& shards = store.shards();
   const bool is_transaction = command.id == CommandId::kExec;
 
@@ -100,9 +139,6 @@ CrossShardPlan CrossShardPlan::of(const Session& session, const Command& command
     share.keys.erase(std::unique(share.keys.begin(), share.keys.end()), share.keys.end());
   }
   const bool is_script = commands::is_script_call(command);
-  plan.needs_memory = is_transaction ? session.transaction.needs_memory
-                      : is_script    ? !command.is(commands::kReadonly)
-                                     : command.is(commands::kDenyOom);
 
   if (command.id == CommandId::kWatch) {
     plan.form = Form::kWatch;
@@ -110,33 +146,58 @@ CrossShardPlan CrossShardPlan::of(const Session& session, const Command& command
     plan.form = Form::kQuery;
     for (auto& [shard, share] : plan.shares) append_command(share.probes, {.id = command.id}, arguments);
   } else if (may_read && command.is(commands::kReadonly) && !is_script) {
-    plan.form = Form::kRead;
+    plan_read(plan, session, command, arguments, layout_of(session, plan, shards, all, network));
   } else {
-    plan.split = split_of(session, command, arguments, store, all);
+    plan_locks(plan, session, command, arguments, store.database_count(),
+               layout_of(session, plan, shards, all, network));
   }
-  if (plan.split) plan.form = Form::kSplit;
   return plan;
 }
 
 Attempts::Requests CrossShardPlan::requests(const store::Store& store, std::uint32_t db, bool wait) const {
-  const bool locks = form == Form::kSplit || form == Form::kGather;
+  const bool locks = takes_locks();
   const ShardStep::Type lock_free = form == Form::kQuery ? ShardStep::Type::kQuery : ShardStep::Type::kRead;
   Attempts::Requests requests;
   for (const auto& [shard, share] : shares) {
     const bool is_own = shard == store.shards().self;
     if (is_own && !locks && form != Form::kQuery) continue;
+    const bool fetches =
+        !is_own && (form == Form::kRead || form == Form::kGather || (form == Form::kMixed && !share.fetch.empty()));
     requests[shard] = {.type = locks ? ShardStep::Type::kLock : lock_free,
                        .scope = lock_scope_of(reach),
                        .wait = locks && wait,
-                       .fetch = !is_own && (form == Form::kRead || form == Form::kGather),
-                       .needs_memory = !is_own && needs_memory,
+                       .fetch = fetches,
                        .db = db,
                        .max_bytes = cross_shard_max_bytes(store),
                        .keys = share.keys,
+                       .slots = share.slots,
                        .watched = share.watched,
+                       .data = fetches ? share.fetch : std::string(),
                        .probes = share.probes};
   }
   return requests;
+}
+
+const ReplyLayout* CrossShardPlan::awaited_replies() const {
+  if (mixed) return mixed->awaits_replies ? &mixed->replies : nullptr;
+  return split ? &split->replies() : nullptr;
+}
+
+// Each shard must first receive, log and apply its share, so a large request gets more time.
+std::uint64_t CrossShardPlan::delivery_patience_us(const Attempts::Attempt& attempt) const {
+  constexpr std::uint64_t kSlowestBytesPerUs = 2;
+  std::uint64_t bytes = fetched_bytes(attempt) + (mixed ? mixed->steps.size() : 0);
+  for (const auto& [shard, part] : attempt.parts) bytes += split ? split->commands_of(shard).size() : 0;
+  return Group::kDoubtAfter_us + bytes / kSlowestBytesPerUs;
+}
+
+void CrossShardPlan::join_read(const Attempts::Attempt& attempt, ShardId self, commands::Context& context,
+                               PoisonReads& poison_reads) const {
+  run_read_share(context, split->commands_of(self), poison_reads);
+  const std::string own = std::exchange(context.reply.out(), {});
+  PartReplies replies{{self, own}};
+  for (const auto& [shard, part] : attempt.parts) replies.emplace(shard, part.answer->data);
+  if (!split->replies().join(replies, 0, context.reply)) context.reply.error("ERR A shard has sent a malformed reply");
 }
 
 }  // namespace redraft::replica

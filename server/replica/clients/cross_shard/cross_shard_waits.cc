@@ -157,7 +157,8 @@ std::optional<CrossShardWaits::Step> CrossShardWaits::take_poll(Session& session
 
 void CrossShardWaits::block(Session& session, Wait& wait) {
   wait.phase = Wait::Phase::kAwaiting;
-  if (std::exchange(wait.has_blocked, true) || wait.request.command().id != commands::CommandId::kXread) return;
+  if (std::exchange(wait.has_blocked, true)) return;
+  if (wait.request.command().id != commands::CommandId::kXread) return proxied_.report_blocked(session);
   proxied_.read_blocked(session, wait.request.arguments());
 }
 

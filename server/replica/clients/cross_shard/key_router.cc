@@ -4,6 +4,7 @@
 
 #include "base/planted.h"
 #include "server/commands/shard_access.h"
+#include "server/replica/clients/cross_shard/all_shards.h"
 
 namespace redraft::replica {
 
@@ -20,14 +21,16 @@ constexpr std::string_view kOvertakenError =
 namespace {
 
 // Returns true for a command without keys whose client expects it to act on the whole cluster.
-bool speaks_for_cluster(const Session& session, const Command& command) {
+bool speaks_for_cluster(const Session& session, const Command& command, KeyRouter::Arguments arguments) {
   if ((command.categories & commands::kSearchCategory) != 0) return true;
   if (!session.proxy.active || command.id == CommandId::kClientOnce) return false;
   const bool changes_catalog = command.id == CommandId::kAclSetuser || command.id == CommandId::kAclDeluser ||
                                command.id == CommandId::kAclLoad || command.id == CommandId::kConfigSet;
-  const bool uses_data =
-      command.where != commands::Where::kLocal && command.range.first == 0 && command.find_keys == nullptr;
-  return changes_catalog || uses_data;
+  // The group may have changed its place since the commands were queued.
+  if (command.id == CommandId::kExec) return reach_of_queued(session.transaction.commands) != ShardScope::kOneShard;
+  std::vector<std::uint32_t> positions;
+  commands::find_key_positions(command, arguments, positions);
+  return changes_catalog || (command.where != commands::Where::kLocal && positions.empty());
 }
 
 }  // namespace
@@ -46,21 +49,35 @@ KeyRouter::KeyRouter(const ClientServices& services, Redirects& redirects, Watch
       cross_shard_(cross_shard) {}
 
 // A group that has left its cluster, or has yet to join it, counts no other shards. It must not answer for them.
-std::string_view KeyRouter::outsider_error(const Session& session, const Command& command) const {
+std::string_view KeyRouter::outsider_error(const Session& session, const Command& command, Arguments arguments) const {
   const store::ShardState& shards = state_.store()->shards();
   if (shards.several) return {};
   if (commands::is_removed_shard(shards)) {
     const bool changes_users = command.id == CommandId::kAclSetuser || command.id == CommandId::kAclDeluser;
-    return changes_users || speaks_for_cluster(session, command) ? commands::kRemovedShardError : std::string_view();
+    return changes_users || speaks_for_cluster(session, command, arguments) ? commands::kRemovedShardError
+                                                                            : std::string_view();
   }
   const bool waits_to_join = shards.phase == store::ShardState::Phase::kJoining ||
                              (shards.slots.served().empty() && !settings_.values().meet.empty());
-  return waits_to_join && speaks_for_cluster(session, command) ? kNotJoinedError : std::string_view();
+  if (!waits_to_join) return {};
+  const bool is_refused = command.id == CommandId::kClusterRebalance || speaks_for_cluster(session, command, arguments);
+  return is_refused ? kNotJoinedError : std::string_view();
+}
+
+bool KeyRouter::runs_elsewhere(const Session& session, const Command& command, Arguments arguments) {
+  if (state_.store() == nullptr || !state_.store()->shards().several || !session.watched.empty()) return false;
+  const bool is_exec = command.id == CommandId::kExec;
+  const Transaction& transaction = session.transaction;
+  if (is_exec ? transaction.commands.size() > kMovableTransactionMax : transaction.open && transaction.has_key) {
+    return false;
+  }
+  collect_keys(session, command, arguments);
+  return keys_.first() != nullptr && !state_.store()->shards().slots.serves(keys_.first()->slot);
 }
 
 std::optional<bool> KeyRouter::route(Session& session, const Command& command, Arguments arguments) {
   session.proxy.sharded = session.proxy.active && state_.store()->shards().several;
-  if (const std::string_view why = outsider_error(session, command); !why.empty()) {
+  if (const std::string_view why = outsider_error(session, command, arguments); !why.empty()) {
     return refusals_.refuse(session, &command, why);
   }
   if (gate_.hold_behind_reads(session)) return false;
@@ -110,7 +127,13 @@ std::optional<bool> KeyRouter::keep_resent_order(Session& session, const Command
 
 void KeyRouter::collect_keys(const Session& session, const Command& command, Arguments arguments) {
   keys_.clear();
-  if (command.id != CommandId::kExec) return keys_.add_command(command, arguments);
+  if (command.id != CommandId::kExec) {
+    keys_.add_command(command, arguments);
+    const ProxyLink* const link = session.proxy.link.get();
+    if (link == nullptr || link->prepared_request != session.command_number) return;
+    for (const std::string& key : link->undeclared_keys) keys_.add_key(key);
+    return;
+  }
   keys_.add_queued(session.transaction.commands);
   for (const Watched& watched : session.watched) {
     if (watched.shard == store::kNoShard) keys_.add_watched_key(watched.key);
@@ -123,11 +146,14 @@ std::optional<bool> KeyRouter::route_data(Session& session, const Command& comma
   const bool is_exec = command.id == CommandId::kExec;
   const auto is_elsewhere = [](const Watched& watched) { return watched.shard != store::kNoShard; };
   const bool watches_elsewhere = is_exec && std::ranges::any_of(session.watched, is_elsewhere);
-  if (!watches_elsewhere && !keys_.any_foreign(shards.slots)) return pass_gate(session, command);
-
   const RequestKeys::Key* const first = keys_.first();
+  // A request without keys runs where it arrives, and involves the shard that keeps its CLIENT ONCE id.
+  const bool has_only_id = first == nullptr && shards.several && key_of_id(session, command, keys_);
+  if (!watches_elsewhere && !has_only_id && !keys_.any_foreign(shards.slots)) return pass_gate(session, command);
+
   const bool is_long = is_exec && session.proxy.active && session.transaction.commands.size() > kMovableTransactionMax;
-  const bool is_chosen = is_long || ((is_exec || command.id == CommandId::kWatch) && !session.watched.empty());
+  const bool is_chosen =
+      is_long || has_only_id || ((is_exec || command.id == CommandId::kWatch) && !session.watched.empty());
   if (!is_chosen && !shards.slots.serves(first->slot)) {
     if (shards.locks.blocks_part_of(first->slot)) return pass_gate(session, command);
     return redirect(session, command, first->slot);
@@ -157,7 +183,7 @@ bool KeyRouter::continue_cross_shard(Session& session, const Command& command, A
 }
 
 std::optional<bool> KeyRouter::pass_gate(Session& session, const Command& command) {
-  if (keys_.keys().empty() && !keys_.uses_all_keys()) return std::nullopt;
+  if (keys_.keys().empty() && !keys_.uses_all_keys() && !keys_.calls_functions()) return std::nullopt;
   if (planted::is(planted::Bug::kReadOfLockedKey) && command.is(commands::kReadonly)) return std::nullopt;
   const ShardGate::Passage passage = gate_.admit(session, keys_);
   if (passage == ShardGate::Passage::kWait) return false;

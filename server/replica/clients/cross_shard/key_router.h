@@ -26,11 +26,14 @@ class KeyRouter {
   // Refuses a write that the proxy resends if a later write of its pipeline has overtaken it. Returns nothing if the
   // request may run, and otherwise whether it is consumed.
   [[nodiscard]] std::optional<bool> keep_resent_order(Session& session, const commands::Command& command);
+  // Returns true if the request is for another shard, whose limits apply to it instead of this one's.
+  [[nodiscard]] bool runs_elsewhere(const Session& session, const commands::Command& command, Arguments arguments);
   // Returns true if the request that is being dispatched only continues to wait for keys of several shards.
   [[nodiscard]] bool only_waits(const Session& session) const { return cross_shard_.waits().is_idle(session); }
 
  private:
-  [[nodiscard]] std::string_view outsider_error(const Session& session, const commands::Command& command) const;
+  [[nodiscard]] std::string_view outsider_error(const Session& session, const commands::Command& command,
+                                                Arguments arguments) const;
   void collect_keys(const Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] std::optional<bool> route_data(Session& session, const commands::Command& command, Arguments arguments);
   bool continue_cross_shard(Session& session, const commands::Command& command, Arguments arguments);

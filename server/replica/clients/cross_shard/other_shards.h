@@ -10,7 +10,9 @@
 
 namespace redraft::replica {
 
-// The part of this node through which users, settings and published messages reach the cluster's other shards.
+class Session;
+
+// The part of this node through which users, settings, indexes and published messages reach the cluster's other shards.
 class OtherShards {
  public:
   virtual ~OtherShards() = default;
@@ -19,12 +21,18 @@ class OtherShards {
   // false, and does nothing, if the cluster has no other shards.
   virtual bool change_catalog(std::span<const UserChange> changes,
                               std::function<void(std::string_view reply)> finish) = 0;
+  // Runs an FT.* write on all shards. Holds the session, which has nothing pending, and answers it later.
+  virtual void change_indexes(Session& session, std::span<const std::string_view> command) = 0;
   // Reports the reply of an applied command whose first argument is kAdminRequester.
   virtual void admin_entry_applied(const Caller& origin, std::string_view reply) = 0;
 
   // Sends a message to the subscribers of the other shards, if there are any. `applied` is true if the message comes
   // from a log entry, which every member reports.
-  virtual void publish(std::string_view channel, std::string_view message, bool applied) = 0;
+  virtual void publish(std::string_view channel, std::string_view message, bool sharded, bool applied) = 0;
+  // Asks the home shard's leader how many of its clients would receive a message, and later passes that to `finish`.
+  // Returns false, and does nothing, if that leader cannot be asked now.
+  virtual bool count_home_receivers(std::string_view channel, bool sharded,
+                                    std::function<void(std::uint64_t count)> finish) = 0;
   // Returns true if this relay frame from another member carries messages between shards, and consumes it.
   virtual bool receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) = 0;
 };

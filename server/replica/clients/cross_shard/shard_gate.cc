@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/planted.h"
+#include "server/commands/feature_level.h"
 
 namespace redraft::replica {
 
@@ -19,6 +20,14 @@ bool is_health_check(const Session& session, const RequestKeys& keys) {
   return session.address().own_process && !session.proxy.active && keys.keys().empty() && !keys.writes_all_keys();
 }
 
+bool is_lock_on_keys(const store::Lock& lock) {
+  return lock.blocks_keys();
+}
+
+bool is_lock_on_definitions(const store::Lock& lock) {
+  return !lock.keys.empty() && lock.keys.back() == kWiderScopeKey;
+}
+
 }  // namespace
 
 ShardGate::ShardGate(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready, Redirects& redirects)
@@ -30,14 +39,27 @@ ShardGate::ShardGate(const ClientServices& services, CommitProtocol& protocol, R
       ready_(ready),
       redirects_(redirects) {}
 
+// Returns true if a lock that `matters` was taken up to the log index and is not stuck. A coordinator below level 4 may
+// have acknowledged the write of a stuck lock (withheld_replies.h), so its locks on keys always count.
+bool ShardGate::has_recent_lock(bool (*matters)(const store::Lock&), std::uint64_t index) const {
+  const StepChannel& channel = protocol_.channel();
+  return std::ranges::any_of(channel.shards().locks.all(), [&](const auto& held) {
+    const auto& [id, lock] = held;
+    if (lock.index > index || !matters(lock)) return false;
+    return channel.age_us(id, lock) < LockAges::kStuck_us || planted::is(planted::Bug::kScanWaitsForStuckLock) ||
+           (matters == is_lock_on_keys && channel.level_of(id.shard) < commands::kFourthLevel);
+  });
+}
+
 // A request that may write must also wait for the locks that are not applied yet: those that this leader has proposed,
 // and those in the entries of earlier terms.
 ShardGate::Passage ShardGate::decide(const RequestKeys& keys, ShardWait::Start& wait, std::uint64_t request,
                                      bool may_write) {
   if (wait.request != request) wait = {request, now_.monotonic_us, state_.applied().value};
   const store::ShardState& shards = state_.store()->shards();
-  const RequestKeys::Verdict verdict = keys.check(shards, wait.index);
-  bool locked = verdict == RequestKeys::Verdict::kLocked;
+  const RequestKeys::Verdict verdict = keys.check(shards, 0);
+  bool locked = verdict == RequestKeys::Verdict::kLocked ||
+                (keys.uses_all_keys() && has_recent_lock(is_lock_on_keys, wait.index));
   if (locked) protocol_.participant().lock_was_met();
   if (may_write && shards.several && group_.leading()) {
     const store::LockTable& proposed = protocol_.participant().proposed();
@@ -45,14 +67,23 @@ ShardGate::Passage ShardGate::decide(const RequestKeys& keys, ShardWait::Start& 
     locked = locked || !protocol_.serving() || (!only_reads_all && keys.any_locked(proposed, 0));
   }
   const bool waits = locked && now_.monotonic_us < wait.time_us + kWaitMax_us;
-  if (keys.writes_all_keys()) protocol_.participant().pause_until(waits ? now_.monotonic_us + kLockPause_us : 0);
+  if (keys.writes_all_keys()) {
+    const bool is_doomed =
+        protocol_.channel().stuck_locks().blocks_any() && !planted::is(planted::Bug::kLockForDoomedAttempt);
+    protocol_.participant().pause_until(waits && !is_doomed ? now_.monotonic_us + kLockPause_us : 0);
+  }
   if (locked) return waits ? Passage::kWait : Passage::kTimedOut;
   return verdict == RequestKeys::Verdict::kForeign ? Passage::kForeign : Passage::kPass;
 }
 
 ShardGate::Passage ShardGate::admit(Session& session, const RequestKeys& keys) {
   if (is_health_check(session, keys)) return Passage::kPass;
-  const Passage passage = decide(keys, session.shard_wait.next, session.command_number, true);
+  Passage passage = decide(keys, session.shard_wait.next, session.command_number, true);
+  // Clients of another shard may already have seen a change of the functions that is still locked here.
+  if (keys.calls_functions() && passage == Passage::kPass &&
+      has_recent_lock(is_lock_on_definitions, session.shard_wait.next.index)) {
+    passage = Passage::kWait;
+  }
   if (passage == Passage::kWait) {
     session.hold(Hold::kShards);
     held_.push_back(session.id());
@@ -108,7 +139,7 @@ bool ShardGate::holds_search(Session& session, const Pending& search) {
   if (locks.empty()) return false;
   ShardWait::Start& wait = session.shard_wait.read;
   if (wait.request != search.number) wait = {search.number, now_.monotonic_us, state_.applied().value};
-  if (!has_wider_lock(locks, wait.index) || now_.monotonic_us >= wait.time_us + kWaitMax_us) return false;
+  if (!has_recent_lock(is_lock_on_definitions, wait.index)) return false;
   readers_.push_back(session.id());
   return true;
 }

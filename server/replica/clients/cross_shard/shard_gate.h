@@ -44,7 +44,7 @@ class ShardGate {
     return is_sharded ? admit_sharded_read(session, read, arguments) : Passage::kPass;
   }
 
-  // Returns true if the session's oldest pending request, a search, has to wait for a lock on the whole shard. The lock
+  // Returns true if the session's oldest pending request, a search, has to wait for a lock on the definitions. The lock
   // may belong to a change of the index that clients of another shard have already seen.
   [[nodiscard]] bool holds_search(Session& session, const Pending& search);
 
@@ -55,6 +55,7 @@ class ShardGate {
  private:
   [[nodiscard]] bool any_waiting() const { return !held_.empty() || !readers_.empty(); }
   [[nodiscard]] Passage admit_sharded_read(Session& session, const Pending& read, Arguments arguments);
+  [[nodiscard]] bool has_recent_lock(bool (*matters)(const store::Lock&), std::uint64_t index) const;
   [[nodiscard]] Passage decide(const RequestKeys& keys, ShardWait::Start& wait, std::uint64_t request, bool may_write);
 
   Group& group_;

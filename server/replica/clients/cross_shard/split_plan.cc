@@ -4,11 +4,49 @@
 #include <array>
 
 #include "resp/number.h"
+#include "server/commands/key_uses.h"
 #include "server/commands/scripts.h"
 #include "server/replica/clients/cross_shard/all_shards.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
+
+std::vector<std::uint32_t> key_positions_of(const commands::Command& command, SplitPlan::Arguments arguments) {
+  std::vector<std::uint32_t> positions;
+  if (command.where == commands::Where::kLeader) commands::find_key_positions(command, arguments, positions);
+  return positions;
+}
+
+store::ShardId SplitPlan::Layout::single_owner(Arguments arguments, std::span<const std::uint32_t> positions) const {
+  if (positions.empty()) return home;
+  const store::ShardId first = owner_of(arguments[positions.front()]);
+  const auto has_same_owner = [&](std::uint32_t position) { return owner_of(arguments[position]) == first; };
+  return std::ranges::all_of(positions.subspan(1), has_same_owner) ? first : kSeveralShards;
+}
+
+std::vector<SplitPlan::Piece> SplitPlan::Layout::divide(const commands::Command& command, Arguments arguments,
+                                                        std::span<const std::uint32_t> positions) const {
+  if (!commands::is_divisible(command, arguments, positions)) return {};
+  const bool keeps_order = command.merge == commands::Merge::kConcatenate;
+  const bool by_name = !keeps_order && command.split == commands::Split::kAllOrNone;
+  std::vector<std::pair<store::ShardId, std::vector<std::uint32_t>>> groups;
+  std::map<std::pair<store::ShardId, std::string_view>, std::size_t> group_of;
+  for (const std::uint32_t position : positions) {
+    const store::ShardId shard = owner_of(arguments[position]);
+    std::size_t group = groups.size();
+    if (!keeps_order) {
+      group = group_of.try_emplace({shard, by_name ? arguments[position] : std::string_view()}, group).first->second;
+    } else if (command.split != commands::Split::kFirstKey && group != 0 && groups.back().first == shard) {
+      --group;
+    }
+    if (group == groups.size()) groups.emplace_back().first = shard;
+    groups[group].second.push_back(position);
+  }
+  std::vector<Piece> pieces;
+  pieces.reserve(groups.size());
+  for (const auto& [shard, own] : groups) pieces.push_back({shard, with_keys(command, arguments, positions, own)});
+  return pieces;
+}
 
 std::optional<SplitPlan> SplitPlan::of_command(const commands::Command& command, Arguments arguments, std::uint32_t db,
                                                const Layout& layout) {
@@ -43,8 +81,8 @@ SplitPlan SplitPlan::of_pieces(const commands::Command& command, std::span<const
 }
 
 bool SplitPlan::add(const commands::Command& command, Arguments arguments, const Layout& layout) {
-  // Scripts and SORT check permissions as they run, which only the coordinator can do. SCAN has no shard.
-  if (commands::is_script_call(command) || command.has(commands::kReadsKeysByPattern) ||
+  // SORT checks permissions as it runs, which only the coordinator can do. SCAN has no shard.
+  if ((commands::is_script_call(command) && !layout.splits_scripts) || command.has(commands::kReadsKeysByPattern) ||
       command.id == commands::CommandId::kScan)
     return false;
   replies_.sources.push_back({command.id});
@@ -53,27 +91,16 @@ bool SplitPlan::add(const commands::Command& command, Arguments arguments, const
     flushes_indexes_ = flushes_indexes_ || drops_indexes(command, arguments, db_);
     return true;
   }
-  std::vector<std::uint32_t> positions;
-  commands::find_key_positions(command, arguments, positions);
-  std::map<store::ShardId, std::vector<std::uint32_t>> by_shard;
-  if (command.where == commands::Where::kLeader) {
-    for (const std::uint32_t position : positions) by_shard[layout.owner_of(arguments[position])].push_back(position);
-  }
-  if (by_shard.size() <= 1) {
-    append(by_shard.empty() ? layout.home : by_shard.begin()->first, command.id, arguments);
+  const std::vector<std::uint32_t> positions = key_positions_of(command, arguments);
+  if (const store::ShardId owner = layout.single_owner(arguments, positions); owner != kSeveralShards) {
+    append(owner, command.id, arguments);
     return true;
   }
-  const bool has_values = command.split == commands::Split::kByPair;
-  if (command.split == commands::Split::kNever || (has_values && arguments.size() % 2 == 0)) return false;
-  for (const auto& [shard, own] : by_shard) {
-    std::vector<std::string_view> words{arguments[0]};
-    for (const std::uint32_t position : own) {
-      words.push_back(arguments[position]);
-      if (has_values) words.push_back(arguments[position + 1]);
-    }
-    append(shard, command.id, words);
-  }
-  return true;
+  const bool splits_read = layout.fourth_level && command.split == commands::Split::kByKey;
+  if (!commands::is_split_write(command) && !splits_read) return false;
+  const std::vector<Piece> pieces = layout.divide(command, arguments, positions);
+  for (const Piece& piece : pieces) append(piece.shard, command.id, piece.arguments);
+  return !pieces.empty();
 }
 
 void SplitPlan::append(store::ShardId shard, commands::CommandId id, Arguments arguments) {

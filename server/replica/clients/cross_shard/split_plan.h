@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <map>
 #include <optional>
 #include <span>
@@ -16,21 +17,32 @@
 namespace redraft::replica {
 
 // Divides a command or transaction into commands that each shard can run on its own keys, so that no stored value has
-// to travel. This is possible for MSET, DEL and UNLINK, and for a transaction in which every other command has its keys
-// on one shard. A command for all shards runs on each of them.
+// to travel. This is possible for commands such as MSET, DEL and MGET, and for a transaction in which every other
+// command has its keys on one shard. A command for all shards runs on each of them.
 class SplitPlan {
  public:
   using Arguments = std::span<const std::string_view>;
   using OwnerOf = std::function<store::ShardId(std::string_view key)>;
 
+  static constexpr store::ShardId kSeveralShards = std::numeric_limits<store::ShardId>::max();
+
+  struct Piece {
+    store::ShardId shard = store::kNoShard;
+    std::vector<std::string_view> arguments;
+  };
   struct Layout {
     OwnerOf owner_of;
     store::ShardId home = store::kNoShard;  // runs the commands without keys
     std::vector<store::ShardId> all = {};   // if not empty, these shards run the commands that mean all shards
-  };
-  struct Piece {
-    store::ShardId shard = store::kNoShard;
-    std::vector<std::string_view> arguments;
+    bool fourth_level = false;              // all of the request's shards have it; only then are reads divided
+    bool splits_scripts = false;            // a script with keys on one shard runs there (script_shares.h)
+
+    // Returns the shard that has all keys at these positions, or kSeveralShards.
+    [[nodiscard]] store::ShardId single_owner(Arguments arguments, std::span<const std::uint32_t> positions) const;
+    // Returns the command once for each shard, with that shard's keys, or nothing if its arguments are unbalanced. If
+    // the replies are concatenated, a piece has only adjacent keys. A piece of a pop or of JSON.MSET has one key.
+    [[nodiscard]] std::vector<Piece> divide(const commands::Command& command, Arguments arguments,
+                                            std::span<const std::uint32_t> positions) const;
   };
 
   // The functions return nothing if the request cannot be split.
@@ -65,5 +77,9 @@ class SplitPlan {
   ReplyLayout replies_;
   bool flushes_indexes_ = false;
 };
+
+// Returns the positions of the command's keys. Shard channels do not count.
+[[nodiscard]] std::vector<std::uint32_t> key_positions_of(const commands::Command& command,
+                                                          SplitPlan::Arguments arguments);
 
 }  // namespace redraft::replica

@@ -1,21 +1,19 @@
 #include "server/replica/clients/reads/reads.h"
 
-#include <cstddef>
 #include <cstdint>
-#include <set>
+#include <exception>
+#include <string>
 #include <utility>
-#include <vector>
 
+#include "base/out_of_memory.h"
 #include "server/commands/scripts.h"
-#include "server/replica/clients/reads/prefetching.h"
 #include "server/replica/clients/writes/request_encoding.h"
-#include "server/replica/slice.h"
+#include "server/replica/state/lookahead.h"
 
 namespace redraft::replica {
-
-using commands::Command;
-
 namespace {
+
+constexpr std::size_t kPrefetchScanMax = 128;  // the most pending requests that one call of `prefetch` examines
 
 // Returns true for a transaction or script call, of which an earlier attempt with the same CLIENT ONCE id may have
 // written even though this attempt runs as a read.
@@ -34,19 +32,46 @@ bool follows_own_eviction(Group& group, Session& session) {
   return group.evicting();
 }
 
+// Returns true if a script that has only read must be logged, because the proxy may resend it together with later
+// writes of its pipeline. A script that has failed may have been killed, and is never logged.
+bool needs_stored_id(const commands::Command& command, const Once& once, std::string_view reply) {
+  return commands::is_script_call(command) && once.id.find(kProxyIdTag) != std::string_view::npos &&
+         once.id.ends_with(kPipelinedIdEnd) && !reply.starts_with('-');
+}
+
 }  // namespace
 
-Reads::Reads(const ClientServices& services, ReadRunner& read_runner, ReplyOrder& reply_order)
+Reads::Reads(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes, Monitors& monitors,
+             Events& events, ProxiedClients& proxied, ReadWaits& read_waits, Migrations& migrations, Closer& closer,
+             Redirects& redirects, WatchedKeys& watched_keys, Idempotency& idempotency, Writes& writes, ShardGate& gate,
+             Searches& searches, std::function<void(Session&)> drain)
     : settings_(services.settings),
       host_(services.host),
       group_(services.group),
       state_(services.state),
+      statistics_(services.statistics),
+      self_(services.self),
+      now_(services.now),
       sessions_(services.sessions),
       output_(services.output),
-      read_runner_(read_runner),
-      reply_order_(reply_order) {}
+      running_(running),
+      users_(users),
+      pushes_(pushes),
+      monitors_(monitors),
+      events_(events),
+      proxied_(proxied),
+      read_waits_(read_waits),
+      migrations_(migrations),
+      closer_(closer),
+      redirects_(redirects),
+      watched_keys_(watched_keys),
+      idempotency_(idempotency),
+      writes_(writes),
+      gate_(gate),
+      searches_(searches),
+      drain_(std::move(drain)) {}
 
-void Reads::add(Session& session, const Command& command, Arguments arguments, bool tries) {
+void Reads::add(Session& session, const commands::Command& command, Arguments arguments, bool tries) {
   output_.count(session, command);
   Pending pending{
       .kind = Pending::Kind::kRead, .silent = session.silent, .command = &command, .number = session.command_number};
@@ -76,40 +101,245 @@ void Reads::place(Session& session, Pending pending) {
     pending.round = group_.reads().join(session.id());
   }
   session.pending.push_back(pending);
-  if (settings_.values().read_mode == ReadMode::kStale) reply_order_.drain(session);
+  if (settings_.values().read_mode == ReadMode::kStale) drain_(session);
 }
 
-void Reads::serve_passed_rounds() {
-  const Slice slice(host_);
-  std::size_t prefetched = 0;
-  std::size_t served = 0;
-  for (auto sessions = group_.reads().ready(state_.applied()); !sessions.empty();
-       sessions = group_.reads().ready(state_.applied())) {
-    if (served++ % kSessionsPrefetched == 0) prefetch_for_replies(sessions_, sessions);
-    if (prefetched == 0) prefetched = read_runner_.prefetch(sessions);
-    --prefetched;
-    Session* const session = sessions_.find(sessions.front());
-    group_.reads().served();
-    if (session != nullptr) reply_order_.drain(*session);
-    if (slice.over()) return;
+// A read may find a key that has expired by the leader's clock, but not by the clock of the last applied entry. An
+// expiry must be committed before a client sees it, so such a read waits for an entry that carries the leader's clock.
+bool Reads::run(Session& session) {
+  Pending& head = session.pending.front();
+  if ((head.command->categories & commands::kSearchCategory) != 0 && !head.refused) [[unlikely]] {
+    if (repeat_barrier(session, head)) return false;
+    if (runs_as_search(*head.command)) return run_search(session, head);
   }
+  // Skip pure reads for a client that can no longer be written to. WATCH and MIGRATE have side effects, so they still
+  // run.
+  if (session.write_failed && head.command->is(commands::kReadonly)) return true;
+  // Reads can nest, so keep one reusable argument vector per nesting depth. A yield inside a long read never runs
+  // another read, but a read that runs during apply may.
+  if (read_depth_ == read_commands_.size()) read_commands_.emplace_back();
+  std::vector<std::string_view>& arguments = read_commands_[read_depth_++];
+  CommandReader reader(std::string_view(session.arena).substr(head.offset, head.size));
+  CommandHeader header;
+  const bool whole = reader.next(header, arguments);
+  ensure(whole, "a session's arena holds whole commands");
+  const Once once = take_id(header, arguments);
+  bool answered = true;
+  bool is_failed_watch = head.command->id == commands::CommandId::kWatch;
+  {
+    const Pushes::Running running(pushes_);
+    const ClientOutput::Reply written(output_, session, head.silent);
+    const std::uint64_t outer = std::exchange(running_.session, session.id());
+    if (head.cancelled) {
+      redirects_.redirect(session, head, head.refused ? Arguments() : Arguments(arguments), session.writer());
+    } else if (!once.id.empty() && idempotency_.answer_as_retry(session, head, once.id)) {
+      // `answer_as_retry` has written the reply, based on an earlier attempt with the same CLIENT ONCE id.
+    } else if (head.refused) {
+      session.writer().error(arguments.front());
+    } else if (const auto passage = gate_.admit_read(session, head, arguments); passage != ShardGate::Passage::kPass) {
+      answered = passage != ShardGate::Passage::kWait;
+    } else if (session.proxy.sharded && redirects_.redirect_scan(session, *head.command, arguments)) {
+      // The proxy continues the scan at another shard.
+    } else if (head.command->id == commands::CommandId::kWatch) {
+      const std::uint64_t clock_ms = group_.clock_ms();
+      host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), clock_ms});
+      watched_keys_.watch(session, arguments);
+      is_failed_watch = false;
+      output_.executed(session, *head.command, arguments, host_.measure_ns(), {});
+    } else {
+      if (group_.expiry_lags()) begin_lazy_expiry(*head.command);
+      answered = execute(session, head, arguments, once);
+    }
+    running_.session = outer;
+  }
+  --read_depth_;
+  if (is_failed_watch && answered) [[unlikely]] {  // its keys on other shards were noted already
+    std::erase_if(session.watched, [&head](const Watched& watched) { return watched.request == head.number; });
+  }
+  if (answered && head.tries) --session.writes.undecided;
+  return answered;
 }
 
-// The ReadIndex rounds list a session once for each of its reads, so `cancelled` makes sure that each session is
-// scanned only once.
-void Reads::cancel() {
-  const std::uint64_t passed = group_.reads().passed();
-  std::set<SessionId> cancelled;
-  for (const ReadRounds::Round& round : group_.reads().take_all()) {
-    for (const SessionId id : round.sessions) {
-      Session* const session = sessions_.find(id);
-      if (session == nullptr || !cancelled.insert(id).second) continue;
-      for (Pending& pending : session->pending) {
-        if (pending.kind == Pending::Kind::kRead && pending.round > passed) pending.cancelled = true;
-      }
-      reply_order_.drain(*session);
+// Gives an FT.* read another barrier and returns true, if it needs one. A cancelled read is not redirected while this
+// node has a leader, because clients cannot follow a redirect for a command without keys.
+bool Reads::repeat_barrier(Session& session, Pending& head) {
+  if (head.settled) return false;
+  // A cancelled read before a write must be answered now, because that write may be reported as lost.
+  const bool may_repeat =
+      !session.proxy.active && !session.closing && session.writes.pending == 0 && searches_.scans().barriers_can_pass();
+  if (head.cancelled ? !may_repeat : searches_.has_begun(session.id()) || still_leads(head)) return false;
+  head.cancelled = false;
+  head.batch = 0;
+  head.round = group_.reads().join(session.id());
+  return true;
+}
+
+bool Reads::run_search(Session& session, Pending& head) {
+  const bool may_wait = !head.cancelled && !head.settled && !searches_.has_begun(session.id());
+  if (may_wait && gate_.holds_search(session, head)) return false;
+  if (!session.write_failed) {
+    CommandReader reader(std::string_view(session.arena).substr(head.offset, head.size));
+    CommandHeader header;
+    std::vector<std::string_view> arguments;
+    const bool whole = reader.next(header, arguments);
+    ensure(whole, "a session's arena holds whole commands");
+    const Pushes::Running running(pushes_);
+    const ClientOutput::Reply written(output_, session, head.silent);
+    if (head.cancelled) {
+      redirects_.redirect(session, head, arguments, session.writer());
+    } else if (refuse_if_denied(session, head, arguments)) {
+      output_.executed(session, *head.command, arguments, host_.measure_ns(), "-NOPERM ");
+    } else if (!searches_.run(session, head, arguments)) {
+      return false;
     }
   }
+  searches_.forget(session.id());
+  --session.writes.undecided;
+  return true;
+}
+
+// Lets the store note the expired keys that the read finds. Group::expire_lazily frees them later in this turn.
+void Reads::begin_lazy_expiry(const commands::Command& command) {
+  if (state_.store() == nullptr || group_.pause_holds_expiry()) return;
+  const bool nests = command.id == commands::CommandId::kExec || commands::is_script_call(command);
+  state_.store()->note_expired(!nests || settings_.values().lazy_expire_nested_arbitrary_keys);
+}
+
+// Checks the ACL again, and writes the error and returns true if the read is denied. The user's permissions may have
+// changed while the read waited for its barrier or was blocked on a stream.
+bool Reads::refuse_if_denied(Session& session, const Pending& head, Arguments arguments) {
+  if (!session.login.restricted) return false;
+  const std::string why = state_.refusal(session.login.user_id, head.db, *head.command, arguments);
+  if (why.empty()) return false;
+  users_.note_denial(&session, *head.command, arguments, state_.acl_databases(head.db), state_.store(), "toplevel",
+                     now_);
+  session.writer().error(why);
+  return true;
+}
+
+bool Reads::execute(Session& session, Pending& head, Arguments arguments, const Once& once) {
+  Random random(group_.next_seed());
+  const bool by_leader_clock = group_.leading() && !head.settled;
+  const std::uint64_t clock_ms = by_leader_clock ? group_.clock_ms() : state_.store()->clock_ms();
+  state_.store()->begin_read(clock_ms, session.options.import_source);
+  const auto start = session.writer().defer();
+  commands::Context context = state_.context(session.writer(), random);
+  context.command = head.command;
+  context.arguments = arguments;
+  context.db = head.db;
+  context.clock_ms = clock_ms;
+  context.may_block = false;
+  context.sees_all_shards = session.proxy.sharded;
+  commands::ReadWait wait;
+  if (head.command->is(commands::kBlocking) && !head.settled) context.read_wait = &wait;
+  context.migration = migrations_.wanted();
+  context.user = session.login.user_id;
+  running_.caching = head.caching;
+  const std::size_t begin = session.output().size();
+  const std::uint64_t begin_ns = running_.queued_began_ns = host_.measure_ns();
+  output_.inner_runs().begin_read();
+  state_.store()->access_clock().set_touching(!session.options.no_touch);
+  Monitors::Held lines(monitors_);
+  try {
+    // A failed allocation throws and fails only this read, even if the read runs between two commands of an entry.
+    const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);
+    const RunningRead read(group_.poison().reads(), head.command->id, head.db, arguments);
+    if (read.refused()) [[unlikely]] {
+      session.writer().error(PoisonReads::kError);
+    } else if (head.command->id == commands::CommandId::kExec) {
+      state_.run_transaction(context);
+      if (!state_.scripts().wants_log()) session.db = context.db;
+    } else if (!refuse_if_denied(session, head, arguments)) {
+      const store::Store::KnownKey known(*state_.store(), arguments.size() > 1 ? arguments[1] : "", head.key_hashes);
+      commands::execute(context);
+    }
+  } catch (const std::exception& error) {  // a read has changed nothing except this reply
+    session.writer().rollback(start);
+    session.writer().error(std::string("ERR ") + error.what());
+  }
+  lines.end();
+  if (session.tracking != nullptr && head.command->id != commands::CommandId::kExec) {
+    events_.remember_read(session, *head.command, arguments, head.caching);
+  }
+  const bool needs_clock = state_.store()->end_read() && by_leader_clock;
+  const bool stores_id =
+      head.tries && needs_stored_id(*head.command, once, session.output_from(begin)) && writes_.accepts_script(session);
+  const bool again = state_.scripts().wants_log() || stores_id || needs_clock || !still_leads(head);
+  output_.inner_runs().end_read(session, !again, now_.wall_ms);
+  if (state_.scripts().take_wants_log() || stores_id) {
+    session.writer().rollback(start);
+    return writes_.promote_script(session, head, arguments, once);
+  }
+  if (again) {
+    session.writer().rollback(start);
+    if (needs_clock) {
+      head.round = 0;
+      head.batch = group_.want_entry(session.id());
+    } else {
+      head.round = group_.reads().join(session.id());
+    }
+    return false;
+  }
+  if (context.blocked && head.command->id == commands::CommandId::kMigrate) return migrations_.begin(session, head);
+  if (context.blocked) {
+    if (monitors_.any() && session.blocked_command == nullptr) {
+      output_.show(&session, self_.node, head.db, *head.command, arguments);
+    }
+    block(session, head, std::move(wait));
+    return false;
+  }
+  host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), clock_ms});
+  lines.show();
+  output_.executed(session, *head.command, arguments, begin_ns, session.output_from(begin));
+  statistics_.keyspace_hits += state_.store()->take_read_hits();
+  statistics_.keyspace_misses += state_.store()->take_read_misses();
+  return true;
+}
+
+// Returns false if the read relied on the leader's lease and the lease has expired by the time the read has run
+// (pitfall C4). The caller then repeats the read after a ReadIndex round.
+bool Reads::still_leads(const Pending& read) const {
+  if (read.batch != 0 || read.round <= group_.reads().passed_by_quorum()) return true;
+  return group_.raft()->lease_holds(host_.monotonic_us());
+}
+
+// Blocks the XREAD at the front of the session. Its arguments are replaced by those of `wait`, in which each "$" has
+// become the last id of its stream.
+void Reads::block(Session& session, Pending& head, commands::ReadWait wait) {
+  if (session.blocked_command == nullptr) {
+    session.blocked_command = head.command;
+    session.hold(Hold::kBlocked);
+    const std::uint64_t began_us = session.wait_began_us(now_.monotonic_us);
+    if (wait.timeout_ms != 0) session.blocking.until_us = began_us + wait.timeout_ms * 1000;
+    const std::vector<std::string_view> arguments(wait.arguments.begin(), wait.arguments.end());
+    keep_arguments(host_, session, head, {.id = head.command->id, .db = head.db}, arguments);
+    proxied_.read_blocked(session, arguments);
+  }
+  head.blocked = true;
+  read_waits_.add(session.id(), head.db, std::move(wait.keys), session.blocking.until_us);
+  state_.store()->observe_for_readers(&read_waits_);
+  if (session.half_closed) closer_.close_now(session);
+}
+
+std::size_t Reads::prefetch(std::span<const SessionId> sessions) {
+  KeyGroup group;
+  CommandHeader header;
+  std::size_t seen = 0;
+  std::size_t looked_at = 0;  // bounds the scan, since many reads have no key
+  for (; seen < sessions.size() && !group.full() && looked_at < kPrefetchScanMax; ++seen) {
+    Session* const session = sessions_.find(sessions[seen]);
+    if (session == nullptr) continue;
+    for (Pending& pending : session->pending) {
+      if (pending.kind != Pending::Kind::kRead || group.full() || ++looked_at > kPrefetchScanMax) break;
+      pending.prefetched = true;
+      if (pending.refused) continue;
+      CommandReader reader(std::string_view(session->arena).substr(pending.offset, pending.size));
+      if (!reader.next(header, lookahead_arguments_)) continue;
+      group.add(*pending.command, pending.db, lookahead_arguments_, &pending.key_hashes);
+    }
+  }
+  group.prefetch(*state_.store());
+  return seen;
 }
 
 }  // namespace redraft::replica

@@ -2,6 +2,10 @@
 
 #include <array>
 #include <cstddef>
+#include <set>
+
+#include "server/replica/clients/reads/prefetching.h"
+#include "server/replica/slice.h"
 
 namespace redraft::replica {
 namespace {
@@ -18,7 +22,7 @@ constexpr std::size_t kPendingKept = 1024;  // requests
 }  // namespace
 
 ReplyOrder::ReplyOrder(const ClientServices& services, Closer& closer, ReadyQueue& ready, Backpressure& backpressure,
-                       ReadRunner& read_runner)
+                       Reads& reads)
     : host_(services.host),
       group_(services.group),
       sessions_(services.sessions),
@@ -26,7 +30,7 @@ ReplyOrder::ReplyOrder(const ClientServices& services, Closer& closer, ReadyQueu
       closer_(closer),
       ready_(ready),
       backpressure_(backpressure),
-      read_runner_(read_runner) {}
+      reads_(reads) {}
 
 void ReplyOrder::drain(Session& session) {
   std::size_t pumped_at = session.output().size();
@@ -43,9 +47,9 @@ void ReplyOrder::drain(Session& session) {
       if (head.cancelled && read_awaits_write(session)) return;
       if (head.blocked || (!head.cancelled && (!passed || backpressure_.hold_slow_reader(session)))) return;
       if (!head.prefetched && !head.cancelled && session.pending.size() > 1) {
-        read_runner_.prefetch(std::array{session.id()});
+        reads_.prefetch(std::array{session.id()});
       }
-      if (!read_runner_.run(session)) return;
+      if (!reads_.run(session)) return;
       session.end_blocked_read();
     } else {
       const ClientOutput::Reply written(output_, session, head.silent);
@@ -66,6 +70,39 @@ void ReplyOrder::drain_all(std::span<const SessionId> sessions) {
   }
 }
 
+void ReplyOrder::serve_passed_rounds() {
+  const Slice slice(host_);
+  std::size_t prefetched = 0;
+  std::size_t served = 0;
+  for (auto sessions = group_.reads().ready(group_.state().applied()); !sessions.empty();
+       sessions = group_.reads().ready(group_.state().applied())) {
+    if (served++ % kSessionsPrefetched == 0) prefetch_for_replies(sessions_, sessions);
+    if (prefetched == 0) prefetched = reads_.prefetch(sessions);
+    --prefetched;
+    Session* const session = sessions_.find(sessions.front());
+    group_.reads().served();
+    if (session != nullptr) drain(*session);
+    if (slice.over()) return;
+  }
+}
+
+// The ReadIndex rounds list a session once for each of its reads, so `cancelled` makes sure that each session is
+// scanned only once.
+void ReplyOrder::cancel_reads() {
+  const std::uint64_t passed = group_.reads().passed();
+  std::set<SessionId> cancelled;
+  for (const ReadRounds::Round& round : group_.reads().take_all()) {
+    for (const SessionId id : round.sessions) {
+      Session* const session = sessions_.find(id);
+      if (session == nullptr || !cancelled.insert(id).second) continue;
+      for (Pending& pending : session->pending) {
+        if (pending.kind == Pending::Kind::kRead && pending.round > passed) pending.cancelled = true;
+      }
+      drain(*session);
+    }
+  }
+}
+
 void ReplyOrder::answer_before_write(Session& session) {
   while (!session.pending.empty() && session.pending.front().kind != Pending::Kind::kWrite) {
     Pending& head = session.pending.front();
@@ -74,7 +111,7 @@ void ReplyOrder::answer_before_write(Session& session) {
       head.round = 0;
       head.settled = true;
       head.cancelled = head.cancelled && !session.proxy.active;
-      if (!read_runner_.run(session)) fail("a read that its own connection's write overtakes needs no later clock");
+      if (!reads_.run(session)) fail("a read that its own connection's write overtakes needs no later clock");
     } else {
       const ClientOutput::Reply written(output_, session, head.silent);
       session.output().append(session.arena, head.offset, head.size);

@@ -6,7 +6,7 @@
 #include "server/replica/clients/backpressure.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
-#include "server/replica/clients/reads/read_runner.h"
+#include "server/replica/clients/reads/reads.h"
 #include "server/replica/clients/ready_queue.h"
 
 namespace redraft::replica {
@@ -16,12 +16,16 @@ namespace redraft::replica {
 class ReplyOrder {
  public:
   ReplyOrder(const ClientServices& services, Closer& closer, ReadyQueue& ready, Backpressure& backpressure,
-             ReadRunner& read_runner);
+             Reads& reads);
 
   // Answers the session's pending requests in order, until it reaches a write or a read that cannot run yet.
   void drain(Session& session);
   // Calls `drain` for each of these sessions that is still connected.
   void drain_all(std::span<const SessionId> sessions);
+  // Serves the reads whose ReadIndex round has passed, until the time slice is over.
+  void serve_passed_rounds();
+  // Called when leadership changes. Redirects the reads that wait for a ReadIndex round, in request order.
+  void cancel_reads();
   // Answers all requests before the session's oldest write, which is about to be applied. The write was proposed after
   // those requests arrived, so its commit serves as the read barrier for any reads among them.
   void answer_before_write(Session& session);
@@ -44,7 +48,7 @@ class ReplyOrder {
   Closer& closer_;
   ReadyQueue& ready_;
   Backpressure& backpressure_;
-  ReadRunner& read_runner_;
+  Reads& reads_;
 };
 
 }  // namespace redraft::replica

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
 

@@ -69,13 +69,13 @@ bool SearchDispatch::dispatch_change(Session& session, const commands::Command& 
     refusals_.answer_error(session, command, error);
     return true;
   }
-  if (SearchGatherer* const shards = searches_.gatherer()) {
+  if (state_.store()->shards().several) {
     if (!session.idempotency_key.empty()) {
       return refusals_.refuse(session, &command, "ERR CLIENT ONCE cannot cover a change of indexes on several shards");
     }
     output_.count(session, command);
     session.blocking.for_replicas = false;
-    shards->change(session, arguments);
+    other_shards_->change_indexes(session, arguments);
   } else if (group_.leading()) {
     return writes_.propose(session, command.id, command, arguments);
   } else {

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "server/replica/clients/client_services.h"
+#include "server/replica/clients/cross_shard/other_shards.h"
 #include "server/replica/clients/reads/reads.h"
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/clients/redirects.h"
@@ -27,6 +28,9 @@ class SearchDispatch {
 
   SearchDispatch(const ClientServices& services, ReadyQueue& ready, Redirects& redirects, Refusals& refusals,
                  ForwardedChanges& forwarded, Writes& writes, Reads& reads, Searches& searches, Users& users);
+
+  // `shards` must outlive the clients' last request.
+  void reach_other_shards(OtherShards& shards) { other_shards_ = &shards; }
 
   // Accepts the command and returns true, or holds the session and returns false.
   bool dispatch(Session& session, const commands::Command& command, Arguments arguments);
@@ -68,6 +72,7 @@ class SearchDispatch {
   Reads& reads_;
   Searches& searches_;
   Users& users_;
+  OtherShards* other_shards_ = nullptr;
 
   std::map<SessionId, Held> held_;
 };

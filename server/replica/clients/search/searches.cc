@@ -6,6 +6,7 @@
 
 #include "base/out_of_memory.h"
 #include "server/commands/shard_access.h"
+#include "server/replica/shards/services/remote_scans.h"
 
 namespace redraft::replica {
 namespace {
@@ -21,11 +22,8 @@ Searches::Searches(const ClientServices& services)
       now_(services.now),
       sessions_(services.sessions),
       output_(services.output),
-      scans_(services.settings, services.host, services.group, services.now) {}
-
-SearchGatherer* Searches::gatherer() const {
-  return state_.store()->shards().several ? gatherer_ : nullptr;
-}
+      scans_(services.settings, services.host, services.group, services.now),
+      self_(services.self) {}
 
 bool Searches::run(Session& session, Pending& head, Arguments arguments) {
   const std::size_t begin = session.output().size();
@@ -99,14 +97,17 @@ Status Searches::begin(const Session& session, const PoisonReads::SlicedRead& re
   running.read = read;
   const std::uint64_t timeout_ms = std::min(running.search.request->timeout_ms(), kSearchTimeoutMax_ms);
   if (timeout_ms != 0 && running.until_us == 0) running.until_us = now_.monotonic_us + timeout_ms * 1000;
-  running.is_sole = gatherer() == nullptr;
-  if (SearchGatherer* const shards = gatherer()) {
-    std::vector<std::string> storage;
-    running.gathering = true;
-    shards->gather(session.id(),
-                   commands::resolved_search(*state_.store(), id, running.search.index, arguments, storage));
-  } else {
+  const store::Store& store = *state_.store();
+  running.is_sole = !store.shards().several;
+  if (running.is_sole) {
     running.job = scans_.scan_and_merge(running.search, read, receiver(session.id()));
+  } else {
+    std::vector<std::string> storage;
+    running.definition = definition_digest(store, running.search.index);
+    running.gathering = std::make_unique<ShardScans>(
+        *calls_, store::encode(store.shards().self, self_.node, self_.boot, ++last_gathered_),
+        commands::resolved_search(store, id, running.search.index, arguments, storage), running.definition,
+        scans_.bytes_max());
   }
   return Done{};
 }
@@ -115,45 +116,61 @@ SearchScans::Merged Searches::receiver(SessionId session) {
   return [this, session](Result<std::unique_ptr<search::Merge>> outcome, std::uint64_t work_ns) {
     Running& running = running_.at(session);
     // A group that has become one of several shards meanwhile may have given slots away.
-    if (outcome && running.is_sole && gatherer() != nullptr) outcome = Error{IndexScan::kOutdated, {}};
+    if (outcome && running.is_sole && state_.store()->shards().several) outcome = Error{IndexScan::kOutdated, {}};
     running.outcome = std::move(outcome);
     running.work_ns += work_ns;
     if (std::exchange(running.waits, false)) ended_.push_back(session);
   };
 }
 
-void Searches::gathered(SessionId session, Result<std::vector<std::string>> results) {
-  const auto found = running_.find(session);
-  if (found == running_.end() || !std::exchange(found->second.gathering, false)) return;
-  if (!results) return receiver(session)(results.error(), 0);
-  found->second.job = scans_.merge(found->second.search, found->second.read, *std::move(results), receiver(session));
+void Searches::gather() {
+  for (auto& [session, running] : running_) {
+    if (running.gathering != nullptr) gather(session, running);
+  }
 }
 
-void Searches::restart(SessionId session_id) {
-  const auto found = running_.find(session_id);
-  if (found == running_.end() || !std::exchange(found->second.gathering, false)) return;
-  receiver(session_id)(Error{IndexScan::kOutdated, {}}, 0);
-  Session& session = *sessions_.find(session_id);
-  session.pending.front().batch = 0;
-  session.pending.front().round = group_.reads().join(session_id);
+void Searches::gather(SessionId session, Running& running) {
+  if (definition_digest(*state_.store(), running.search.index) != running.definition) {
+    // The search starts again, after a new read barrier.
+    stop_work(running);
+    receiver(session)(Error{IndexScan::kOutdated, {}}, 0);
+    Pending& request = sessions_.find(session)->pending.front();
+    request.batch = 0;
+    request.round = group_.reads().join(session);
+    return;
+  }
+  const Result<search::Progress> progress = running.gathering->advance(state_.store()->shards().slots);
+  if (progress && *progress == search::Progress::kMore) return;
+  std::vector<std::string> results = progress ? running.gathering->take_results() : std::vector<std::string>();
+  stop_work(running);
+  if (!progress) return receiver(session)(progress.error(), 0);
+  running.job = scans_.merge(running.search, running.read, std::move(results), receiver(session));
 }
 
-void Searches::stop_work(SessionId session, Running& running) {
+std::uint64_t Searches::next_step_us() const {
+  std::uint64_t at_us = ~std::uint64_t{0};
+  for (const auto& [session, running] : running_) {
+    if (running.gathering != nullptr) at_us = std::min(at_us, running.gathering->next_step_us());
+  }
+  return std::max(at_us, now_.monotonic_us);
+}
+
+void Searches::stop_work(Running& running) {
   scans_.cancel(running.job);
-  if (std::exchange(running.gathering, false)) gatherer_->abandon(session);
+  if (const std::unique_ptr<ShardScans> ended = std::move(running.gathering)) ended->end();
 }
 
 void Searches::forget(SessionId session) {
   const auto found = running_.find(session);
   if (found == running_.end()) return;
-  stop_work(session, found->second);
+  stop_work(found->second);
   running_.erase(found);
 }
 
 void Searches::time_out() {
   for (auto& [session, running] : running_) {
     if (running.outcome || running.until_us == 0 || now_.monotonic_us < running.until_us) continue;
-    stop_work(session, running);
+    stop_work(running);
     receiver(session)(Error{ErrorCode::kInvalid, "Timeout limit was reached"}, 0);
   }
 }

@@ -12,8 +12,8 @@
 
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/search/search_cursors.h"
-#include "server/replica/clients/search/search_gatherer.h"
 #include "server/replica/group/search_scans.h"
+#include "server/replica/shards/services/shard_scans.h"
 
 namespace redraft::replica {
 
@@ -44,14 +44,11 @@ class Searches {
   // Ends the session's search, if it has one.
   void forget(SessionId session);
 
-  // `gatherer` must outlive the clients' last request.
-  void use_gatherer(SearchGatherer& gatherer) { gatherer_ = &gatherer; }
-  // Returns null unless the cluster has several shards.
-  [[nodiscard]] SearchGatherer* gatherer() const;
-  // Takes the partial results of all shards, or an error line.
-  void gathered(SessionId session, Result<std::vector<std::string>> results);
-  // Makes a search that is being gathered start again, with a new read barrier.
-  void restart(SessionId session);
+  // With several shards, a search gathers their partial results through `calls`, which must outlive this object's use.
+  void reach_other_shards(ShardCalls& calls) { calls_ = &calls; }
+  // Continues the searches that wait for other shards. `next_step_us` returns when it has work, or UINT64_MAX.
+  void gather();
+  [[nodiscard]] std::uint64_t next_step_us() const;
 
   // Does one slice of work, and calls `resume` for the sessions whose search can be run again.
   void turn(const std::function<void(Session&)>& resume);
@@ -63,9 +60,10 @@ class Searches {
     PoisonReads::SlicedRead read;
     SearchScans::Id job = 0;
     bool is_sole = false;  // only this shard is searched
-    bool gathering = false;
-    bool waits = false;          // the session's request is marked as blocked
-    std::uint64_t until_us = 0;  // 0 if the search has no timeout
+    std::unique_ptr<ShardScans> gathering;
+    std::uint64_t definition = 0;  // the digest of the definition with which a gathered search was parsed
+    bool waits = false;            // the session's request is marked as blocked
+    std::uint64_t until_us = 0;    // 0 if the search has no timeout
     std::uint64_t work_ns = 0;
     std::optional<Result<std::unique_ptr<search::Merge>>> outcome;
   };
@@ -74,7 +72,8 @@ class Searches {
                             std::uint64_t& work_ns);
   [[nodiscard]] Status begin(const Session& session, const PoisonReads::SlicedRead& read, Arguments arguments);
   [[nodiscard]] SearchScans::Merged receiver(SessionId session);
-  void stop_work(SessionId session, Running& running);
+  void gather(SessionId session, Running& running);
+  void stop_work(Running& running);
   void time_out();
 
   Host& host_;
@@ -85,7 +84,9 @@ class Searches {
   ClientOutput& output_;
   SearchScans scans_;
   SearchCursors cursors_{group_, scans_.indexes(), now_};
-  SearchGatherer* gatherer_ = nullptr;
+  const Self& self_;
+  ShardCalls* calls_ = nullptr;
+  std::uint64_t last_gathered_ = 0;
 
   std::map<SessionId, Running> running_;
   std::vector<SessionId> ended_;  // the sessions whose search has got its outcome since the last `turn`

@@ -133,6 +133,10 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
     const std::string_view reply = session.output_from(serving_.begin);
     group_.command_took(command.header.id, output_.executed(session, *head.command, shown, serving_.began_ns, reply));
   }
+  // A large commit arrives in fragments.
+  if (command.header.id == CommandId::kShardCommit || command.header.id == CommandId::kFragment) [[unlikely]] {
+    output_.commit_replied(session, serving_.begin);
+  }
   output_.end_reply(session, head.silent, serving_.begin);
   pushes_.end_command();
   // The stored index of an earlier attempt is a fencing token, which may come from another shard's log.

@@ -44,8 +44,13 @@ bool Idempotency::has_run(const Session& session) const {
 }
 
 bool Idempotency::awaits_reply(const Session& session) const {
-  return has_run(session) &&
-         awaits_parts(state_.store()->shards(), *IdempotencyTable::read(session.idempotency_key.id()));
+  if (!has_run(session)) return false;
+  const IdempotencyTable::Id id = *IdempotencyTable::read(session.idempotency_key.id());
+  const store::ShardState& shards = state_.store()->shards();
+  IdempotencyTable::Answer answer;
+  static_cast<void>(state_.look_up_id(id, answer));
+  const auto is_of_that_commit = [&answer](const auto& decision) { return decision.second.token == answer.index; };
+  return awaits_parts(shards, id) || std::ranges::any_of(shards.decisions, is_of_that_commit);
 }
 
 bool Idempotency::answer_as_retry(Session& session, const Pending& head, std::string_view id_text) {

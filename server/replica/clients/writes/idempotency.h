@@ -24,7 +24,7 @@ class Idempotency {
   [[nodiscard]] std::string_view check(const Session& session, const commands::Command& command) const;
   // Returns true if the applied state has a stored reply for the session's CLIENT ONCE id.
   [[nodiscard]] bool has_run(const Session& session) const;
-  // Returns true if the command with that id has committed, but other shards have yet to deliver parts of its reply.
+  // Returns true if the command with that id has committed, but other shards have yet to run their parts.
   [[nodiscard]] bool awaits_reply(const Session& session) const;
   // Answers a retried request and returns true if an earlier attempt with the same CLIENT ONCE id determines the reply.
   // Returns false otherwise. The request's read barrier must have passed.

@@ -21,6 +21,10 @@ class MinReplicas {
   [[nodiscard]] bool refuses(const Session& session) const {
     return settings_.values().needs_replicas() && too_few_replicas(session);
   }
+  // The same for the part of a write that another shard coordinates. Only valid on the leader.
+  [[nodiscard]] bool refuses_parts() const {
+    return settings_.values().needs_replicas() && good_replicas() < settings_.values().min_replicas_to_write;
+  }
 
  private:
   [[nodiscard]] bool too_few_replicas(const Session& session) const;

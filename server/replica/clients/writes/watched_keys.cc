@@ -1,6 +1,6 @@
 #include "server/replica/clients/writes/watched_keys.h"
 
-#include <cstdint>
+#include <algorithm>
 
 #include "server/commands/watch.h"
 
@@ -17,11 +17,12 @@ void WatchedKeys::watch(Session& session, Arguments arguments) {
     steps.step();
     const commands::WatchedKey seen =
         commands::watch_key(*state_.store(), session.db, key, clock_ms, state_.applied().value);
-    if (!watches_.add(session.id(), session.db, key, !seen.absent)) continue;
+    Key& entry = databases_[session.db][std::string(key)];
+    if (!entry.watchers.try_emplace(session.id(), Watcher{!seen.absent, changes_}).second) continue;
     session.watched.push_back({std::string(key), seen});
     proxied_.key_watched(session);
   }
-  watches_.use(*state_.store());
+  observe_store();
   session.writer().ok();
 }
 
@@ -29,10 +30,14 @@ void WatchedKeys::unwatch(Session& session) {
   store::Steps steps(state_.breather());
   for (const Watched& watched : session.watched) {
     steps.step();
-    watches_.remove(session.id(), watched.seen.db, watched.key);
+    Key* const key = find(watched.seen.db, watched.key);
+    if (key == nullptr) continue;  // another shard has it
+    key->watchers.erase(session.id());
+    if (key->watchers.empty()) databases_[watched.seen.db].erase(watched.key);
+    if (databases_[watched.seen.db].empty()) databases_.erase(watched.seen.db);
   }
   session.watched.clear();
-  if (state_.store() != nullptr) watches_.use(*state_.store());
+  observe_store();
 }
 
 void WatchedKeys::end_transaction(Session& session) {
@@ -49,7 +54,7 @@ std::string WatchedKeys::encode(const Session& session) {
     const std::string_view key = watched.key;
     const store::SlotTable& slots = state_.store()->shards().slots;
     const bool has_moved = slots.active() && slots.at(store::slot_of(key)).arrived > watched.seen.index;
-    const bool changed = has_moved || watches_.changed(session.id(), watched.seen.db, key);
+    const bool changed = has_moved || has_changed(session, watched);
     append_command(seen,
                    {.number = changed ? watched.seen.index : state_.applied().value,
                     .db = watched.seen.db,
@@ -59,9 +64,48 @@ std::string WatchedKeys::encode(const Session& session) {
   return seen;
 }
 
+std::string WatchedKeys::encode_changed() {
+  const std::string_view key;
+  std::string seen;
+  append_command(seen, {.db = commands::WatchedKey::kAlwaysChanged}, std::span(&key, 1));
+  return seen;
+}
+
 void WatchedKeys::state_replaced() {
-  watches_.change_all();
-  watches_.use(*state_.store());
+  all_changed_ = ++changes_;
+  observe_store();
+}
+
+WatchedKeys::Key* WatchedKeys::find(std::uint32_t db, std::string_view name) {
+  const auto database = databases_.find(db);
+  if (database == databases_.end()) return nullptr;
+  const auto found = database->second.find(name);
+  return found == database->second.end() ? nullptr : &found->second;
+}
+
+bool WatchedKeys::has_changed(const Session& session, const Watched& watched) {
+  const Key* const key = find(watched.seen.db, watched.key);
+  if (key == nullptr || !key->watchers.contains(session.id())) return true;
+  const auto [present, since] = key->watchers.at(session.id());
+  return std::max(all_changed_, key->changed) > since || (present && key->emptied > since);
+}
+
+// The store reports changes only while any key is watched.
+void WatchedKeys::observe_store() {
+  if (state_.store() != nullptr) state_.store()->observe_watched(databases_.empty() ? nullptr : this);
+}
+
+void WatchedKeys::key_changed(std::uint32_t db, std::string_view name) {
+  if (Key* const key = find(db, name)) key->changed = ++changes_;
+}
+
+// A flush or swap changes only the keys that existed before it or exist now (redis/redis 7.2:src/multi.c,
+// touchAllWatchedKeysInDb).
+void WatchedKeys::database_changed(std::uint32_t db) {
+  const auto database = databases_.find(db);
+  if (database == databases_.end()) return;
+  ++changes_;
+  for (auto& [name, key] : database->second) (state_.store()->exists(db, name) ? key.changed : key.emptied) = changes_;
 }
 
 }  // namespace redraft::replica

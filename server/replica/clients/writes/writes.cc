@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <vector>
 
+#include "server/commands/scripts.h"
 #include "server/commands/streams.h"
 #include "server/replica/clients/writes/request_encoding.h"
 
@@ -31,6 +32,12 @@ bool expects_large_replies(const Session& session) {
   if (asked < kFew) return false;
   if (session.traffic.commands() < asked + kFew) return true;
   return session.traffic.recent_reply() > kSmall && session.traffic.recent_reply() * asked > Backpressure::kUnsentMax;
+}
+
+// Marks the entry of a proxied client's script or transaction, so that every node refuses the same calls.
+void note_sees_all_shards(const Group& group, const Command& command, CommandHeader& header) {
+  const bool may_run_script = header.id == CommandId::kTransaction || commands::is_script_call(command);
+  if (may_run_script && group.feature_level() >= commands::kFourthLevel) header.details[0] = kSeesAllShards;
 }
 
 }  // namespace
@@ -65,6 +72,7 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
   CommandHeader header{.id = id, .connection = connection_of(self_, session), .number = session.command_number};
   header.db = session.db;
   header.user = session.login.user_id;
+  if (session.proxy.sharded) note_sees_all_shards(group_, command, header);
   if (!group_.takes_writes()) return refusals_.refuse_write(session, command);
   if (!group_.room_for(std::min(encoded_size(header, arguments), kPayloadMax))) {
     backpressure_.hold_for_log(session);
@@ -111,6 +119,13 @@ bool Writes::accepts_script(const Session& session) const {
          !state_.disputed();
 }
 
+std::string_view Writes::error_for_parts() const {
+  if (state_.disputed()) return kDivergedError;
+  if (!group_.takes_writes()) return refusals_.disk_error();
+  if (state_.store()->follows()) return kReadOnlyError;
+  return min_replicas_.refuses_parts() ? MinReplicas::kError : std::string_view();
+}
+
 bool Writes::promote_script(Session& session, Pending& head, Arguments arguments, const Once& once) {
   if (!head.tries) {
     // The function had the no-writes flag when it was called, but has since been replaced by one that writes. Later
@@ -145,6 +160,7 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
   CommandHeader header{.id = id, .connection = connection_of(self_, session), .number = head.number};
   header.db = head.db;
   header.user = session.login.user_id;
+  if (session.proxy.sharded) note_sees_all_shards(group_, *head.command, header);
   std::vector<std::string_view> with_id;
   if (!once.id.empty()) {
     with_id.assign(logged.begin(), logged.end());

@@ -33,6 +33,8 @@ class Writes {
   bool promote_script(Session& session, Pending& head, Arguments arguments, const Once& once);
   // Returns true if nothing about this node's state would refuse a script that is logged now.
   [[nodiscard]] bool accepts_script(const Session& session) const;
+  // Returns the error if this leader refuses its part of a cross-shard write now, and otherwise an empty string.
+  [[nodiscard]] std::string_view error_for_parts() const;
 
  private:
   Host& host_;

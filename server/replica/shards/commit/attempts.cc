@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "base/planted.h"
 
 namespace redraft::replica {
@@ -11,6 +12,8 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kRequestRepeatMax_us = 900'000;
+constexpr std::uint64_t kStuckRemembered_us = 10'000'000;
+constexpr std::size_t kStuckRequestsMax = 4096;
 
 ShardStep::Type answer_type_of(ShardStep::Type request) {
   if (request == ShardStep::Type::kLock) return ShardStep::Type::kGrant;
@@ -23,6 +26,10 @@ bool asks_for_lock(const std::pair<const ShardId, Attempts::Part>& part) {
 
 bool is_answered(const std::pair<const ShardId, Attempts::Part>& part) {
   return part.second.answer.has_value();
+}
+
+std::uint32_t digest_of_lock_request(const ShardStep& request) {
+  return crc32c(store::encode(static_cast<std::uint32_t>(request.scope), request.keys));
 }
 
 }  // namespace
@@ -42,19 +49,43 @@ void Attempts::ask_again(const AttemptId& id, Requests requests) {
   attempt.parts.clear();
   for (auto& [shard, request] : requests) {
     request.id = id;
-    attempt.parts[shard].request = std::move(request);
+    Part& part = attempt.parts[shard];
+    part.obstacle = obstacle_to(shard, request);
+    part.request = std::move(request);
+  }
+  // An attempt that does not lock in ascending order must not wait anywhere.
+  if (std::ranges::any_of(attempt.parts, [](const auto& one) { return one.second.obstacle != Obstacle::kNone; })) {
+    for (auto& [shard, part] : attempt.parts) part.request.wait = false;
   }
   attempt.silent_at_us = channel_.now_us() + attempt.patience_us;
   send_unanswered(attempt);
 }
 
+Attempts::Obstacle Attempts::obstacle_to(ShardId shard, const ShardStep& request) const {
+  if (request.type != ShardStep::Type::kLock || planted::is(planted::Bug::kLockForDoomedAttempt))
+    return Obstacle::kNone;
+  if (!channel_.reaches(shard)) return Obstacle::kUnreachable;
+  if (!stuck_until_us_.empty() && stuck_until_us_.contains({shard, digest_of_lock_request(request)})) {
+    return Obstacle::kStuckLock;
+  }
+  if (silent_.contains(shard)) return Obstacle::kSilence;
+  const bool is_own_whole = shard == request.id.shard && request.scope == LockScope::kWholeShard;
+  return is_own_whole && !request.wait ? Obstacle::kOwnQuorum : Obstacle::kNone;
+}
+
 void Attempts::send_unanswered(Attempt& attempt) {
   ensure(attempt.state == State::kAsking, "no request is sent once a round has ended");
   attempt.repeat_at_us = channel_.now_us() + std::min(attempt.patience_us * 3 / 10, kRequestRepeatMax_us);
+  Obstacle greatest = Obstacle::kNone;
+  for (const auto& [shard, part] : attempt.parts) {
+    if (!part.answer) greatest = std::max(greatest, part.obstacle);
+  }
   for (auto& [shard, part] : attempt.parts) {
-    if (part.answer) continue;
+    if (part.answer || part.obstacle != greatest) continue;
     part.sent = true;
+    if (part.request.type == ShardStep::Type::kConfirm && part.request.wait) attempt.paused.insert(shard);
     channel_.send(shard, part.request);
+    if (greatest != Obstacle::kNone) return;
     if (part.request.wait && !planted::is(planted::Bug::kLockInAnyOrder)) return;
   }
 }
@@ -73,6 +104,7 @@ void Attempts::end(const AttemptId& id) {
   const auto node = attempts_.extract(id);
   ensure(!node.empty(), "an attempt ends once");
   const Attempt& attempt = node.mapped();
+  for (const ShardId shard : attempt.paused) channel_.send(shard, {.type = ShardStep::Type::kAbort, .id = id});
   std::vector<ShardId> locked;
   for (const auto& [shard, part] : attempt.parts) {
     if (part.sent && part.request.type == ShardStep::Type::kLock) locked.push_back(shard);
@@ -94,18 +126,49 @@ void Attempts::answered(ShardId from, ShardStep answer) {
   if (part == attempt.parts.end() || part->second.answer) return;
   if (answer.type != answer_type_of(part->second.request.type)) return;
   if (answer.type == ShardStep::Type::kConfirmed && answer.last != part->second.request.last) return;  // of round one
+  if (answer.type == ShardStep::Type::kGrant && note_grant(from, part->second, answer)) {
+    // Only an attempt that holds nothing may keep asking.
+    const auto is_sent_elsewhere = [from](const auto& one) { return one.first != from && one.second.sent; };
+    attempt.refusal = StepOutcome::kBusy;
+    if (std::ranges::none_of(attempt.parts, is_sent_elsewhere)) return;
+  }
   const bool skips_own_lock =
       planted::is(planted::Bug::kCommitWithoutLock) && from == answer.id.shard && answer.outcome == StepOutcome::kBusy;
   if (answer.outcome != StepOutcome::kOk && !skips_own_lock) {
     attempt.refusal = answer.outcome;
+    attempt.refusal_reply = std::move(answer.data);
+    attempt.refusal_token = answer.token;
     return settle(attempt, State::kRefused);
   }
   part->second.answer = std::move(answer);
+  attempt.refusal = StepOutcome::kOk;
   attempt.silent_at_us = channel_.now_us() + attempt.patience_us;
   if (std::ranges::all_of(attempt.parts, is_answered)) {
     return settle(attempt, State::kAnswered);
   }
-  if (part->second.request.wait) send_unanswered(attempt);
+  const auto is_in_flight = [](const auto& one) { return one.second.sent && !one.second.answer; };
+  if (part->second.request.wait || std::ranges::none_of(attempt.parts, is_in_flight)) send_unanswered(attempt);
+}
+
+bool Attempts::note_grant(ShardId from, const Part& part, const ShardStep& grant) {
+  silent_.erase(from);
+  const bool is_stuck = grant.outcome == StepOutcome::kBusy && grant.wait;
+  if (is_stuck) {
+    if (stuck_until_us_.size() >= kStuckRequestsMax) stuck_until_us_.erase(stuck_until_us_.begin());
+    stuck_until_us_[{from, digest_of_lock_request(part.request)}] = channel_.now_us() + kStuckRemembered_us;
+  } else if (part.obstacle == Obstacle::kStuckLock) {
+    stuck_until_us_.erase({from, digest_of_lock_request(part.request)});
+  }
+  return is_stuck;
+}
+
+// An attempt that has only been told of a stuck lock ends as refused.
+void Attempts::time_out(Attempt& attempt) {
+  if (attempt.refusal != StepOutcome::kOk) return settle(attempt, State::kRefused);
+  for (const auto& one : attempt.parts) {
+    if (asks_for_lock(one) && one.second.sent && !is_answered(one)) silent_.insert(one.first);
+  }
+  settle(attempt, State::kSilent);
 }
 
 void Attempts::committed(const AttemptId& id, std::string_view own_replies) {
@@ -126,10 +189,14 @@ void Attempts::finished(ShardId from, const AttemptId& id, std::string_view repl
 }
 
 void Attempts::turn() {
+  if (!stuck_until_us_.empty() && channel_.now_us() >= forget_stuck_us_) {
+    forget_stuck_us_ = channel_.now_us() + kPatience_us;
+    std::erase_if(stuck_until_us_, [this](const auto& one) { return channel_.now_us() >= one.second; });
+  }
   for (auto& [id, attempt] : attempts_) {
     if (attempt.state != State::kAsking) continue;
     if (channel_.now_us() >= attempt.silent_at_us) {
-      settle(attempt, State::kSilent);
+      time_out(attempt);
     } else if (channel_.now_us() >= attempt.repeat_at_us) {
       send_unanswered(attempt);
     }
@@ -137,8 +204,16 @@ void Attempts::turn() {
 }
 
 // A proposed commit may still be applied after this node has stepped down, so such an attempt keeps its state.
+// The others can never commit. Their locks are released now, because this shard may have no leader for a long time.
 void Attempts::reset() {
+  silent_.clear();
+  stuck_until_us_.clear();
   for (auto& [id, attempt] : attempts_) {
+    if (attempt.state >= State::kCommitting) continue;
+    for (const auto& one : attempt.parts) {
+      if (!asks_for_lock(one) || !one.second.sent || one.first == id.shard) continue;
+      channel_.send(one.first, {.type = ShardStep::Type::kAbort, .id = id});
+    }
     if (attempt.state == State::kAsking || attempt.state == State::kAnswered) settle(attempt, State::kSilent);
   }
 }

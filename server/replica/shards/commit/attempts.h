@@ -3,8 +3,10 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/replica/session_id.h"
@@ -15,6 +17,9 @@ namespace redraft::replica {
 
 // The rounds of requests that this leader sends for its clients' cross-shard commands. It repeats requests that get no
 // answer, and collects the answers. The clients' side decides what to ask, and whether to try again.
+//
+// An attempt takes no locks while it is likely to fail. If a shard is unreachable, has not answered an earlier request
+// for a lock, or has refused the same request because of a stuck lock, that shard is asked first and alone.
 class Attempts {
  public:
   using Requests = std::map<ShardId, ShardStep>;
@@ -28,9 +33,18 @@ class Attempts {
     kCommitting,  // the commit has been proposed
     kCommitted,
   };
+  enum class Obstacle : std::uint8_t {
+    kNone,
+    kOwnQuorum,  // whole shards are to be locked, and would stay locked if this leader has lost its quorum
+    kSilence,
+    kStuckLock,
+    kUnreachable,
+  };
   struct Part {
     ShardStep request;
     bool sent = false;
+    // Requests with an obstacle are sent one at a time, the greatest obstacle first, and before all others.
+    Obstacle obstacle = Obstacle::kNone;
     std::optional<ShardStep> answer = {};
     std::optional<std::string> replies = {};  // of the shard's commands, after the commit; empty if they are lost
   };
@@ -38,11 +52,14 @@ class Attempts {
     SessionId owner = kNoSession;
     State state = State::kAsking;
     StepOutcome refusal = StepOutcome::kOk;
+    std::string refusal_reply = {};   // with kUnacceptable: what the client gets
+    std::uint64_t refusal_token = 0;  // if that is the reply of an earlier run: its fencing token
     std::map<ShardId, Part> parts = {};
     std::uint64_t patience_us = 0;
     std::uint64_t repeat_at_us = 0;
     std::uint64_t silent_at_us = 0;
     bool defer_parts = false;
+    std::set<ShardId> paused = {};  // the shards that were asked to pause their locks for a count
   };
 
   Attempts(StepChannel& channel, Coordinator& coordinator) : channel_(channel), coordinator_(coordinator) {}
@@ -70,6 +87,10 @@ class Attempts {
   void reset();
 
  private:
+  [[nodiscard]] Obstacle obstacle_to(ShardId shard, const ShardStep& request) const;
+  // Updates the obstacles. Returns true if the request was refused because of a stuck lock.
+  [[nodiscard]] bool note_grant(ShardId from, const Part& part, const ShardStep& grant);
+  void time_out(Attempt& attempt);
   void send_unanswered(Attempt& attempt);
   void settle(Attempt& attempt, State state);
 
@@ -77,6 +98,10 @@ class Attempts {
   Coordinator& coordinator_;
   std::map<AttemptId, Attempt> attempts_;
   std::vector<SessionId> changed_;
+  std::set<ShardId> silent_;  // the shards that have not answered any request for a lock since one has timed out
+  // The requests that have met a stuck lock, by shard and digest, and until when each is remembered.
+  std::map<std::pair<ShardId, std::uint32_t>, std::uint64_t> stuck_until_us_;
+  std::uint64_t forget_stuck_us_ = 0;
 };
 
 }  // namespace redraft::replica

@@ -38,6 +38,7 @@ void CommitProtocol::follow_term() {
 void CommitProtocol::turn() {
   follow_term();
   has_news_ = false;
+  channel_.follow_locks();
   if (term_ == 0) return;
   remote_reads_.turn();
   remote_queries_.turn();
@@ -68,10 +69,13 @@ void CommitProtocol::receive(ShardId from, std::string_view message) {
     case Type::kImport:
     case Type::kUnlock:
     case Type::kAbort:
-      if (step->id.shard == from) participant_.receive(std::move(*step));
-      return;
+      if (step->id.shard != from) return;
+      if (step->type == Type::kAbort) remote_queries_.end_pause(step->id);
+      return participant_.receive(std::move(*step));
     case Type::kRead:
     case Type::kConfirm:
+      if (step->type == Type::kConfirm && step->scope != LockScope::kKeys)
+        return remote_queries_.receive(std::move(*step));
       return remote_reads_.receive(std::move(*step));
     case Type::kQuery:
     case Type::kPoll:

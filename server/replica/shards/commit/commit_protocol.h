@@ -38,8 +38,10 @@ class CommitProtocol final : private ShardStepListener {
     const StepChannel::Progress* const progress = channel_.progress_of(shard);
     return progress == nullptr ? 0 : progress->applied;
   }
+  [[nodiscard]] StepChannel& channel() { return channel_; }
   [[nodiscard]] Participant& participant() { return participant_; }
   [[nodiscard]] const RemoteReads& remote_reads() const { return remote_reads_; }
+  [[nodiscard]] RemoteQueries& remote_queries() { return remote_queries_; }
   [[nodiscard]] Attempts& attempts() { return attempts_; }
   [[nodiscard]] const Attempts& attempts() const { return attempts_; }
   [[nodiscard]] const ShardNetwork& network() const { return network_; }
@@ -56,7 +58,7 @@ class CommitProtocol final : private ShardStepListener {
   StepChannel channel_;
   Participant participant_{group_, host_, channel_};
   RemoteReads remote_reads_{group_, channel_, participant_};
-  RemoteQueries remote_queries_{group_, channel_};
+  RemoteQueries remote_queries_{group_, channel_, participant_};
   KeyWaits key_waits_{group_, channel_};
   Coordinator coordinator_{group_, channel_};
   Attempts attempts_{channel_, coordinator_};

@@ -18,6 +18,11 @@ constexpr std::uint64_t kAbortRepeat_us = 500'000;
 constexpr std::uint64_t kDoneInterval_us = 20'000;
 constexpr std::uint64_t kUnlockBytesPerUs = 10;  // a large part is repeated only after it could have been sent
 
+// Returns the participant that runs its part last, because it stores the whole reply for CLIENT ONCE, or kNoShard.
+ShardId id_shard_of(const store::Decision& decision) {
+  return store::decode<UnjoinedReply>(decision.unjoined_reply).value_or(UnjoinedReply{}).id_shard;
+}
+
 }  // namespace
 
 AttemptId Coordinator::open() {
@@ -47,14 +52,18 @@ void Coordinator::send_abort(ShardId to, const AttemptId& id, std::uint64_t inde
   channel_.send(to, {.type = ShardStep::Type::kAbort, .id = id, .index = index});
 }
 
-void Coordinator::send_unlock(ShardId to, const AttemptId& id, const store::Decision& decision, bool deferred) {
+void Coordinator::send_unlock(ShardId to, const AttemptId& id, const store::Decision& decision,
+                              const Delivery& delivery) {
   const store::Decision::Part& part = decision.parts.at(to);
+  PartReplies replies;
+  if (to == id_shard_of(decision)) replies.insert(delivery.finished.begin(), delivery.finished.end());
   channel_.send(to, {.type = ShardStep::Type::kUnlock,
                      .id = id,
-                     .wait = deferred,
+                     .wait = delivery.deferred,
                      .index = part.lock_index,
                      .token = decision.token,
-                     .data = part.work});
+                     .data = part.work,
+                     .once_ids = encode_part_replies(replies)});
 }
 
 // Only a leader that has applied all entries up to the attempt's term can tell that there is no decision. This function
@@ -84,7 +93,9 @@ void Coordinator::finished(ShardId from, const ShardStep& answer) {
   if (delivery == deliveries_.end() || decision == channel_.shards().decisions.end()) return;
   const bool needs_replies = !decision->second.unjoined_reply.empty();
   if (!delivery->second.finished.emplace(from, needs_replies ? answer.data : std::string()).second) return;
-  if (delivery->second.finished.size() < decision->second.parts.size()) return;
+  const std::size_t missing = decision->second.parts.size() - delivery->second.finished.size();
+  if (missing == 1 && id_shard_of(decision->second) != store::kNoShard) delivery->second.repeat_at_us = 0;
+  if (missing != 0) return;
   delivery->second.repeat_at_us = (channel_.now_us() / kDoneInterval_us + 1) * kDoneInterval_us;
 }
 
@@ -104,14 +115,16 @@ void Coordinator::deliver(const AttemptId& id, const store::Decision& decision) 
   Delivery& delivery = deliveries_[id];
   if (channel_.now_us() < delivery.repeat_at_us) return;
   delivery.repeat_at_us = channel_.now_us() + kUnlockRepeat_us;
-  bool complete = true;
+  std::vector<ShardId> missing;
   for (const auto& [shard, part] : decision.parts) {
-    if (delivery.finished.contains(shard) || channel_.has_left(shard)) continue;
-    complete = false;
-    send_unlock(shard, id, decision, delivery.deferred);
-    delivery.repeat_at_us += part.work.size() / kUnlockBytesPerUs;
+    if (!delivery.finished.contains(shard) && !channel_.has_left(shard)) missing.push_back(shard);
   }
-  if (!complete) return;
+  if (missing.size() > 1) std::erase(missing, id_shard_of(decision));
+  for (const ShardId shard : missing) {
+    send_unlock(shard, id, decision, delivery);
+    delivery.repeat_at_us += decision.parts.at(shard).work.size() / kUnlockBytesPerUs;
+  }
+  if (!missing.empty()) return;
   PartReplies replies;
   if (!decision.unjoined_reply.empty()) replies.insert(delivery.finished.begin(), delivery.finished.end());
   channel_.log({.type = ShardStep::Type::kDone, .id = id, .data = encode_part_replies(replies)});

@@ -50,7 +50,7 @@ class Coordinator {
   };
 
   void send_abort(ShardId to, const AttemptId& id, std::uint64_t index = 0);
-  void send_unlock(ShardId to, const AttemptId& id, const store::Decision& decision, bool deferred);
+  void send_unlock(ShardId to, const AttemptId& id, const store::Decision& decision, const Delivery& delivery);
   void deliver(const AttemptId& id, const store::Decision& decision);
 
   Group& group_;

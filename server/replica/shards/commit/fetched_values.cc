@@ -2,29 +2,121 @@
 
 #include "server/commands/key_transfer.h"
 #include "server/commands/watch.h"
+#include "server/replica/group/group.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
 
-std::optional<std::string> fetch_values(store::Store& store, std::span<const std::string> keys,
-                                        std::optional<std::uint32_t> db, std::uint64_t max_bytes,
-                                        store::Breather& breather) {
+namespace {
+
+std::string answer_reads(Group& group, std::uint32_t db, const FetchRequest& request) {
+  store::Store& store = *group.state().store();
+  std::string replies;
+  resp::Writer writer(replies, request.resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
+  Random random(group.next_seed());
+  commands::Context context = group.state().context(writer, random);
+  context.db = db;
+  context.clock_ms = store.clock_ms();
+  context.may_block = false;
+  store.begin_read(context.clock_ms);
+  run_read_share(context, request.commands, group.poison().reads());
+  static_cast<void>(store.end_read());
+  return replies;
+}
+
+// Appends the key with its value or a stand-in. Returns false if the value is far larger than `max_bytes`.
+bool encode_fetched_key(commands::Context& context, const store::Key& key, const commands::Excerpt& excerpt,
+                        std::uint64_t max_bytes, store::Encoder& to) {
   // A value that takes this many times the limit in memory is not encoded just to find that it is too large.
   constexpr std::uint64_t kMemoryPerEncodedByte = 8;
+  if (!excerpt.covers(key)) {
+    commands::encode_excerpt(context, key, excerpt, max_bytes, to);
+    return true;
+  }
+  if (key.object() != nullptr && key.object()->memory() / kMemoryPerEncodedByte > max_bytes) return false;
+  commands::encode_key(context.store, context.db, key.name(), &key, to, context.breather);
+  return true;
+}
+
+}  // namespace
+
+bool FetchRequest::well_formed() const {
+  CommandReader reader(commands);
+  std::vector<std::string_view> words;
+  for (CommandHeader header; reader.next(header, words);) {
+    const commands::Command* const command = commands::find_command(header.id);
+    if (command == nullptr || !command->is(commands::kReadonly) || command->split != commands::Split::kByKey ||
+        !commands::arity_fits(*command, words.size())) {
+      return false;
+    }
+  }
+  return !reader.malformed();
+}
+
+std::optional<std::string> fetch_values(Group& group, const ShardStep& step) {
+  const std::optional<FetchRequest> request =
+      step.data.empty() ? FetchRequest{.whole_types = commands::kAllTypes} : store::decode<FetchRequest>(step.data);
+  if (!request) return std::nullopt;
+  const bool is_read = step.type == ShardStep::Type::kRead;
+  if (is_read && !request->commands.empty()) return answer_reads(group, step.db, *request);
+
+  std::string unused;
+  resp::Writer writer(unused, resp::Writer::Protocol::kResp2);
+  Random random(0);
+  commands::Context context = group.state().context(writer, random);
+  const commands::Excerpt of_any_key{.whole_types = request->whole_types};
   store::Encoder values;
-  store::Steps steps(breather);
-  for (std::uint32_t one = 0; one < store.database_count(); ++one) {
-    if ((db && one != *db) || store.counts(one).keys == 0) continue;
-    for (const std::string& name : keys) {
+  store::Steps steps(context.breather);
+  for (context.db = 0; context.db < context.store.database_count(); ++context.db) {
+    if ((is_read && context.db != step.db) || context.store.counts(context.db).keys == 0) continue;
+    for (const std::string& name : step.keys) {
       steps.step();
-      const store::Key* const key = store.find(one, name);
+      const auto listed = request->excerpts.find(name);
+      const bool is_listed = listed != request->excerpts.end();
+      const store::Key* const key =
+          is_listed || request->whole_types != 0 ? context.store.find(context.db, name) : nullptr;
       if (key == nullptr) continue;
-      if (key->object() != nullptr && key->object()->memory() / kMemoryPerEncodedByte > max_bytes) return std::nullopt;
-      commands::encode_key(store, one, name, key, values, breather);
-      if (values.size() > max_bytes) return std::nullopt;
+      const commands::Excerpt& excerpt = is_listed ? listed->second : of_any_key;
+      if (!encode_fetched_key(context, *key, excerpt, step.max_bytes, values) || values.size() > step.max_bytes) {
+        return std::nullopt;
+      }
     }
   }
   return values.take();
+}
+
+std::uint64_t memory_of_key(const store::Store& store, std::uint32_t db, std::string_view name) {
+  const store::Key* const key = db < store.database_count() ? store.peek(db, name) : nullptr;
+  if (key == nullptr) return 0;
+  return key->memory() + (key->object() == nullptr ? 0 : key->object()->memory());
+}
+
+void run_guarded_read(commands::Context& context, PoisonReads& poison_reads) {
+  const PoisonReads::Arguments arguments = context.arguments;
+  const RunningRead read(poison_reads, context.command->id, context.db, arguments);
+  read.refused() ? context.reply.error(PoisonReads::kError) : commands::execute(context);
+}
+
+void run_read_share(commands::Context& context, std::string_view share, PoisonReads& poison_reads) {
+  const resp::Writer::Deferred whole = context.reply.defer();
+  std::size_t count = 0;
+  CommandReader reader(share);
+  std::vector<std::string_view> arguments;
+  store::Steps steps(context.breather);
+  for (CommandHeader header; reader.next(header, arguments); ++count) {
+    steps.step();
+    context.command = commands::find_command(header.id);
+    context.arguments = arguments;
+    const std::size_t begin = context.reply.out().size();
+    try {
+      run_guarded_read(context, poison_reads);
+    } catch (const std::exception& error) {  // a read has changed nothing except this reply
+      context.reply.out().resize(begin);
+      context.reply.error(std::string("ERR ") + error.what());
+    }
+  }
+  context.arguments = {};
+  context.reply.end_array(whole, count);
 }
 
 std::string describe_for_watch(const store::Store& store, std::span<const std::string> keys, std::uint32_t db,

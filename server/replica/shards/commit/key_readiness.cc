@@ -3,6 +3,7 @@
 #include <optional>
 #include <span>
 
+#include "server/commands/json/mset_checks.h"
 #include "server/commands/memory_demand.h"
 #include "server/commands/streams.h"
 #include "server/commands/streams_kit.h"
@@ -13,6 +14,12 @@
 namespace redraft::replica {
 
 namespace {
+
+// Under a lock the command runs at the lock's time, and otherwise at a later clock than the applied one.
+std::uint64_t probe_clock_ms(Group& group) {
+  const std::uint64_t rewound_ms = group.state().store()->rewound_ms();
+  return rewound_ms != 0 ? rewound_ms : group.clock_ms();
+}
 
 KeyReadiness probe_pop(const commands::Command& command, const store::Key* key) {
   if (key == nullptr) return {};
@@ -29,7 +36,7 @@ const store::Stream* as_probed_stream(const store::Key* key) {
 KeyReadiness probe_xread(const store::Key* key, std::string_view id) {
   const store::Stream* const stream = as_probed_stream(key);
   KeyReadiness result;
-  if (id == "$") result.last_id = commands::id_text(stream == nullptr ? store::StreamId{} : stream->last_id());
+  if (id == "$") result.text = commands::id_text(stream == nullptr ? store::StreamId{} : stream->last_id());
   if (key != nullptr && stream == nullptr) result.state = KeyReadiness::State::kWrongType;
   if (stream == nullptr || stream->size() == 0 || id == "$") return result;
   const std::optional<store::StreamId> after = commands::parse_id(id, commands::kNewestLevel);
@@ -46,10 +53,23 @@ KeyReadiness probe_xreadgroup(Group& group, std::uint32_t db, const store::Key* 
       arguments.back() == ">" ? store::kStreamIdMax : commands::parse_id(arguments.back(), commands::kNewestLevel);
   if (readers == nullptr || !after) return {KeyReadiness::State::kFails};
   const bool reads_history = *after != store::kStreamIdMax;
-  const bool ready =
-      reads_history || (stream->size() > 0 && stream->last_entry() > readers->last_id()) ||
-      commands::xreadgroup_can_claim(*group.state().store(), db, arguments, group.clock_ms(), group.state().breather());
+  const bool ready = reads_history || (stream->size() > 0 && stream->last_entry() > readers->last_id()) ||
+                     commands::xreadgroup_can_claim(*group.state().store(), db, arguments, probe_clock_ms(group),
+                                                    group.state().breather());
   return {ready ? KeyReadiness::State::kReady : KeyReadiness::State::kBlocks};
+}
+
+KeyReadiness probe_json_mset(Group& group, std::uint32_t db, const commands::Command& command,
+                             std::span<const std::string_view> arguments) {
+  std::string error;
+  resp::Writer writer(error, resp::Writer::Protocol::kResp2);
+  Random random(0);
+  commands::Context context = group.state().context(writer, random);
+  context.command = &command;
+  context.arguments = arguments;
+  context.db = db;
+  if (commands::check_json_mset_key(context)) return {KeyReadiness::State::kReady};
+  return {.state = KeyReadiness::State::kFails, .text = error};
 }
 
 }  // namespace
@@ -70,9 +90,10 @@ std::vector<KeyReadiness> probe_keys(Group& group, std::string_view probes, std:
     }
     const std::string_view name = arguments[positions.front()];
     const store::Key* key = commands::peek_key(store, header.db, name);
-    // The command will run at a later clock than the applied one.
-    if (key != nullptr && key->has_deadline() && key->deadline_ms() <= group.clock_ms()) key = nullptr;
-    if (command.id == commands::CommandId::kXreadgroup) {
+    if (key != nullptr && key->has_deadline() && key->deadline_ms() <= probe_clock_ms(group)) key = nullptr;
+    if ((command.categories & commands::kJsonCategory) != 0) {
+      results.push_back(probe_json_mset(group, header.db, command, arguments));
+    } else if (command.id == commands::CommandId::kXreadgroup) {
       results.push_back(probe_xreadgroup(group, header.db, key, arguments));
     } else {
       const bool is_xread = command.id == commands::CommandId::kXread;

@@ -24,16 +24,16 @@ struct KeyReadiness {
   };
 
   State state = State::kBlocks;
-  bool locked = false;       // in a poll also: the key has changed since the state that the poll names
-  bool foreign = false;      // this shard does not serve the key
-  std::string last_id = {};  // for XREAD with "$": the id that it stands for
+  bool locked = false;    // in a poll also: the key has changed since the state that the poll names
+  bool foreign = false;   // this shard does not serve the key
+  std::string text = {};  // for XREAD with "$": the id that it stands for; for JSON.MSET: its error reply
 
   [[nodiscard]] bool unblocks() const { return state == State::kReady || state == State::kFails; }
-  void fields(auto& codec) { codec(store::at_most(state, State::kFails), locked, foreign, last_id); }
+  void fields(auto& codec) { codec(store::at_most(state, State::kFails), locked, foreign, text); }
 };
 
-// Inspects the applied state for each of `probes`, which are blocking commands that wait for their first key. With
-// `since`, a key that has changed after that log index counts as locked.
+// Inspects the applied state for each of `probes`, which are blocking commands that wait for their first key, or
+// a JSON.MSET of one key. With `since`, a key that has changed after that log index counts as locked.
 [[nodiscard]] std::vector<KeyReadiness> probe_keys(Group& group, std::string_view probes,
                                                    std::optional<std::uint64_t> since = std::nullopt);
 

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/planted.h"
+#include "server/commands/feature_level.h"
 #include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/shards/commit/key_readiness.h"
 #include "server/replica/shards/commit/whole_shards.h"
@@ -28,9 +29,9 @@ constexpr std::size_t kKeptReplyOverhead = 128;
 constexpr std::size_t kReplyBytesPerUs = 10;  // a slow link
 
 // A request for the whole shard gets the slots that are served now. Its log entry and its grant name them.
-store::Lock lock_for(ShardStep& step, const store::ShardState& shards) {
-  if (step.scope == LockScope::kWholeShard) step.slots = shards.slots.served();
-  return step.lock();
+store::Lock lock_for(ShardStep& step, const StepChannel& channel) {
+  if (step.scope == LockScope::kWholeShard) step.slots = channel.shards().slots.served();
+  return step.lock(channel.level_of(channel.shards().self));
 }
 
 // Returns true for a coordinator's own lock on keys that needs nothing from its entry, and will succeed if it conflicts
@@ -38,7 +39,20 @@ store::Lock lock_for(ShardStep& step, const store::ShardState& shards) {
 bool can_grant_unapplied(const ShardStep& step, const store::ShardState& shards) {
   const auto is_served = [&](const std::string& key) { return shards.slots.serves(store::slot_of(key)); };
   return step.id.shard == shards.self && step.scope == LockScope::kKeys && step.slots.empty() && step.watched.empty() &&
-         step.probes.empty() && std::ranges::all_of(step.keys, is_served);
+         step.probes.empty() && !step.fetch && std::ranges::all_of(step.keys, is_served);
+}
+
+// Returns true if an MSET of the request's keys would change neither now nor later which keys exist.
+bool has_persistent_strings(const store::Store& store, const ShardStep& request) {
+  return request.db < store.database_count() && std::ranges::all_of(request.keys, [&](const std::string& name) {
+           const store::Key* const key = store.peek(request.db, name);
+           return key != nullptr && key->object() == nullptr && !key->has_deadline();
+         });
+}
+
+bool step_calls_functions(const ShardStep& step) {
+  const std::optional<LockTerms> terms = step.readiness.empty() ? std::nullopt : step.terms();
+  return terms && !terms->functions.empty();
 }
 
 }  // namespace
@@ -62,6 +76,7 @@ void Participant::step_applied(const ShardStep& step, StepOutcome outcome, std::
   if (step.type == ShardStep::Type::kLock) {
     proposed_us_.erase(step.id);
     if (proposed_.find(step.id) != nullptr) proposed_.remove(step.id);
+    if (outcome == StepOutcome::kOk) note_purpose(step);
   }
   if (step.type == ShardStep::Type::kUnlock) {
     proposed_us_.erase(step.id);
@@ -93,7 +108,12 @@ void Participant::lock_was_met() {
   wanted_until_us_ = channel_.now_us() + kContention_us;
 }
 
+void Participant::pause_for_counts(bool paused) {
+  if (std::exchange(paused_for_counts_, paused) && !paused) serve_queue();
+}
+
 void Participant::reset() {
+  paused_for_counts_ = false;
   queue_.clear();
   queued_locks_ = {};
   proposed_ = {};
@@ -104,9 +124,41 @@ void Participant::reset() {
 
 // ---- Taking locks
 
-bool Participant::is_blocked(const store::Lock& lock) const {
-  return channel_.now_us() < paused_until_us_ || channel_.shards().locks.conflicts_with(lock) ||
-         proposed_.conflicts_with(lock) || queued_locks_.conflicts_with(lock);
+void Participant::note_purpose(const ShardStep& step) {
+  if (!step.last && !step_calls_functions(step)) return;
+  std::set<AttemptId>& attempts = step.last ? never_committing_ : calling_functions_;
+  std::erase_if(attempts, [this](const AttemptId& id) {
+    return channel_.shards().locks.find(id) == nullptr && proposed_.find(id) == nullptr;
+  });
+  attempts.insert(step.id);
+}
+
+// A part that calls functions must find those that its vote has seen, so it excludes a change of the definitions.
+bool Participant::conflicts(const ShardStep& step, const store::Lock& lock, const store::LockTable& locks) const {
+  if (locks.empty()) return false;
+  const auto is_held = [&locks](const AttemptId& id) { return locks.find(id) != nullptr; };
+  return locks.conflicts_with(lock) || (step_calls_functions(step) && has_wider_lock(locks, ~std::uint64_t{0})) ||
+         (step.scope != LockScope::kKeys && std::ranges::any_of(calling_functions_, is_held));
+}
+
+bool Participant::is_blocked(const ShardStep& step, const store::Lock& lock) const {
+  return paused_for_counts_ || channel_.now_us() < paused_until_us_ || conflicts(step, lock, channel_.shards().locks) ||
+         conflicts(step, lock, proposed_) || conflicts(step, lock, queued_locks_);
+}
+
+// A request does not queue for a stuck lock. It would hold up later requests for its other keys, and its attempt would
+// keep the locks that it has on other shards. A coordinator below level 4 would answer a refusal by asking again at
+// once.
+bool Participant::refuse_if_stuck(const ShardStep& request, const store::Lock& lock) {
+  if (!conflicts(request, lock, channel_.stuck_locks()) || planted::is(planted::Bug::kLockForDoomedAttempt))
+    return false;
+  const ShardId coordinator = request.id.shard;
+  if (!request.wait || coordinator == channel_.shards().self ||
+      channel_.level_of(coordinator) >= commands::kFourthLevel) {
+    channel_.send(coordinator,
+                  {.type = ShardStep::Type::kGrant, .id = request.id, .outcome = StepOutcome::kBusy, .wait = true});
+  }
+  return true;
 }
 
 void Participant::request_lock(ShardStep step) {
@@ -118,9 +170,10 @@ void Participant::request_lock(ShardStep step) {
     if (queued != queue_.end()) queued->until_us = until_us;
     return;
   }
-  store::Lock lock = lock_for(step, channel_.shards());
-  if (!is_blocked(lock)) return propose_lock(std::move(step), std::move(lock));
+  store::Lock lock = lock_for(step, channel_);
+  if (try_lock(step, lock)) return;
   lock_was_met();
+  if (refuse_if_stuck(step, lock)) return;
   if (!step.wait) return grant(step, StepOutcome::kBusy);
   queued_locks_.add(step.id, std::move(lock));
   queue_.push_back({std::move(step), until_us});
@@ -130,35 +183,39 @@ void Participant::serve_queue() {
   queued_locks_ = {};
   for (Queued& queued : std::exchange(queue_, {})) {
     if (channel_.now_us() >= queued.until_us) continue;
-    store::Lock lock = lock_for(queued.step, channel_.shards());
-    if (is_blocked(lock)) {
-      queued_locks_.add(queued.step.id, std::move(lock));
-      queue_.push_back(std::move(queued));
-    } else {
-      propose_lock(std::move(queued.step), std::move(lock));
-    }
+    store::Lock lock = lock_for(queued.step, channel_);
+    if (try_lock(queued.step, lock) || refuse_if_stuck(queued.step, lock)) continue;
+    queued_locks_.add(queued.step.id, std::move(lock));
+    queue_.push_back(std::move(queued));
   }
 }
 
-void Participant::propose_lock(ShardStep step, store::Lock lock) {
-  if (step.needs_memory && lacks_memory(0)) return grant(step, StepOutcome::kOutOfMemory);
+bool Participant::try_lock(const ShardStep& step, const store::Lock& lock) {
+  if (is_blocked(step, lock)) return false;
+  const LockChecks::Verdict verdict = checks_.admit(step);
+  if (verdict.outcome == StepOutcome::kBusy) return false;
+  if (verdict.outcome != StepOutcome::kOk) {
+    grant(step, verdict.outcome, verdict.reply);
+    return true;
+  }
   const bool grants_now = can_grant_unapplied(step, channel_.shards());
   // If the lock cannot be proposed, the coordinator repeats its request or gives up.
-  if (group_.state().disputed() || !channel_.log(step, grants_now ? kOwnLockDelay_us : 0)) return;
-  if (grants_now) channel_.send(step.id.shard, {.type = ShardStep::Type::kGrant, .id = step.id});
-  proposed_.add(step.id, std::move(lock));
+  if (group_.state().disputed() || !channel_.log(step, grants_now ? kOwnLockDelay_us : 0)) return true;
+  proposed_.add(step.id, lock);
+  note_purpose(step);
   proposed_us_[step.id] = channel_.now_us();
   ++proposed_count_;
-}
-
-bool Participant::lacks_memory(std::uint64_t wanted) {
-  if (!group_.limits_memory()) return false;
-  group_.make_room(wanted);
-  return group_.lacks_memory();
+  if (grants_now) {
+    ShardStep answer{.type = ShardStep::Type::kGrant, .id = step.id};
+    checks_.complete(step, answer);
+    channel_.send(step.id.shard, answer);
+  }
+  return true;
 }
 
 void Participant::request_import(const ShardStep& step) {
-  if (!step.data.empty() && lacks_memory(step.data.size())) return grant(step, StepOutcome::kOutOfMemory);
+  const LockChecks::Verdict verdict = checks_.admit_import(step);
+  if (verdict.outcome != StepOutcome::kOk) return grant(step, verdict.outcome, verdict.reply);
   channel_.log(step);
 }
 
@@ -171,16 +228,21 @@ void Participant::grant(const ShardStep& request, StepOutcome outcome, std::stri
     answer.index = lock->index;
     answer.piece = lock->pieces;
     answer.token = group_.state().token();
+    answer.last = request.type == ShardStep::Type::kLock && has_persistent_strings(channel_.store(), request);
     if (request.scope == LockScope::kWholeShard) answer.slots = lock->slots;
+    if (lock->kind == store::Lock::Kind::kDefinitions) answer.slots = channel_.shards().slots.served();
     if (request.scope != LockScope::kKeys) answer.data = encode_shard_list(channel_.known_shards());
+    channel_.store().rewind(lock->clock_ms);
     answer.readiness = encode_readiness(probe_keys(group_, request.probes));
+    if (request.type == ShardStep::Type::kLock) checks_.complete(request, answer);
+    if (request.type == ShardStep::Type::kImport && request.wait) answer.vote = channel_.vote_for(request.id.shard);
   }
-  if (outcome == StepOutcome::kOk && request.fetch) {
-    std::optional<std::string> values =
-        fetch_values(channel_.store(), request.keys, std::nullopt, request.max_bytes, group_.state().breather());
+  if (answer.outcome == StepOutcome::kOk && request.fetch) {
+    std::optional<std::string> values = fetch_values(group_, request);
     if (values) answer.data = std::move(*values);
     if (!values) answer.outcome = StepOutcome::kTooLarge;
   }
+  channel_.store().rewind(0);
   channel_.send(request.id.shard, answer);
 }
 
@@ -235,7 +297,7 @@ void Participant::keep_replies(const AttemptId& id, std::string_view replies) {
   ensure(replies_.size() == replies_order_.size(), "each kept reply has its place in the order of eviction");
 }
 
-// No lock ends by a timeout. Only its coordinator knows whether the attempt has committed.
+// Only the coordinator knows whether an attempt has committed, unless it has said in advance that it never will.
 void Participant::check_old_locks() {
   const std::uint64_t now_us = channel_.now_us();
   std::erase_if(proposed_us_, [&](const auto& proposal) {
@@ -249,7 +311,8 @@ void Participant::check_old_locks() {
     std::uint64_t& ask_at_us = ask_at_us_.try_emplace(id, now_us + kAskAfter_us).first->second;
     if (now_us < ask_at_us) continue;
     ask_at_us = now_us + kAskAfter_us / 2;
-    if (channel_.has_left(id.shard)) {
+    const bool is_abandoned = never_committing_.contains(id) && !channel_.reaches(id.shard);
+    if (channel_.has_left(id.shard) || is_abandoned) {
       channel_.log({.type = ShardStep::Type::kAbort, .id = id, .index = lock.index});
     } else {
       channel_.send(id.shard, {.type = ShardStep::Type::kAsk, .id = id, .index = lock.index});

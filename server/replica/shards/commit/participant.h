@@ -4,9 +4,11 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 
+#include "server/replica/shards/commit/lock_checks.h"
 #include "server/replica/shards/commit/step_channel.h"
 
 namespace redraft::replica {
@@ -29,11 +31,15 @@ class Participant {
   void reset();
   [[nodiscard]] bool work_is_left() const { return queue_is_stale_ && !queue_.empty(); }
 
+  [[nodiscard]] LockChecks& checks() { return checks_; }
   // The locks that this leader has proposed and not applied yet, and how many it has ever proposed.
   [[nodiscard]] const store::LockTable& proposed() const { return proposed_; }
   [[nodiscard]] std::uint64_t proposed_count() const { return proposed_count_; }
   // Grants no locks until that time, so that a command that needs all keys gets its turn.
   void pause_until(std::uint64_t monotonic_us) { paused_until_us_ = monotonic_us; }
+  // Grants no locks while DBSIZE or KEYS needs a state without them. The queue is served when the pause ends.
+  void pause_for_counts(bool paused);
+  [[nodiscard]] bool has_queue() const { return !queue_.empty(); }
 
  private:
   struct Queued {
@@ -42,8 +48,12 @@ class Participant {
   };
 
   void request_lock(ShardStep step);
-  [[nodiscard]] bool is_blocked(const store::Lock& lock) const;
-  void propose_lock(ShardStep step, store::Lock lock);
+  void note_purpose(const ShardStep& step);
+  [[nodiscard]] bool conflicts(const ShardStep& step, const store::Lock& lock, const store::LockTable& locks) const;
+  [[nodiscard]] bool is_blocked(const ShardStep& step, const store::Lock& lock) const;
+  // Proposes the lock or refuses it. Returns false if the request has to wait.
+  [[nodiscard]] bool try_lock(const ShardStep& step, const store::Lock& lock);
+  [[nodiscard]] bool refuse_if_stuck(const ShardStep& request, const store::Lock& lock);
   void grant(const ShardStep& request, StepOutcome outcome, std::string_view error = {});
   void request_import(const ShardStep& step);
   void request_unlock(const ShardStep& step);
@@ -51,7 +61,6 @@ class Participant {
   void request_abort(const ShardStep& step);
   void finish(const AttemptId& id, std::string_view replies);
   void keep_replies(const AttemptId& id, std::string_view replies);
-  [[nodiscard]] bool lacks_memory(std::uint64_t wanted);
   void serve_queue();
   void check_old_locks();
 
@@ -63,13 +72,18 @@ class Participant {
   store::LockTable queued_locks_;  // what they wait for; later requests do not overtake them
   bool queue_is_stale_ = false;
   std::uint64_t paused_until_us_ = 0;
+  bool paused_for_counts_ = false;
   std::map<AttemptId, std::uint64_t> unlock_barriers_;  // the read rounds of `is_lock_of_lost_group`
   std::uint64_t wanted_until_us_ = 0;                   // until then no Unlock is deferred
   store::LockTable proposed_;
+  LockChecks checks_{group_, channel_, proposed_};
   std::uint64_t proposed_count_ = 0;
   std::map<AttemptId, std::uint64_t> proposed_us_;  // when a Lock or Unlock that is not applied yet was proposed
   std::map<AttemptId, std::uint64_t> ask_at_us_;    // for the locks in the state
   std::uint64_t check_at_us_ = 0;
+  // Every node records these properties of the attempts that hold locks. The sets may include attempts that have ended.
+  std::set<AttemptId> never_committing_;  // those of backups
+  std::set<AttemptId> calling_functions_;
 
   // The replies of recent parts. Every node keeps them, in case the coordinator has to ask a new leader.
   std::map<AttemptId, std::string> replies_;

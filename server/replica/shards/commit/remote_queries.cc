@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/commands/scripts.h"
 #include "server/replica/shards/commit/key_readiness.h"
 #include "server/replica/state/entry_payload.h"
 
@@ -14,6 +15,7 @@ namespace {
 
 constexpr std::uint64_t kQueryWaitMax_us = 2'000'000;  // a coordinator that still waits repeats its request
 constexpr std::size_t kListedKeysKept = 16;
+constexpr std::uint64_t kCountPauseMax_us = 2'000'000;  // in case the coordinator has failed
 
 // INFO's reply is an array with four numbers for each database that has keys.
 void write_database_counts(const store::Store& store, resp::Writer& reply) {
@@ -52,15 +54,66 @@ void run_query(commands::Context& context, PoisonReads& poison_reads) {
 
 void RemoteQueries::receive(ShardStep step) {
   const AttemptId id = step.id;
-  if (waiting_.contains(id) || std::ranges::count(listed_keys_, id) != 0) return;
+  const bool is_listed = step.type == ShardStep::Type::kQuery && std::ranges::count(listed_keys_, id) != 0;
+  if (waiting_.contains(id) || is_listed) return;
   waiting_[id] = {std::move(step), group_.reads().join(kNoSession), group_.state().applied().value,
                   channel_.now_us() + kQueryWaitMax_us};
 }
 
-// A lock may belong to a write that has been acknowledged on another shard, so a query must see its result.
+void RemoteQueries::end_pause(const AttemptId& id) {
+  waiting_.erase(id);
+  if (paused_until_us_.erase(id) != 0) participant_.pause_for_counts(!paused_until_us_.empty());
+}
+
+// No pause joins another one while a request waits for its lock, so that counts cannot starve writes.
+void RemoteQueries::update_pauses() {
+  std::erase_if(paused_until_us_, [this](const auto& pause) { return channel_.now_us() >= pause.second; });
+  participant_.pause_for_counts(!paused_until_us_.empty());
+  if (!paused_until_us_.empty() && participant_.has_queue()) return;
+  for (const auto& [id, waiting] : waiting_) {
+    if (!waiting.step.wait || !paused_until_us_.emplace(id, channel_.now_us() + kCountPauseMax_us).second) continue;
+    participant_.pause_for_counts(true);
+    participant_.lock_was_met();
+  }
+}
+
+bool RemoteQueries::has_recent_lock(std::uint64_t until_index) const {
+  return std::ranges::any_of(channel_.shards().locks.all(), [&](const auto& held) {
+    const auto& [id, lock] = held;
+    return lock.blocks_keys() && lock.index <= until_index && channel_.age_us(id, lock) < LockAges::kStuck_us;
+  });
+}
+
+LockActivity RemoteQueries::lock_activity() const {
+  const store::ShardState& shards = channel_.shards();
+  LockActivity activity{channel_.serving_term(), shards.locks.changes()};
+  for (const auto& [id, lock] : shards.locks.all()) {
+    if (lock.is_for_request()) activity.locked.push_back(id);
+  }
+  for (const auto& [id, decision] : shards.decisions) activity.committed.push_back(id);
+  return activity;
+}
+
+void RemoteQueries::confirm(const ShardStep& step) {
+  const LockActivity seen = store::decode<LockActivity>(step.readiness).value_or(LockActivity());
+  const bool holds =
+      step.wait || (seen.term == channel_.serving_term() && seen.changes == channel_.shards().locks.changes());
+  channel_.send(step.id.shard, {.type = ShardStep::Type::kConfirmed,
+                                .id = step.id,
+                                .outcome = holds ? StepOutcome::kOk : StepOutcome::kChanged,
+                                .last = step.last});
+}
+
+// A lock may belong to a write that has been acknowledged on another shard, so a query must see its result. With
+// a LockActivity, its coordinator can tell whether that is true of a stuck lock.
 bool RemoteQueries::may_run(const Waiting& waiting) const {
   if (waiting.round > group_.reads().passed() || waiting.batch > group_.resolved_batch()) return false;
-  return waiting.step.type == ShardStep::Type::kPoll || !channel_.shards().locks.blocks_any(waiting.index);
+  const ShardStep& step = waiting.step;
+  if (step.wait) {
+    return paused_until_us_.contains(step.id) && participant_.proposed().empty() && !has_recent_lock(~std::uint64_t{0});
+  }
+  if (step.type != ShardStep::Type::kQuery) return true;
+  return step.last ? !has_recent_lock(waiting.index) : !channel_.shards().locks.blocks_any(waiting.index);
 }
 
 bool RemoteQueries::work_is_left() const {
@@ -68,13 +121,14 @@ bool RemoteQueries::work_is_left() const {
 }
 
 void RemoteQueries::turn() {
+  update_pauses();
   for (auto next = waiting_.begin(); next != waiting_.end();) {
     Waiting& waiting = next->second;
     bool ended = channel_.now_us() >= waiting.until_us;
     if (may_run(waiting)) {
-      const bool is_poll = waiting.step.type == ShardStep::Type::kPoll;
-      if (is_poll) answer_poll(waiting.step);
-      ended = is_poll || answer_query(waiting);
+      if (waiting.step.type == ShardStep::Type::kPoll) answer_poll(waiting.step);
+      if (waiting.step.type == ShardStep::Type::kConfirm) confirm(waiting.step);
+      ended = waiting.step.type != ShardStep::Type::kQuery || answer_query(waiting);
     }
     next = ended ? waiting_.erase(next) : std::next(next);
   }
@@ -83,6 +137,7 @@ void RemoteQueries::turn() {
 void RemoteQueries::reset() {
   waiting_.clear();
   listed_keys_.clear();
+  paused_until_us_.clear();
 }
 
 void RemoteQueries::answer_poll(const ShardStep& step) {
@@ -115,6 +170,10 @@ bool RemoteQueries::answer_query(Waiting& waiting) {
   context.may_block = false;
   // After one entry, the applied clock is later than the query's arrival.
   context.clock_ms = waiting.batch == 0 ? group_.clock_ms() : store.clock_ms();
+  if (context.command->merge == commands::Merge::kAllOf) {
+    for (const std::string& body : step.keys) commands::cache_script(context, body);
+    if (step.keys.empty()) answer.keys = commands::known_scripts(context);
+  }
   store.begin_read(context.clock_ms);
   run_query(context, group_.poison().reads());
   if (store.end_read() && waiting.batch == 0) {
@@ -122,6 +181,12 @@ bool RemoteQueries::answer_query(Waiting& waiting) {
     waiting.until_us = ~std::uint64_t{0};
     return false;
   }
+  if (step.last) answer.readiness = store::encode(lock_activity());
+  // KEYS may have taken a large part of the pause.
+  if (const auto pause = paused_until_us_.find(step.id); pause != paused_until_us_.end()) {
+    pause->second = channel_.now_us() + kCountPauseMax_us;
+  }
+  if (context.command->id == commands::CommandId::kInfo) write_info_(context);
   if (context.command->id == commands::CommandId::kKeys) listed_keys_.push_back(step.id);
   if (listed_keys_.size() > kListedKeysKept) listed_keys_.pop_front();
   channel_.send(step.id.shard, answer);

@@ -99,8 +99,7 @@ bool RemoteReads::try_read(const ShardStep& step, bool may_confirm) {
     answer.last = may_confirm && values_predate(step) && confirm(answer.watched) == StepOutcome::kOk;
   }
   if (answer.outcome == StepOutcome::kOk && step.fetch) {
-    std::optional<std::string> values =
-        fetch_values(channel_.store(), step.keys, step.db, step.max_bytes, group_.state().breather());
+    std::optional<std::string> values = fetch_values(group_, step);
     if (values) answer.data = std::move(*values);
     if (!values) answer.outcome = StepOutcome::kTooLarge;
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <vector>
 
 #include "base/check.h"
 
@@ -11,6 +12,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kOffsetWindow_us = 500'000;
+constexpr std::uint64_t kLockSample_us = 50'000;
 constexpr std::int64_t kClockMax_ms = std::numeric_limits<std::int64_t>::max() / 2;
 
 struct StepMessage {
@@ -34,26 +36,50 @@ std::uint64_t StepChannel::serving_term() const {
   return state.applied_term() == group_.raft()->term() ? state.applied_term().value : 0;
 }
 
+void StepChannel::follow_locks() {
+  if (now_us() < sample_locks_us_ || group_.state().store() == nullptr) return;
+  sample_locks_us_ = now_us() + kLockSample_us;
+  lock_ages_.sample(shards().locks, now_us());
+  const store::LockTable& known = stuck_locks();
+  for (const auto& [id, lock] : shards().locks.all()) {
+    if (age_us(id, lock) >= LockAges::kStuck_us && known.find(id) == nullptr) stuck_locks_.add(id, lock);
+  }
+}
+
+const store::LockTable& StepChannel::stuck_locks() {
+  std::vector<AttemptId> ended;
+  for (const auto& [id, lock] : stuck_locks_.all()) {
+    const store::Lock* const held = shards().locks.find(id);
+    if (held == nullptr || held->index != lock.index) ended.push_back(id);
+  }
+  for (const AttemptId& id : ended) stuck_locks_.remove(id);
+  return stuck_locks_;
+}
+
 void StepChannel::send(ShardId to, const ShardStep& step) {
   ensure(step.type < ShardStep::Type::kHandOver || step.type > ShardStep::Type::kDone,
          "a coordinator's own entries are no messages");
-  if (!group_.leading()) return;
+  if (!group_.leading() && step.type != ShardStep::Type::kAbort) return;
+  // The receiver must not mix the clock of a former leader with that of the present one.
+  const std::uint64_t term = group_.leading() ? group_.raft()->term().value : 0;
   // The rest of an entry that is being applied may still set an earlier expiry time, so that entry does not count.
   const Progress progress{group_.state().applied().value - (group_.applying() ? 1 : 0), store().next_deadline()};
   const ShardChannel channel = step.type == ShardStep::Type::kImport ? ShardChannel::kImport : ShardChannel::kCommit;
-  network_.send(to, channel,
-                store::encode(StepMessage{group_.raft()->term().value, group_.clock_ms(), store().wall_offset_ms(),
-                                          progress, store::encode(step)}));
+  network_.send(
+      to, channel,
+      store::encode(StepMessage{term, group_.clock_ms(), store().wall_offset_ms(), progress, store::encode(step)}));
 }
 
 std::optional<ShardStep> StepChannel::open(ShardId from, std::string_view message) {
   const std::optional<StepMessage> sent = store::decode<StepMessage>(message);
   std::optional<ShardStep> step = sent ? store::decode<ShardStep>(sent->step) : std::nullopt;
-  if (!step) return std::nullopt;
+  if (!step || sent->term == 0) return step;
   progress_[from] = sent->progress;
   const auto offset_ms = static_cast<std::int64_t>(group_.clock_ms()) - static_cast<std::int64_t>(sent->clock_ms);
+  step->clock_lead_ms = note_offset(from, sent->term, offset_ms);
+  if (step->type == ShardStep::Type::kImport && step->wait) return step;
   // The first shift keeps the remaining TTL, and the second keeps the expiry time as a wall-clock time.
-  step->shift_ms = std::max(note_offset(from, sent->term, offset_ms),
+  step->shift_ms = std::max(step->clock_lead_ms,
                             std::clamp(sent->wall_offset_ms, -kClockMax_ms, kClockMax_ms) - store().wall_offset_ms());
   return step;
 }
@@ -61,6 +87,14 @@ std::optional<ShardStep> StepChannel::open(ShardId from, std::string_view messag
 const StepChannel::Progress* StepChannel::progress_of(ShardId shard) const {
   const auto found = progress_.find(shard);
   return found == progress_.end() ? nullptr : &found->second;
+}
+
+Vote StepChannel::vote_for(ShardId coordinator) const {
+  const auto offset = offsets_.find(coordinator);
+  if (group_.state().applied_level() < commands::kFourthLevel || offset == offsets_.end()) return {};
+  return {.given = true,
+          .clock_lead_ms = std::min(offset->second.current_ms, offset->second.previous_ms),
+          .wall_offset_ms = store().wall_offset_ms()};
 }
 
 void StepChannel::reset() {

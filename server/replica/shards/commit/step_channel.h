@@ -7,6 +7,7 @@
 
 #include "server/replica/group/group.h"
 #include "server/replica/shards/link/shard_network.h"
+#include "server/replica/shards/lock_ages.h"
 #include "server/replica/state/shard_steps.h"
 
 namespace redraft::replica {
@@ -31,7 +32,18 @@ class StepChannel {
   [[nodiscard]] std::uint64_t now_us() const { return now_.monotonic_us; }
   [[nodiscard]] std::vector<ShardId> known_shards() const { return network_.shards(); }
   [[nodiscard]] bool has_left(ShardId shard) const { return network_.has_left(shard); }
+  [[nodiscard]] bool reaches(ShardId shard) const { return shard == shards().self || network_.reaches(shard); }
+  [[nodiscard]] std::uint32_t level_of(ShardId shard) const { return network_.level_of(shard); }
 
+  // Call it in each event loop iteration, in any role.
+  void follow_locks();
+  [[nodiscard]] std::uint64_t age_us(const AttemptId& id, const store::Lock& lock) const {
+    return lock_ages_.age_us(id, lock, now_us());
+  }
+  // Returns the locks of the applied state that are stuck.
+  [[nodiscard]] const store::LockTable& stuck_locks();
+
+  // A node that no longer leads sends only kAbort.
   void send(ShardId to, const ShardStep& step);
   // Decodes a message and sets its `shift_ms`. Returns nothing if the message is malformed.
   [[nodiscard]] std::optional<ShardStep> open(ShardId from, std::string_view message);
@@ -40,6 +52,8 @@ class StepChannel {
   bool log(const ShardStep& step, std::uint64_t delay_us = 0);
   // Returns the progress in the last message from `shard`, or null if none has arrived in this term.
   [[nodiscard]] const Progress* progress_of(ShardId shard) const;
+  // Returns what a grant to `coordinator` says about this shard's clocks. Below feature level 4 the vote is not given.
+  [[nodiscard]] Vote vote_for(ShardId coordinator) const;
   // Call it when this node's term as the leader begins or ends.
   void reset();
 
@@ -61,6 +75,9 @@ class StepChannel {
   const Time& now_;
   std::map<ShardId, Offset> offsets_;
   std::map<ShardId, Progress> progress_;
+  LockAges lock_ages_;
+  store::LockTable stuck_locks_;  // copies, which may have ended since the last call of `stuck_locks`
+  std::uint64_t sample_locks_us_ = 0;
 };
 
 }  // namespace redraft::replica

@@ -4,10 +4,10 @@
 
 namespace redraft::replica {
 
-Attempts::Requests whole_shard_locks(std::span<const ShardId> shards, bool wait) {
+Attempts::Requests shard_locks(std::span<const ShardId> shards, LockScope scope) {
   Attempts::Requests requests;
   for (const ShardId shard : shards) {
-    requests[shard] = {.type = ShardStep::Type::kLock, .scope = LockScope::kWholeShard, .wait = wait};
+    requests[shard] = {.type = ShardStep::Type::kLock, .scope = scope, .wait = true};
   }
   return requests;
 }

@@ -7,11 +7,10 @@
 
 namespace redraft::replica {
 
-// Returns the requests of an attempt that locks these shards whole. While a shard is locked, clients neither read nor
-// write its keys, no other attempt holds a lock on them, and none of its slots moves away. Keys still expire. Each
-// grant has the lock's log index and the locked slots. With `wait`, the attempt queues for its locks instead of being
-// refused with kBusy. `Attempts::end` releases them.
-[[nodiscard]] Attempts::Requests whole_shard_locks(std::span<const ShardId> shards, bool wait);
+// Returns the requests of an attempt that queues for a lock of a wider scope on these shards. While a shard is locked
+// whole, clients neither read nor write its keys, no other attempt holds a lock on them, and none of its slots moves
+// away. Keys still expire. Each grant has the lock's log index and the shard's slots. `Attempts::end` releases them.
+[[nodiscard]] Attempts::Requests shard_locks(std::span<const ShardId> shards, LockScope scope);
 
 // A restored shard that has not met the others yet is not in their map, and would miss a change for all shards.
 inline constexpr std::string_view kAwaitedShardError = "CLUSTERDOWN A shard of the restored backup is still missing";

@@ -20,6 +20,7 @@ struct ShardEnvelope {
     kFollower = 6,    // the sender does not lead; the payload is the leader's address, if it is known
     kWrongShard = 7,  // the sender is not a member of the shard that was addressed
     kExpelled = 8,    // the receiver's shard has been removed from the cluster
+    kRelay = 16,      // the payload is an envelope for the leader of shard `to`, which the receiver is to forward
   };
 
   Kind kind = Kind::kMessage;
@@ -33,7 +34,7 @@ struct ShardEnvelope {
   std::string_view payload = {};
 
   void fields(auto& codec) {
-    codec(store::at_most(kind, Kind::kExpelled), cluster, store::at_most(from, kShardIdMax),
+    codec(store::at_most(kind, Kind::kRelay), cluster, store::at_most(from, kShardIdMax),
           store::at_most(to, kShardIdMax), term, level, channel, call, payload);
   }
   // Ignores the bytes after the payload, so that later releases can add fields.

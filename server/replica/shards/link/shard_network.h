@@ -47,6 +47,12 @@ class ShardNetwork {
     std::uint64_t term = 0;  // in which it leads; 0 if unknown
   };
 
+  // Which group is which shard of which cluster.
+  struct Identity {
+    std::string text;         // "shard:cluster:group"; empty if it is not known
+    std::uint32_t level = 0;  // the feature level that all of the group's members support
+  };
+
   // Carries the cluster-wide users and settings to a group that joins or is reattached, and to a shard that becomes
   // home.
   struct CatalogTransfer {
@@ -74,9 +80,15 @@ class ShardNetwork {
   [[nodiscard]] virtual ShardId home() const = 0;
   // Returns true only if the shard is known to have been removed from the cluster.
   [[nodiscard]] virtual bool has_left(ShardId shard) const = 0;
+  // Returns true if the leader of another shard answers this node at present, directly or through a relay.
+  [[nodiscard]] virtual bool reaches(ShardId shard) const = 0;
+  // Returns the feature level that the shard's leader has last reported to this node or in the map, or 0.
+  [[nodiscard]] virtual std::uint32_t level_of(ShardId shard) const = 0;
   // Returns the shard of the node with these 40 digits, or kNoShard.
   [[nodiscard]] virtual ShardId shard_of_node(std::string_view node_name) const = 0;
   [[nodiscard]] virtual std::optional<Endpoint> leader_of(ShardId shard) const = 0;
+  // kNoShard stands for this node's group. Its cluster is 0 unless it may speak for a shard.
+  [[nodiscard]] virtual Identity identity_of(ShardId shard) const = 0;
   // Returns how many slots the running jobs of all shards still have to move, as far as this node knows.
   [[nodiscard]] virtual std::uint32_t slots_moving() const = 0;
   // Returns the shard's ShardState::last_job, as of the state that `slots_moving` counts.

@@ -16,6 +16,7 @@ constexpr std::uint64_t kBacklogAge_us = 2'000'000;
 constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
 constexpr std::uint64_t kWaitingPoll_us = 20'000;
 constexpr std::uint64_t kQueuePoll_us = 1'000;  // while a link's buffers are full
+constexpr std::uint64_t kRelayedCallMax_us = 30'000'000;
 
 // Published messages and the pieces of an import always take the bulk lane, which keeps their order.
 Lane lane_for(ShardChannel channel, std::size_t size) {
@@ -37,8 +38,8 @@ ShardRouter::ShardRouter(ShardLinks& links, const ShardMap& map, Group& group, P
       group_(group),
       peers_(peers),
       now_(now),
-      routes_(links, map, group, now, [this](LinkId link, ShardId destination) {
-        links_.send(link, store::encode(envelope(EnvelopeKind::kProbe, destination)));
+      routes_(links, map, group, now, [this](ShardRoutes::Hop hop, ShardId destination) {
+        send_on(hop, envelope(EnvelopeKind::kProbe, destination));
       }) {}
 
 // ---- Sending
@@ -50,6 +51,14 @@ ShardEnvelope ShardRouter::envelope(EnvelopeKind kind, ShardId destination) cons
           .to = destination > kShardIdMax ? store::kNoShard : destination,
           .term = map_.leads() ? map_.term() : 0,
           .level = group_.feature_level()};
+}
+
+bool ShardRouter::send_on(ShardRoutes::Hop hop, const ShardEnvelope& sent) {
+  std::string bytes = store::encode(sent);
+  if (!hop.is_relay) return links_.send(hop.link, std::move(bytes));
+  ShardEnvelope outer = envelope(EnvelopeKind::kRelay, sent.to);
+  outer.payload = bytes;
+  return links_.send(hop.link, store::encode(outer));
 }
 
 void ShardRouter::send(ShardId to, ShardChannel channel, std::string message) {
@@ -70,12 +79,12 @@ void ShardRouter::send(ShardId to, ShardChannel channel, std::string message) {
 }
 
 bool ShardRouter::transmit(ShardId to, const Message& message) {
-  const std::optional<LinkId> link = routes_.link_to(to, lane_for(message.channel, message.bytes.size()));
-  if (!link) return false;
+  const std::optional<ShardRoutes::Hop> hop = routes_.link_to(to, lane_for(message.channel, message.bytes.size()));
+  if (!hop) return false;
   ShardEnvelope sent = envelope(EnvelopeKind::kMessage, to);
   sent.channel = static_cast<std::uint8_t>(message.channel);
   sent.payload = message.bytes;
-  return links_.send(*link, store::encode(sent));
+  return send_on(*hop, sent);
 }
 
 void ShardRouter::call(ShardId to, ShardChannel channel, std::string request, std::uint64_t timeout_us, Finish finish) {
@@ -95,13 +104,13 @@ bool ShardRouter::transmit(std::uint64_t id, Call& call) {
   if (is_shard ? !map_.attached() || map_.has_left(call.destination) : group_.feature_level() < commands::kThirdLevel) {
     return false;
   }
-  const std::optional<LinkId> link = routes_.link_to(call.destination, lane_for(call.channel, call.request.size()));
-  if (!link) return false;
+  const auto hop = routes_.link_to(call.destination, lane_for(call.channel, call.request.size()));
+  if (!hop) return false;
   ShardEnvelope sent = envelope(EnvelopeKind::kRequest, call.destination);
   sent.channel = static_cast<std::uint8_t>(call.channel);
   sent.call = id;
   sent.payload = call.request;
-  if (links_.send(*link, store::encode(sent))) call.sent_on = link;
+  if (send_on(*hop, sent)) call.sent_on = hop->link;
   return call.sent_on.has_value();
 }
 
@@ -173,10 +182,12 @@ std::uint64_t ShardRouter::next_step_us() const {
 
 void ShardRouter::handle(const ShardLinks::Event& event) {
   if (event.kind == ShardLinks::Event::Kind::kMessage) {
-    if (const std::optional<ShardEnvelope> received = ShardEnvelope::parse(event.message)) receive(event, *received);
+    if (const std::optional<ShardEnvelope> received = ShardEnvelope::parse(event.message))
+      receive(event, identity_.checked(event, *received));
     return;
   }
   wake_at(now_.monotonic_us);
+  if (event.kind == ShardLinks::Event::Kind::kWrongSecret) return identity_.note_wrong_secret(event.dialled);
   if (event.kind == ShardLinks::Event::Kind::kUp) return routes_.link_up(event.dialled);
   routes_.link_down(event.dialled);
   for (auto& [id, call] : calls_) {
@@ -188,7 +199,9 @@ void ShardRouter::receive(const ShardLinks::Event& event, const ShardEnvelope& r
   const bool same_cluster = map_.attached() && received.cluster == map_.cluster().id;
   if (same_cluster && received.term != 0 && received.from != store::kNoShard) {
     routes_.leader_heard(received.from, received.term, event.address);
+    levels_[received.from] = received.level;
   }
+  relay_answer(event.link, received);
   const auto call = calls_.find(received.call);
   const bool answers_call = call != calls_.end() && call->second.sent_on == event.link;
   switch (received.kind) {
@@ -208,12 +221,15 @@ void ShardRouter::receive(const ShardLinks::Event& event, const ShardEnvelope& r
     case EnvelopeKind::kExpelled:
       if (same_cluster && received.to == map_.self() && map_.leads()) expelled_();
       return;
+    case EnvelopeKind::kRelay:
+      return relay(event, received.payload);
   }
 }
 
 // A node that is not of this cluster may only ask for the leader, and use the channel on which groups join.
 bool ShardRouter::is_addressee(const ShardLinks::Event& event, const ShardEnvelope& received) const {
   if (group_.raft() == nullptr || group_.removed()) return false;
+  if (!identity_.admits(event, received)) return false;
   if (received.to != store::kNoShard) {
     return map_.attached() && received.cluster == map_.cluster().id && received.to == map_.self();
   }
@@ -251,7 +267,58 @@ void ShardRouter::answer(LinkId link, EnvelopeKind kind, std::uint64_t call, std
   links_.send(link, store::encode(sent));
 }
 
+// ---- Relaying
+
+// A relay forwards only on a direct link, so no message travels in a circle. It answers a probe for the leader.
+void ShardRouter::relay(const ShardLinks::Event& event, std::string_view bytes) {
+  std::optional<ShardEnvelope> inner = ShardEnvelope::parse(bytes);
+  if (!inner || inner->to == store::kNoShard) return;
+  const EnvelopeKind kind = inner->kind;
+  if (kind != EnvelopeKind::kMessage && kind != EnvelopeKind::kRequest && kind != EnvelopeKind::kProbe) return;
+  const bool is_own = inner->to == map_.self();
+  const bool is_member = group_.raft() != nullptr && !group_.removed() && map_.attached() && !map_.left();
+  if (!is_member || inner->cluster != map_.cluster().id || (!is_own && map_.find(inner->to) == nullptr) ||
+      !identity_.admits(event, *inner)) {
+    return answer(event.link, EnvelopeKind::kWrongShard, inner->call);
+  }
+  if (is_own && map_.leads()) return receive_addressed(event, *inner);
+  if (map_.has_left(inner->from)) {
+    links_.send(event.link, store::encode(envelope(EnvelopeKind::kExpelled, inner->from)));
+    return;
+  }
+  const Lane lane = lane_for(static_cast<ShardChannel>(inner->channel), inner->payload.size());
+  const std::optional<LinkId> link = routes_.direct_link_to(is_own ? ShardRoutes::kOwnGroup : inner->to, lane);
+  if (!link) return answer(event.link, EnvelopeKind::kFollower, inner->call);
+  if (kind == EnvelopeKind::kProbe) return answer(event.link, EnvelopeKind::kLeader, 0);
+  if (kind == EnvelopeKind::kRequest) {
+    while (!relayed_calls_.empty() && now_.monotonic_us >= relayed_calls_.begin()->second.until_us) {
+      relayed_calls_.erase(relayed_calls_.begin());
+    }
+    relayed_calls_[++last_call_] = {event.link, inner->call, *link, now_.monotonic_us + kRelayedCallMax_us};
+    inner->call = last_call_;
+  }
+  inner->term = 0;  // or the receiver would take this node for the leader of the sender's shard
+  links_.send(*link, store::encode(*inner));
+}
+
+void ShardRouter::relay_answer(LinkId link, const ShardEnvelope& received) {
+  const bool is_response = received.kind == EnvelopeKind::kResponse;
+  if (!is_response && received.kind != EnvelopeKind::kFollower && received.kind != EnvelopeKind::kWrongShard) return;
+  const auto found = relayed_calls_.find(received.call);
+  if (found == relayed_calls_.end() || found->second.sent_on != link) return;
+  const RelayedCall relayed = relayed_calls_.extract(found).mapped();
+  is_response ? answer(relayed.origin, EnvelopeKind::kResponse, relayed.call, received.payload)
+              : answer(relayed.origin, EnvelopeKind::kFollower, relayed.call);
+}
+
 // ---- The map
+
+std::uint32_t ShardRouter::level_of(ShardId shard) const {
+  if (shard == map_.self()) return group_.feature_level();
+  if (const auto reported = levels_.find(shard); reported != levels_.end()) return reported->second;
+  const ShardDescription* const description = map_.find(shard);
+  return description == nullptr ? 0 : description->level;
+}
 
 std::vector<ShardId> ShardRouter::shards() const {
   std::vector<ShardId> all;

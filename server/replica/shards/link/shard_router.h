@@ -7,13 +7,14 @@
 #include <string>
 #include <utility>
 
+#include "server/replica/shards/link/link_identity.h"
 #include "server/replica/shards/link/shard_network.h"
 #include "server/replica/shards/link/shard_routes.h"
 
 namespace redraft::replica {
 
 // The implementation of ShardNetwork. It holds messages and requests until their shard's leader is found, matches
-// responses to calls, and checks who may send what to this node.
+// responses to calls, and checks who may send what to this node. It also relays for nodes that cannot reach a leader.
 class ShardRouter final : public ShardNetwork {
  public:
   // All arguments must outlive the router.
@@ -42,8 +43,11 @@ class ShardRouter final : public ShardNetwork {
   [[nodiscard]] std::vector<ShardId> shards() const override;
   [[nodiscard]] ShardId home() const override { return map_.cluster().home; }
   [[nodiscard]] bool has_left(ShardId shard) const override { return map_.has_left(shard); }
+  [[nodiscard]] bool reaches(ShardId shard) const override { return routes_.reaches(shard); }
+  [[nodiscard]] std::uint32_t level_of(ShardId shard) const override;
   [[nodiscard]] ShardId shard_of_node(std::string_view node_name) const override;
   [[nodiscard]] std::optional<Endpoint> leader_of(ShardId shard) const override;
+  [[nodiscard]] Identity identity_of(ShardId shard) const override { return identity_.of(shard); }
   [[nodiscard]] std::uint32_t slots_moving() const override { return map_.slots_moving(); }
   [[nodiscard]] std::uint64_t last_job_of(ShardId shard) const override;
 
@@ -66,8 +70,16 @@ class ShardRouter final : public ShardNetwork {
     std::deque<Message> messages;
     std::size_t bytes = 0;
   };
+  // A request of another node that this node has forwarded.
+  struct RelayedCall {
+    LinkId origin;
+    std::uint64_t call = 0;  // the origin's number for it
+    LinkId sent_on;
+    std::uint64_t until_us = 0;
+  };
 
   [[nodiscard]] ShardEnvelope envelope(ShardEnvelope::Kind kind, ShardId destination) const;
+  bool send_on(ShardRoutes::Hop hop, const ShardEnvelope& sent);
   [[nodiscard]] bool transmit(ShardId to, const Message& message);
   [[nodiscard]] bool transmit(std::uint64_t id, Call& call);
   void send_waiting();
@@ -79,6 +91,9 @@ class ShardRouter final : public ShardNetwork {
   void receive(const ShardLinks::Event& event, const ShardEnvelope& received);
   void receive_addressed(const ShardLinks::Event& event, const ShardEnvelope& received);
   [[nodiscard]] bool is_addressee(const ShardLinks::Event& event, const ShardEnvelope& received) const;
+  void relay(const ShardLinks::Event& event, std::string_view bytes);
+  // Passes `received` on if it answers a relayed call.
+  void relay_answer(LinkId link, const ShardEnvelope& received);
   void answer(LinkId link, ShardEnvelope::Kind kind, std::uint64_t call, std::string_view payload = {});
   void serve_own(std::uint64_t id);
 
@@ -88,12 +103,15 @@ class ShardRouter final : public ShardNetwork {
   Peers& peers_;
   const Time& now_;
   ShardRoutes routes_;
+  LinkIdentity identity_{map_, group_, peers_, routes_};
   std::map<ShardChannel, Receive> receivers_;
   std::map<ShardChannel, Serve> servers_;
   CatalogTransfer catalog_;
   std::function<void()> expelled_;
 
+  std::map<ShardId, std::uint32_t> levels_;
   std::map<std::uint64_t, Call> calls_;
+  std::map<std::uint64_t, RelayedCall> relayed_calls_;  // they share their numbers with `calls_`
   std::uint64_t last_call_ = 0;
   std::map<ShardId, Backlog> backlogs_;       // the messages that wait for a route
   std::vector<std::function<void()>> local_;  // deliveries within this node

@@ -53,11 +53,11 @@ void AdminCommands::follow_meet_directive() {
   if (!target) return;
   const MemberAddress address{target->host, target->port, target->peer_port};
   if (!find_record(map_.state(), std::string(map_record::kMet) + to_text(address)).empty()) return;
-  meet(address, Cause::kDirective, [this](const std::string& error) {
+  meet(address, Cause::kDirective, [this, address](const std::string& error) {
     if (error.empty()) return;
     if (std::exchange(meet_error_, error) != error) {
-      host_.log(LogLevel::kWarning,
-                fmt::format("Cannot meet the node at {}, trying again: {}", settings_.values().meet, error));
+      host_.log(LogLevel::kWarning, fmt::format("Cannot meet the node at {}, trying again: {}{}",
+                                                settings_.values().meet, error, peer_port_hint(address, error)));
     }
     calls_.after(kMeetAgain_us, [this] { meet_is_due_ = true; });
   });

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "raft/membership.h"
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/shards/map/control_requests.h"
 
 namespace redraft::replica {

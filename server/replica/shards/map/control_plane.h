@@ -5,8 +5,10 @@
 #include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/shards/link/shard_router.h"
 #include "server/replica/shards/map/admin_commands.h"
+#include "server/replica/shards/map/detached_copy.h"
 #include "server/replica/shards/map/group_change.h"
 #include "server/replica/shards/map/home_shard.h"
+#include "server/replica/shards/map/identity_check.h"
 #include "server/replica/shards/map/map_gossip.h"
 #include "server/replica/shards/map/shard_joining.h"
 #include "server/replica/shards/map/shard_leaving.h"
@@ -31,6 +33,7 @@ class ControlPlane {
   [[nodiscard]] std::uint64_t next_step_us() const;
 
   [[nodiscard]] ShardNetwork& network() { return router_; }
+  [[nodiscard]] const ShardRoutes& routes() { return router_.routes(); }
   [[nodiscard]] ShardCalls& calls() { return calls_; }
   [[nodiscard]] const ShardMap& map() const { return map_; }
   [[nodiscard]] ShardReports& reports() { return reports_; }
@@ -41,7 +44,6 @@ class ControlPlane {
  private:
   void continue_phase();
 
-  Host& host_;
   ShardMap map_;
   ShardRouter router_;
   ShardReports reports_;
@@ -49,11 +51,12 @@ class ControlPlane {
   ShardCalls calls_;
   HomeShard home_;
   Reattachment reattachment_;
+  DetachedCopy detached_copy_;
   ShardJoining joining_;
   ShardLeaving leaving_;
   AdminCommands commands_;
   GroupChange group_change_;
-  bool warned_of_copy_ = false;
+  IdentityCheck identity_check_;
 };
 
 }  // namespace redraft::replica

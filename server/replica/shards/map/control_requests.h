@@ -181,6 +181,36 @@ struct Confirmation {
   void fields(auto& codec) { codec(lost_term, map, catalog); }
 };
 
+// The form of ConfirmLoss at feature level 4, with which the copy's slots may differ from those that the shard owns
+// now. The result is a Reclaimed.
+struct Reclaim {
+  static constexpr RequestId kId{ShardChannel::kMembership, 14};
+  ShardDescription group;
+  ConfirmLoss copy;
+  void fields(auto& codec) { codec(group, copy); }
+};
+
+struct Reclaimed {
+  Confirmation confirmation;
+  Placement placement;
+  void fields(auto& codec) { codec(confirmation, placement); }
+};
+
+// From the witness of a loss to every shard, at feature level 4. The result is a Holdings.
+struct ListHoldings {
+  static constexpr RequestId kId{ShardChannel::kMembership, 15};
+  ClusterRecord cluster;
+  void fields(auto& codec) { codec(cluster); }
+};
+
+struct Holdings {
+  std::vector<SlotRun> runs;
+  std::map<store::AttemptId, store::SlotSet> imports = {};  // those that are complete, and wait for their decision
+  std::uint64_t token = 0;
+  void fields(auto& codec) { codec(runs, imports, token); }
+  [[nodiscard]] bool well_formed() const { return are_ascending(runs); }
+};
+
 // Between the restored shards of one backup. The result is the receiver's MapUpdate.
 struct Introduce {
   static constexpr RequestId kId{ShardChannel::kMembership, 13};

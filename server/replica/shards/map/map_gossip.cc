@@ -1,5 +1,6 @@
 #include "server/replica/shards/map/map_gossip.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/random.h"
@@ -73,10 +74,17 @@ void MapGossip::lead() {
   }
   if (changed) broadcast(store::encode(GossipKind::kUpdate, MapUpdate{map_.cluster(), {own}}));
   if (heartbeat || new_term) log_news();
+  // A copy of a shard that was replaced gets no heartbeats, and has to ask. The response has its shard's description.
+  const bool is_out_of_touch =
+      now_.monotonic_us >= std::min(heard_us_ + kMapHeartbeat_us, heartbeat_us_) + kMapHeartbeat_us;
+  if (new_term || (heartbeat && is_out_of_touch)) {
+    for (const auto& [shard, description] : map_.others()) pull(shard);
+  }
   if (!heartbeat) return;
   heartbeat_us_ = now_.monotonic_us + kMapHeartbeat_us;
-  broadcast(store::encode(GossipKind::kHeartbeat,
-                          MapHeartbeat{own.version, cluster_digest(), versions_digest(), reports_.own()}));
+  const MapHeartbeat beat{own.version, cluster_digest(), versions_digest(), reports_.own()};
+  // Release 0.3.0 ignores the bytes after a heartbeat.
+  broadcast(store::encode(GossipKind::kHeartbeat, beat, beat.report.http_port));
 }
 
 void MapGossip::broadcast(const std::string& message) {
@@ -110,6 +118,8 @@ void MapGossip::log_news() {
 void MapGossip::receive_heartbeat(ShardId from, store::Decoder& message) {
   auto [version, cluster, versions, report] = message.read<MapHeartbeat>();
   if (!message.ok() || map_.left()) return;
+  if (!message.done()) message(report.http_port);
+  heard_us_ = now_.monotonic_us;
   reports_.receive(from, std::move(report));
   const ShardDescription* const known = map_.find(from);
   if (known == nullptr || known->version < version || cluster != cluster_digest()) return pull(from);
@@ -124,8 +134,12 @@ void MapGossip::pull(ShardId from) {
   KnownVersions known;
   for (const auto& [shard, description] : map_.others()) known.versions[shard] = description.version;
   network_.call(from, ShardChannel::kMap, store::encode(known), kMapHeartbeat_us,
-                [this](std::optional<std::string_view> response) {
-                  if (const auto update = store::decode<MapUpdate>(response.value_or(""))) learn(*update);
+                [this, from](std::optional<std::string_view> response) {
+                  reports_.note_answer(from, response.has_value());
+                  const auto update = store::decode<MapUpdate>(response.value_or(""));
+                  if (!update) return;
+                  answered_us_ = now_.monotonic_us;
+                  learn(*update);
                 });
 }
 

@@ -22,6 +22,8 @@ class MapGossip {
   void turn();
   // Keeps what is new in `update`, and logs it if this node leads.
   void learn(const MapUpdate& update);
+  // Returns when another shard has last answered a pull.
+  [[nodiscard]] std::uint64_t answered_us() const { return answered_us_; }
 
  private:
   void lead();
@@ -43,7 +45,9 @@ class MapGossip {
   ClusterRecord published_cluster_;
   std::uint64_t seen_changes_ = 0;
   std::uint64_t heartbeat_us_ = 0;  // when the next heartbeat is due
+  std::uint64_t heard_us_ = 0;      // when the last heartbeat arrived
   std::uint64_t pull_us_ = 0;       // the earliest time for the next pull that is not urgent
+  std::uint64_t answered_us_ = 0;
   ShardId pulled_ = store::kNoShard;
 };
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/planted.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/cluster_errors.h"
 #include "server/replica/group/group.h"
@@ -15,6 +16,7 @@ namespace {
 using JoiningPhase = store::ShardState::Phase;
 
 constexpr std::uint64_t kAskToJoinAgain_us = 20'000;
+constexpr std::string_view kAddressConflict = "ERR The address ";
 
 }  // namespace
 
@@ -53,7 +55,10 @@ ShardJoining::Standing ShardJoining::own_standing(std::string_view asker) const 
     if (shard == map_.self()) own.served = slots;
     if (!own.left) own.assigned.add(slots);
   }
-  if (map_.copied()) {
+  // A displaced group without slots may still join, once the cluster has given up the shard at its addresses.
+  if (map_.fenced() && (own.cluster != 0 || !own.served.empty())) {
+    own.obstacle = "ERR " + peers_.fence().explanation();
+  } else if (map_.copied()) {
     own.obstacle = "ERR A restored shard joins only its own cluster, and only by a CLUSTER MEET that is sent to it";
   } else if (store.follows()) {
     own.obstacle = "ERR A group that replicates from a Redis cannot be sharded: run REPLICAOF NO ONE first";
@@ -101,6 +106,10 @@ void ShardJoining::decide(const MemberAddress& address, Cause cause, const Stand
   for (const Standing* side : {&own, &other}) {
     if (!side->obstacle.empty()) return answer(CallReply::failed(side->obstacle));
   }
+  // Only joining the cluster that has claimed its address lifts a group's fence. In any other it would be a dead shard.
+  if (map_.fenced() && (other.cluster == 0 || other.cluster != peers_.fence().record().cluster)) {
+    return answer(CallReply::failed("ERR " + peers_.fence().explanation()));
+  }
   if (own.cluster != 0 && own.cluster == other.cluster) return finish_meeting(address, cause, other, answer);
   // Only the operator may redirect a join, and only one that makes no progress.
   const std::string_view joining = find_record(map_.state(), map_record::kJoining);
@@ -119,6 +128,7 @@ void ShardJoining::decide(const MemberAddress& address, Cause cause, const Stand
   }
   const auto in_progress = [answer] { answer(CallReply::retry("the join is in progress")); };
   if (joins) {
+    if (!refusal_.empty()) return answer(CallReply::failed(std::exchange(refusal_, {})));
     waits_for_.clear();
     return calls_.commit(map_change::BeginJoin{to_text(address)}, [in_progress](bool) { in_progress(); });
   }
@@ -202,14 +212,39 @@ void ShardJoining::join_answered(const std::string& address, const CallReply& re
 }
 
 void ShardJoining::give_up(const std::string& error) {
-  host_.log(LogLevel::kNotice, fmt::format("This group does not join the cluster at {}: {}",
-                                           find_record(map_.state(), map_record::kJoining),
-                                           std::string_view(error).substr(error.find(' ') + 1)));
+  // Only the cluster can check the addresses, so `decide` would begin the same join again.
+  const bool is_conflict = error.starts_with(kAddressConflict);
+  if (is_conflict) {
+    refusal_ = error;
+    calls_.after(ShardCalls::kStep_us, [this] { refusal_.clear(); });
+  }
+  if (!is_conflict || std::exchange(logged_refusal_, error) != error) {
+    host_.log(LogLevel::kNotice, fmt::format("This group does not join the cluster at {}: {}",
+                                             find_record(map_.state(), map_record::kJoining),
+                                             std::string_view(error).substr(error.find(' ') + 1)));
+  }
   calls_.commit(map_change::Resume{},
                 [this](bool applied) { calls_.after(applied ? 0 : kAskToJoinAgain_us, [this] { asking_ = false; }); });
 }
 
 // ---- The group that is joined
+
+// Returns the error if a new group has a node where the cluster expects a member of an existing shard. That group was
+// most likely bootstrapped from the shard's emptied directories, and would hide their loss.
+std::string ShardJoining::address_conflict(const ShardDescription& group) {
+  if (!map_.attached() || map_.find_group(group.group) != nullptr || planted::is(planted::Bug::kEmptiedShardJoins))
+    return {};
+  for (const ShardDescription& shard : map_.whole().shards) {
+    for (const ShardDescription::Member& member : shard.members) {
+      if (std::ranges::count(group.members, member.address, &ShardDescription::Member::address) == 0) continue;
+      return fmt::format(
+          "{0}{1} belongs to shard {2}. If its data is lost, restore shard {2} with redraft-admin shard restore, or "
+          "give it up with redraft-admin shard remove {2} --force",
+          kAddressConflict, member.address, shard.shard);
+    }
+  }
+  return {};
+}
 
 void ShardJoining::serve_join(const control::Join& request, const Answer& answer) {
   const auto& [forwarded, group] = request;
@@ -220,8 +255,11 @@ void ShardJoining::serve_join(const control::Join& request, const Answer& answer
                                                 : CallReply::retry("the other group is joining a cluster"));
   }
   if (map_.left()) return answer(CallReply::failed("ERR A shard that has left its cluster cannot be joined"));
+  if (map_.fenced()) return answer(CallReply::failed("ERR " + peers_.fence().explanation()));
   const std::string obstacle = own_standing({}).obstacle;
   if (!obstacle.empty()) return answer(CallReply::failed(obstacle));
+  if (const std::string conflict = address_conflict(group); !conflict.empty())
+    return answer(CallReply::failed(conflict));
   if (!map_.attached() || map_.is_home()) return home_.admit(group, answer);
   if (forwarded) return answer(CallReply::retry("the home shard is changing"));
   calls_.send(ShardCalls::kHome, control::Join{true, group}, answer);

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "server/replica/settings.h"
+#include "server/replica/settings/settings.h"
 #include "server/replica/shards/map/control_requests.h"
 #include "server/replica/shards/map/home_shard.h"
 #include "server/replica/shards/map/reattachment.h"
@@ -35,6 +35,7 @@ class ShardJoining {
   void learn_restored_shards(const control::Introduce& request, const Answer& answer);
   void serve_join(const control::Join& request, const Answer& answer);
   void join_answered(const std::string& address, const CallReply& reply);
+  [[nodiscard]] std::string address_conflict(const ShardDescription& group);
   void give_up(const std::string& error);
 
   const Settings& settings_;
@@ -48,6 +49,8 @@ class ShardJoining {
   Group& group_;
   bool asking_ = false;
   std::string waits_for_;  // why the last request to join was not granted
+  std::string refusal_;    // the final answer to that request, until a MEET has reported it
+  std::string logged_refusal_;
 };
 
 }  // namespace redraft::replica

@@ -98,6 +98,16 @@ void ShardLeaving::remove(const control::Remove& request, const Answer& answer) 
   commit({cluster}, answer);
 }
 
+void ShardLeaving::replace_missing_home() {
+  const bool is_lowest = map_.others().empty() || map_.self() < map_.others().begin()->first;
+  if (!map_.leads() || !map_.attached() || !is_lowest || !first_awaited_shard(map_.state()).empty()) return;
+  if (std::exchange(asking_, true)) return;
+  ClusterRecord cluster = map_.cluster();
+  cluster.home = map_.self();
+  ++cluster.home_epoch;
+  commit({cluster}, [this](const CallReply&) { calls_.after(kAskToLeaveAgain_us, [this] { asking_ = false; }); });
+}
+
 void ShardLeaving::take_home(const control::TakeHome& request, const Answer& answer) {
   const MapUpdate& update = request.map;
   if (update.cluster.id != map_.cluster().id || update.cluster.home != map_.self()) {

@@ -20,6 +20,8 @@ class ShardLeaving {
 
   // Call it on the leader while the phase is kLeaving and the shard has not left yet.
   void ask_to_leave();
+  // Call it while the home shard has left, as in a cluster that was restored from a backup without that shard.
+  void replace_missing_home();
 
  private:
   void leave(const control::Leave& request, const Answer& answer);

@@ -14,16 +14,18 @@ constexpr std::uint64_t kRoundBytesPerValueByte = 4;
 
 }  // namespace
 
-bool LargeValues::is_large(const store::Key& key) {
-  return key.object() != nullptr && key.object()->memory() >= kLargeValueBytes && ValueCopy::supports(*key.object());
+bool LargeValues::is_large(const store::Key& key) const {
+  return key.object() != nullptr && key.object()->memory() >= kLargeValueBytes &&
+         ValueCopy::supports(*key.object(), target_level_);
 }
 
 bool LargeValues::encode(store::Store& store, const Name& name, bool locked, store::Encoder& piece,
                          std::size_t bytes_max, store::Breather& breather) {
+  is_pausing_ = false;
   const store::Key* const key = commands::peek_key(store, name.first, name.second);
   const store::Object* const value = key == nullptr ? nullptr : key->object();
   if (const auto known = values_.find(name); known != values_.end()) {
-    if (known->second != value || !ValueCopy::supports(*value)) value_ended(*known->second);
+    if (known->second != value || !ValueCopy::supports(*value, target_level_)) value_ended(*known->second);
   }
   if (!values_.contains(name)) {
     if (key == nullptr || !is_large(*key)) {
@@ -33,17 +35,17 @@ bool LargeValues::encode(store::Store& store, const Name& name, bool locked, sto
     }
     value_ended(*value);  // it may have been copied under another name
     values_[name] = value;
-    copies_[value] = {name, ValueCopy::of(*value)};
+    copies_[value] = {name, ValueCopy::of(store, *value, target_level_)};
     commands::encode_key(store, name.first, name.second, nullptr, piece, breather);
   }
   if (budget_ == 0) budget_ = kRoundBytesPerValueByte * std::max(value->memory(), kLargeValueBytes);
 
   ValueCopy& copy = *find(*value);
   store::Encoder edits;
-  const bool is_current = copy.encode(edits, bytes_max);
+  const bool is_current = copy.encode(edits, bytes_max) && (!locked || copy.finish(edits, bytes_max, breather));
   const bool is_final = is_current && locked;
-  if (is_final) copy.finish(store, edits, breather);
   budget_ = is_current ? 0 : budget_ - std::min<std::uint64_t>(budget_, edits.size());
+  is_pausing_ = !is_current && edits.size() < bytes_max;
   // The expiry time comes last, so that the target never drops a value that is still being edited.
   commands::encode_edits(name.first, name.second, edits.take(), is_final ? key->deadline_ms() : 0, piece);
   return is_current || (budget_ == 0 && !locked);
@@ -89,6 +91,31 @@ void LargeValues::string_written(const store::Object& value, std::size_t offset,
 
 void LargeValues::entry_erased(const store::Object& value, store::StreamId id) {
   if (ValueCopy* const copy = find(value)) copy->entry_erased(value, id);
+}
+
+void LargeValues::array_set(const store::Object& value, std::uint64_t index) {
+  if (ValueCopy* const copy = find(value)) copy->array_set(value, index);
+}
+
+void LargeValues::array_erased(const store::Object& value, std::uint64_t first, std::uint64_t last) {
+  if (ValueCopy* const copy = find(value)) copy->array_erased(value, first, last);
+}
+
+void LargeValues::bloom_written(const store::Object& value, std::size_t layer, std::uint64_t offset,
+                                std::size_t count) {
+  if (ValueCopy* const copy = find(value)) copy->bloom_written(value, layer, offset, count);
+}
+
+void LargeValues::pending_changed(const store::Object& value, std::string_view group, store::StreamId id) {
+  if (ValueCopy* const copy = find(value)) copy->pending_changed(value, group, id);
+}
+
+void LargeValues::consumer_removed(const store::Object& value, std::string_view group, std::string_view name) {
+  if (ValueCopy* const copy = find(value)) copy->consumer_removed(value, group, name);
+}
+
+void LargeValues::group_removed(const store::Object& value, std::string_view group) {
+  if (ValueCopy* const copy = find(value)) copy->group_removed(value, group);
 }
 
 // The key has changed too, so it will be sent again from the start.

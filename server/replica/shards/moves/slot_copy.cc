@@ -38,7 +38,7 @@ std::string SlotCopy::next_piece(store::Store& store, std::size_t bytes_max, sto
   store::Encoder piece;
   while (!scanned() && piece.size() < bytes_max) {
     cursor_ = store.scan_slot(db_, order_[next_slot_], cursor_, [&](const store::Key& key) {
-      if (LargeValues::is_large(key)) {
+      if (large_.is_large(key)) {
         resend_.emplace(db_, key.name());
       } else {
         commands::encode_key(store, db_, key.name(), &key, piece, breather);
@@ -50,6 +50,7 @@ std::string SlotCopy::next_piece(store::Store& store, std::size_t bytes_max, sto
   }
   while (!resend_.empty() && piece.size() < bytes_max) {
     if (large_.encode(store, *resend_.begin(), locked_, piece, bytes_max, breather)) resend_.erase(resend_.begin());
+    if (large_.is_pausing()) break;
   }
   return piece.take();
 }

@@ -17,7 +17,8 @@ namespace redraft::replica {
 // that they can be sent again. The store must report its mutations to this object, and changes of values to `values`.
 class SlotCopy final : public store::MutationObserver {
  public:
-  explicit SlotCopy(store::SlotSet slots) : slots_(std::move(slots)), order_(slots_.slots()) {}
+  SlotCopy(store::SlotSet slots, std::uint32_t target_level)
+      : slots_(std::move(slots)), order_(slots_.slots()), large_(target_level) {}
 
   [[nodiscard]] const store::SlotSet& slots() const { return slots_; }
   // Returns true once every key has been encoded at least once.

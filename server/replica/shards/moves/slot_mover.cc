@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <numeric>
 #include <utility>
 
@@ -36,8 +37,18 @@ bool awaits_stored_replies(StepChannel& channel, const AttemptId& move, std::uin
   const store::Lock* const lock = shards.locks.find(move);
   if (lock == nullptr || channel.now_us() >= until_us) return false;
   return std::ranges::any_of(shards.decisions, [&](const auto& decision) {
-    return !decision.second.unjoined_reply.empty() && decision.second.token <= lock->index + shards.token_base;
+    const auto is_reached = [&](const auto& part) { return channel.reaches(part.first); };
+    return !decision.second.unjoined_reply.empty() && decision.second.token <= lock->index + shards.token_base &&
+           std::ranges::all_of(decision.second.parts, is_reached);
   });
+}
+
+// Returns the shift that keeps the remaining TTLs. If the wall clocks are equal as far as that can be measured, it
+// keeps the absolute expiry times exactly.
+std::int64_t shift_for_move(const Vote& target, std::int64_t own_wall_offset_ms) {
+  constexpr std::int64_t kResolution_ms = 2;
+  const std::int64_t wall_shift_ms = own_wall_offset_ms - target.wall_offset_ms;
+  return std::abs(target.clock_lead_ms - wall_shift_ms) <= kResolution_ms ? wall_shift_ms : target.clock_lead_ms;
 }
 
 }  // namespace
@@ -48,7 +59,12 @@ void SlotMover::turn() {
     if (job == nullptr) return;
     last_job_ = job->id;
     if (channel_.has_left(job->target)) return fail_job(job->id, "the target has left the cluster");
-    begin(*job);
+    store::SlotSet slots = next_slots(*job);
+    if (slots.empty()) {
+      begin_at_us_ = channel_.now_us() + kMoveRetry_us;
+      return;
+    }
+    begin(*job, std::move(slots));
   }
   const store::MoveJob* const job = channel_.shards().find_job(move_->job);
   const bool is_running = job != nullptr && job->state == store::MoveJob::State::kRunning;
@@ -92,12 +108,15 @@ const store::MoveJob* SlotMover::next_job() const {
   return first;
 }
 
+// Slots with a stuck lock stay behind until it ends.
 store::SlotSet SlotMover::next_slots(const store::MoveJob& job) const {
   const store::Store& store = channel_.store();
   store::SlotSet slots;
   std::uint64_t keys = 0;
   std::uint32_t count = 0;
+  const store::LockTable& stuck = channel_.stuck_locks();
   for (const std::uint32_t slot : job.remaining.slots()) {
+    if (stuck.blocks_part_of(slot) && !planted::is(planted::Bug::kScanWaitsForStuckLock)) continue;
     for (std::uint32_t db = 0; db < store.database_count(); ++db) keys += store.count_keys_in_slot(db, slot);
     if (count > 0 && (keys > kKeysPerMove || count == kSlotsPerMove)) break;
     slots.add(slot);
@@ -106,13 +125,14 @@ store::SlotSet SlotMover::next_slots(const store::MoveJob& job) const {
   return slots;
 }
 
-void SlotMover::begin(const store::MoveJob& job) {
+void SlotMover::begin(const store::MoveJob& job, store::SlotSet slots) {
   ensure(move_ == nullptr, "one attempt to move slots runs at a time");
   move_ = std::make_unique<Move>(Move{.id = coordinator_.open(),
                                       .job = job.id,
                                       .target = job.target,
-                                      .copy = SlotCopy(next_slots(job)),
+                                      .copy = SlotCopy(std::move(slots), channel_.level_of(job.target)),
                                       .once_cursor = once_cursors_[job.target]});
+  move_->awaits_vote = group_.state().applied_level() >= commands::kFourthLevel;
   channel_.store().observe_mutations(&move_->copy);
   channel_.store().observe_values(&move_->copy.values());
 }
@@ -154,7 +174,7 @@ std::uint64_t SlotMover::bytes_in_flight() const {
 }
 
 bool SlotMover::may_send() const {
-  return bytes_in_flight() < kBytesInFlight;
+  return move_->awaits_vote ? move_->pieces_sent == 0 : bytes_in_flight() < kBytesInFlight;
 }
 
 // Uses the present slot-migration-rate, so that raising it ends a long pause.
@@ -197,7 +217,9 @@ void SlotMover::send_piece() {
   if (!move_->once_ids_sent) {
     piece.once_ids = store.idempotency_table().export_ids(move_->once_cursor, kMovePieceBytes, move_->once_ids_sent);
   }
-  piece.data = move_->copy.next_piece(store, kMovePieceBytes, group_.state().breather());
+  piece.wait = move_->awaits_vote || move_->shift_ms;
+  piece.shift_ms = move_->shift_ms.value_or(0);
+  if (!move_->awaits_vote) piece.data = move_->copy.next_piece(store, kMovePieceBytes, group_.state().breather());
   piece.last = move_->phase == Phase::kSendingRest && !has_piece();
   channel_.send(move_->target, piece);
 
@@ -220,13 +242,21 @@ void SlotMover::granted(ShardId from, const ShardStep& grant) {
   }
   if (move_->copy.spoiled()) return end(false);
   if (from == move_->target) {
+    if (std::exchange(move_->awaits_vote, false) && grant.vote.given) {
+      move_->shift_ms = shift_for_move(grant.vote, channel_.store().wall_offset_ms());
+    }
     while (!move_->in_flight.empty() && move_->pieces_sent - move_->in_flight.size() < grant.piece) {
       move_->in_flight.pop_front();
     }
     restart_timeout();
     if (move_->phase != Phase::kSendingRest || has_piece() || !move_->in_flight.empty()) return;
     move_->phase = Phase::kHandingOver;
-    channel_.log({.type = ShardStep::Type::kHandOver, .id = move_->id, .index = grant.index, .job = move_->job});
+    channel_.log({.type = ShardStep::Type::kHandOver,
+                  .id = move_->id,
+                  .wait = move_->shift_ms.has_value(),
+                  .index = grant.index,
+                  .job = move_->job,
+                  .shift_ms = move_->shift_ms.value_or(0)});
   } else if (move_->phase == Phase::kLocking) {
     move_->phase = Phase::kSendingRest;
     move_->copy.note_expired(channel_.store(), group_.state().breather());

@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -41,6 +42,10 @@ class SlotMover {
     store::IdempotencyTable::ExportCursor once_cursor;
     Phase phase = Phase::kCopying;
     bool once_ids_sent = false;
+    bool awaits_vote = false;  // piece 0 has no keys, and asks for the target's clock
+    // Converts all expiry times of this attempt, so that both shards agree on which of them raises an expiry event. Not
+    // set below feature level 4, where the target chooses a shift for each piece.
+    std::optional<std::int64_t> shift_ms = {};
     std::uint32_t rounds = 0;  // how often the changed keys have been sent
     std::uint64_t pieces_sent = 0;
     std::deque<std::uint64_t> in_flight = {};  // the sizes of the pieces that the target has not stored yet
@@ -51,7 +56,7 @@ class SlotMover {
 
   [[nodiscard]] const store::MoveJob* next_job() const;
   [[nodiscard]] store::SlotSet next_slots(const store::MoveJob& job) const;
-  void begin(const store::MoveJob& job);
+  void begin(const store::MoveJob& job, store::SlotSet slots);
   [[nodiscard]] bool has_piece() const;
   [[nodiscard]] bool may_send() const;
   [[nodiscard]] std::uint64_t next_piece_us() const;

@@ -14,17 +14,21 @@ namespace redraft::replica {
 // has, so that each change costs about as much as the command that made it. The value's changes must be reported to it.
 class ValueCopy : public store::ValueObserver {
  public:
-  // Returns whether a value can be copied in parts in its present state.
-  [[nodiscard]] static bool supports(const store::Object& value);
-  // The value must be supported, and outlive the result's use.
-  [[nodiscard]] static std::unique_ptr<ValueCopy> of(const store::Object& value);
+  // Returns whether a value can be copied in parts in its present state, to a shard with that feature level.
+  [[nodiscard]] static bool supports(const store::Object& value, std::uint32_t level);
+  // The value must be supported. It and the store must outlive the result's use.
+  [[nodiscard]] static std::unique_ptr<ValueCopy> of(const store::Store& store, const store::Object& value,
+                                                     std::uint32_t level);
 
   // Appends edits until `to` has about `bytes_max` bytes. Returns true if they bring the target up to date.
   [[nodiscard]] virtual bool encode(store::Encoder& to, std::size_t bytes_max) = 0;
   // Returns roughly how many edits the target lacks.
   [[nodiscard]] virtual std::uint64_t backlog() const = 0;
-  // Appends what is sent only once, when the value can no longer change.
-  virtual void finish(const store::Store& /*store*/, store::Encoder& /*to*/, store::Breather& /*breather*/) {}
+  // Appends what is sent only once, when the value can no longer change and `encode` has returned true. Returns false
+  // if more is left after about `bytes_max` bytes.
+  [[nodiscard]] virtual bool finish(store::Encoder& /*to*/, std::size_t /*bytes_max*/, store::Breather& /*breather*/) {
+    return true;
+  }
 };
 
 }  // namespace redraft::replica

@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include "server/replica/settings_table.h"
+#include "server/replica/settings/settings_table.h"
 #include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
@@ -28,8 +28,9 @@ bool is_valid_catalog_change(const UserChange& change) {
   }
   if (words.size() % 2 != 0) return false;
   for (std::size_t i = 0; i < words.size(); i += 2) {
-    if (!is_catalog_setting(words[i], words[i + 1]) || find_directive(words[i])->is(Directive::kImmutable))
-      return false;
+    const Directive* const directive = find_directive(words[i]);  // null for a shared node setting
+    if (!is_catalog_setting(words[i], words[i + 1])) return false;
+    if (directive != nullptr && directive->is(Directive::kImmutable)) return false;
   }
   return true;
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/planted.h"
+#include "server/commands/feature_level.h"
 #include "server/commands/search/changes.h"
 #include "server/replica/shards/commit/whole_shards.h"
 #include "server/replica/state/entry_payload.h"
@@ -95,7 +97,13 @@ std::optional<CallReply> IndexChanges::begin_attempt(Change& change) {
   const bool drops = id == commands::CommandId::kFtDropindex || id == commands::CommandId::kFtDrop;
   const Status valid = drops ? search::check_documents_known(store, words) : search::check_change(store, words);
   if (!valid) return CallReply::failed(valid.error().message);
-  change.attempt = protocol_.attempts().begin(kNoSession, whole_shard_locks(calls_.network().shards(), true));
+  const std::vector<ShardId> shards = calls_.network().shards();
+  // Below level 4, only a lock on all keys keeps a move from undoing the change at its target.
+  const auto is_older = [this](ShardId shard) { return calls_.network().level_of(shard) < commands::kFourthLevel; };
+  const bool locks_keys = search::drops_documents(words) || std::ranges::any_of(shards, is_older) ||
+                          planted::is(planted::Bug::kDefinitionsLockKeys);
+  const LockScope scope = locks_keys ? LockScope::kWholeShard : LockScope::kScripts;
+  change.attempt = protocol_.attempts().begin(kNoSession, shard_locks(shards, scope));
   return std::nullopt;
 }
 

@@ -15,8 +15,8 @@
 namespace redraft::replica {
 
 // Runs FT.CREATE and the other changes of search definitions on all shards (docs/internals/shards.md, "Searches"). Any
-// node sends the command to the home shard's leader. That leader runs one change at a time, as a split command with
-// every shard locked whole.
+// node sends the command to the home shard's leader. That leader runs one change at a time, as a split command that
+// locks the definitions of every shard. Keys are locked only for a drop that deletes documents.
 class IndexChanges {
  public:
   // Both references must outlive this object.

@@ -1,0 +1,14 @@
+#pragma once
+
+#include <string_view>
+
+#include "server/admin/command.h"
+#include "server/tools/restore/source.h"
+
+namespace redraft::admin {
+
+// Returns the options for tools::RestoreSource::open: the parameter `paths`, --to-index, --to-time and --cluster.
+[[nodiscard]] Result<tools::SourceOptions> source_options(const Arguments& arguments, std::string_view paths,
+                                                          Console& console);
+
+}  // namespace redraft::admin

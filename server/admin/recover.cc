@@ -1,0 +1,176 @@
+#include "server/admin/recover.h"
+
+#include <fmt/core.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <tuple>
+
+#include "server/admin/full_group.h"
+#include "server/admin/interruption.h"
+#include "server/tools/offline_tools.h"
+
+namespace redraft::admin {
+namespace {
+
+// A running node, as CLUSTER RECOVER SHOW describes it.
+struct Survivor {
+  Endpoint endpoint;
+  std::string group;
+  std::int64_t last_term = 0;
+  std::int64_t last_index = 0;
+  std::optional<tools::FormerGroup> former;  // if this node's recovery has made its group
+};
+
+Result<Survivor> ask_survivor(Endpoint endpoint) {
+  endpoint.login.cluster = nullptr;
+  Result<Client> client = Client::open(endpoint);
+  const Result<resp::Reply> reply = client ? client->call({"CLUSTER", "RECOVER", "SHOW"}) : client.error();
+  if (!reply && reply.error().message.starts_with("ERR unknown subcommand")) {
+    return refusal("its release cannot be recovered while it runs. Stop it, and name its data directory");
+  }
+  if (!reply) return reply.error();
+  const std::vector<resp::Reply>& facts = reply->elements;
+  if (facts.size() != 4) return refusal("its reply has an unexpected form");
+  return Survivor{endpoint, facts[0].text, facts[1].integer, facts[2].integer,
+                  tools::FormerGroup::find(facts[3].text, facts[0].text)};
+}
+
+// After KEEP, returns once the node has come back in its new group.
+Status restart_survivor(const Survivor& survivor, const std::string& action) {
+  const std::string address = survivor.endpoint.address.text();
+  Result<Client> client = Client::open(survivor.endpoint);
+  const auto reply = client ? client->call({"CLUSTER", "RECOVER", action, survivor.group}) : client.error();
+  if (!reply && (!client || reply.error().code == ErrorCode::kInvalid)) {
+    return refusal(fmt::format("The node at {} was not changed: {}", address, reply.error().message));
+  }
+  if (action == "DISCARD") return Done{};
+  for (auto deadline = std::chrono::steady_clock::now() + survivor.endpoint.change_timeout;;) {
+    const Result<Survivor> now = ask_survivor(survivor.endpoint);
+    if (now && now->former && now->former->id == survivor.group) return Done{};
+    if (!now && now.error().message.starts_with("LOADING")) {
+      deadline = std::chrono::steady_clock::now() + survivor.endpoint.change_timeout;
+    }
+    if (std::chrono::steady_clock::now() >= deadline) {
+      return refusal(
+          fmt::format("The node at {} has not come back. It is the new group already, so do not recover another node. "
+                      "See its log, and run this command again when it is up",
+                      address));
+    }
+    if (Status paused = pause_briefly(); !paused) return paused;
+  }
+}
+
+// Makes the other survivors of the former group new members, and waits for the rest.
+Status complete_recovery(const Survivor& kept, bool is_confirmed, Console& console) {
+  for (const std::string& member : kept.former->addresses) {
+    const Result<Survivor> other = ask_survivor(endpoint_of_member(kept.endpoint, member));
+    if (!other || other->group != kept.former->id) continue;
+    const std::string step =
+        fmt::format("The node at {} moves its data aside, and joins as a new member.", other->endpoint.address.text());
+    console.print(step);
+    if (Status confirmed = is_confirmed ? Done{} : console.confirm("Writes that only this node has are lost.");
+        !confirmed) {
+      return confirmed;
+    }
+    if (Status discarded = restart_survivor(*other, "DISCARD"); !discarded) return discarded;
+  }
+  console.json().name("survivor").text(kept.endpoint.address.text());
+  const Status full = wait_for_full_group(kept.endpoint, kept.former->voters, kept.former->addresses, console);
+  return full ? finish_healthy(kept.endpoint, console) : full;
+}
+
+// Returns the member that an earlier run of this command has recovered, in this group or from it.
+std::optional<Survivor> find_recovered(const Cluster& group, const Survivor& asked) {
+  for (const Node& node : group.nodes()) {
+    const Result<Survivor> member = ask_survivor(node.endpoint);
+    if (!member || !member->former) continue;
+    if (member->former->id == asked.group || (member->group == asked.group && group.leader() != nullptr)) {
+      return *member;
+    }
+  }
+  return std::nullopt;
+}
+
+// Prints what each member has, and returns the survivors with the most recent log first.
+Result<std::vector<Survivor>> compare_members(const Cluster& group, const Survivor& asked, Console& console) {
+  std::vector<Survivor> survivors;
+  std::size_t voters = 0;
+  std::size_t able = 0;
+  for (const Node& node : group.nodes()) {
+    voters += node.member.votes ? 1 : 0;
+    const Result<Survivor> member = ask_survivor(node.endpoint);
+    const std::string name = fmt::format("{} ({})", node.name(), node.member.address);
+    if (!member && (node.answered() || node.error.ends_with("is loading its data"))) {
+      return refusal(fmt::format("Nothing was changed. Cannot read the log of {}: {}", name, member.error().message));
+    }
+    if (!member || member->group != asked.group) {
+      console.print(fmt::format("{}: lost ({})", name, member ? "it has no data of this group" : node.error));
+      continue;
+    }
+    console.print(fmt::format("{}: last term {}, last index {}", name, member->last_term, member->last_index));
+    able += node.member.votes && node.info.number("raft_repairing") == 0 ? 1 : 0;
+    survivors.push_back(*member);
+  }
+  if (2 * able > voters) {
+    return refusal(
+        "Nothing was changed. A majority of the voters is running, and can elect a leader. Check the "
+        "network between them, and see redraft-admin status");
+  }
+  if (survivors.empty()) return refusal("Nothing was changed. No member has data of this group");
+  // The order of a Raft election. Among equal logs, the node of the command line is first.
+  std::ranges::stable_sort(survivors, std::ranges::greater(), [&](const Survivor& one) {
+    return std::tuple(one.last_term, one.last_index, one.endpoint.address.text() == asked.endpoint.address.text());
+  });
+  return survivors;
+}
+
+}  // namespace
+
+Status recover_running_group(const Arguments& arguments, Console& console) {
+  if (arguments.has("--detached")) return console.usage_error("--detached needs the directory of a stopped node");
+  Result<Endpoint> named = Endpoint::of_node(arguments);
+  if (!named) return named.error();
+  named->login.stays_at_node = true;
+  const Result<Cluster> group = Cluster::open(*named);
+  if (!group) return group.error();
+  if (group->nodes().empty() || group->first_is_removed()) {
+    return refusal("Nothing was changed. This node is not a member of a group: name a node that still has its data");
+  }
+  const Result<Survivor> asked = ask_survivor(group->endpoint());
+  if (!asked) return refusal("Nothing was changed. Cannot query the node: " + asked.error().message);
+  if (const std::optional<Survivor> recovered = find_recovered(*group, *asked)) {
+    console.print(
+        fmt::format("The group has been recovered already, from the node at {}.", recovered->endpoint.address.text()));
+    return arguments.has("--dry-run") ? Status(Done{}) : complete_recovery(*recovered, false, console);
+  }
+  if (group->leader() != nullptr) {
+    return refusal(
+        fmt::format("Nothing was changed. The group has a leader, {}. If it has just lost its quorum, run "
+                    "this command again in a few seconds",
+                    group->leader()->name()));
+  }
+  const Result<std::vector<Survivor>> survivors = compare_members(*group, *asked, console);
+  if (!survivors) return survivors.error();
+  const Survivor& best = survivors->front();
+  const std::string_view shard = group->view().text("shard_id");
+  console.print(fmt::format(
+      "The node at {} has the most recent log. It restarts as a new group{}, which the other nodes join with empty "
+      "data directories.{}\nAcknowledged writes after index {} that only the lost nodes had are lost, and writes that "
+      "were never acknowledged may appear.",
+      best.endpoint.address.text(), shard.empty() ? "" : fmt::format(" that takes the place of shard {}", shard),
+      survivors->size() > 1 ? " The other survivors move their data aside." : "", best.last_index));
+  console.json().name("most_recent").text(best.endpoint.address.text());
+  if (arguments.has("--dry-run")) {
+    console.print("Nothing was changed.");
+    return Done{};
+  }
+  Status done = console.confirm("If the lost nodes still have their data, start them instead: that loses nothing.");
+  if (done) done = restart_survivor(best, "KEEP");
+  const Result<Survivor> kept = done ? ask_survivor(best.endpoint) : done.error();
+  if (!kept) return kept.error();
+  if (!kept->former) return refusal("The node has changed its group again. Run this command again");
+  return complete_recovery(*kept, true, console);
+}
+
+}  // namespace redraft::admin

@@ -1,0 +1,232 @@
+#include "server/admin/restore_cluster.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "base/format_utc.h"
+#include "server/admin/restore_source.h"
+#include "server/admin/status.h"
+#include "server/http/units.h"
+#include "server/net/clock.h"
+#include "server/net/disk_threads.h"
+
+// All groups receive and verify their data before the first one installs it. An interrupted run has therefore either
+// changed nothing, or can be completed without reading the source again, which could give another instant.
+
+namespace redraft::admin {
+namespace {
+
+using RestoreStage = RestoreRecord::Stage;
+
+constexpr std::uint64_t kRestoreResumable_ms = 86'400'000;
+constexpr std::string_view kHowToStartOver =
+    "To restore again, stop all nodes, move their data directories aside, and start them with 'bootstrap no'";
+
+// One group's part of the source, as a data directory.
+struct PreparedShard {
+  std::string directory;
+  RestoreRecord record;
+};
+
+Error source_error(const Error& error, Console& console) {
+  console.set_exit_status(static_cast<int>(net::status_of_start(error)));
+  return {error.code, "Restore failed, and nothing was changed: " + error.message};
+}
+
+Result<std::vector<PreparedShard>> prepare_shards(RestoreSource& source, const std::vector<NodeGroup>& groups,
+                                                  const std::string& scratch, Console& console) {
+  const Result<tools::RestoreSource*> data = source.read();
+  const Result<tools::RestorePlan> plan = data ? (*data)->plan() : data.error();
+  if (!plan) return source_error(plan.error(), console);
+  for (const std::string& line : plan->lines) console.print(line);
+  if (plan->shards.size() != groups.size()) {
+    return refusal(fmt::format("Nothing was changed. The source has {}, but --nodes names {}: name one group for each",
+                               http::count_text(static_cast<double>(plan->shards.size()), "shard", "shards"),
+                               http::count_text(static_cast<double>(groups.size()), "group", "groups")));
+  }
+  RestoreRecord record = RestoreRecord::begin(source.fingerprint());
+  record.groups = groups.size();
+  std::vector<PreparedShard> prepared;
+  for (const tools::RestorePlan::Shard& shard : plan->shards) {
+    const tools::RestoreDestination to{fmt::format("{}/shard-{}", scratch, shard.number),
+                                       raft::NodeId{groups[prepared.size()].founder_id()}};
+    const Result<tools::RestoreSummary> summary = (*data)->restore(shard.number, to);
+    if (!summary) return source_error(summary.error(), console);
+    for (const std::string& warning : summary->point.warnings) {
+      console.note("Warning: the restore skipped a corrupt file: " + warning);
+    }
+    if (!summary->point.certain) console.note("Warning: the last restored entries may never have been committed");
+    record.shard = shard.number;
+    record.index = summary->point.index.value;
+    record.time_ms = summary->point.clock_ms;
+    prepared.push_back({to.directory, record});
+  }
+  return prepared;
+}
+
+// Prints which group gets what, and returns the restored time.
+std::uint64_t print_restore_plan(const std::vector<NodeGroup>& groups, const std::vector<RestoreRecord>& records,
+                                 Console& console) {
+  Table table{{"SHARD", "NODES", "INDEX", "LAST ENTRY"}};
+  std::uint64_t time_ms = 0;
+  Json& json = console.json();
+  json.name("groups").begin_array();
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    const RestoreRecord& record = records[i];
+    table.push_back({record.shard == 0 ? "" : std::to_string(record.shard), groups[i].name(),
+                     std::to_string(record.index), format_utc(record.time_ms)});
+    json.begin_object().name("shard").number(record.shard).name("nodes").text(groups[i].name());
+    json.name("index").number(record.index).name("time_ms").number(record.time_ms).end_object();
+    time_ms = std::max(time_ms, record.time_ms);
+  }
+  json.end_array().name("time_ms").number(time_ms);
+  console.print(format_table(table));
+  console.print(
+      fmt::format("\nThe cluster gets the state of {}. All later writes of the old cluster are lost, and so are its "
+                  "later changes of users, passwords and cluster settings.\n",
+                  format_utc(time_ms)));
+  return time_ms;
+}
+
+// Reads the source, asks the operator, and sends each group its data.
+Status begin_restore(RestoreSource& source, std::vector<NodeGroup>& groups, const ScratchDirectory& scratch,
+                     Console& console) {
+  const Result<std::vector<PreparedShard>> prepared = prepare_shards(source, groups, scratch.path(), console);
+  if (!prepared) return prepared.error();
+  std::vector<RestoreRecord> records;
+  for (const PreparedShard& shard : *prepared) records.push_back(shard.record);
+  console.print("\nPlan: restore a new cluster on these empty nodes.\n");
+  const std::uint64_t time_ms = print_restore_plan(groups, records, console);
+  Status done = console.confirm(fmt::format("This restores the state of {} on {}.", format_utc(time_ms),
+                                            http::count_text(static_cast<double>(groups.size()), "group", "groups")));
+  for (std::size_t i = 0; done && i < groups.size(); ++i) {
+    done = groups[i].send((*prepared)[i].directory, records[i], console);
+    if (!done) done = refusal(done.error().message + ". All nodes still wait. Run the command again");
+  }
+  return done;
+}
+
+// Returns the records of the interrupted run that this command repeats. `begun` is one of the groups, and runs on
+// restored data.
+Result<std::vector<RestoreRecord>> records_to_resume(const std::vector<NodeGroup>& groups, const NodeGroup& begun,
+                                                     const std::string& fingerprint) {
+  const RestoreRecord first = *begun.restore();
+  const auto refuse = [&](std::string_view why) {
+    return refusal(fmt::format("Nothing was changed. The group {} has a cluster, from a restore that began at {}{}. {}",
+                               begun.name(), format_utc(first.began_ms), why, kHowToStartOver));
+  };
+  std::vector<RestoreRecord> records;
+  for (const NodeGroup& group : groups) {
+    const std::optional<RestoreRecord> record = group.restore();
+    if (!record || record->id != first.id) {
+      return refuse(
+          fmt::format(", and the group {} has no data from that restore. One lost shard needs redraft-admin "
+                      "shard restore",
+                      group.name()));
+    }
+    records.push_back(*record);
+  }
+  const auto count = [&](RestoreStage stage) { return std::ranges::count(records, stage, &RestoreRecord::stage); };
+  if (records.size() != first.groups)
+    return refuse(fmt::format(" with {} groups. To continue it, name all", first.groups));
+  const bool is_old = net::read_clocks().wall_ms > first.began_ms + kRestoreResumable_ms;
+  if (count(RestoreStage::kVerified) == 0 && count(RestoreStage::kInstalled) == 0) return refuse(" and is complete");
+  if (count(RestoreStage::kVerified) == 0 && is_old) {
+    return refuse(
+        " and was never finished. After a day it is not continued: check redraft-admin status, and connect any "
+        "missing shard with CLUSTER MEET");
+  }
+  if (first.source != fingerprint) return refuse(" from another source or time. To continue it, repeat that command");
+  if (!std::ranges::is_sorted(records, {}, &RestoreRecord::shard)) {
+    return refuse(" with another order of --nodes. To continue it, repeat that command");
+  }
+  return records;
+}
+
+Status resume_restore(const std::vector<NodeGroup>& groups, const NodeGroup& begun, const std::string& fingerprint,
+                      Console& console) {
+  const Result<std::vector<RestoreRecord>> records = records_to_resume(groups, begun, fingerprint);
+  if (!records) return records.error();
+  console.print(fmt::format("Plan: continue the restore that began at {}. Writes to the new cluster are kept.\n",
+                            format_utc(records->front().began_ms)));
+  print_restore_plan(groups, *records, console);
+  return console.confirm("This continues the interrupted restore.");
+}
+
+Status meet_first_shard(NodeGroup& group, const NodeGroup& first, Console& console) {
+  const replica::MemberAddress& address = first.members().front();
+  const Request meet{"CLUSTER", "MEET", address.host, std::to_string(address.port), std::to_string(address.peer_port)};
+  const Status asked = group.refresh();
+  Result<Cluster> cluster = asked ? Cluster::open(group.endpoint()) : asked.error();
+  console.note(fmt::format("Connecting the group {} to the other shards", group.name()));
+  const Result<resp::Reply> reply = cluster ? cluster->call(meet) : cluster.error();
+  return reply ? Status(Done{}) : refusal(fmt::format("CLUSTER MEET at {}: {}", group.name(), reply.error().message));
+}
+
+// Takes the groups from verified data to a healthy cluster. Each step may be repeated.
+Status complete_restore(std::vector<NodeGroup>& groups, Console& console) {
+  Status done = Done{};
+  for (NodeGroup& group : groups) {
+    if (done && group.is_waiting()) done = group.install(console);
+  }
+  for (NodeGroup& group : groups) {
+    if (!done) break;
+    console.note(fmt::format("Loading and replicating the data in the group {}", group.name()));
+    done = group.wait_until_full(console);
+  }
+  for (std::size_t i = 1; done && i < groups.size(); ++i) done = meet_first_shard(groups[i], groups.front(), console);
+  if (done) done = wait_until_healthy(groups.front(), groups.size(), console);
+  for (NodeGroup& group : groups) {
+    if (done) done = group.finish();
+  }
+  return done;
+}
+
+}  // namespace
+
+Status wait_until_healthy(NodeGroup& group, std::size_t shards, Console& console) {
+  std::string status;
+  Status healthy = poll_until_done(group.endpoint().change_timeout, console, [&]() -> Result<std::string> {
+    if (const Status asked = group.refresh(); !asked) return asked.error();
+    const Result<std::vector<Shard>> found = open_shards(group.endpoint());
+    if (!found) return found.error().message;
+    const Health health = Health::of(*found);
+    status = status_text(*found, health);
+    if (found->size() < shards) return fmt::format("Only {} of {} shards are connected", found->size(), shards);
+    if (health.state == Health::State::kHealthy) return std::string();
+    return "The data is restored, but the cluster is not healthy" +
+           (health.problems.empty() ? "" : ": " + health.problems.front().what);
+  });
+  if (!status.empty()) console.print(status);
+  return healthy;
+}
+
+Status restore_cluster(const Arguments& arguments, const tools::SourceOptions& options, Console& console) {
+  for (const std::string_view offline : {"--dir", "--shard", "--node-id"}) {
+    if (arguments.has(offline)) return console.usage_error(fmt::format("--nodes and {} exclude each other", offline));
+  }
+  const Result<std::unique_ptr<ScratchDirectory>> scratch = ScratchDirectory::create();
+  if (!scratch) return scratch.error();
+  Result<std::vector<NodeGroup>> groups = NodeGroup::find_all(arguments, console);
+  if (!groups) return groups.error();
+  const auto begun =
+      std::ranges::find_if(*groups, [](const NodeGroup& group) { return !group.is_waiting() && group.restore(); });
+  for (NodeGroup& group : *groups) {
+    const Status waits = begun == groups->end() ? group.check_is_waiting(console) : Done{};
+    if (!waits) return refusal("Nothing was changed. " + waits.error().message);
+  }
+  if (Status possible = console.check_can_confirm(); !possible && arguments.text("SOURCE") == "-") return possible;
+  Result<RestoreSource> source = RestoreSource::open(options, **scratch, console);
+  if (!source) return source_error(source.error(), console);
+  Status done = begun == groups->end() ? begin_restore(*source, *groups, **scratch, console)
+                                       : resume_restore(*groups, *begun, source->fingerprint(), console);
+  if (!done) return done;
+  done = complete_restore(*groups, console);
+  if (!done)
+    return refusal(done.error().message + "\nThe restore is not finished. Run the command again to continue it");
+  console.print("\nThe restore is complete.");
+  return Done{};
+}
+
+}  // namespace redraft::admin

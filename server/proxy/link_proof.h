@@ -1,0 +1,84 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/store/slot_table.h"
+
+namespace redraft::proxy {
+
+// Returns the signature of a text with the cluster-secret.
+using Sign = std::function<std::string(std::string_view text)>;
+
+// The proxy's side of the exchange in which it and another node prove their cluster and shard to each other, on one
+// connection (docs/internals/decisions/0018-proxy-connections.md). Send `challenge_request`, and pass the reply to
+// `on_challenge_reply`. Then send the `handshake`, and pass that reply to `on_handshake_reply`.
+class LinkProof {
+ public:
+  enum class Verdict : std::uint8_t {
+    kPassed,
+    kRefused,   // the reply is a redirect or an error that says nothing about who the node is
+    kMismatch,  // the node is not the expected one
+  };
+
+  // `from` and `to` are identities. A node may leave out the proof if its release supports at least `level`, but
+  // predates the proof. `sign` must outlive this object.
+  LinkProof(const Sign& sign, const std::string& nonce, const std::string& from, const std::string& to,
+            std::uint64_t level)
+      : sign_(&sign), claim_(nonce + ' ' + from + ' ' + to), to_(to), level_(level) {}
+
+  [[nodiscard]] static std::string challenge_request(bool local);
+  [[nodiscard]] bool awaits_challenge() const { return awaits_challenge_; }
+  [[nodiscard]] Verdict on_challenge_reply(std::string_view reply);
+  // Returns the request with these words, followed by the proof unless the node runs an older release.
+  [[nodiscard]] std::string handshake(std::vector<std::string_view> words) const;
+  [[nodiscard]] Verdict on_handshake_reply(std::string_view reply);
+
+  [[nodiscard]] const std::string& expected() const { return to_; }
+  // Returns the reason for kMismatch, as a phrase whose subject is the node. It is empty if there was none.
+  [[nodiscard]] std::string_view mismatch() const { return mismatch_; }
+
+ private:
+  [[nodiscard]] std::string signature_of(std::string_view signer) const;
+  [[nodiscard]] Verdict judge_unproven(std::string_view reply);
+
+  const Sign* sign_;
+  std::string claim_;
+  std::string to_;
+  std::uint64_t level_;
+  bool awaits_challenge_ = true;
+  std::string challenge_;  // empty if the node runs an older release
+  std::string_view mismatch_;
+};
+
+// Holds the signing function and the shards' identities, from which a proxy port makes a proof for each connection.
+class Credentials {
+ public:
+  // `unique` must be a random word, from which the nonces are made.
+  Credentials(Sign sign, std::string unique) : sign_(std::move(sign)), unique_(std::move(unique)) {}
+
+  // Replaces the identities by those in a reply to CLIENT PROXIED IDENTITIES.
+  void update(std::string_view text);
+  // Returns the proof for a new connection to a node of this shard, where 0 is the proxy's own. Returns nothing if the
+  // shard's identity is not known yet.
+  [[nodiscard]] std::optional<LinkProof> proof_for(store::ShardId shard);
+
+ private:
+  struct Identity {
+    std::string text;
+    std::uint64_t level = 0;
+  };
+
+  Sign sign_;
+  std::string unique_;
+  std::uint64_t nonces_ = 0;
+  std::map<store::ShardId, Identity> identities_;
+};
+
+}  // namespace redraft::proxy

@@ -1,0 +1,217 @@
+#include "server/replica/clients/cross_shard/request_terms.h"
+
+#include <algorithm>
+#include <array>
+#include <set>
+#include <vector>
+
+#include "base/planted.h"
+#include "resp/number.h"
+#include "server/commands/key_uses.h"
+#include "server/commands/memory_demand.h"
+#include "server/commands/scripts.h"
+#include "server/replica/clients/cross_shard/script_shares.h"
+#include "server/replica/shards/commit/fetched_values.h"
+
+namespace redraft::replica {
+
+using commands::Command;
+using commands::CommandId;
+
+namespace {
+
+// Returns true for a command that gives its second key the value of its first.
+bool copies_value(const Command& command) {
+  return command.has(commands::kRenamesKey) || command.id == CommandId::kCopy;
+}
+
+// Returns how many bytes a command takes from its first key to its second. It is 0 if another shard has the value.
+std::uint64_t moved_bytes(const store::Store& store, std::uint32_t db, const Command& command,
+                          RequestTerms::Arguments arguments) {
+  if (copies_value(command)) return memory_of_key(store, db, arguments[1]);
+  if ((command.categories & commands::kSet) != 0) return arguments[3].size();
+  const store::Key* const source = store.peek(db, arguments[1]);
+  if (source == nullptr || source->type() != store::Type::kList) return 0;
+  const auto& list = static_cast<const store::List&>(*source->object());
+  const std::array<std::uint32_t, 2> positions{1, 2};
+  const bool from_head = commands::use_of_key(command, arguments, positions, 1) == commands::KeyUse::kHead;
+  return (from_head ? list.front() : list.back()).size();
+}
+
+}  // namespace
+
+std::optional<std::string_view> key_of_id(const Session& session, const Command& command, const RequestKeys& keys) {
+  if (!store::IdempotencyTable::read(session.idempotency_key.id()) || planted::is(planted::Bug::kIdFollowsWatch)) {
+    return std::nullopt;
+  }
+  const bool is_exec = command.id == CommandId::kExec;
+  if (is_exec ? !session.transaction.writes && !session.transaction.scripts
+              : command.is(commands::kReadonly) || command.id == CommandId::kWatch) {
+    return std::nullopt;
+  }
+  if (keys.first() != nullptr) return keys.first()->name;
+  const bool fits_any_shard =
+      is_exec ? !keys.changes_indexes() && reach_of_queued(session.transaction.commands) == ShardScope::kOneShard
+              : commands::is_script_call(command);
+  return fits_any_shard ? std::optional(std::string_view()) : std::nullopt;
+}
+
+RequestTerms::RequestTerms(const Session& session, const Command& command, Arguments arguments,
+                           const CrossShardPlan& plan, ShardId id_shard, StateMachine& state)
+    : is_transaction_(command.id == CommandId::kExec) {
+  const std::array<std::string_view, 3> transaction{"exec", "", session.transaction.commands};
+  fingerprint_ = is_transaction_ ? request_fingerprint(CommandId::kTransaction, transaction)
+                                 : request_fingerprint(command.id, arguments);
+  for (const auto& [shard, share] : plan.shares) {
+    shares_.try_emplace(shard);
+    if (!plan.split) continue;
+    add_queued(plan.split->commands_of(shard), session.db, shard, state);
+    if (share.slots.empty() || shard == state.store()->shards().self) continue;
+    PartWork work{.db = session.db, .commands = std::string(plan.split->commands_of(shard))};
+    work.extension.given = true;
+    const std::uint32_t user = session.login.user_id;
+    if (state.users().find(user) != nullptr) work.extension.user = state.users().name_of(user);
+    shares_[shard].terms.rehearsal = store::encode(work);
+  }
+  if (!plan.split) {
+    is_transaction_ ? add_queued(session.transaction.commands, session.db, store::kNoShard, state)
+                    : add_command(command, arguments, session.db, store::kNoShard, state);
+  }
+  name_id(session, id_shard);
+}
+
+RequestTerms RequestTerms::of_abort(const Session& session, const CrossShardPlan& plan, ShardId id_shard) {
+  RequestTerms terms;
+  for (const auto& [shard, share] : plan.shares) terms.shares_.try_emplace(shard);
+  terms.name_id(session, id_shard);
+  return terms;
+}
+
+void RequestTerms::name_id(const Session& session, ShardId id_shard) {
+  id_shard_ = id_shard;
+  if (id_shard == store::kNoShard) return;
+  shares_[id_shard].terms.once_id = session.idempotency_key.id();
+  shares_[id_shard].terms.resp3 = session.writer().resp3();
+}
+
+void RequestTerms::add_queued(std::string_view queued, std::uint32_t db, ShardId shard, StateMachine& state) {
+  CommandReader reader(queued);
+  std::vector<std::string_view> arguments;
+  store::Steps steps(state.breather());
+  for (CommandHeader header; reader.next(header, arguments); steps.step()) {
+    if (header.number != 0) continue;
+    if (header.id == CommandId::kSelect) {
+      const std::uint64_t selected = resp::parse_uint64(arguments[1]).value_or(~std::uint64_t{0});
+      if (selected < state.store()->database_count()) db = static_cast<std::uint32_t>(selected);
+    }
+    add_command(*commands::find_command(header.id), arguments, db, shard, state);
+  }
+}
+
+// `shard` runs the command. If it is kNoShard, the coordinator does, and the command concerns the shards of its keys.
+void RequestTerms::add_command(const Command& command, Arguments arguments, std::uint32_t db, ShardId shard,
+                               StateMachine& state) {
+  const store::Store& store = *state.store();
+  const ShardId self = store.shards().self;
+  const auto owner_of = [&](std::string_view key) { return owner_of_slot(store.shards(), store::slot_of(key)); };
+  bool writes = command.is(commands::kWrite);
+  bool needs_memory = command.is(commands::kDenyOom);
+  if (commands::is_script_call(command)) {
+    has_script_ = true;
+    writes = commands::script_path(command, arguments, store, state.scripts()) != commands::ScriptPath::kRead;
+    needs_memory = writes && (!commands::script_declares_writes(command, arguments, store, state.scripts()) ||
+                              commands::script_needs_memory(command, arguments, store, state.scripts()));
+    const bool is_function = command.id == CommandId::kFcall || command.id == CommandId::kFcallRo;
+    if (is_function && shard != store::kNoShard && store.scripts().function(arguments[1]).function != nullptr) {
+      shares_[shard].terms.functions.emplace_back(arguments[1]);
+    }
+  }
+  if (!writes) return;
+
+  std::set<ShardId> shards{shard};
+  if (shard == store::kNoShard) {
+    shards.clear();
+    for (const std::string_view key : commands::distinct_keys(command, arguments)) shards.insert(owner_of(key));
+  }
+  const commands::MemoryDemand demand = commands::memory_demand(command, arguments);
+  may_grow_ = may_grow_ || (needs_memory && demand.open_ended != 0) || (is_transaction_ && copies_value(command));
+  for (const ShardId one : shards) {
+    Share& share = shares_[one];
+    share.terms.writes = true;
+    // The coordinator checks its own memory as for any write, except that it cannot stop a script's first write.
+    share.needs_memory = share.needs_memory || (needs_memory && (one != self || has_script_));
+    if (one == self) continue;
+    const std::uint64_t bytes = (demand.bytes + demand.stored_bytes) / shards.size();
+    share.terms.bytes += bytes;
+    // As on one shard, a transaction has an extra margin, because it may free most of what it adds.
+    if (!is_transaction_) share.terms.required_bytes += bytes;
+    share.terms.replaces =
+        !is_transaction_ && (command.growth == commands::Growth::kOverwrites || copies_value(command));
+  }
+
+  // These commands add nothing to a single shard, so they have no demand.
+  if ((!copies_value(command) && command.split != commands::Split::kMove) || shards.size() < 2) return;
+  Share& target = shares_[owner_of(arguments[2])];
+  const std::uint64_t bytes = moved_bytes(store, db, command, arguments);
+  target.needs_memory = target.needs_memory || !planted::is(planted::Bug::kParticipantVotesUnchecked);
+  target.terms.bytes += bytes;
+  target.terms.required_bytes += bytes;
+}
+
+void RequestTerms::add_to(Attempts::Requests& requests) const {
+  for (const auto& [shard, share] : shares_) {
+    const auto request = requests.find(shard);
+    if (request == requests.end() || request->second.type != ShardStep::Type::kLock) continue;
+    LockTerms terms = share.terms;
+    terms.fingerprint = fingerprint_;
+    const std::uint64_t beyond_margin = terms.bytes - std::min(terms.bytes, commands::MemoryLimit::kExtraMargin);
+    terms.required_bytes = std::max(terms.required_bytes, beyond_margin);
+    request->second.set_terms(terms);
+    request->second.needs_memory = share.needs_memory;
+  }
+}
+
+bool RequestTerms::rejects_scripts(const CrossShardPlan& plan, const Attempts::Attempt& attempt) {
+  return std::ranges::any_of(attempt.parts, [&](const auto& part) {
+    const Vote& vote = part.second.answer->vote;
+    return !plan.shares.at(part.first).slots.empty() && (!vote.given || vote.rejects_scripts);
+  });
+}
+
+void RequestTerms::complete(CommitPlan& commit, const Attempts::Attempt& attempt) const {
+  const bool gathers = commit.form == CommitPlan::Form::kGather || commit.form == CommitPlan::Form::kMixed;
+  commit.extension = {.given = true, .fingerprint = fingerprint_, .undoable = has_script_};
+  for (const auto& [shard, part] : attempt.parts) {
+    const Vote& vote = part.answer->vote;
+    if (!vote.given) continue;
+    const bool is_limited = gathers && may_grow_ && vote.free_bytes != Vote::kUnlimited;
+    commit.extension.undoable = commit.extension.undoable || is_limited;
+    commit.extension.voters[shard] = {
+        .wall_offset_ms = vote.wall_offset_ms,
+        .uncertainty_ms = std::max<std::int64_t>(part.answer->clock_lead_ms + vote.clock_lead_ms, 0),
+        .free_bytes = is_limited ? vote.free_bytes : Vote::kUnlimited};
+    commit.parts.at(shard).shift_ms = part.answer->clock_lead_ms;
+    if (shard == id_shard_) commit.extension.id_shard = shard;
+  }
+}
+
+RequestTerms plan_commit(CrossShardPlan& plan, Findings findings, const Session& session, const Command& command,
+                         RequestTerms::Arguments arguments, const RequestKeys& keys, StateMachine& state) {
+  const store::ShardState& shards = state.store()->shards();
+  if (findings.is_aborted) plan = {};
+  plan.shares.try_emplace(shards.self);
+  ShardId id_shard = store::kNoShard;
+  if (const std::optional<std::string_view> key = key_of_id(session, command, keys)) {
+    const ShardId owner = owner_of_slot(shards, store::slot_of(*key));
+    std::vector<std::string>& locked = plan.shares[owner].keys;
+    if (!std::ranges::binary_search(locked, *key)) locked.emplace(std::ranges::lower_bound(locked, *key), *key);
+    if (owner != shards.self) id_shard = owner;
+  }
+  if (findings.is_aborted) return RequestTerms::of_abort(session, plan, id_shard);
+  const bool may_split_scripts = command.id == CommandId::kExec && plan.form == CrossShardPlan::Form::kGather &&
+                                 state.applied_level() >= commands::kFourthLevel && !findings.gathers_scripts;
+  if (may_split_scripts && !planted::is(planted::Bug::kScriptsRunByHalf)) split_by_scripts(plan, session, state);
+  return {session, command, arguments, plan, id_shard, state};
+}
+
+}  // namespace redraft::replica

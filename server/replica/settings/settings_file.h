@@ -1,0 +1,61 @@
+#pragma once
+
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/replica/settings/settings.h"
+
+namespace redraft::replica {
+
+// A line as redis.conf and inline commands are quoted: words between white space, "..." with \n \r \t \b \a \xHH, '...'
+// with \' only. Nothing when a quote is not closed or not followed by space.
+[[nodiscard]] std::optional<std::vector<std::string>> split_quoted(std::string_view line);
+// The word in double quotes, such that split_quoted gives it back.
+[[nodiscard]] std::string quoted(std::string_view word);
+
+// The largest ACL file, and the largest configuration with all that it includes.
+inline constexpr std::size_t kTextFileMax = std::size_t{64} << 20;
+
+// Releases before e6c4ab9 refuse to start with a feature-level-max line, which is meant to keep a downgrade possible.
+// So this directive, and no other, may follow a prefix that makes the line a comment for them.
+inline constexpr std::string_view kDowngradePrefix = "#! ";
+// The directive and its arguments in a line of a file; empty for a blank line or a comment.
+[[nodiscard]] std::string_view directive_text(std::string_view line);
+
+// Returns a text file's content without a UTF-8 byte-order mark. UTF-16 and more than kTextFileMax bytes are errors.
+[[nodiscard]] Result<std::string> saved_text(std::string bytes);
+// The same out of a file; an error is the reason alone, without the file's name.
+[[nodiscard]] Result<std::string> read_text_file(const std::string& path);
+
+// Reads redis.conf text into a Settings (redis.io/docs/management/config-file).
+class SettingsFile {
+ public:
+  SettingsFile(Settings& settings, std::vector<std::string>& warnings);
+
+  [[nodiscard]] Status load_text(std::string_view text);
+  // A path, with wildcards as in `include`, relative to the `dir` that was read last; Redis's "Fatal error, can't open
+  // config file".
+  [[nodiscard]] Status load_files(const std::string& pattern);
+  [[nodiscard]] static Result<std::string> read(const std::string& path);
+
+  // What holds between directives once all are read.
+  [[nodiscard]] Status finish();
+
+ private:
+  // Empty: fine. Otherwise the message under the line.
+  [[nodiscard]] std::string apply(const std::vector<std::string>& words, std::size_t line, std::optional<Error>& fatal);
+  void change_directory();
+  [[nodiscard]] std::string absolute(const std::string& path) const;
+
+  Settings& settings_;
+  std::vector<std::string>& warnings_;
+  std::string directory_;  // from which relative names count: the working directory until there is a `dir`
+  std::set<std::string, std::less<>> seen_;
+  int depth_ = 0;
+  std::size_t bytes_read_ = 0;
+};
+
+}  // namespace redraft::replica

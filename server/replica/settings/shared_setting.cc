@@ -1,0 +1,41 @@
+#include "server/replica/settings/shared_setting.h"
+
+#include <algorithm>
+#include <array>
+
+namespace redraft::replica {
+namespace {
+
+constexpr std::string_view kSharedSettingPrefix = "all-nodes:";
+
+// The beginnings of the names of the directives that each node has for itself.
+constexpr auto kUnsharedDirectives = std::to_array<std::string_view>(
+    {"availability-zone", "bind", "cluster-announce-", "cluster-follower-slots", "feature-level-max", "leader-priority",
+     "machine-name", "maxclients", "port", "protected-mode", "rdma-", "read-mode", "replica-announce-", "tls-"});
+
+}  // namespace
+
+bool can_be_shared(const Directive& directive) {
+  constexpr int kUnsharedFlags =
+      Directive::kCluster | Directive::kImmutable | Directive::kSensitive | Directive::kProtected;
+  const auto begins_name = [&directive](std::string_view start) { return directive.name.starts_with(start); };
+  return (directive.flags & kUnsharedFlags) == 0 && std::ranges::none_of(kUnsharedDirectives, begins_name);
+}
+
+std::string shared_setting_name(const Directive& directive) {
+  return std::string(kSharedSettingPrefix).append(directive.name);
+}
+
+bool is_shared_setting_name(std::string_view name) {
+  return name.starts_with(kSharedSettingPrefix);
+}
+
+std::string shared_setting_record(std::string_view value, std::uint64_t wall_us) {
+  return std::to_string(wall_us).append(" ").append(value);
+}
+
+std::string_view shared_setting_value(std::string_view record) {
+  return record.substr(record.find(' ') + 1);
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,60 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "server/commands/context.h"
+#include "server/replica/state/mixed_steps.h"
+#include "server/replica/state/replies.h"
+
+namespace redraft::replica {
+
+class StateMachine;
+
+// Returns a context for the same entry and client, with other surroundings and another writer.
+[[nodiscard]] commands::Context nested_context(const commands::Context& outer, commands::Surroundings& surroundings,
+                                               resp::Writer& reply);
+
+// Runs one shard's steps of a request in the mixed form, and collects their replies. It serves no blocked clients.
+class PartRunner {
+ public:
+  PartRunner(StateMachine& state, Replies& node, const commands::Context& outer, bool resp3);
+
+  // Runs any step but kValues. With `shown`, MONITOR, the statistics and client-side caching see its command.
+  void run(const PartStep& step, bool shown);
+  // Runs a command with the surroundings of borrowed keys.
+  void run_borrowed(const PartStep& step, commands::Surroundings& surroundings, bool shown);
+  // Adds the reply of a command that the coordinator has decided.
+  void add_reply(std::string_view reply);
+  // Shows a command as if it had run here with this reply.
+  void show(const PartStep& step, std::string_view reply);
+  // Passes the values of the keys that have changed without a command of their own to the Redis replicas.
+  void replicate_values();
+
+  // Between these calls all commands run in `undoable`, and nothing reaches the Redis replicas.
+  void begin_trial(commands::Surroundings& undoable) { trial_ = &undoable; }
+  void end_trial();
+
+  [[nodiscard]] resp::Writer::Protocol protocol() const { return writer_.protocol(); }
+  // Returns the database that the last command has left selected.
+  [[nodiscard]] std::uint32_t db() const { return db_; }
+  // Returns the replies as an array.
+  [[nodiscard]] std::string take_replies();
+
+ private:
+  void run_in(commands::Surroundings& surroundings, const PartStep& step, bool shown);
+
+  StateMachine& state_;
+  Replies& node_;
+  const commands::Context& outer_;
+  std::string replies_;
+  resp::Writer writer_;
+  std::size_t count_ = 0;
+  std::uint32_t db_;
+  commands::Surroundings* trial_ = nullptr;
+};
+
+}  // namespace redraft::replica

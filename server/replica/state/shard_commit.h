@@ -1,0 +1,19 @@
+#pragma once
+
+#include <string>
+
+#include "server/replica/state/borrowed_keys.h"
+#include "server/replica/state/shard_steps.h"
+
+namespace redraft::replica {
+
+// Functions that all forms of a Commit entry share.
+
+// Returns what all parts for a shard at feature level 4 have in common. `clock_ms` is the time of the commit.
+[[nodiscard]] PartExtension extension_for(ShardId shard, const CommitPlan& plan, std::uint64_t clock_ms);
+// Borrows the values in the other shards' parts. Returns false after an error reply.
+[[nodiscard]] bool borrow_parts(commands::Context& context, const CommitPlan& plan, BorrowedKeys& borrowed);
+// Returns the error if the request, which has run on `borrowed`, must be undone.
+[[nodiscard]] std::string reason_to_undo(commands::Context& context, const CommitPlan& plan, BorrowedKeys& borrowed);
+
+}  // namespace redraft::replica

@@ -1,0 +1,50 @@
+#include "server/tools/cluster_identity.h"
+
+#include <algorithm>
+
+#include "resp/number.h"
+#include "server/redis_link/info_field.h"
+
+namespace redraft::tools {
+
+ClusterIdentity::ClusterIdentity(std::string_view info)
+    : shard_(resp::parse_uint64(redis_link::info_field(info, "shard_id")).value_or(0)) {
+  // A node that has no members yet has no group either.
+  if (!redis_link::info_field(info, "raft_node0").empty()) group_ = redis_link::info_field(info, "master_replid");
+  constexpr std::string_view kLine = "\nshard";
+  constexpr std::string_view kLabel = ",names=";
+  for (std::size_t at = info.find(kLine); at != std::string_view::npos; at = info.find(kLine)) {
+    info.remove_prefix(at + kLine.size());
+    const std::string_view line = info.substr(0, info.find('\r'));
+    const std::optional<std::uint64_t> shard = resp::parse_uint64(line.substr(0, line.find(':')));
+    if (!shard || line.find(kLabel) == std::string_view::npos) continue;
+    std::string_view list = line.substr(line.find(kLabel) + kLabel.size());
+    for (list = list.substr(0, list.find(',')); !list.empty();) {
+      const std::string_view name = list.substr(0, list.find(';'));
+      names_[*shard].emplace(name);
+      list.remove_prefix(std::min(list.size(), name.size() + 1));
+    }
+  }
+}
+
+Result<ClusterIdentity> ClusterIdentity::ask(redis_link::BlockingClient& client) {
+  const Result<resp::Reply> reply = client.call({"INFO", "persistence", "replication", "raft", "shards"});
+  if (!reply) return reply.error();
+  if (reply->text.starts_with("LOADING ") || reply->text.starts_with("CLUSTERDOWN ")) {
+    return Error{ErrorCode::kIo, reply->text};
+  }
+  if (redis_link::info_field(reply->text, "loading") == "1")
+    return Error{ErrorCode::kIo, "the node is loading its data"};
+  return ClusterIdentity(reply->text);
+}
+
+bool ClusterIdentity::contains(const ClusterIdentity& node, std::uint64_t shard) const {
+  if (node.group_ == group_) return shard == kAnyShard || shard == kSameGroup || shard == shard_;
+  const auto listed = names_.find(node.shard_);
+  const auto members = node.names_.find(node.shard_);
+  if ((shard != kAnyShard && shard != node.shard_) || listed == names_.end() || members == node.names_.end())
+    return false;
+  return std::ranges::find_first_of(listed->second, members->second) != listed->second.end();
+}
+
+}  // namespace redraft::tools

@@ -1,0 +1,118 @@
+#include "server/tools/restore/new_group.h"
+
+#include <fmt/core.h>
+
+#include <array>
+#include <string_view>
+
+#include "base/crc32c.h"
+#include "base/format_utc.h"
+#include "server/net/entropy.h"
+#include "server/replica/state/entry_payload.h"
+#include "server/replica/state/map_changes.h"
+
+namespace redraft::tools {
+namespace {
+
+// Appends commands to a restored log, each in entries of its own.
+class EpilogueWriter {
+ public:
+  EpilogueWriter(replica::NewCluster& group, const replica::PayloadHeader& header) : group_(group), header_(header) {}
+
+  Status add(commands::CommandId id, std::span<const std::string_view> arguments) {
+    constexpr std::size_t kSizeMax = replica::kPayloadMax / 2;
+    if (replica::encoded_size({.id = id}, arguments) <= kSizeMax) return add_entry({.id = id}, arguments);
+    // A fragment of the old log may be unfinished, so these get a connection that no client has had.
+    replica::CommandHeader fragment{.id = commands::CommandId::kFragment, .connection = ~std::uint64_t{0}};
+    std::string whole;
+    replica::append_command(whole, {.id = id}, arguments);
+    for (std::size_t offset = 0; offset < whole.size(); offset += kSizeMax) {
+      fragment.details = {whole.size(), offset};
+      const std::array<std::string_view, 3> words{"fragment", offset + kSizeMax < whole.size() ? "0" : "1",
+                                                  std::string_view(whole).substr(offset, kSizeMax)};
+      if (Status added = add_entry(fragment, words); !added) return added;
+    }
+    return Done{};
+  }
+
+  template <class Change>
+  Status change_map(const Change& change) {
+    const std::string encoded = replica::encode_map_change(change);
+    return add(commands::CommandId::kShardMap, std::array{std::string_view(encoded)});
+  }
+
+ private:
+  Status add_entry(const replica::CommandHeader& command, std::span<const std::string_view> arguments) {
+    replica::PayloadWriter payload;
+    payload.add(command, arguments);
+    raft::Entry entry;
+    entry.index = group_.last_index() + 1;
+    entry.term = group_.last_term();
+    entry.payload = payload.finish(header_);
+    entry.payload_crc = crc32c(entry.payload.view());
+    ++header_.seed;
+    return group_.add(entry);
+  }
+
+  replica::NewCluster& group_;
+  replica::PayloadHeader header_;
+};
+
+Status add_epilogue(replica::NewCluster& group, const ShardEpilogue& epilogue, std::uint64_t clock_ms) {
+  EpilogueWriter writer(group, {epilogue.level, clock_ms, epilogue.cluster});
+  for (const replica::ShardStep& unlock : epilogue.unlocks) {
+    const std::string encoded = store::encode(unlock);
+    const std::array<std::string_view, 2> arguments{unlock.name(), encoded};
+    if (Status added = writer.add(commands::CommandId::kShardStep, arguments); !added) return added;
+  }
+  if (epilogue.old_cluster) {
+    if (Status added = writer.change_map(replica::map_change::Learn{{*epilogue.old_cluster}}); !added) return added;
+  }
+  const std::string id(group.id().begin(), group.id().end());
+  return writer.change_map(replica::map_change::Restore{epilogue.cluster, id, epilogue.slots});
+}
+
+}  // namespace
+
+Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination& to, const GroupFiller& fill,
+                                    const ShardEpilogue* epilogue) {
+  replica::NewNames random{};
+  net::random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
+  const auto group = replica::NewCluster::begin(files, to.directory, random, to.node);
+  if (!group) return group.error();
+  const Result<replica::RestoredPoint> point = fill(**group);
+  if (!point) return point.error();
+  const Status added = epilogue != nullptr ? add_epilogue(**group, *epilogue, point->clock_ms) : Done{};
+  const Result<std::string> id = added ? (*group)->finish() : added.error();
+  if (!id) return id.error();
+  return RestoreSummary{
+      *id, *point,
+      fmt::format("Restored {} as the only node of the new cluster {}, at Raft index {}, {}{}", to.directory, *id,
+                  point->index.value, format_utc(point->clock_ms),
+                  point->certain ? "" : "\nWarning: the last restored entries may never have been committed")};
+}
+
+Error lone_shard_error(const std::string& source, store::ShardId shard) {
+  return {ErrorCode::kInvalid,
+          fmt::format("{} has only shard {} of a cluster with several shards. To restore the cluster, give the backup "
+                      "or the archives of all shards",
+                      source, shard)};
+}
+
+Error unknown_shard_error(const RestorePlan& plan, store::ShardId shard) {
+  if (plan.shards.front().number == 0) {
+    return {ErrorCode::kInvalid,
+            "--shard needs the directory or file of a backup of several shards, or their archives"};
+  }
+  return {ErrorCode::kInvalid,
+          fmt::format("there is no shard {}, but the shards {}: choose one of them", shard, shard_numbers(plan))};
+}
+
+std::string shard_numbers(const RestorePlan& plan) {
+  std::string list;
+  for (const RestorePlan::Shard& shard : plan.shards)
+    list += fmt::format("{}{}", list.empty() ? "" : ", ", shard.number);
+  return list;
+}
+
+}  // namespace redraft::tools

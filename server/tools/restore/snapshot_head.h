@@ -1,0 +1,14 @@
+#pragma once
+
+#include <memory>
+
+#include "base/result.h"
+#include "server/store/store.h"
+#include "snapshot/snapshot_reader.h"
+
+namespace redraft::tools {
+
+// Returns a store with everything in the snapshot but its keys. Only the first chunks are read.
+[[nodiscard]] Result<std::unique_ptr<store::Store>> read_snapshot_head(snapshot::SnapshotReader& reader);
+
+}  // namespace redraft::tools

@@ -1,0 +1,77 @@
+#include "tests/sim/shards/scenarios.h"
+
+#include <algorithm>
+
+namespace redraft::sim::shards {
+namespace {
+
+void with_followers(Random&, ShardPlan& plan) {
+  plan.nodes_per_shard = 3;
+}
+
+void with_late_group(Random&, ShardPlan& plan) {
+  plan.nodes_per_shard = 3;
+  plan.first_shards = plan.shards - 1;
+  plan.meets_by_directive = true;
+}
+
+// A first shard that starts alone has all slots, so its emptied nodes would found a complete cluster.
+void with_any_founder(Random& random, ShardPlan& plan) {
+  if (random.chance(2, 3)) plan.first_shards = 1;
+}
+
+void with_different_clocks(Random& random, ShardPlan& plan) {
+  plan.shard_skew_ms = random.skewed(50, 1'000);
+}
+
+void with_expiry_events(Random& random, ShardPlan& plan) {
+  plan.keyspace_events = "Ex";
+  if (random.chance(1, 2)) plan.migration_rate = random.between(50'000, 200'000);
+}
+
+void with_string_events(Random&, ShardPlan& plan) {
+  plan.keyspace_events = "K$";
+}
+
+}  // namespace
+
+std::span<const Scenario> scenarios() {
+  using enum planted::Bug;
+  static const std::vector<Scenario> all{
+      {"emptied-shard",
+       2,
+       play_emptied_shard,
+       {kLinkWithoutIdentity, kFounderKeepsServing, kEmptiedShardJoins},
+       with_any_founder},
+      {"joining-group", 2, play_joining_group, {kWaitedRequestUnchecked}, with_late_group},
+      {"two-copies", 2, play_two_copies, {kOldCopyKeepsServing}, with_followers},
+      {"busy-expiry", 2, play_busy_expiry, {kShiftOnEveryCrossing}, with_different_clocks},
+      {"expiry-in-move", 2, play_expiry_in_move, {kExpiryEventTwice}, with_expiry_events},
+      {"expiry-in-transaction", 2, play_expiry_in_transaction},
+      {"stepwise-transaction", 2, play_stepwise_transaction},
+      {"retried-id", 2, play_retried_id, {kIdFollowsWatch}},
+      {"script-transaction", 2, play_script_transaction, {kScriptsRunByHalf}},
+      {"counted-keys", 2, play_counted_keys},
+      {"crashing-part", 2, play_crashing_part, {kCommittedPartSkipped}},
+      {"poisoned-transaction", 2, play_poisoned_transaction, {kCrossShardPoisonIgnored}},
+      {"full-participant", 2, play_full_participant, {kParticipantVotesUnchecked}},
+      {"deep-reply", 2, play_deep_reply, {kShallowReplyScanner}},
+      {"shard-down",
+       3,
+       play_shard_down,
+       {kDownShardReportedOk, kLockForDoomedAttempt, kSubscriberNeedsAllShards},
+       with_string_events},
+      {"stuck-definition", 2, play_stuck_definition, {kDefinitionsLockKeys}},
+      {"stuck-key", 3, play_stuck_key, {kScanWaitsForStuckLock}},
+      {"cut-leaders", 2, play_cut_leaders, {kNoRelayBetweenLeaders}, with_followers},
+      {"stale-copy", 2, play_stale_copy, {}, with_followers},
+  };
+  return all;
+}
+
+const Scenario* find_scenario(std::string_view name) {
+  const auto found = std::ranges::find(scenarios(), name, &Scenario::name);
+  return found == scenarios().end() ? nullptr : &*found;
+}
+
+}  // namespace redraft::sim::shards
