@@ -12,8 +12,9 @@ FROM debian:12-slim
 # The entry point relies on these ids, and they own the files in a volume.
 RUN groupadd --system --gid 999 redraft && useradd --system --uid 999 --gid redraft --home-dir /data redraft
 COPY --from=build /redraft.deb /
+# The Helm chart reads the machine's zone with curl.
 RUN apt-get update && \
-    apt-get install -y --no-install-recommends /redraft.deb redis-tools && \
+    apt-get install -y --no-install-recommends /redraft.deb redis-tools curl && \
     rm -r /redraft.deb /var/lib/apt/lists/* && \
     ln -s redraft-server /usr/bin/redis-server && \
     install -d -o redraft -g redraft /data

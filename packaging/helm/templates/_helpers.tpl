@@ -3,7 +3,7 @@
 {{- $name | trunc 44 | trimSuffix "-" -}}
 {{- end -}}
 
-{{/* The value is missing after `helm upgrade --reuse-values` from a chart that did not have it. */}}
+{{/* After `helm upgrade --reuse-values` from an earlier chart, every value that it did not have is missing. */}}
 {{- define "redraft.shards" -}}
 {{ .Values.shards | default 1 | int }}
 {{- end -}}
@@ -25,11 +25,25 @@ app.kubernetes.io/component: node
 app.kubernetes.io/name: redraft-admin
 app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- include "redraft.extraLabels" (merge dict ((.Values.jobs).podLabels | default dict) (.Values.commonLabels | default dict)) }}
 {{- end -}}
 
 {{/* The templates for one shard take the root context with the additional field Shard, which counts from 1. */}}
 {{- define "redraft.shardName" -}}
 {{ include "redraft.name" . }}{{ if gt .Shard 1 }}-shard{{ .Shard }}{{ end }}
+{{- end -}}
+
+{{/* The names of all StatefulSets, separated by spaces. */}}
+{{- define "redraft.statefulSets" -}}
+{{- range $shard := untilStep 1 (include "redraft.shards" . | add1 | int) 1 -}}
+{{ if gt $shard 1 }} {{ end }}{{ include "redraft.shardName" (dict "Shard" $shard "Release" $.Release) }}
+{{- end -}}
+{{- end -}}
+
+{{/* The value of `replicas` before this upgrade. It is 0 at installation, and without access to the cluster. */}}
+{{- define "redraft.previousReplicas" -}}
+{{- $stored := (lookup "v1" "ConfigMap" .Release.Namespace (include "redraft.name" .)).data | default dict -}}
+{{- regexFindAll "=" (get $stored "redraft.conf" | regexFind "initial-cluster .*") -1 | len -}}
 {{- end -}}
 
 {{- define "redraft.shardSelector" -}}
@@ -45,6 +59,16 @@ app.kubernetes.io/component: node-shard{{ .Shard }}
 app.kubernetes.io/name: redraft
 app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- include "redraft.extraLabels" .Values.commonLabels }}
+{{- end -}}
+
+{{/* Renders the user's labels, except for those that the chart's selectors depend on. */}}
+{{- define "redraft.extraLabels" -}}
+{{- range $key, $value := . }}
+{{- if not (regexMatch "^app\\.kubernetes\\.io/(name|instance|component|managed-by)$" $key) }}
+{{ quote $key }}: {{ quote $value }}
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{- define "redraft.secret" -}}
@@ -104,6 +128,9 @@ securityContext:
   fsGroup: 999
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets: {{ toJson . }}
 {{- end }}
@@ -122,4 +149,26 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end -}}
+
+{{/* The claim that holds the archive, or nothing without an archive. */}}
+{{- define "redraft.archiveClaim" -}}
+{{- if (.Values.archive).enabled -}}
+{{ .Values.archive.existingClaim | default (printf "%s-archive" (include "redraft.name" .)) }}
+{{- end -}}
+{{- end -}}
+
+{{- define "redraft.backupClaim" -}}
+{{ .Values.backup.existingClaim | default (printf "%s-backup" (include "redraft.name" .)) }}
+{{- end -}}
+
+{{/* Resolves the value zoneFrom. From 1.35, Kubernetes copies the machine's zone to a label of the pod. */}}
+{{- define "redraft.zoneFrom" -}}
+{{- $from := .Values.zoneFrom | default "auto" -}}
+{{- ne $from "auto" | ternary $from (semverCompare ">=1.35.0-0" .Capabilities.KubeVersion.Version | ternary "label" "endpoints") -}}
+{{- end -}}
+
+{{/* The service account of the nodes' pods, or nothing for the namespace's default. */}}
+{{- define "redraft.serviceAccount" -}}
+{{- .Values.serviceAccountName | default (eq (include "redraft.zoneFrom" .) "endpoints" | ternary (include "redraft.name" .) "") -}}
 {{- end -}}

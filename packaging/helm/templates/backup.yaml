@@ -1,5 +1,6 @@
 {{- if .Values.backup.enabled }}
 {{- $name := include "redraft.name" . }}
+{{- $claims := dict "backup" (include "redraft.backupClaim" .) }}
 {{- if not .Values.backup.existingClaim }}
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -16,6 +17,17 @@ spec:
   resources:
     requests: {storage: {{ .Values.backup.size }}}
 ---
+{{- if ne "Bound" ((lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "%s-backup" $name)).status | default dict | dig "phase" "") }}
+{{- $pod := include "redraft.jobPod" (dict "Root" . "Script" "claim" "Claims" $claims) }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-claim-{{ sha256sum $pod | trunc 8 }}
+  labels: {{- include "redraft.labels" . | nindent 4 }}
+spec:
+  template: {{- $pod | nindent 4 }}
+---
+{{- end }}
 {{- end }}
 apiVersion: batch/v1
 kind: CronJob
@@ -27,40 +39,6 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      template:
-        metadata:
-          labels: {{- include "redraft.jobLabels" . | nindent 12 }}
-        spec:
-          {{- include "redraft.podSettings" . | nindent 10 }}
-          restartPolicy: OnFailure
-          containers:
-            - name: backup
-              {{- include "redraft.containerSettings" . | nindent 14 }}
-              # Any node can serve a backup, so the job tries one after another.
-              command:
-                - sh
-                - -ec
-                - |
-                  file=/backup/redraft-$(date -u +%Y-%m-%dT%H%M%SZ)
-                  for id in $(seq {{ .Values.replicas }} -1 1); do
-                    if redraft-admin -h "{{ $name }}-$id.{{ include "redraft.domain" . }}" {{ include "redraft.adminOptions" . }} backup "$file"; then break; fi
-                  done
-                  redraft-admin verify "$file"
-                  find /backup -maxdepth 1 -name 'redraft-*' -mtime +{{ int .Values.backup.keepDays }} -exec rm -r {} +
-              env:
-                - name: REDISCLI_AUTH
-                  valueFrom:
-                    secretKeyRef: {name: {{ include "redraft.secret" . }}, key: password}
-              volumeMounts:
-                - {name: backup, mountPath: /backup}
-                {{- if .Values.tls.existingSecret }}
-                - {name: tls, mountPath: /etc/redraft/tls, readOnly: true}
-                {{- end }}
-          volumes:
-            - name: backup
-              persistentVolumeClaim: {claimName: {{ .Values.backup.existingClaim | default (printf "%s-backup" $name) }}}
-            {{- with .Values.tls.existingSecret }}
-            - name: tls
-              secret: {secretName: {{ . }}}
-            {{- end }}
+      {{- $env := list (dict "name" "KEEP_DAYS" "value" (int .Values.backup.keepDays | toString)) }}
+      template: {{- include "redraft.jobPod" (dict "Root" . "Script" "backup" "Env" $env "Claims" $claims) | nindent 8 }}
 {{- end }}

@@ -6,12 +6,16 @@
 {{- if (lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-shard%d" (include "redraft.name" .) $next)).spec }}
 {{- fail "Before you lower shards, remove those shards and delete their StatefulSets. See docs/operate/kubernetes.md" }}
 {{- end }}
+{{- $previous := include "redraft.previousReplicas" . | int }}
+{{- $archive := include "redraft.archiveClaim" . }}
+{{- $zoneFrom := include "redraft.zoneFrom" . }}
 {{- range $shard := untilStep 1 $next 1 }}
 {{- with dict "Shard" $shard "Values" $.Values "Release" $.Release }}
 {{- $name := include "redraft.shardName" . }}
-{{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec }}
-{{- if and .replicas (ne (int .replicas) $replicas) }}
-{{- fail "replicas cannot be changed, because the members are recorded in the Raft log" }}
+{{- range $id := $previous | empty | ternary list (untilStep (add1 $previous | int) (add1 $replicas | int) 1) }}
+{{- $claim := printf "data-%s-%d" $name $id }}
+{{- if (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim).spec }}
+{{- fail (printf "Before you raise replicas, delete the claim %s, which is left from a removed member. See docs/operate/kubernetes.md" $claim) }}
 {{- end }}
 {{- end }}
 ---
@@ -40,6 +44,9 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "redraft.labels" . | nindent 4 }}
+  {{- with .Values.statefulSetAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
   serviceName: {{ include "redraft.name" . }}-nodes
   replicas: {{ $replicas }}
@@ -52,11 +59,19 @@ spec:
   template:
     metadata:
       labels: {{- include "redraft.shardSelector" . | nindent 8 }}
+        {{- include "redraft.extraLabels" (merge dict (.Values.podLabels | default dict) (.Values.commonLabels | default dict)) | replace "\n" "\n        " }}
       annotations:
-        # A changed configuration restarts the pods, one at a time.
-        checksum/configuration: {{ include "redraft.configuration" . | sha256sum }}
+        # A changed configuration restarts the pods, one at a time. Only empty nodes need a changed list of members.
+        checksum/configuration: {{ include "redraft.configuration" . | replace (include "redraft.members" .) "" | sha256sum }}
+        kubectl.kubernetes.io/default-container: redraft
+        {{- range $key, $value := .Values.podAnnotations }}
+        {{ quote $key }}: {{ quote $value }}
+        {{- end }}
     spec:
       {{- include "redraft.podSettings" . | nindent 6 }}
+      {{- with include "redraft.serviceAccount" $ }}
+      serviceAccountName: {{ . }}
+      {{- end }}
       {{- if .Values.placement.separateMachines }}
       affinity:
         podAntiAffinity:
@@ -76,21 +91,40 @@ spec:
           {{- end }}
           labelSelector:
             matchLabels: {{- include "redraft.shardSelector" . | nindent 14 }}
-      containers:
-        - name: redraft
+      initContainers:
+        {{- if eq $zoneFrom "endpoints" }}
+        - name: zone
           {{- include "redraft.containerSettings" . | nindent 10 }}
-          # The shell writes the secrets to a file in memory, so that they do not show in the list of processes.
           command:
             - sh
             - -ec
             - |
-              quoted() { printf %s "$1" | od -An -v -tx1 | tr -d '\n' | sed 's/ /\\x/g'; }
-              umask 0077
-              printf 'include %s\nnode-id %s\nrequirepass "%s"\ncluster-secret "%s"\n' /etc/redraft/conf/redraft.conf \
-                "$NODE_ID" "$(quoted "$REDISCLI_AUTH")" "$(quoted "$CLUSTER_SECRET")" >/run/redraft/redraft.conf
-              # An image from before shards does not know machine-name.
-              case $(redraft-server --help) in *machine-name*) set -- --machine-name "$MACHINE_NAME" ;; esac
-              exec redraft-server /run/redraft/redraft.conf --dir /data "$@"
+              {{- $.Files.Get "files/zone.sh" | nindent 14 }}
+          env:
+            - {name: SERVICE, value: {{ include "redraft.name" . }}-nodes}
+            - {name: NAMESPACE, value: {{ quote .Release.Namespace }}}
+            - name: MACHINE_NAME
+              valueFrom:
+                fieldRef: {fieldPath: spec.nodeName}
+            - name: ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: run, mountPath: /run/redraft}
+            - {name: api-access, mountPath: /etc/redraft/api, readOnly: true}
+        {{- end }}
+        {{- range .Values.initContainers }}
+        - {{ toJson . }}
+        {{- end }}
+      containers:
+        - name: redraft
+          {{- include "redraft.containerSettings" . | nindent 10 }}
+          command:
+            - sh
+            - -ec
+            - |
+              {{- $.Files.Get "files/node.sh" | nindent 14 }}
           env:
             - name: NODE_ID
               valueFrom:
@@ -104,6 +138,17 @@ spec:
             - name: CLUSTER_SECRET
               valueFrom:
                 secretKeyRef: {name: {{ include "redraft.secret" . }}, key: cluster-secret}
+            {{- if ne $zoneFrom "none" }}
+            - name: ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+            {{- end }}
+            {{- if $archive }}
+            - {name: ARCHIVING_NODES, value: {{ .Values.archive.nodes | default 2 | quote }}}
+            {{- end }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: proxy, containerPort: 6380}
@@ -126,6 +171,15 @@ spec:
             {{- if .Values.tls.existingSecret }}
             - {name: tls, mountPath: /etc/redraft/tls, readOnly: true}
             {{- end }}
+            {{- if $archive }}
+            - {name: archive, mountPath: /archive}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+        {{- range .Values.sidecars }}
+        - {{ toJson . }}
+        {{- end }}
       volumes:
         - name: run
           emptyDir: {medium: Memory}
@@ -137,6 +191,22 @@ spec:
         - name: tls
           secret: {secretName: {{ . }}}
         {{- end }}
+        {{- with $archive }}
+        - name: archive
+          persistentVolumeClaim: {claimName: {{ . }}}
+        {{- end }}
+        {{- if eq $zoneFrom "endpoints" }}
+        # Only the init container mounts this token.
+        - name: api-access
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, expirationSeconds: 600}
+              - configMap: {name: kube-root-ca.crt}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+  # Kubernetes refuses any change to these templates, even a new label.
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -4,6 +4,9 @@ kind: Service
 metadata:
   name: {{ include "redraft.name" . }}
   labels: {{- include "redraft.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
   type: {{ .Values.service.type }}
   selector: {{- include "redraft.allNodesSelector" . | nindent 4 }}
@@ -16,7 +19,8 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "redraft.name" . }}-nodes
-  labels: {{- include "redraft.selector" . | nindent 4 }}
+  labels: {{- include "redraft.labels" . | nindent 4 }}
+    app.kubernetes.io/component: node
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -1,5 +1,6 @@
 """Tests the Helm chart and the compose file without Kubernetes or a container engine. The real helm and docker-compose
-render them, and the rendered command lines run as processes, each in a network namespace of its own."""
+render them, and the rendered command lines run as processes, each in a network namespace of its own.
+tests/kubernetes runs both for real."""
 
 import base64
 import contextlib
@@ -33,10 +34,15 @@ def helm(verb, *words, **values):
 
 
 def render(**values):
-    """Returns the objects by kind and name."""
+    """Returns the objects by kind and name, without the hash that ends the names of some jobs."""
     rendered = helm("template", "db", **values)
     assert rendered.returncode == 0, rendered.stderr
-    return {(one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all(rendered.stdout) if one}
+    return {(one["kind"], re.sub("-[0-9a-f]{8}$", "", one["metadata"]["name"])): one
+            for one in yaml.load_all(rendered.stdout, yaml.CSafeLoader) if one}
+
+
+def pod_of(one):
+    return one["spec"].get("jobTemplate", one)["spec"]["template"]
 
 
 class Containers(Machines):
@@ -82,7 +88,7 @@ def probe(node, path):
 class Chart(unittest.TestCase):
     def test_helm_accepts_the_chart_and_refuses_an_even_number_of_nodes(self):
         for values in ({}, {"monitoring.enabled": True, "backup.enabled": True, "tls.existingSecret": "certs"},
-                       {"shards": 3}):
+                       {"shards": 3, "archive.enabled": True, "restore.from": "/archive", "commonLabels.a": "b"}):
             linted = helm("lint", "--strict", **values)
             self.assertEqual(linted.returncode, 0, linted.stdout + linted.stderr)
         self.assertIn("replicas must be", helm("template", "db", replicas=2).stderr)
@@ -114,9 +120,9 @@ class Chart(unittest.TestCase):
         released = {"app.kubernetes.io/name": "redraft", "app.kubernetes.io/instance": "db",
                     "app.kubernetes.io/component": "node"}
         objects = render(shards=3, **{"backup.enabled": True})
-        pods = {name: one["spec"].get("jobTemplate", one)["spec"]["template"]["metadata"]["labels"]
+        pods = {name: pod_of(one)["metadata"]["labels"]
                 for (kind, name), one in objects.items() if kind in ("StatefulSet", "Job", "CronJob")}
-        self.assertEqual((len(pods), pods["db-redraft"]), (5, released))
+        self.assertEqual((len(pods), pods["db-redraft"]), (8, released))
 
         def selected(selector):
             return {name for name, labels in pods.items() if selector.items() <= labels.items()}
@@ -135,9 +141,25 @@ class Chart(unittest.TestCase):
             nodes = objects["StatefulSet", name]["spec"]
             self.assertEqual((nodes["podManagementPolicy"], nodes["serviceName"]), ("Parallel", "db-redraft-nodes"))
 
-    def test_reused_values_without_shards_mean_one_shard(self):
+    def test_values_that_earlier_charts_lacked_may_be_missing(self):
         values = {"auth.existingSecret": "own", "backup.enabled": True, "monitoring.enabled": True}
-        self.assertEqual(render(shards=None, **values), render(shards=1, **values))
+        first = {"image", "replicas", "clusterDomain", "auth", "tls", "configuration", "resources", "persistence",
+                 "placement", "service", "monitoring", "backup"}
+        later = yaml.safe_load((CHART / "values.yaml").read_text()).keys() - first
+        self.assertEqual(render(**dict.fromkeys(later), **values), render(**values))
+
+    def test_the_extras_change_no_immutable_field(self):
+        labels = {"team": "shop", "app.kubernetes.io/name": "other"}
+        plain, extended = render(), render(
+            commonLabels=labels, podLabels=labels, priorityClassName="high", sidecars=[{"name": "beside"}], replicas=5,
+            zoneFrom="label", **{"archive.enabled": True, "restore.from": "/backup"})
+        before, after = (objects["StatefulSet", "db-redraft"]["spec"] for objects in (plain, extended))
+        self.assertEqual({field for field in before if before[field] != after[field]}, {"replicas", "template"})
+        self.assertEqual(after["template"]["metadata"]["labels"], {**before["selector"]["matchLabels"], "team": "shop"})
+        self.assertEqual(after["template"]["metadata"]["annotations"], before["template"]["metadata"]["annotations"])
+        self.assertEqual([name for name, one in extended.items() if "team" not in one["metadata"]["labels"]], [])
+        self.assertEqual({name for kind, name in plain.keys() - extended.keys() if kind in ("Job", "Role")},
+                         {"db-redraft-bootstrap", "db-redraft-zone"})
 
     def test_only_a_server_that_knows_machine_name_gets_it(self):
         objects = render()
@@ -154,8 +176,8 @@ class Chart(unittest.TestCase):
 
     def test_more_shards_leave_the_existing_objects_unchanged(self):
         one, two, three = (render(shards=count, **{"auth.existingSecret": "own"}) for count in (1, 2, 3))
-        self.assertEqual({name: two[name] for name in one}, one)
-        self.assertEqual([name for name in two if three[name] != two[name]], [("Job", "db-redraft-rebalance")])
+        for fewer, more in ((one, two), (two, three)):
+            self.assertEqual({kind for kind, name in fewer if fewer[kind, name] != more[kind, name]}, {"Job"})
         self.assertEqual(three.keys() - two.keys(),
                          {(kind, "db-redraft-shard3") for kind in ("ConfigMap", "PodDisruptionBudget", "StatefulSet")})
         self.assertNotEqual(helm("template", "db", shards=0).returncode, 0)
@@ -190,10 +212,20 @@ class Chart(unittest.TestCase):
                     shutil.copy(root.parent / volume["secret"]["secretName"] / ours, folder / theirs)
         environment = {}
         for variable in container["env"]:
-            key = variable["valueFrom"].get("secretKeyRef")
-            environment[variable["name"]] = base64.b64decode(
-                objects["Secret", key["name"]]["data"][key["key"]]).decode() if key else str(number)
+            source = variable.get("valueFrom", {})
+            if key := source.get("secretKeyRef"):
+                value = base64.b64decode(objects["Secret", key["name"]]["data"][key["key"]]).decode()
+            else:
+                value = str(number) if "fieldRef" in source else localize(variable.get("value", ""))
+            environment[variable["name"]] = value
         return [localize(word) for word in container["command"]], environment
+
+    def run_job(self, objects, name, pods):
+        wait_for(lambda: all(probe(node, "/livez") == 200 for node in pods.nodes), "live pods")
+        job = pod_of(objects["Job", f"db-redraft-{name}"])["spec"]
+        done = pods.execute(pods.nodes[0], *self.container(objects, job, pods.directory / name))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
 
     def run_release(self, tls):
         sizes = "\n".join(f"{name[2:]} {value}" for name, value in zip(Cluster.sizes[::2], Cluster.sizes[1::2]))
@@ -213,6 +245,8 @@ class Chart(unittest.TestCase):
             return subprocess.run(["redis-cli", "-h", pods.nodes[2].host, "-p", "6380", *options, *words], timeout=60,
                                   env={**os.environ, "REDISCLI_AUTH": PASSWORD}, capture_output=True, text=True).stdout
         with pods:
+            wait_for(lambda: "'bootstrap no'" in through_the_service("-p", "6379", "GET", "k"), "waiting pod")
+            self.run_job(objects, "bootstrap", pods)
             wait_for(lambda: all(probe(node, ready) == 200 for node in pods.nodes), "ready pods")
             self.assertEqual(through_the_service("SET", "k", "v"), "OK\n")
             for node in pods.nodes:
@@ -256,11 +290,10 @@ class Chart(unittest.TestCase):
             for (name, spec), node in zip(sets.items(), pods.nodes):
                 pods.run(node, *self.container(objects, spec["template"]["spec"], pods.directory / name, 1))
             with pods:
+                self.run_job(objects, "bootstrap", pods)
                 wait_for(lambda: all(probe(node, "/readyz") == 200 for node in pods.nodes), "ready pods")
-                job = objects["Job", "db-redraft-rebalance"]["spec"]["template"]["spec"]
-                done = pods.execute(pods.nodes[0], *self.container(objects, job, pods.directory / "job"))
-                self.assertEqual(done.returncode, 0, done.stderr)
-                self.assertEqual(sorted(re.findall(r" 1 of 1 +(\d+)", done.stdout)), ["5461", "5461", "5462"])
+                shards = self.run_job(objects, "rebalance", pods)
+                self.assertEqual(sorted(re.findall(r" 1 of 1 +(\d+)", shards)), ["5461", "5461", "5462"])
 
 
 @unittest.skipUnless(shutil.which("docker-compose"), "docker-compose is not installed")
