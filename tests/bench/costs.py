@@ -1,6 +1,7 @@
 """Reads the resource usage of processes from Linux's counters, and describes the machine that they run on."""
 
 import os
+import re
 import statistics
 import tempfile
 import time
@@ -39,10 +40,15 @@ def calls_of(pid):
     return sum(int(line.split()[1]) for line in lines if line.startswith(("syscr", "syscw")))
 
 
-def machine():
-    """Describes the CPU, the number of cores, and how long the disk takes to make 4 KiB durable."""
-    lines = Path("/proc/cpuinfo").read_text().splitlines()
-    model = next((line.split(":", 1)[1].strip() for line in lines if line.startswith("model name")), "unknown")
+def cpu_model():
+    """Adds the family and model numbers, because a virtual machine often gives only the name of the product line."""
+    fields = dict(re.findall(r"^(.+?)\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.M))
+    numbers = f" (family {fields['cpu family']}, model {fields['model']})" if "cpu family" in fields else ""
+    return fields.get("model name", "unknown") + numbers
+
+
+def sync_ms():
+    """Returns the median and the 95th percentile of the time that the disk takes to make 4 KiB durable."""
     times = []
     with tempfile.NamedTemporaryFile() as file:
         for _ in range(200):
@@ -51,5 +57,11 @@ def machine():
             os.fdatasync(file.fileno())
             times.append((time.monotonic() - begin) * 1e3)
     times.sort()
-    return (f"{model}, {os.cpu_count()} cores, load {os.getloadavg()[0]:.1f}; a sync takes "
-            f"{statistics.median(times):.2f} ms, one in twenty {times[-10]:.2f} ms")
+    return statistics.median(times), times[-10]
+
+
+def machine():
+    """Describes the CPU, the number of cores, the load and the disk."""
+    median, slow = sync_ms()
+    return (f"{cpu_model()}, {os.cpu_count()} cores, load {os.getloadavg()[0]:.1f}; a sync takes "
+            f"{median:.2f} ms, one in twenty {slow:.2f} ms")
