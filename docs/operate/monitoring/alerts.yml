@@ -25,13 +25,26 @@ groups:
         annotations:
           summary: The leader of shard {{ $labels.shard }} cannot reach all other leaders
           description: Commands across those shards fail. redraft-admin status names the shards.
+      - alert: RedraftIdentityMismatch
+        expr: redraft_identity_mismatches > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} finds a node of another cluster or shard at a member's address"
+          description: Data directories were emptied or addresses were mixed up. redraft-admin status names the address.
+      - alert: RedraftFenced
+        expr: redraft_fenced == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has stopped serving, because its place belongs to another group"
+          description: It was bootstrapped at a lost shard's address, or is an old copy. Its server log says what to do.
       - alert: RedraftSlotsUnassigned
         expr: min by (job) (redraft_slots_unassigned) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: No shard serves {{ $value }} slots
-          description: Assign them with CLUSTER ADDSLOTSRANGE. See docs/operate/shards.md.
+          description: Restore their shard, or assign them with redraft-admin shard rebalance. See docs/operate/shards.md.
       - alert: RedraftLockHeldTooLong
         expr: max by (job, shard) (redraft_shard_oldest_lock_seconds and redraft_shard_report_age_seconds < 10) > 10
         labels: {severity: critical}
