@@ -56,9 +56,9 @@ class Ring {
   // Where the next element will lie, if there is room for it.
   [[nodiscard]] const T* next_slot() const { return size_ < slots_.size() ? &(*this)[size_] : nullptr; }
 
-  void push_back(T element) {
+  T& push_back(T element) {
     if (size_ == slots_.size()) grow();
-    (*this)[size_++] = std::move(element);
+    return (*this)[size_++] = std::move(element);
   }
   void pop_front() {
     slots_[head_] = T{};

@@ -136,6 +136,16 @@ struct Unknown {
                             : count >= static_cast<std::size_t>(-command.arity);
 }
 
+// A simple command reads or writes the keys at fixed positions, beginning with its first argument. It never blocks and
+// runs no other commands. Consecutive simple commands of a connection are handled as a run (architecture, "Runs").
+[[nodiscard]] inline bool is_simple(const Command& command) {
+  const std::uint32_t kind =
+      command.flags & (kWrite | kReadonly | kBlocking | kMovableKeys | kProtected | kMayReplicate);
+  return (kind == kWrite || kind == kReadonly) && command.range.first == 1 && command.where == Where::kLeader &&
+         (command.categories & (kScripting | kSearchCategory)) == 0 && command.reach == Reach::kKeys &&
+         command.id != CommandId::kPfcount;  // it may store the count
+}
+
 // Whether the command can block its client until a timeout. As in Redis, WAIT and WAITAOF lack the flag for that.
 [[nodiscard]] inline bool may_block(const Command& command) {
   return command.is(kBlocking) || command.id == CommandId::kWait || command.id == CommandId::kWaitaof;

@@ -302,7 +302,7 @@ const Command* find_command(std::span<const std::string_view> arguments) {
     return arguments.size() == 1 ? command : look_up(arguments[0], arguments[1], true);
   }
   // "client|kill" is a name only for COMMAND INFO and the like.
-  return arguments[0].find('|') == std::string_view::npos ? command : nullptr;
+  return command->container == CommandId::kNone ? command : nullptr;
 }
 
 const Command* find_command(CommandId id) {

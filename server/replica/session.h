@@ -73,6 +73,7 @@ struct Pending {
   bool tries = false;       // kRead: a script that may turn out to write, and then becomes a kWrite
   bool has_id = false;      // CLIENT ONCE came before it
   bool refused = false;     // kRead: a refused write with an id; its only argument is the error
+  bool simple = false;      // kRead: it was dispatched in a run, and can be executed in one
   bool prefetched = false;  // kRead: its keys are on their way into the cache
   const commands::Command* command = nullptr;
   std::uint64_t batch = 0;   // kWrite: its batch. kRead: runs at the apply of this batch (0: by its round)
@@ -224,6 +225,7 @@ class Session {
   void release(Hold hold) { holds_ = static_cast<std::uint16_t>(holds_ & ~static_cast<std::uint16_t>(hold)); }
   // Returns true if the session waits for no reply and can dispatch its next request.
   [[nodiscard]] bool idle() const { return pending.empty() && !held() && !closing; }
+  [[nodiscard]] bool awaits_write() const { return !pending.empty() && pending.front().kind == Pending::Kind::kWrite; }
   // No acknowledged write of this client is past that log index, on this node or at an earlier leader.
   [[nodiscard]] std::uint64_t writes_up_to() const {
     return std::max(writes.last_index, proxy.link != nullptr ? proxy.link->inherited_index : 0);

@@ -102,9 +102,12 @@ bool Store::expired(const Key& key) const {
 Store::Place Store::place(std::uint32_t db, std::string_view name) const {
   Database& database = *databases_[db];
   const bool known = is_known(name);
+  if (known && known_place_.database == &database) return known_place_;
   const std::uint32_t slot = known ? known_hashes_.slot : slot_of(name);
   const std::uint64_t hash = known ? known_hashes_.hash : hash_of(shared_.hash_seed, name);
-  return {&database, slot, hash, std::as_const(database).slot(slot).find(hash, name)};
+  const Place found{&database, slot, hash, std::as_const(database).slot(slot).find(hash, name)};
+  if (known) known_place_ = found;
+  return found;
 }
 
 void Store::prefetch(std::span<const KeyName> names) const {
@@ -180,6 +183,7 @@ void Store::before_change(Database& database, std::uint32_t slot, KeyTrie::Leaf&
 void Store::insert(const Place& place, Key* key) {
   Database& database = *place.database;
   const std::uint32_t slot = place.slot;
+  known_place_.database = nullptr;
   database.slot(slot).insert(place.hash, key, shared_.hash_seed, shared_.epoch,
                              [&](KeyTrie::Leaf& leaf) { before_change(database, slot, leaf); });
   ++database.keys;
@@ -209,6 +213,7 @@ void Store::replace(Place& place, Key* key, bool keep_object) {
 void Store::erase(const Place& place, bool keep_object) {
   Database& database = *place.database;
   const std::uint32_t slot = place.slot;
+  known_place_.database = nullptr;
   Key* const key = place.key();
   tell_expired(database, *key);
   report_key(database, *key);

@@ -131,7 +131,7 @@ class Store {
   static constexpr std::size_t kKeyWithShortValue = 128;  // bytes
   void prefetch(std::span<const KeyName> names) const;
   // While an object of this class exists, lookups that are given this very view use these hashes instead of computing
-  // them again. The bytes of `name` must not change meanwhile.
+  // them again, and a second lookup reuses the result of the first. The bytes of `name` must not change meanwhile.
   class KnownKey {
    public:
     KnownKey(Store& store, std::string_view name, const KeyHashes& hashes) : store_(store) {
@@ -139,13 +139,19 @@ class Store {
       store.known_name_ = name;
       store.known_hashes_ = hashes;
     }
-    ~KnownKey() { store_.known_name_ = {}; }
+    ~KnownKey() {
+      store_.known_name_ = {};
+      store_.known_place_.database = nullptr;
+    }
     KnownKey(const KnownKey&) = delete;
     KnownKey& operator=(const KnownKey&) = delete;
 
    private:
     Store& store_;
   };
+  [[nodiscard]] std::uint32_t slot_of_key(std::string_view name) const {
+    return is_known(name) ? known_hashes_.slot : slot_of(name);
+  }
   // Before any change of a container in place: its leaf is walked first if a snapshot is being taken.
   [[nodiscard]] Key* find_for_change(std::uint32_t db, std::string_view name);
   [[nodiscard]] bool exists(std::uint32_t db, std::string_view name) const { return find(db, name) != nullptr; }
@@ -496,6 +502,7 @@ class Store {
   IdempotencyTable idempotency_table_;
   std::string_view known_name_;  // see KnownKey
   KeyHashes known_hashes_;
+  mutable Place known_place_{};  // its database is null unless the place was looked up since keys last moved
   std::function<void(std::uint32_t, std::string_view)> on_expired_;
   FieldsExpired on_fields_expired_;
   std::map<std::string, std::string, std::less<>> settings_;

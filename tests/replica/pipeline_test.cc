@@ -17,9 +17,12 @@ using replica::Pipeline;
 
 class PipelineTest : public ::testing::Test {
  protected:
+  std::uint64_t add(const CommandHeader& header, std::span<const std::string_view> arguments) {
+    return pipeline_.add(replica::kNoSession, header, arguments, replica::encoded_size(header, arguments));
+  }
   void arrive(int commands) {
     static constexpr std::string_view kArguments[] = {"INCR", "n"};
-    for (int i = 0; i < commands; ++i) pipeline_.add(replica::kNoSession, CommandHeader{}, kArguments);
+    for (int i = 0; i < commands; ++i) add(CommandHeader{}, kArguments);
   }
   // Closes the open batch as the next entry of the log.
   void close(std::uint64_t now_us) {
@@ -126,7 +129,7 @@ TEST_F(PipelineTest, AFullBatchWaitsForNothing) {
   close(now_us_);
   const std::string value(replica::kPayloadMax / 16 - 100, 'v');
   const std::string_view arguments[] = {"SET", "k", value};
-  pipeline_.add(replica::kNoSession, CommandHeader{}, arguments);
+  add(CommandHeader{}, arguments);
   EXPECT_FALSE(pipeline_.should_close(now_us_));
   arrive(8);
   EXPECT_TRUE(pipeline_.should_close(now_us_));
@@ -137,7 +140,7 @@ TEST_F(PipelineTest, WhatHasNoRoomOpensTheNextBatch) {
   const std::string value(600'000, 'v');
   const std::string_view arguments[] = {"SET", "k", value};
   for (std::uint64_t number = 1; number <= 3; ++number) {
-    EXPECT_EQ(pipeline_.add(replica::kNoSession, CommandHeader{}, arguments), number);
+    EXPECT_EQ(add(CommandHeader{}, arguments), number);
   }
   EXPECT_GT(pipeline_.open_size(), 1'800'000U);
   for (std::uint64_t number = 1; number <= 3; ++number) {
@@ -154,7 +157,7 @@ TEST_F(PipelineTest, WhatHasNoRoomOpensTheNextBatch) {
 // 30,000 of them in one entry would keep everybody else waiting while it is applied.
 TEST_F(PipelineTest, SmallCommandsDoNotGatherToTheLargestEntry) {
   const std::string_view arguments[] = {"SET", "key:000000000001", "value"};
-  while (!pipeline_.any_full()) pipeline_.add(replica::kNoSession, CommandHeader{}, arguments);
+  while (!pipeline_.any_full()) add(CommandHeader{}, arguments);
   EXPECT_LE(pipeline_.close({}, now_us_).payload.size(), replica::kPayloadMax / 16 + 100);
 }
 
@@ -162,7 +165,7 @@ TEST_F(PipelineTest, SlowCommandsAreFewInAnEntry) {
   const std::string_view arguments[] = {"SUNIONSTORE", "a", "b"};
   const CommandHeader header{.id = commands::find_command(arguments)->id};
   const auto gather = [&] {
-    while (!pipeline_.any_full()) pipeline_.add(replica::kNoSession, header, arguments);
+    while (!pipeline_.any_full()) add(header, arguments);
     const std::size_t count = pipeline_.close({}, now_us_).writers.size();
     static_cast<void>(pipeline_.close({}, now_us_));
     return count;
@@ -196,7 +199,7 @@ TEST_F(PipelineTest, ScriptsAreAHundredInAnEntry) {
   const std::string_view arguments[] = {"EVAL", "return 1", "0"};
   const CommandHeader header{.id = commands::find_command(arguments)->id};
   const auto gather = [&] {
-    while (!pipeline_.any_full()) pipeline_.add(replica::kNoSession, header, arguments);
+    while (!pipeline_.any_full()) add(header, arguments);
     const std::size_t count = pipeline_.close({}, now_us_).writers.size();
     static_cast<void>(pipeline_.close({}, now_us_));
     return count;

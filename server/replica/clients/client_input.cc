@@ -78,6 +78,7 @@ void ClientInput::parse_requests(Session& session) {
   session.input_drained = false;
   const Slice slice(host_);
   std::size_t dispatched = 0;
+  Dispatcher::Run run;
   while (!session.held() && !session.closing) {
     if (backpressure_.hold_slow_reader(session)) break;
     const auto outcome = session.parser.parse(session.input.unparsed());
@@ -91,7 +92,7 @@ void ClientInput::parse_requests(Session& session) {
       break;
     }
     if (outcome == resp::RequestParser::Outcome::kRequest &&
-        !dispatcher_.dispatch(session, session.parser.arguments())) {
+        !dispatcher_.dispatch(session, session.parser.arguments(), run)) {
       break;
     }
     session.input.consume(consumed);

@@ -16,19 +16,6 @@ constexpr std::uint64_t kShownMax = std::uint64_t{4} << 20;
 
 }  // namespace
 
-void ClientOutput::report(Session& session) {
-  if (session.output_reported || session.output().size() == session.output_sent) return;
-  session.output_reported = true;
-  host_.output_ready(session);
-}
-
-void ClientOutput::end_reply(Session& session, bool silent, std::size_t begin) {
-  count_errors(session, begin);
-  session.traffic.replied(session.output().size() - begin);
-  if (silent) session.output().resize(begin);
-  report(session);
-}
-
 // In RESP2, a message must not overtake the reply of the transaction that has subscribed to it.
 void ClientOutput::commit_replied(Session& session, std::size_t begin) {
   const auto withheld = withheld_.find(session.id());

@@ -38,7 +38,11 @@ class ClientOutput {
 
   // Tells the host that the session has new output. The host writes it to the socket at the end of the event loop
   // iteration.
-  void report(Session& session);
+  void report(Session& session) {
+    if (session.output_reported || session.output().size() == session.output_sent) return;
+    session.output_reported = true;
+    host_.output_ready(session);
+  }
 
   // A scope guard to be placed around all code that writes a reply to a session's output.
   class Reply {
@@ -56,7 +60,12 @@ class ClientOutput {
     std::size_t begin_;
   };
   // Completes the reply that starts at offset `begin`. It is discarded if CLIENT REPLY suppresses it.
-  void end_reply(Session& session, bool silent, std::size_t begin);
+  void end_reply(Session& session, bool silent, std::size_t begin) {
+    if (session.output_from(begin).starts_with('-') || inner_runs_.has_error()) count_errors(session, begin);
+    session.traffic.replied(session.output().size() - begin);
+    if (silent) session.output().resize(begin);
+    report(session);
+  }
   // Answers the request that is being dispatched. If the session has pending requests, the reply is queued after them.
   void answer(Session& session, const std::function<void(resp::Writer&)>& write);
 

@@ -7,6 +7,7 @@
 #include "server/commands/hyperloglogs.h"
 #include "server/commands/scripts.h"
 #include "server/commands/streams.h"
+#include "server/replica/state/request_keys.h"
 
 namespace redraft::replica {
 
@@ -70,11 +71,11 @@ Dispatcher::Dispatcher(const ClientServices& services, RequestChecks& checks, Re
       key_router_(key_router),
       handlers_(handlers) {}
 
-bool Dispatcher::dispatch(Session& session, Arguments arguments) {
+bool Dispatcher::dispatch(Session& session, Arguments arguments, Run& run) {
   session.silent = session.options.reply_mode != ReplyMode::kOn;
   const bool skip_once = session.options.reply_mode == ReplyMode::kSkip;
   ++session.command_number;
-  if (!route(session, arguments)) {
+  if (!route(session, arguments, run)) {
     --session.command_number;
     return false;
   }
@@ -85,11 +86,45 @@ bool Dispatcher::dispatch(Session& session, Arguments arguments) {
   return true;
 }
 
-bool Dispatcher::route(Session& session, Arguments arguments) {
+inline bool Dispatcher::route(Session& session, Arguments arguments, Run& run) {
   std::vector<std::string_view> renamed;
   const Command* command = checks_.find(session, arguments, renamed);
   session.active_ms = now_.monotonic_us / 1000;
   if (command != nullptr) session.last_command = command->name;
+  if (command == nullptr || !joins(run, session, *command, arguments)) {
+    run = {};
+    return pass_stages(session, command, arguments);
+  }
+  if (command->is(commands::kWrite)) return handlers_.writes.propose(session, command->id, *command, arguments);
+  handlers_.reads.add_simple(session, *command, arguments);
+  return true;
+}
+
+// Returns true if no stage would refuse or hold the request.
+inline bool Dispatcher::joins(Run& run, Session& session, const Command& command, Arguments arguments) {
+  if (!commands::is_simple(command)) return false;
+  if (!run.begun) run = begin_run(session);
+  if (!run.begun || !checks_.passes_in_run(session, command, arguments)) return false;
+  if (run.sharded && !serves_keys(*state_.store(), command, arguments)) return false;
+  if (!command.is(commands::kWrite)) return true;
+  return run.writes && !(run.limits_memory && memory_.out_of_memory(session, command));
+}
+
+// Asks each stage whether it would let every simple command of this connection pass. The result has not begun if one
+// would not.
+Dispatcher::Run Dispatcher::begin_run(Session& session) {
+  if (!checks_.admits_run(session) || session.transaction.open || !session.idempotency_key.empty()) return {};
+  const bool leads = group_.leading();
+  if (!leads && !(group_.leader_known() && redirects_.reads_here(session))) return {};
+  const bool sharded = state_.store()->shards().active();
+  if (sharded ? !key_router_.admits_run(session) : starts_without_slots(state_.store(), settings_)) return {};
+  return {.begun = true,
+          .writes = leads && !min_replicas_.refuses(session),
+          .limits_memory = group_.limits_memory(),
+          .sharded = sharded};
+}
+
+bool Dispatcher::pass_stages(Session& session, const Command* command, Arguments arguments) {
   if (const Outcome consumed = checks_.check(session, command, arguments)) return *consumed;
   if (const Outcome consumed = check_limits(session, *command, arguments)) return *consumed;
   if (const Outcome consumed = check_id(session, *command, arguments)) return *consumed;

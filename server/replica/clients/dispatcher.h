@@ -22,8 +22,8 @@
 
 namespace redraft::replica {
 
-// Passes a parsed request through the stages that are listed in `route`, and then to the class that handles its kind
-// (architecture, "The life of a SET").
+// Passes a parsed request through the stages that are listed in `pass_stages`, and then to the class that handles its
+// kind (architecture, "The life of a SET").
 class Dispatcher {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -36,19 +36,31 @@ class Dispatcher {
     SearchDispatch& searches;
   };
 
+  // Consecutive simple commands of one connection share the checks of the connection and of the node (architecture,
+  // "Runs"). The caller starts with an empty run whenever other code may have run since its last call of `dispatch`.
+  struct Run {
+    bool begun = false;
+    bool writes = false;         // this node accepts the connection's writes, and not only its reads
+    bool limits_memory = false;  // each write is checked against maxmemory
+    bool sharded = false;        // the slot of each key is checked
+  };
+
   Dispatcher(const ClientServices& services, RequestChecks& checks, Redirects& redirects, MinReplicas& min_replicas,
              Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory, ProxyLimits& proxy_limits,
              KeyRouter& key_router, const Handlers& handlers);
 
   // Returns true if the request is consumed: answered, queued or pending. Returns false if the session is held; the
   // request is then parsed and dispatched again when the hold is released.
-  [[nodiscard]] bool dispatch(Session& session, Arguments arguments);
+  [[nodiscard]] bool dispatch(Session& session, Arguments arguments, Run& run);
 
  private:
   // Empty if a stage lets the request continue, and otherwise the result of `dispatch`.
   using Outcome = std::optional<bool>;
 
-  bool route(Session& session, Arguments arguments);
+  bool route(Session& session, Arguments arguments, Run& run);
+  [[nodiscard]] Run begin_run(Session& session);
+  [[nodiscard]] bool joins(Run& run, Session& session, const commands::Command& command, Arguments arguments);
+  bool pass_stages(Session& session, const commands::Command* command, Arguments arguments);
   Outcome check_limits(Session& session, const commands::Command& command, Arguments arguments);
   Outcome check_id(Session& session, const commands::Command& command, Arguments arguments);
   Outcome route_by_keys(Session& session, const commands::Command& command, Arguments arguments);

@@ -38,6 +38,8 @@ class InnerRuns {
   void refuse(const commands::Command& command, std::string_view error);
   // Returns true if the outer command's reply repeats an inner command's error, which has already been counted.
   [[nodiscard]] bool counted(std::string_view reply);
+  // Returns false if `counted` would have no effect.
+  [[nodiscard]] bool has_error() const { return !last_error_.empty(); }
 
   // Call `begin_read` before a read runs and `end_read` after it. `answered` is false if the read will run again, which
   // discards the commands recorded for it.

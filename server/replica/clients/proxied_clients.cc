@@ -334,6 +334,10 @@ void ProxiedClients::term_began() {
   must_name_successor_ = true;
 }
 
+bool ProxiedClients::may_hold() const {
+  return now_.monotonic_us < term_began_us_ + kReturnMax_us;
+}
+
 // Holds commands briefly after a leader change. Clients that were blocked on the previous leader must block again in
 // their old order, and before any other proxied client accesses the data.
 bool ProxiedClients::hold(Session& session, const commands::Command& command, Arguments arguments) {
@@ -348,8 +352,8 @@ bool ProxiedClients::hold(Session& session, const commands::Command& command, Ar
     }
     if (link->wait_request == session.command_number && link->wait_rank != 0) rank = link->wait_rank;
   }
+  if (!may_hold()) return false;
   const std::uint64_t latest_us = term_began_us_ + kReturnMax_us;
-  if (now_.monotonic_us >= latest_us) return false;
   std::uint64_t until_us = last_return_us_ + (returned_pops_ < expected_pops_ ? kMissingPopPause_us : kReturnPause_us);
   if (concerns_other_connections(command, arguments)) {
     until_us = std::max(until_us, term_began_us_ + kReturnMin_us);

@@ -39,6 +39,8 @@ class ProxiedClients {
   // Holds the session and returns true if its next command must wait until the other proxied connections have moved to
   // this new leader.
   [[nodiscard]] bool hold(Session& session, const commands::Command& command, Arguments arguments);
+  // Returns false if `hold` holds no command at this time.
+  [[nodiscard]] bool may_hold() const;
 
   // These functions report an event to the session's proxy in a note (a push message), if the proxy accepts notes.
   // `pop_blocked` also records the client's rank among the blocked clients, which `pop_interrupted` reports later,

@@ -72,10 +72,8 @@ void Refusals::answer_error(Session& session, const Command& command, std::strin
                   .refused = true,
                   .command = &command,
                   .number = session.command_number};
-  CommandHeader header{.id = command.id};
   std::vector<std::string_view> with_id;
-  const auto arguments = append_id(session, pending, header, std::span(&error, 1), with_id);
-  keep_arguments(host_, session, pending, header, arguments);
+  keep_arguments(host_, session, pending, append_id(session, pending, std::span(&error, 1), with_id));
   pending.round = group_.reads().join(session.id());
   session.pending.push_back(pending);
 }

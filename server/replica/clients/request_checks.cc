@@ -60,7 +60,15 @@ RequestChecks::RequestChecks(const ClientServices& services, Users& users, Confi
       scripts_(scripts),
       identity_gate_(identity_gate) {}
 
-std::optional<bool> RequestChecks::check_unusual(Session& session, const Command* command, Arguments arguments) {
+bool RequestChecks::admits_run(const Session& session) const {
+  if (!session.authenticated || session.subscribed() || session.monitor || session.may_move_to_proxy) return false;
+  if (session.proxy.active && (session.proxy.redirected || !group_.leading() || proxied_.may_hold())) return false;
+  return users_.known() && state_.store() != nullptr && !state_.store()->follows() && !scripts_.busy() &&
+         !config_sync_.has_changes() && !config_sync_.withholds_data() && pause_.mode() == local::PauseMode::kNone &&
+         identity_gate_.is_open();
+}
+
+std::optional<bool> RequestChecks::check(Session& session, const Command* command, Arguments arguments) {
   if (command == nullptr && speaks_http(arguments.front())) {
     drop_http(session);
     return true;

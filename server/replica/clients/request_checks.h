@@ -39,33 +39,20 @@ class RequestChecks {
     return session.address().own_process ? commands::find_command(arguments) : command_names_.find(arguments, renamed);
   }
 
-  // Returns nothing if the request may continue, and otherwise whether it is consumed (true) or held (false). If the
-  // command, the connection or the node is unusual in any way, the request takes all checks, and otherwise none.
-  [[nodiscard]] std::optional<bool> check(Session& session, const commands::Command* command, Arguments arguments) {
-    if (command != nullptr && is_usual(*command, arguments) && is_usual(session) && node_is_usual())
-      return std::nullopt;
-    return check_unusual(session, command, arguments);
+  // Returns nothing if the request may continue, and otherwise whether it is consumed (true) or held (false).
+  [[nodiscard]] std::optional<bool> check(Session& session, const commands::Command* command, Arguments arguments);
+
+  // These two functions take the place of `check` for a run of simple commands. Each of its conditions must be covered
+  // by one of them.
+  [[nodiscard]] bool admits_run(const Session& session) const;
+  [[nodiscard]] bool passes_in_run(const Session& session, const commands::Command& command,
+                                   Arguments arguments) const {
+    return commands::arity_fits(command, arguments.size()) &&
+           (command.level == commands::kFirstLevel || command.level <= group_.feature_level()) &&
+           (!session.login.restricted || users_.allows(session, command, arguments, state_.acl_databases(session.db)));
   }
 
  private:
-  // Each condition in `check_unusual` must be covered by one of these three functions.
-  [[nodiscard]] bool is_usual(const commands::Command& command, Arguments arguments) const {
-    return command.where == commands::Where::kLeader && !command.is_container && !command.is(commands::kProtected) &&
-           command.id != commands::CommandId::kClusterReplicated && commands::arity_fits(command, arguments.size()) &&
-           (command.level == commands::kFirstLevel || command.level <= group_.feature_level());
-  }
-  [[nodiscard]] static bool is_usual(const Session& session) {
-    return session.authenticated && !session.login.restricted && !session.subscribed() && !session.monitor &&
-           !session.proxy.active && session.proxy.link == nullptr && !session.may_move_to_proxy;
-  }
-  [[nodiscard]] bool node_is_usual() const {
-    return users_.known() && state_.store() != nullptr && !state_.store()->follows() && !scripts_.busy() &&
-           !config_sync_.has_changes() && !config_sync_.withholds_data() && pause_.mode() == local::PauseMode::kNone &&
-           identity_gate_.is_open();
-  }
-
-  [[nodiscard]] std::optional<bool> check_unusual(Session& session, const commands::Command* command,
-                                                  Arguments arguments);
   [[nodiscard]] std::string error_for(Session& session, const commands::Command* command, Arguments arguments);
   [[nodiscard]] bool debug_allowed(const Session& session) const;
   void drop_http(Session& session);

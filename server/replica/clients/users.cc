@@ -61,6 +61,11 @@ std::string_view reason_of(AclDenial denial) {
 
 }  // namespace
 
+bool Users::allows(const Session& session, const Command& command, Arguments arguments,
+                   commands::AclDatabases databases) {
+  return verdict_of(present(), session.login.user_id, command, arguments, databases, breather_).ok();
+}
+
 std::string Users::check(const Session& session, const Command& command, Arguments arguments,
                          commands::AclDatabases databases, Time now) {
   if (session.login.restricted && !command.is(commands::kNoAuth)) {

@@ -56,6 +56,9 @@ class Users {
   // called only for the few sessions that are restricted in some way.
   [[nodiscard]] std::string check(const Session& session, const commands::Command& command, Arguments arguments,
                                   commands::AclDatabases databases, Time now);
+  // Returns true if the rules of the session's user permit the command.
+  [[nodiscard]] bool allows(const Session& session, const commands::Command& command, Arguments arguments,
+                            commands::AclDatabases databases);
   // Adds an entry to ACL LOG if the session's user may not run the command. Only the client's own node does that, so
   // `session` is null on other nodes and during log replay. With a `store`, the prefixes of indexes are checked too.
   void note_denial(const Session* session, const commands::Command& command, Arguments arguments,

@@ -27,6 +27,11 @@ constexpr std::size_t kFreeSlice = 2000;
 
 }  // namespace
 
+std::uint64_t failover_us(const Settings& settings) {
+  constexpr std::uint64_t kElectionTimeouts = 3;
+  return kElectionTimeouts * settings.values().election_timeout_ms * 1000;
+}
+
 Group::Group(const Settings& settings, Host& host, Peers& peers, GroupClients& clients, Statistics& statistics,
              Timings& timings, const Self& self, Time& now, std::uint64_t seed)
     : settings_(settings),

@@ -36,6 +36,9 @@ struct Self {
   std::uint64_t boot = 0;
 };
 
+// Returns how long a group may take to replace a silent leader, including one election that fails.
+[[nodiscard]] std::uint64_t failover_us(const Settings& settings);
+
 // The callbacks through which a group reports to this node's client layer. All except the snapshot callbacks are called
 // between two commands, from `Group::apply_committed` or from code that proposes entries.
 class GroupClients : public Replies {
@@ -150,6 +153,10 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // and that client gets the reply.
   std::uint64_t log(const CommandHeader& header, Arguments arguments, SessionId writer = kNoSession);
   std::uint64_t log(commands::CommandId id, const std::vector<std::string>& words) override;
+  // Like `log`, for a client's data command whose encoded size is known.
+  std::uint64_t log_write(SessionId writer, const CommandHeader& header, Arguments arguments, std::size_t size) {
+    return pipeline_.add(writer, header, arguments, size);
+  }
   // Logs an internal command that may wait for up to `delay_us` to share an entry with another command. `end_deferral`
   // ends that wait. The order of the commands is kept.
   void log_deferred(const CommandHeader& header, Arguments arguments, std::uint64_t delay_us);

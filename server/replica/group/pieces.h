@@ -16,6 +16,8 @@ namespace redraft::replica {
 // election timeout on a busy machine.
 void append_in_pieces(Host& host, std::string& to, const CommandHeader& header,
                       std::span<const std::string_view> arguments);
+// The same for append_arguments.
+void append_in_pieces(Host& host, std::string& to, std::span<const std::string_view> arguments);
 
 // Splits a command that is too large for one entry into fragment commands, which the state machine reassembles.
 class Pieces {

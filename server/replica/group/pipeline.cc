@@ -8,8 +8,7 @@
 namespace redraft::replica {
 
 std::uint64_t Pipeline::add(SessionId writer, const CommandHeader& header, std::span<const std::string_view> arguments,
-                            std::uint64_t due_us) {
-  const std::size_t size = encoded_size(header, arguments);
+                            std::size_t size, std::uint64_t due_us) {
   const std::uint64_t expected_ns = costs_.expected_ns(header.id);
   if (!has_room(size, expected_ns)) {
     full_bytes_ += open_.payload.size();

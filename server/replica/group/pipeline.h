@@ -46,10 +46,10 @@ class Pipeline {
   }
 
   // Adds a command to the open batch, opening a new batch if that one is full, and returns the batch's number. The
-  // command must pass `fits`. `writer` is kNoSession if no client of this node waits for the reply. With `due_us` the
-  // command is deferred: it may wait until that time for another command to share its entry.
+  // command's encoded `size` must pass `fits`. `writer` is kNoSession if no client of this node waits for the reply.
+  // With `due_us` the command is deferred: it may wait until that time for another command to share its entry.
   std::uint64_t add(SessionId writer, const CommandHeader& header, std::span<const std::string_view> arguments,
-                    std::uint64_t due_us = 0);
+                    std::size_t size, std::uint64_t due_us = 0);
   // Makes the deferred commands due now.
   void end_deferral() { open_.due_us = 0; }
   // Records how long a command took to apply. A batch holds only as much as one event loop iteration can apply.

@@ -34,9 +34,8 @@ std::uint64_t Group::log_settings(const CommandHeader& header, Arguments argumen
 }
 
 std::uint64_t Group::log_unchanged(const CommandHeader& header, Arguments arguments, SessionId writer) {
-  if (writer != kNoSession || Pipeline::fits(encoded_size(header, arguments))) {
-    return pipeline_.add(writer, header, arguments);
-  }
+  const std::size_t size = encoded_size(header, arguments);
+  if (writer != kNoSession || Pipeline::fits(size)) return pipeline_.add(writer, header, arguments, size);
   // An internal command has no client to apply backpressure to, so all of its fragments are added at once. The batch
   // number identifies the command, because no two fragmented internal commands begin in the same batch.
   const std::uint64_t connection = ConnectionId{static_cast<std::uint32_t>(self_.boot), 0}.in_log();
@@ -44,7 +43,7 @@ std::uint64_t Group::log_unchanged(const CommandHeader& header, Arguments argume
   std::uint64_t batch = 0;
   while (!pieces.empty()) {
     const Pieces::Piece piece = pieces.take();
-    batch = pipeline_.add(kNoSession, piece.header, piece.arguments);
+    batch = pipeline_.add(kNoSession, piece.header, piece.arguments, encoded_size(piece.header, piece.arguments));
   }
   return batch;
 }
@@ -55,8 +54,8 @@ std::uint64_t Group::log(commands::CommandId id, const std::vector<std::string>&
 }
 
 void Group::log_deferred(const CommandHeader& header, Arguments arguments, std::uint64_t delay_us) {
-  if (Pipeline::fits(encoded_size(header, arguments))) {
-    pipeline_.add(kNoSession, header, arguments, delay_us == 0 ? 0 : now_.monotonic_us + delay_us);
+  if (const std::size_t size = encoded_size(header, arguments); Pipeline::fits(size)) {
+    pipeline_.add(kNoSession, header, arguments, size, delay_us == 0 ? 0 : now_.monotonic_us + delay_us);
   } else {
     log(header, arguments);
   }

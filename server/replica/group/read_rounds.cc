@@ -10,11 +10,6 @@ constexpr std::size_t kUnconfirmedMax = 128;
 
 }  // namespace
 
-std::uint64_t ReadRounds::join(SessionId session) {
-  if (gathering_.empty() || gathering_.back() != session) gathering_.push_back(session);
-  return next_;
-}
-
 std::uint64_t ReadRounds::begin_at_us() const {
   constexpr std::uint64_t kNever = ~std::uint64_t{0};
   if (gathering_.empty()) return kNever;

@@ -19,7 +19,10 @@ class ReadRounds {
 
   // Adds a read of this session to the next round, and returns the number of that round. Consecutive reads of one
   // session list it only once.
-  std::uint64_t join(SessionId session);
+  std::uint64_t join(SessionId session) {
+    if (gathering_.empty() || gathering_.back() != session) gathering_.push_back(session);
+    return next_;
+  }
   // Returns the earliest monotonic time at which the next round may begin. Returns UINT64_MAX if no read is waiting, or
   // if a round in flight must be confirmed first.
   [[nodiscard]] std::uint64_t begin_at_us() const;

@@ -4,23 +4,6 @@
 
 namespace redraft::replica {
 
-namespace {
-
-std::uint64_t digits_of(std::uint64_t number) {
-  std::uint64_t digits = 1;
-  for (; number >= 10; number /= 10) ++digits;
-  return digits;
-}
-
-}  // namespace
-
-std::uint64_t size_of_request(std::span<const std::string_view> arguments) {
-  constexpr std::uint64_t kAround = 5;  // "$" and two line endings
-  std::uint64_t size = digits_of(arguments.size()) + 3;
-  for (const std::string_view argument : arguments) size += kAround + digits_of(argument.size()) + argument.size();
-  return size;
-}
-
 void Timings::command(const Session& session, const commands::Command& command,
                       std::span<const std::string_view> arguments, const Cost& cost, std::uint64_t wall_ms) {
   this->command(session, command, shown(command, arguments, cost), cost, wall_ms);
@@ -52,11 +35,6 @@ std::vector<std::string> Timings::shown(const commands::Command& command, std::s
     return local::CommandLog::shorten(words, values.slowlog_arguments_max, values.slowlog_argument_bytes_max);
   };
   return may_have_secrets(command) ? shorten(without_secrets(command, arguments)) : shorten(arguments);
-}
-
-void Timings::command(const commands::Command& command, std::uint64_t taken_us, std::uint64_t wall_ms) {
-  if (settings_.values().latency_tracking) latency_.add_command(static_cast<std::uint16_t>(command.id), taken_us);
-  note_spike("command", taken_us, wall_ms);
 }
 
 void Timings::stage(local::LatencyMonitor::Stage stage, std::uint64_t taken_us, std::uint64_t wall_ms) {

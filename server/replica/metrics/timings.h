@@ -22,7 +22,16 @@ struct Cost {
   std::uint64_t request_bytes = 0;  // size in RESP encoding
   std::uint64_t reply_bytes = 0;
 };
-[[nodiscard]] std::uint64_t size_of_request(std::span<const std::string_view> arguments);
+[[nodiscard]] inline std::uint64_t size_of_request(std::span<const std::string_view> arguments) {
+  const auto size_of_header = [](std::uint64_t number) {  // "$", the digits and the line ending
+    std::uint64_t size = 4;
+    for (std::uint64_t bound = 10; number >= bound; bound *= 10) ++size;
+    return size;
+  };
+  std::uint64_t size = size_of_header(arguments.size());
+  for (const std::string_view argument : arguments) size += size_of_header(argument.size()) + argument.size() + 2;
+  return size;
+}
 
 // Records command costs and latencies on this node for COMMANDLOG, HOTKEYS and LATENCY, using the configured
 // thresholds. For commands, only execution time is measured (redis-semantics, "Node-local behaviour").
@@ -39,7 +48,11 @@ class Timings {
   [[nodiscard]] std::vector<std::string> shown(const commands::Command& command,
                                                std::span<const std::string_view> arguments, const Cost& cost) const;
   // Records a command that does not qualify for COMMANDLOG.
-  void command(const commands::Command& command, std::uint64_t taken_us, std::uint64_t wall_ms);
+  void command(const commands::Command& command, std::uint64_t taken_us, std::uint64_t wall_ms) {
+    const Values& values = settings_.values();
+    if (values.latency_tracking) latency_.add_command(static_cast<std::uint16_t>(command.id), taken_us);
+    if (values.latency_monitor_threshold_ms != 0) note_spike("command", taken_us, wall_ms);
+  }
   // Returns true if the command qualifies for COMMANDLOG.
   [[nodiscard]] bool is_costly(const commands::Command& command, const Cost& cost) const {
     const Values& values = settings_.values();

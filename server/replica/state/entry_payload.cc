@@ -14,8 +14,6 @@ namespace redraft::replica {
 namespace {
 
 constexpr char kPayloadVersion = 1;
-// version, feature level, clock, seed, node
-constexpr std::size_t kHeaderSize = 2 + 8 + 8 + 8;
 // A payload's memory is fresh, and a write that waits for it holds up all after it. So it is asked for ahead.
 constexpr std::size_t kPrefetchedMax = 512;
 
@@ -29,10 +27,19 @@ bool is_plain(const CommandHeader& header) {
 
 // Like take_varint, but decodes a number of two to eight bytes without a loop.
 [[gnu::always_inline]] inline bool take_wide_varint(std::string_view& from, std::uint64_t& value) {
-  if (from.size() < sizeof value) return take_varint(from, value);
+  // The slow path works on copies, so that `from` and `value` can stay in registers.
+  const auto take_slowly = [&] {
+    std::string_view rest = from;
+    std::uint64_t number = 0;
+    const bool taken = take_long_varint(rest, number);
+    from = rest;
+    value = number;
+    return taken;
+  };
+  if (from.size() < sizeof value) return take_slowly();
   std::uint64_t word = load_little<std::uint64_t>(from.data());
   const std::uint64_t last_bytes = ~word & 0x8080808080808080U;
-  if (last_bytes == 0) return take_long_varint(from, value);
+  if (last_bytes == 0) return take_slowly();
   word &= (last_bytes ^ (last_bytes - 1)) & 0x7f7f7f7f7f7f7f7fU;
   word = (word & 0x007f007f007f007fU) | (word & 0x7f007f007f007f00U) >> 1;
   word = (word & 0x00003fff00003fffU) | (word & 0x3fff00003fff0000U) >> 2;
@@ -48,41 +55,32 @@ bool take_rare_fields(std::string_view& from, CommandHeader& header) {
   if (!take_varint(from, db) || db > 0xffffffff || !take_varint(from, user) || user > 0xffffffff) return false;
   header.db = static_cast<std::uint32_t>(db);
   header.user = static_cast<std::uint32_t>(user);
-  return take_varint(from, header.details[0]) && take_varint(from, header.details[1]);
+  return take_wide_varint(from, header.details[0]) && take_varint(from, header.details[1]);
 }
 
-}  // namespace
-
-std::size_t encoded_size(const CommandHeader& header, std::span<const std::string_view> arguments) {
-  std::size_t size = varint_size(static_cast<std::uint64_t>(header.id)) + varint_size(header.connection) +
-                     varint_size(header.number) + varint_size(arguments.size());
-  size += is_plain(header) ? kPlainSize
-                           : varint_size(header.db) + varint_size(header.user) + varint_size(header.details[0]) +
-                                 varint_size(header.details[1]);
-  for (const std::string_view argument : arguments) size += varint_size(argument.size()) + argument.size();
+[[gnu::always_inline]] inline std::size_t size_of_arguments(std::span<const std::string_view> arguments) {
+  const auto size_of_size = [](std::size_t size) { return size < 0x80 ? std::size_t{1} : varint_size(size); };
+  std::size_t size = size_of_size(arguments.size());
+  for (const std::string_view argument : arguments) size += size_of_size(argument.size()) + argument.size();
   return size;
 }
 
-namespace {
-
-char* put_start(char* to, const CommandHeader& header, std::size_t count) {
+[[gnu::always_inline]] inline char* put_header(char* to, const CommandHeader& header) {
   to = put_varint(to, static_cast<std::uint64_t>(header.id));
   to = put_varint(to, header.connection);
   to = put_varint(to, header.number);
   if (is_plain(header)) {
     std::memset(to, 0, kPlainSize);
-    return put_varint(to + kPlainSize, count);
+    return to + kPlainSize;
   }
   to = put_varint(to, header.db);
   to = put_varint(to, header.user);
   for (const std::uint64_t detail : header.details) to = put_varint(to, detail);
-  return put_varint(to, count);
+  return to;
 }
 
-}  // namespace
-
-char* encode_command(char* to, const CommandHeader& header, std::span<const std::string_view> arguments) {
-  to = put_start(to, header, arguments.size());
+[[gnu::always_inline]] inline char* put_arguments(char* to, std::span<const std::string_view> arguments) {
+  to = put_varint(to, arguments.size());
   for (const std::string_view argument : arguments) {
     to = put_varint(to, argument.size());
     if (!argument.empty()) std::memcpy(to, argument.data(), argument.size());
@@ -91,9 +89,55 @@ char* encode_command(char* to, const CommandHeader& header, std::span<const std:
   return to;
 }
 
-void append_command_start(std::string& to, const CommandHeader& header, std::size_t count) {
-  char bytes[8 * kVarintMax];
-  to.append(bytes, static_cast<std::size_t>(put_start(bytes, header, count) - bytes));
+[[gnu::always_inline]] inline bool take_size(std::string_view& from, std::uint64_t& size) {
+  if (from.empty() || static_cast<std::uint8_t>(from[0]) >= 0x80) return take_wide_varint(from, size);
+  size = static_cast<std::uint8_t>(from[0]);
+  from.remove_prefix(1);
+  return true;
+}
+
+[[gnu::always_inline]] inline bool take_arguments(std::string_view& from, std::vector<std::string_view>& arguments) {
+  std::uint64_t count = 0;
+  if (!take_size(from, count) || count > from.size()) return false;
+  if (arguments.size() != count) arguments.resize(count);
+  for (std::string_view& argument : arguments) {
+    std::uint64_t size = 0;
+    if (!take_size(from, size) || size > from.size()) return false;
+    argument = std::string_view(from.data(), size);
+    from.remove_prefix(size);
+  }
+  return true;
+}
+
+}  // namespace
+
+std::size_t encoded_size(const CommandHeader& header, std::span<const std::string_view> arguments) {
+  std::size_t size =
+      varint_size(static_cast<std::uint64_t>(header.id)) + varint_size(header.connection) + varint_size(header.number);
+  size += is_plain(header) ? kPlainSize
+                           : varint_size(header.db) + varint_size(header.user) + varint_size(header.details[0]) +
+                                 varint_size(header.details[1]);
+  return size + size_of_arguments(arguments);
+}
+
+char* encode_command(char* to, const CommandHeader& header, std::span<const std::string_view> arguments) {
+  return put_arguments(put_header(to, header), arguments);
+}
+
+void append_header(std::string& to, const CommandHeader& header) {
+  char bytes[7 * kVarintMax];
+  to.append(bytes, static_cast<std::size_t>(put_header(bytes, header) - bytes));
+}
+
+void append_arguments(std::string& to, std::span<const std::string_view> arguments) {
+  const std::size_t begin = to.size();
+  to.append(size_of_arguments(arguments), '\0');
+  put_arguments(to.data() + begin, arguments);
+}
+
+void read_arguments(std::string_view bytes, std::vector<std::string_view>& arguments) {
+  const bool well_formed = take_arguments(bytes, arguments);
+  ensure(well_formed, "this process has encoded the arguments");
 }
 
 void append_size(std::string& to, std::size_t size) {
@@ -110,7 +154,7 @@ void append_command(std::string& to, const CommandHeader& header, std::span<cons
 void PayloadWriter::begin() {
   buffer_ = SharedBytesBuilder(std::max<std::size_t>(last_size_ + last_size_ / 4, 512));
   // Filled in by `finish`, when clock and seed are known.
-  std::memset(buffer_.extend(kHeaderSize), 0, kHeaderSize);
+  std::memset(buffer_.extend(kPayloadHeaderSize), 0, kPayloadHeaderSize);
 }
 
 void PayloadWriter::add(const CommandHeader& header, std::span<const std::string_view> arguments, std::size_t size) {
@@ -120,10 +164,6 @@ void PayloadWriter::add(const CommandHeader& header, std::span<const std::string
   char* const end = encode_command(to, header, arguments);
   ensure(end == to + size, "a command takes exactly the bytes that were reserved for it");
   ++count_;
-}
-
-std::size_t PayloadWriter::size() const {
-  return buffer_.empty() ? kHeaderSize : buffer_.size();
 }
 
 PayloadWriter PayloadWriter::cut() {
@@ -147,10 +187,9 @@ SharedBytes PayloadWriter::finish(const PayloadHeader& header) {
 bool CommandReader::next(CommandHeader& header, std::vector<std::string_view>& arguments) {
   if (rest_.empty() || malformed_) return false;
   std::uint64_t id = 0;
-  std::uint64_t count = 0;
   malformed_ = true;              // until all of it is read
   std::string_view rest = rest_;  // stays in registers, which a member cannot
-  if (!take_varint(rest, id) || id > 0xffff || !take_wide_varint(rest, header.connection) ||
+  if (!take_size(rest, id) || id > 0xffff || !take_wide_varint(rest, header.connection) ||
       !take_wide_varint(rest, header.number)) {
     return false;
   }
@@ -164,33 +203,27 @@ bool CommandReader::next(CommandHeader& header, std::vector<std::string_view>& a
     if (!take_rare_fields(fields, header)) return false;
     rest = fields;
   }
-  if (!take_varint(rest, count) || count > rest.size()) return false;
-  if (arguments.size() != count) arguments.resize(count);
-  for (std::string_view& argument : arguments) {
-    std::uint64_t size = 0;
-    if (!take_varint(rest, size) || size > rest.size()) return false;
-    argument = std::string_view(rest.data(), size);
-    rest.remove_prefix(size);
-  }
+  if (!take_arguments(rest, arguments)) return false;
   rest_ = rest;
   malformed_ = false;
   return true;
 }
 
 Result<Payload> read_payload(std::string_view bytes) {
-  if (bytes.size() < kHeaderSize) return Error{ErrorCode::kCorrupt, "an entry's payload is shorter than its header"};
+  if (bytes.size() < kPayloadHeaderSize)
+    return Error{ErrorCode::kCorrupt, "an entry's payload is shorter than its header"};
   if (bytes[0] != kPayloadVersion) return Error{ErrorCode::kUnsupported, "an entry's payload has an unknown version"};
   Payload payload;
   payload.header.feature_level = static_cast<std::uint8_t>(bytes[1]);
   payload.header.clock_ms = load_little<std::uint64_t>(bytes.data() + 2);
   payload.header.seed = load_little<std::uint64_t>(bytes.data() + 10);
   payload.header.node = load_little<std::uint64_t>(bytes.data() + 18);
-  payload.commands = bytes.substr(kHeaderSize);
+  payload.commands = bytes.substr(kPayloadHeaderSize);
   return payload;
 }
 
 bool begins_with_command(std::string_view bytes, commands::CommandId id) {
-  return bytes.size() > kHeaderSize && bytes[kHeaderSize] == static_cast<char>(id);
+  return bytes.size() > kPayloadHeaderSize && bytes[kPayloadHeaderSize] == static_cast<char>(id);
 }
 
 }  // namespace redraft::replica

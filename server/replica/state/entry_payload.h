@@ -20,6 +20,9 @@ namespace redraft::replica {
 // No entry's payload is larger; a larger command travels as fragments.
 inline constexpr std::size_t kPayloadMax = std::size_t{1} << 20;
 
+// The version, the feature level, the clock, the seed and the node.
+inline constexpr std::size_t kPayloadHeaderSize = 2 + 8 + 8 + 8;
+
 struct PayloadHeader {
   std::uint8_t feature_level = 1;  // switches changes of apply's behaviour on
   std::uint64_t clock_ms = 0;      // the leader's logical clock
@@ -46,10 +49,13 @@ inline constexpr std::uint64_t kSeesAllShards = 4;
 [[nodiscard]] std::size_t encoded_size(const CommandHeader& header, std::span<const std::string_view> arguments);
 // Writes exactly encoded_size bytes and returns the end.
 char* encode_command(char* to, const CommandHeader& header, std::span<const std::string_view> arguments);
-// The same piece by piece: everything before the arguments, and the size in front of one.
-void append_command_start(std::string& to, const CommandHeader& header, std::size_t count);
-void append_size(std::string& to, std::size_t size);
 void append_command(std::string& to, const CommandHeader& header, std::span<const std::string_view> arguments);
+// A command is its header followed by its arguments, which are a count and each argument after its size.
+void append_header(std::string& to, const CommandHeader& header);
+void append_size(std::string& to, std::size_t size);
+void append_arguments(std::string& to, std::span<const std::string_view> arguments);
+// Decodes the result of `append_arguments`, which must be well-formed.
+void read_arguments(std::string_view bytes, std::vector<std::string_view>& arguments);
 
 // The open batch: commands gather until it is closed as one entry.
 class PayloadWriter {
@@ -59,7 +65,7 @@ class PayloadWriter {
   }
   // For who knows their size already.
   void add(const CommandHeader& header, std::span<const std::string_view> arguments, std::size_t size);
-  [[nodiscard]] std::size_t size() const;
+  [[nodiscard]] std::size_t size() const { return buffer_.empty() ? kPayloadHeaderSize : buffer_.size(); }
   [[nodiscard]] std::uint32_t count() const { return count_; }
   [[nodiscard]] bool empty() const { return count_ == 0; }
   // What has gathered, to be finished later; this writer starts anew.

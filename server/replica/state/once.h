@@ -20,16 +20,21 @@ struct Once {
   bool resp3 = false;
 };
 
-inline void add_id(const Once& once, CommandHeader& header, std::vector<std::string_view>& arguments) {
-  header.details = {header.details[0] | (once.resp3 ? 3u : 2u), static_cast<std::uint64_t>(header.id)};
+// Marks a command whose last argument is an id.
+inline void mark_id(CommandHeader& header, bool resp3) {
+  header.details = {header.details[0] | (resp3 ? 3u : 2u), static_cast<std::uint64_t>(header.id)};
   header.id = commands::CommandId::kClientOnce;
+}
+
+inline void add_id(const Once& once, CommandHeader& header, std::vector<std::string_view>& arguments) {
+  mark_id(header, once.resp3);
   arguments.push_back(once.id);
 }
 
 // Removes the id from a logged command and returns it.
 [[nodiscard]] inline Once take_id(CommandHeader& header, std::vector<std::string_view>& arguments) {
   if (header.id != commands::CommandId::kClientOnce || arguments.empty()) return {};
-  const Once once{arguments.back(), (header.details[0] & ~kSeesAllShards) == 3};
+  const Once once{arguments.back(), (header.details[0] & 3) == 3};
   arguments.pop_back();
   header.id = static_cast<commands::CommandId>(header.details[1]);
   header.details = {header.details[0] & kSeesAllShards, 0};

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "server/commands/command.h"
-#include "server/store/shard_state.h"
+#include "server/store/store.h"
 
 namespace redraft::replica {
 
@@ -61,5 +61,19 @@ class RequestKeys {
   std::vector<std::uint32_t> positions_;
   std::vector<std::string_view> words_;
 };
+
+// These two functions are a quick form of RequestKeys::check for a simple command. If both return true, it can run.
+[[nodiscard]] inline bool is_unlocked(const store::ShardState& shards) {
+  return shards.locks.empty() && shards.phase != store::ShardState::Phase::kJoining;
+}
+[[nodiscard]] inline bool serves_keys(const store::Store& store, const commands::Command& command,
+                                      std::span<const std::string_view> arguments) {
+  const commands::KeyRange& range = command.range;
+  const auto last = static_cast<std::size_t>(range.last >= 0 ? range.last : std::ssize(arguments) + range.last);
+  for (std::size_t at = 1; at <= last && at < arguments.size(); at += static_cast<std::size_t>(range.step)) {
+    if (!store.shards().slots.serves(store.slot_of_key(arguments[at]))) return false;
+  }
+  return true;
+}
 
 }  // namespace redraft::replica

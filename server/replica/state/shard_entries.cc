@@ -40,11 +40,14 @@ store::ShardState& ShardEntries::shards() {
 
 // The leader holds back commands that would fail here, so this check rarely refuses one.
 bool ShardEntries::admit(commands::Context& context, commands::CommandId id) {
+  const commands::Command* const command = commands::find_command(id);
+  const bool is_simple = command != nullptr && commands::is_simple(*command);
+  if (is_simple && is_unlocked(shards()) && serves_keys(context.store, *command, context.arguments)) return true;
   keys_.clear();
   if (id == commands::CommandId::kTransaction) {
     keys_.add_watched(context.arguments[1]);
     keys_.add_queued(context.arguments[2]);
-  } else if (const commands::Command* const command = commands::find_command(id)) {
+  } else if (command != nullptr) {
     keys_.add_command(*command, context.arguments);
   }
   if (keys_.changes_indexes() && (shards().several || shards().phase == store::ShardState::Phase::kJoining)) {

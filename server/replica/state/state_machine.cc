@@ -269,11 +269,12 @@ void StateMachine::execute_for_client(commands::Context& context, CommandId id, 
     ran.refused = true;
     return context.reply.error(kReadOnlyError);
   }
-  if (const std::string why = refusal(context.user, context.db, *context.command, context.arguments); !why.empty()) {
-    ran.refused = true;
-    replies_.denied(context.db, *context.command, context.arguments, "toplevel");
-    context.reply.error(why);
-    return;
+  if (!users_.unrestricted(context.user)) {
+    if (const std::string why = refusal(context.user, context.db, *context.command, context.arguments); !why.empty()) {
+      ran.refused = true;
+      replies_.denied(context.db, *context.command, context.arguments, "toplevel");
+      return context.reply.error(why);
+    }
   }
   if (memory_budget_.refunds_ordinary_writes()) [[unlikely]] {
     commands::run_refunding(context, commands::execute);

@@ -51,7 +51,7 @@ resp::Writer* BlockedClients::serve(const commands::Origin& origin) {
   return &session->writer();
 }
 
-void BlockedClients::finish_served() {
+void BlockedClients::end_served() {
   for (const Served& served : served_) end(served);
   served_.clear();
 }

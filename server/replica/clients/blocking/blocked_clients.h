@@ -31,7 +31,9 @@ class BlockedClients {
   // Returns the writer for the reply to a blocked command, or null if its client is not blocked on this node. Call
   // `finish_served` when the entry's command has run.
   [[nodiscard]] resp::Writer* serve(const commands::Origin& origin);
-  void finish_served();
+  void finish_served() {
+    if (!served_.empty()) end_served();
+  }
 
   // Handles CLIENT UNBLOCK. Returns false if the session has no blocking command in the log.
   [[nodiscard]] bool unblock(const Session& session, bool with_error);
@@ -55,6 +57,7 @@ class BlockedClients {
     Session* session;
     std::size_t begin;  // the offset at which the reply starts in the session's output
   };
+  void end_served();
   void end(const Served& served);
   void answered(Session& session, std::uint64_t index);
   [[nodiscard]] const store::Waiter* waiter_of(const Session& session);

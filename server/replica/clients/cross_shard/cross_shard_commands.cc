@@ -373,7 +373,8 @@ bool CrossShardCommands::follow_commit(Session& session, Request& request) {
       request.command->split != commands::Split::kByPair) {
     const auto has_replies = [](const auto& part) { return part.second.replies.has_value(); };
     if (request.wake_us == 0)
-      request.wake_us = now_.monotonic_us + request.plan.delivery_patience_us(attempts_.at(*request.attempt));
+      request.wake_us =
+          now_.monotonic_us + request.plan.delivery_patience_us(attempts_.at(*request.attempt), settings_);
     const bool complete = std::ranges::all_of(attempts_.at(*request.attempt).parts, has_replies);
     if (!complete && now_.monotonic_us < request.wake_us) return false;
     join_replies(session, request);
@@ -382,7 +383,8 @@ bool CrossShardCommands::follow_commit(Session& session, Request& request) {
   }
   if (output_.withholds_reply(session.id())) {
     const AttemptId id = *request.attempt;
-    if (request.wake_us == 0) request.wake_us = now_.monotonic_us + request.plan.delivery_patience_us(attempts_.at(id));
+    if (request.wake_us == 0)
+      request.wake_us = now_.monotonic_us + request.plan.delivery_patience_us(attempts_.at(id), settings_);
     const bool is_late = now_.monotonic_us >= request.wake_us;
     if (!withheld_.release(session, *request.command, id, is_late, request.silent, request.caching)) return false;
   }

@@ -183,12 +183,13 @@ const ReplyLayout* CrossShardPlan::awaited_replies() const {
   return split ? &split->replies() : nullptr;
 }
 
-// Each shard must first receive, log and apply its share, so a large request gets more time.
-std::uint64_t CrossShardPlan::delivery_patience_us(const Attempts::Attempt& attempt) const {
+// Each shard must first receive, log and apply its share, so a large request gets more time. A shard may also have to
+// elect another leader first.
+std::uint64_t CrossShardPlan::delivery_patience_us(const Attempts::Attempt& attempt, const Settings& settings) const {
   constexpr std::uint64_t kSlowestBytesPerUs = 2;
   std::uint64_t bytes = fetched_bytes(attempt) + (mixed ? mixed->steps.size() : 0);
   for (const auto& [shard, part] : attempt.parts) bytes += split ? split->commands_of(shard).size() : 0;
-  return Group::kDoubtAfter_us + bytes / kSlowestBytesPerUs;
+  return Group::kDoubtAfter_us + failover_us(settings) + bytes / kSlowestBytesPerUs;
 }
 
 void CrossShardPlan::join_read(const Attempts::Attempt& attempt, ShardId self, commands::Context& context,

@@ -62,7 +62,7 @@ struct CrossShardPlan {
   // Returns where the replies are if the client's reply needs those of other shards after the commit, or else null.
   [[nodiscard]] const ReplyLayout* awaited_replies() const;
   // Returns how long a committed request waits for the other shards.
-  [[nodiscard]] std::uint64_t delivery_patience_us(const Attempts::Attempt& attempt) const;
+  [[nodiscard]] std::uint64_t delivery_patience_us(const Attempts::Attempt& attempt, const Settings& settings) const;
   // Runs this shard's share of a split read, and writes the reply that it makes with those in the attempt's answers.
   void join_read(const Attempts::Attempt& attempt, ShardId self, commands::Context& context,
                  PoisonReads& poison_reads) const;

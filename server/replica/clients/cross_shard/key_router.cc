@@ -75,6 +75,11 @@ bool KeyRouter::runs_elsewhere(const Session& session, const Command& command, A
   return keys_.first() != nullptr && !state_.store()->shards().slots.serves(keys_.first()->slot);
 }
 
+bool KeyRouter::admits_run(Session& session) {
+  session.proxy.sharded = session.proxy.active && state_.store()->shards().several;
+  return !session.proxy.misrouted && gate_.admits_run(session) && !cross_shard_.in_progress(session);
+}
+
 std::optional<bool> KeyRouter::route(Session& session, const Command& command, Arguments arguments) {
   session.proxy.sharded = session.proxy.active && state_.store()->shards().several;
   if (const std::string_view why = outsider_error(session, command, arguments); !why.empty()) {

@@ -31,6 +31,9 @@ class KeyRouter {
   // Returns true if the request that is being dispatched only continues to wait for keys of several shards.
   [[nodiscard]] bool only_waits(const Session& session) const { return cross_shard_.waits().is_idle(session); }
 
+  // Returns true if `route` would let each simple command of the session pass whose keys this shard serves.
+  [[nodiscard]] bool admits_run(Session& session);
+
  private:
   [[nodiscard]] std::string_view outsider_error(const Session& session, const commands::Command& command,
                                                 Arguments arguments) const;

@@ -91,10 +91,20 @@ ShardGate::Passage ShardGate::admit(Session& session, const RequestKeys& keys) {
   return passage;
 }
 
-bool ShardGate::hold_behind_reads(Session& session) {
+bool ShardGate::admits_run(Session& session) {
+  const store::ShardState& shards = state_.store()->shards();
+  if (!is_unlocked(shards) || has_reads_before_lock(session)) return false;
+  return !shards.several || !group_.leading() || (protocol_.serving() && protocol_.participant().proposed().empty());
+}
+
+bool ShardGate::has_reads_before_lock(Session& session) {
   const std::uint64_t locks_proposed = protocol_.participant().proposed_count();
   if (session.pending.size() == session.writes.pending) session.shard_wait.locks_proposed = locks_proposed;
-  if (session.shard_wait.locks_proposed == locks_proposed) return false;
+  return session.shard_wait.locks_proposed != locks_proposed;
+}
+
+bool ShardGate::hold_behind_reads(Session& session) {
+  if (!has_reads_before_lock(session)) return false;
   session.hold(Hold::kOrder);
   return true;
 }

@@ -52,7 +52,11 @@ class ShardGate {
   void release(const std::function<void(Session&)>& run_reads);
   [[nodiscard]] bool work_is_left() const { return any_waiting() && lock_changes_ != protocol_.lock_changes(); }
 
+  // Returns true if no simple command of the session has to wait here now.
+  [[nodiscard]] bool admits_run(Session& session);
+
  private:
+  [[nodiscard]] bool has_reads_before_lock(Session& session);
   [[nodiscard]] bool any_waiting() const { return !held_.empty() || !readers_.empty(); }
   [[nodiscard]] Passage admit_sharded_read(Session& session, const Pending& read, Arguments arguments);
   [[nodiscard]] bool has_recent_lock(bool (*matters)(const store::Lock&), std::uint64_t index) const;

@@ -11,9 +11,12 @@ void prefetch_for_replies(Sessions& sessions, std::span<const SessionId> ids) {
   constexpr std::size_t kUsualReply = 128;  // bytes
   std::array<const Session*, kSessionsPrefetched> found{};
   std::size_t count = 0;
+  SessionId previous = kNoSession;
   for (const SessionId id : ids.first(std::min(ids.size(), found.size()))) {
+    if (id == previous) continue;
+    previous = id;
     const Session* const session = sessions.find(id);
-    if (session == nullptr || (count > 0 && session == found[count - 1])) continue;
+    if (session == nullptr) continue;
     prefetch(session, sizeof(Session));
     found[count++] = session;
   }

@@ -9,11 +9,14 @@
 #include "server/commands/scripts.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/state/lookahead.h"
+#include "server/replica/state/request_keys.h"
 
 namespace redraft::replica {
 namespace {
 
 constexpr std::size_t kPrefetchScanMax = 128;  // the most pending requests that one call of `prefetch` examines
+// A run of reads ends after this many bytes of replies, so that backpressure can stop a client that does not read them.
+constexpr std::size_t kRunReplyBytesMax = Session::kUnsentMin;
 
 // Returns true for a transaction or script call, of which an earlier attempt with the same CLIENT ONCE id may have
 // written even though this attempt runs as a read.
@@ -79,29 +82,100 @@ void Reads::add(Session& session, const commands::Command& command, Arguments ar
   if (tries) ++session.writes.undecided;
   pending.db = session.db;
   pending.caching = session.consume_caching();
-  CommandHeader header{.id = command.id, .db = session.db};
   std::vector<std::string_view> with_id;
   if (!session.idempotency_key.empty() && (tries || (group_.leading() && may_have_written(command)))) {
-    arguments = append_id(session, pending, header, arguments, with_id);
+    arguments = append_id(session, pending, arguments, with_id);
   }
-  keep_arguments(host_, session, pending, header, arguments);
+  keep_arguments(host_, session, pending, arguments);
+  place(session, pending);
+}
+
+void Reads::add_simple(Session& session, const commands::Command& command, Arguments arguments) {
+  if (session.tracking != nullptr) return add(session, command, arguments);
+  output_.count(session, command);
+  Pending pending{.kind = Pending::Kind::kRead,
+                  .silent = session.silent,
+                  .simple = true,
+                  .command = &command,
+                  .number = session.command_number,
+                  .db = session.db};
+  keep_arguments(host_, session, pending, arguments);
   place(session, pending);
 }
 
 // Chooses the read's barrier and queues the read. If the connection's last write is in the batch that is still open,
 // the read needs no ReadIndex round: that batch is proposed after the read arrived, so it serves as the barrier.
-void Reads::place(Session& session, Pending pending) {
+inline void Reads::place(Session& session, Pending& read) {
+  const bool is_stale = settings_.values().read_mode == ReadMode::kStale;
   if (session.writes.pending > 0 && session.writes.last_batch == group_.open_batch()) {
-    pending.batch = session.writes.last_batch;
-  } else if (settings_.values().read_mode == ReadMode::kStale) {
-    pending.round = group_.reads().passed();
+    read.batch = session.writes.last_batch;
+  } else if (is_stale) {
+    read.round = group_.reads().passed();
   } else if (session.tracking != nullptr && follows_own_eviction(group_, session)) {
-    pending.batch = group_.want_entry(session.id());
+    read.batch = group_.want_entry(session.id());
   } else {
-    pending.round = group_.reads().join(session.id());
+    read.round = group_.reads().join(session.id());
   }
-  session.pending.push_back(pending);
-  if (settings_.values().read_mode == ReadMode::kStale) drain_(session);
+  session.pending.push_back(read);
+  if (is_stale) drain_(session);
+}
+
+// Reads can nest, so there is one reusable argument vector for each depth. A yield inside a long read never runs
+// another read, but a read that runs during apply may. The caller decrements `read_depth_`.
+std::vector<std::string_view>& Reads::nested_arguments() {
+  if (read_depth_ == read_commands_.size()) read_commands_.emplace_back();
+  return read_commands_[read_depth_++];
+}
+
+// The reads of a run share one context and one time of the leader's clock. Each read's measured time begins where the
+// previous one's ends.
+std::optional<std::size_t> Reads::run_simple(Session& session) {
+  const Pending first = session.pending.front();
+  if (!first.simple || session.write_failed) return std::nullopt;
+  store::Store& store = *state_.store();
+  const bool is_sharded = store.shards().active();
+  if (is_sharded && !is_unlocked(store.shards())) return std::nullopt;
+  if (group_.expiry_lags()) begin_lazy_expiry(*first.command);
+  const bool by_leader_clock = group_.leading() && !first.settled;
+  Random random(group_.next_seed());
+  commands::Context context = begin_execution(session, first, random);
+  std::vector<std::string_view>& arguments = nested_arguments();
+  const std::uint64_t outer = std::exchange(running_.session, session.id());
+  const std::size_t output_max = session.output().size() + kRunReplyBytesMax;
+  std::uint64_t begin_ns = host_.measure_ns();
+  std::size_t answered = 0;
+  bool waits = false;
+  for (; answered < store::Store::kPrefetchMax && !session.pending.empty(); ++answered) {
+    Pending& head = session.pending.front();
+    const std::size_t begin = session.output().size();
+    const bool same_barrier = head.round == first.round && head.batch == first.batch && head.settled == first.settled;
+    if (!head.simple || head.cancelled || !same_barrier || head.prefetched != first.prefetched || begin > output_max)
+      break;
+    kept_arguments(session, head, arguments);
+    const store::Store::KnownKey known(store, arguments[1], head.key_hashes);
+    if (is_sharded && !serves_keys(store, *head.command, arguments)) break;
+    const Pushes::Running running(pushes_);
+    context.command = head.command;
+    context.arguments = arguments;
+    context.db = head.db;
+    store.begin_read(context.clock_ms, session.options.import_source);
+    call_handler(session, head, context);
+    const bool needs_clock = store.end_read() && by_leader_clock;
+    waits = needs_clock || !still_leads(head);
+    if (waits) {
+      session.output().resize(begin);
+      wait_again(session, head, needs_clock);
+      break;
+    }
+    host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), context.clock_ms});
+    begin_ns += output_.executed(session, *head.command, arguments, begin_ns, session.output_from(begin));
+    count_keyspace_lookups();
+    output_.end_reply(session, head.silent, begin);
+    session.pending.pop_front();
+  }
+  running_.session = outer;
+  --read_depth_;
+  return answered > 0 || waits ? std::optional(answered) : std::nullopt;
 }
 
 // A read may find a key that has expired by the leader's clock, but not by the clock of the last applied entry. An
@@ -115,15 +189,8 @@ bool Reads::run(Session& session) {
   // Skip pure reads for a client that can no longer be written to. WATCH and MIGRATE have side effects, so they still
   // run.
   if (session.write_failed && head.command->is(commands::kReadonly)) return true;
-  // Reads can nest, so keep one reusable argument vector per nesting depth. A yield inside a long read never runs
-  // another read, but a read that runs during apply may.
-  if (read_depth_ == read_commands_.size()) read_commands_.emplace_back();
-  std::vector<std::string_view>& arguments = read_commands_[read_depth_++];
-  CommandReader reader(std::string_view(session.arena).substr(head.offset, head.size));
-  CommandHeader header;
-  const bool whole = reader.next(header, arguments);
-  ensure(whole, "a session's arena holds whole commands");
-  const Once once = take_id(header, arguments);
+  std::vector<std::string_view>& arguments = nested_arguments();
+  const Once once = kept_arguments(session, head, arguments);
   bool answered = true;
   bool is_failed_watch = head.command->id == commands::CommandId::kWatch;
   {
@@ -178,11 +245,8 @@ bool Reads::run_search(Session& session, Pending& head) {
   const bool may_wait = !head.cancelled && !head.settled && !searches_.has_begun(session.id());
   if (may_wait && gate_.holds_search(session, head)) return false;
   if (!session.write_failed) {
-    CommandReader reader(std::string_view(session.arena).substr(head.offset, head.size));
-    CommandHeader header;
     std::vector<std::string_view> arguments;
-    const bool whole = reader.next(header, arguments);
-    ensure(whole, "a session's arena holds whole commands");
+    kept_arguments(session, head, arguments);
     const Pushes::Running running(pushes_);
     const ClientOutput::Reply written(output_, session, head.silent);
     if (head.cancelled) {
@@ -217,45 +281,74 @@ bool Reads::refuse_if_denied(Session& session, const Pending& head, Arguments ar
   return true;
 }
 
-bool Reads::execute(Session& session, Pending& head, Arguments arguments, const Once& once) {
-  Random random(group_.next_seed());
-  const bool by_leader_clock = group_.leading() && !head.settled;
-  const std::uint64_t clock_ms = by_leader_clock ? group_.clock_ms() : state_.store()->clock_ms();
-  state_.store()->begin_read(clock_ms, session.options.import_source);
-  const auto start = session.writer().defer();
+commands::Context Reads::begin_execution(Session& session, const Pending& head, Random& random) {
   commands::Context context = state_.context(session.writer(), random);
-  context.command = head.command;
-  context.arguments = arguments;
-  context.db = head.db;
-  context.clock_ms = clock_ms;
+  context.clock_ms = head.settled ? state_.store()->clock_ms() : group_.clock_ms();
   context.may_block = false;
   context.sees_all_shards = session.proxy.sharded;
-  commands::ReadWait wait;
-  if (head.command->is(commands::kBlocking) && !head.settled) context.read_wait = &wait;
-  context.migration = migrations_.wanted();
   context.user = session.login.user_id;
   running_.caching = head.caching;
-  const std::size_t begin = session.output().size();
-  const std::uint64_t begin_ns = running_.queued_began_ns = host_.measure_ns();
-  output_.inner_runs().begin_read();
   state_.store()->access_clock().set_touching(!session.options.no_touch);
-  Monitors::Held lines(monitors_);
+  return context;
+}
+
+[[gnu::always_inline]] inline void Reads::call_handler(Session& session, const Pending& head,
+                                                       commands::Context& context) {
+  const auto start = session.writer().defer();
   try {
     // A failed allocation throws and fails only this read, even if the read runs between two commands of an entry.
     const OnOutOfMemory only_a_read(OnOutOfMemory::kThrow);
+    const Arguments arguments = context.arguments;
     const RunningRead read(group_.poison().reads(), head.command->id, head.db, arguments);
     if (read.refused()) [[unlikely]] {
       session.writer().error(PoisonReads::kError);
     } else if (head.command->id == commands::CommandId::kExec) {
       state_.run_transaction(context);
       if (!state_.scripts().wants_log()) session.db = context.db;
-    } else if (!refuse_if_denied(session, head, arguments)) {
-      const store::Store::KnownKey known(*state_.store(), arguments.size() > 1 ? arguments[1] : "", head.key_hashes);
+    } else if (!session.login.restricted || !refuse_if_denied(session, head, arguments)) {
       commands::execute(context);
     }
   } catch (const std::exception& error) {  // a read has changed nothing except this reply
     session.writer().rollback(start);
     session.writer().error(std::string("ERR ") + error.what());
+  }
+}
+
+// Gives a read whose reply was discarded another barrier.
+void Reads::wait_again(Session& session, Pending& head, bool needs_clock) {
+  if (needs_clock) {
+    head.round = 0;
+    head.batch = group_.want_entry(session.id());
+  } else {
+    head.round = group_.reads().join(session.id());
+  }
+}
+
+void Reads::count_keyspace_lookups() {
+  statistics_.keyspace_hits += state_.store()->take_read_hits();
+  statistics_.keyspace_misses += state_.store()->take_read_misses();
+}
+
+bool Reads::execute(Session& session, Pending& head, Arguments arguments, const Once& once) {
+  Random random(group_.next_seed());
+  const bool by_leader_clock = group_.leading() && !head.settled;
+  commands::Context context = begin_execution(session, head, random);
+  const std::uint64_t clock_ms = context.clock_ms;
+  state_.store()->begin_read(clock_ms, session.options.import_source);
+  const auto start = session.writer().defer();
+  context.command = head.command;
+  context.arguments = arguments;
+  context.db = head.db;
+  commands::ReadWait wait;
+  if (head.command->is(commands::kBlocking) && !head.settled) context.read_wait = &wait;
+  context.migration = migrations_.wanted();
+  const std::size_t begin = session.output().size();
+  const std::uint64_t begin_ns = running_.queued_began_ns = host_.measure_ns();
+  output_.inner_runs().begin_read();
+  Monitors::Held lines(monitors_);
+  {
+    const store::Store::KnownKey known(*state_.store(), arguments.size() > 1 ? arguments[1] : "", head.key_hashes);
+    call_handler(session, head, context);
   }
   lines.end();
   if (session.tracking != nullptr && head.command->id != commands::CommandId::kExec) {
@@ -272,12 +365,7 @@ bool Reads::execute(Session& session, Pending& head, Arguments arguments, const 
   }
   if (again) {
     session.writer().rollback(start);
-    if (needs_clock) {
-      head.round = 0;
-      head.batch = group_.want_entry(session.id());
-    } else {
-      head.round = group_.reads().join(session.id());
-    }
+    wait_again(session, head, needs_clock);
     return false;
   }
   if (context.blocked && head.command->id == commands::CommandId::kMigrate) return migrations_.begin(session, head);
@@ -291,8 +379,7 @@ bool Reads::execute(Session& session, Pending& head, Arguments arguments, const 
   host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), clock_ms});
   lines.show();
   output_.executed(session, *head.command, arguments, begin_ns, session.output_from(begin));
-  statistics_.keyspace_hits += state_.store()->take_read_hits();
-  statistics_.keyspace_misses += state_.store()->take_read_misses();
+  count_keyspace_lookups();
   return true;
 }
 
@@ -312,7 +399,7 @@ void Reads::block(Session& session, Pending& head, commands::ReadWait wait) {
     const std::uint64_t began_us = session.wait_began_us(now_.monotonic_us);
     if (wait.timeout_ms != 0) session.blocking.until_us = began_us + wait.timeout_ms * 1000;
     const std::vector<std::string_view> arguments(wait.arguments.begin(), wait.arguments.end());
-    keep_arguments(host_, session, head, {.id = head.command->id, .db = head.db}, arguments);
+    keep_arguments(host_, session, head, arguments);
     proxied_.read_blocked(session, arguments);
   }
   head.blocked = true;
@@ -323,7 +410,6 @@ void Reads::block(Session& session, Pending& head, commands::ReadWait wait) {
 
 std::size_t Reads::prefetch(std::span<const SessionId> sessions) {
   KeyGroup group;
-  CommandHeader header;
   std::size_t seen = 0;
   std::size_t looked_at = 0;  // bounds the scan, since many reads have no key
   for (; seen < sessions.size() && !group.full() && looked_at < kPrefetchScanMax; ++seen) {
@@ -333,8 +419,7 @@ std::size_t Reads::prefetch(std::span<const SessionId> sessions) {
       if (pending.kind != Pending::Kind::kRead || group.full() || ++looked_at > kPrefetchScanMax) break;
       pending.prefetched = true;
       if (pending.refused) continue;
-      CommandReader reader(std::string_view(session->arena).substr(pending.offset, pending.size));
-      if (!reader.next(header, lookahead_arguments_)) continue;
+      kept_arguments(*session, pending, lookahead_arguments_);
       group.add(*pending.command, pending.db, lookahead_arguments_, &pending.key_hashes);
     }
   }

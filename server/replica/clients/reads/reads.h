@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -42,6 +43,11 @@ class Reads {
 
   // Makes the read the session's newest pending request. `tries` is true for a script that may turn out to write.
   void add(Session& session, const commands::Command& command, Arguments arguments, bool tries = false);
+  // Like `add`, for a read of a run.
+  void add_simple(Session& session, const commands::Command& command, Arguments arguments);
+  // Runs the simple reads at the front of the session that share the barrier of the first, which must have passed, and
+  // removes those that it has answered. Returns their number, or nothing if the first request needs `run`.
+  [[nodiscard]] std::optional<std::size_t> run_simple(Session& session);
   // Runs the session's oldest pending request, a read, and writes its reply. Returns false if the request stays
   // pending, because it waits for a stream, for the target of MIGRATE or for another read barrier, or has become a
   // write.
@@ -50,7 +56,12 @@ class Reads {
   std::size_t prefetch(std::span<const SessionId> sessions);
 
  private:
-  void place(Session& session, Pending pending);
+  void place(Session& session, Pending& read);
+  [[nodiscard]] std::vector<std::string_view>& nested_arguments();
+  [[nodiscard]] commands::Context begin_execution(Session& session, const Pending& head, Random& random);
+  void call_handler(Session& session, const Pending& head, commands::Context& context);
+  void wait_again(Session& session, Pending& head, bool needs_clock);
+  void count_keyspace_lookups();
   bool repeat_barrier(Session& session, Pending& head);
   bool run_search(Session& session, Pending& head);
   bool refuse_if_denied(Session& session, const Pending& head, Arguments arguments);

@@ -2,7 +2,9 @@
 
 #include <array>
 #include <cstddef>
+#include <optional>
 #include <set>
+#include <utility>
 
 #include "server/replica/clients/reads/prefetching.h"
 #include "server/replica/slice.h"
@@ -35,9 +37,10 @@ ReplyOrder::ReplyOrder(const ClientServices& services, Closer& closer, ReadyQueu
 void ReplyOrder::drain(Session& session) {
   std::size_t pumped_at = session.output().size();
   for (std::size_t served = 0; !session.pending.empty(); ++served) {
-    if (served % kReadsPerPump == kReadsPerPump - 1 || session.output().size() >= pumped_at + kBytesPerPump) {
+    if (served >= kReadsPerPump || session.output().size() >= pumped_at + kBytesPerPump) {
       host_.pump();
       pumped_at = session.output().size();
+      served = 0;
     }
     Pending& head = session.pending.front();
     if (head.kind == Pending::Kind::kWrite) return;
@@ -48,6 +51,11 @@ void ReplyOrder::drain(Session& session) {
       if (head.blocked || (!head.cancelled && (!passed || backpressure_.hold_slow_reader(session)))) return;
       if (!head.prefetched && !head.cancelled && session.pending.size() > 1) {
         reads_.prefetch(std::array{session.id()});
+      }
+      if (const std::optional<std::size_t> answered = reads_.run_simple(session)) {
+        if (*answered == 0) return;
+        served += *answered - 1;
+        continue;
       }
       if (!reads_.run(session)) return;
       session.end_blocked_read();
@@ -65,8 +73,10 @@ void ReplyOrder::drain(Session& session) {
 }
 
 void ReplyOrder::drain_all(std::span<const SessionId> sessions) {
+  SessionId previous = kNoSession;
   for (const SessionId id : sessions) {
-    if (Session* session = sessions_.find(id)) drain(*session);
+    Session* const session = id == std::exchange(previous, id) ? nullptr : sessions_.find(id);
+    if (session != nullptr) drain(*session);
   }
 }
 
@@ -111,6 +121,7 @@ void ReplyOrder::answer_before_write(Session& session) {
       head.round = 0;
       head.settled = true;
       head.cancelled = head.cancelled && !session.proxy.active;
+      if (reads_.run_simple(session).value_or(0) > 0) continue;
       if (!reads_.run(session)) fail("a read that its own connection's write overtakes needs no later clock");
     } else {
       const ClientOutput::Reply written(output_, session, head.silent);
@@ -118,20 +129,6 @@ void ReplyOrder::answer_before_write(Session& session) {
     }
     session.pending.pop_front();
   }
-}
-
-void ReplyOrder::answered_write(Session& session, std::uint64_t index) {
-  const Pending done = session.pending.front();
-  session.pending.pop_front();
-  session.writes.last_index = index;
-  settled_write(session, done.may_wait);
-  drain(session);
-}
-
-void ReplyOrder::settled_write(Session& session, bool might_wait) {
-  --session.writes.pending;
-  if (might_wait) ready_.resume(session, Hold::kBlocked);
-  if (session.held(Hold::kFragments)) ready_.resume(session, Hold::kFragments);
 }
 
 bool ReplyOrder::read_awaits_write(const Session& session) {

@@ -31,9 +31,19 @@ class ReplyOrder {
   void answer_before_write(Session& session);
   // Called after the reply to the session's oldest pending write was written. `index` is the log index at which the
   // session's newest applied write took effect.
-  void answered_write(Session& session, std::uint64_t index);
+  void answered_write(Session& session, std::uint64_t index) {
+    const bool might_wait = session.pending.front().may_wait;
+    session.pending.pop_front();
+    session.writes.last_index = index;
+    settled_write(session, might_wait);
+    if (!session.awaits_write()) drain(session);
+  }
   // Releases the holds of a write that is no longer in flight. `might_wait` is true for a blocking command.
-  void settled_write(Session& session, bool might_wait);
+  void settled_write(Session& session, bool might_wait) {
+    --session.writes.pending;
+    if (might_wait) ready_.resume(session, Hold::kBlocked);
+    if (session.held(Hold::kFragments)) ready_.resume(session, Hold::kFragments);
+  }
 
   // Returns true if the redirect of a proxied session's cancelled read must wait for the outcome of a later write in
   // the same pipeline. If that write commits, the read has to run on this node just before it, because on the next

@@ -1,5 +1,6 @@
 #include "server/replica/clients/writes/applied_replies.h"
 
+#include <utility>
 #include <vector>
 
 #include "resp/number.h"
@@ -66,6 +67,7 @@ AppliedReplies::AppliedReplies(const ClientServices& services, RunningCommand& r
 
 void AppliedReplies::batch_begins(const Batch& batch) {
   serving_.writers = batch.writers;
+  serving_.ended_ns = 0;
   // Sessions are prefetched in groups of kSessionsPrefetched. Prefetch the first group here, which may be smaller;
   // `open` prefetches each later group when it reaches it.
   prefetch_for_replies(sessions_, serving_.writers.first(batch.writers.size() % kSessionsPrefetched));
@@ -87,7 +89,7 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
   serving_.session = writer == kNoSession ? nullptr : sessions_.find(writer);
   serving_.gone = writer != kNoSession && serving_.session == nullptr;
   if (serving_.session != nullptr) {
-    reply_order_.answer_before_write(*serving_.session);
+    if (!serving_.session->awaits_write()) reply_order_.answer_before_write(*serving_.session);
     ensure(!serving_.session->pending.empty() && serving_.session->pending.front().number == command.header.number,
            "a connection's writes are applied in the order they were sent (pitfall H1)");
   }
@@ -104,7 +106,8 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
   running_.session = serving_.session->id();
   running_.caching = serving_.session->pending.front().caching;
   serving_.begin = serving_.session->output().size();
-  serving_.began_ns = running_.queued_began_ns = host_.measure_ns();
+  const std::uint64_t ended_ns = std::exchange(serving_.ended_ns, 0);
+  serving_.began_ns = running_.queued_began_ns = ended_ns != 0 ? ended_ns : host_.measure_ns();
   return serving_.session->writer();
 }
 
@@ -128,10 +131,16 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
       output_.show(&session, self_.node, command.header.db, *head.command, command.arguments);
     }
   } else if (head.command != nullptr && static_cast<std::size_t>(head.command->id) < statistics_.per_command.size()) {
-    std::vector<std::string_view> words;
-    const Arguments shown = sent(*head.command, command, ran, words);
-    const std::string_view reply = session.output_from(serving_.begin);
-    group_.command_took(command.header.id, output_.executed(session, *head.command, shown, serving_.began_ns, reply));
+    const bool is_as_sent = command.header.id == head.command->id;
+    const Arguments shown = is_as_sent ? command.arguments : sent(*head.command, command, ran, serving_.words);
+    const std::uint64_t taken_ns =
+        output_.executed(session, *head.command, shown, serving_.began_ns, session.output_from(serving_.begin));
+    group_.command_took(command.header.id, taken_ns);
+    // In a run of writes, the measured time of each begins where the previous one's ends.
+    const bool continues = !serving_.writers.empty() && serving_.writers.front() == session.id() &&
+                           session.pending.size() > 1 && session.pending[1].kind == Pending::Kind::kWrite;
+    if (continues) serving_.ended_ns = serving_.began_ns + taken_ns;
+    if (!is_as_sent) serving_.words = std::vector<std::string_view>();
   }
   // A large commit arrives in fragments.
   if (command.header.id == CommandId::kShardCommit || command.header.id == CommandId::kFragment) [[unlikely]] {

@@ -5,6 +5,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/replica/clients/blocking/blocked_clients.h"
 #include "server/replica/clients/client_services.h"
@@ -48,6 +49,8 @@ class AppliedReplies {
     bool gone = false;           // the client's connection is closed
     std::size_t begin = 0;       // offset of the reply in the session's output
     std::uint64_t began_ns = 0;
+    std::uint64_t ended_ns = 0;           // not 0 if the next command continues a run
+    std::vector<std::string_view> words;  // the arguments that the client sent, if others were logged
     std::string unread;  // buffer for replies that no client reads
     resp::Writer discard{unread, resp::Writer::Protocol::kResp2};
   };

@@ -9,15 +9,12 @@ using commands::MemoryDemand;
 Proposer::Proposer(const ClientServices& services)
     : host_(services.host), group_(services.group), self_(services.self), sessions_(services.sessions) {}
 
-void Proposer::log_for(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments) {
-  if (Pipeline::fits(encoded_size(header, arguments))) {
-    add_write(session, pending, header, arguments);
-  } else {
-    Pieces pieces(host_, header.connection, header.number, header, arguments);
-    session.pending.push_back(pending);
-    ++session.writes.pending;
-    send_in_fragments(session, std::move(pieces));
-  }
+void Proposer::add_large_write(Session& session, const Pending& pending, const CommandHeader& header,
+                               Arguments arguments) {
+  Pieces pieces(host_, header.connection, header.number, header, arguments);
+  session.pending.push_back(pending);
+  ++session.writes.pending;
+  send_in_fragments(session, std::move(pieces));
 }
 
 void Proposer::propose_for(Session& session, commands::CommandId id, const commands::Command& command,
@@ -26,7 +23,10 @@ void Proposer::propose_for(Session& session, commands::CommandId id, const comma
   header.db = session.db;
   Pending pending{
       .kind = Pending::Kind::kWrite, .silent = session.silent, .command = &command, .number = header.number};
-  log_for(session, pending, header, arguments);
+  if (!Pipeline::fits(encoded_size(header, arguments))) return add_large_write(session, pending, header, arguments);
+  pending.batch = log(header, arguments, &session);
+  session.pending.push_back(pending);
+  ++session.writes.pending;
 }
 
 void Proposer::log_again(Session& session, const CommandHeader& header, Arguments arguments) {
@@ -40,15 +40,6 @@ void Proposer::log_again(Session& session, const CommandHeader& header, Argument
 std::uint64_t Proposer::log(const CommandHeader& header, Arguments arguments, Session* writer) {
   if (writer == nullptr) return group_.log(header, arguments);
   return writer->writes.last_batch = group_.log(header, arguments, writer->id());
-}
-
-// Adds a write to the session's pending requests and to the open batch. The two must always agree, so this function is
-// noexcept.
-void Proposer::add_write(Session& session, const Pending& pending, const CommandHeader& header,
-                         Arguments arguments) noexcept {
-  session.pending.push_back(pending);
-  ++session.writes.pending;
-  session.pending.back().batch = log(header, arguments, &session);
 }
 
 // A fragmented command reserves its memory with the last fragment, in `propose_fragments`.

@@ -27,8 +27,12 @@ class Proposer {
 
   explicit Proposer(const ClientServices& services);
 
-  // Proposes a write of any size, and makes it the session's newest pending request.
-  void log_for(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments);
+  // Proposes a write of any encoded `size`, and makes it the session's newest pending request.
+  void log_for(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments,
+               std::size_t size) {
+    Pipeline::fits(size) ? add_write(session, pending, header, arguments, size)
+                         : add_large_write(session, pending, header, arguments);
+  }
   // Proposes an internal command on behalf of a client, such as a CONFIG SET of cluster-wide settings or the last step
   // of MIGRATE. It becomes the session's newest pending request.
   void propose_for(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments);
@@ -49,7 +53,14 @@ class Proposer {
   [[nodiscard]] std::deque<Fragmented> abandon_fragments() { return std::exchange(fragmenting_, {}); }
 
  private:
-  void add_write(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments) noexcept;
+  // The session's pending requests and the open batch must always agree, so this function is noexcept.
+  void add_write(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments,
+                 std::size_t size) noexcept {
+    Pending& added = session.pending.push_back(pending);
+    ++session.writes.pending;
+    added.batch = session.writes.last_batch = group_.log_write(session.id(), header, arguments, size);
+  }
+  void add_large_write(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments);
   void send_in_fragments(Session& session, Pieces pieces);
 
   Host& host_;

@@ -1,9 +1,7 @@
 #include "server/replica/clients/writes/request_encoding.h"
 
 #include "server/commands/scripts.h"
-#include "server/replica/group/pieces.h"
 #include "server/replica/state/connection_id.h"
-#include "server/replica/state/once.h"
 
 namespace redraft::replica {
 
@@ -17,19 +15,19 @@ Session* find_caller(const Self& self, Sessions& sessions, const Caller& caller)
   return ours ? sessions.find_numbered(id.number) : nullptr;
 }
 
-void keep_arguments(Host& host, Session& session, Pending& pending, const CommandHeader& header,
-                    std::span<const std::string_view> arguments) {
+void keep_command(Host& host, Session& session, Pending& pending, const CommandHeader& header,
+                  std::span<const std::string_view> arguments) {
   pending.offset = session.arena.size();
   append_in_pieces(host, session.arena, header, arguments);
   pending.size = session.arena.size() - pending.offset;
 }
 
-std::span<const std::string_view> append_id(const Session& session, Pending& pending, CommandHeader& header,
+std::span<const std::string_view> append_id(const Session& session, Pending& pending,
                                             std::span<const std::string_view> arguments,
                                             std::vector<std::string_view>& with_id) {
   pending.has_id = true;
   with_id.assign(arguments.begin(), arguments.end());
-  add_id({session.idempotency_key.id(), session.writer().resp3()}, header, with_id);
+  with_id.push_back(session.idempotency_key.id());
   return with_id;
 }
 

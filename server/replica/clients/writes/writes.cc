@@ -74,7 +74,8 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
   header.user = session.login.user_id;
   if (session.proxy.sharded) note_sees_all_shards(group_, command, header);
   if (!group_.takes_writes()) return refusals_.refuse_write(session, command);
-  if (!group_.room_for(std::min(encoded_size(header, arguments), kPayloadMax))) {
+  std::size_t size = encoded_size(header, arguments);
+  if (!group_.room_for(std::min(size, kPayloadMax))) {
     backpressure_.hold_for_log(session);
     return false;
   }
@@ -96,20 +97,23 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
   if (!commit.empty()) {
     header.id = CommandId::kShardCommit;
     arguments = commit;
+    size = encoded_size(header, arguments);
   }
   std::vector<std::string_view> with_id;
   if (!session.idempotency_key.empty()) {
-    arguments = append_id(session, pending, header, arguments, with_id);
+    arguments = append_id(session, pending, arguments, with_id);
+    mark_id(header, session.writer().resp3());
+    size = encoded_size(header, arguments);
     idempotency_.proposed(session.idempotency_key.id());
   }
   pending.may_wait = commit.empty() && command.is(commands::kBlocking) &&
                      (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));
   if (pending.may_wait) {
     // Keep the arguments, so that the command can be logged again and block again if its entry's term ends.
-    keep_arguments(host_, session, pending, header, arguments);
+    keep_command(host_, session, pending, header, arguments);
     session.hold(Hold::kBlocked);
   }
-  proposer_.log_for(session, pending, header, arguments);
+  proposer_.log_for(session, pending, header, arguments, size);
   if (demand.any()) proposer_.reserve_memory(session, demand);
   return true;
 }
