@@ -33,6 +33,7 @@ enum class CommandId : std::uint16_t {
   kMoveJobs = 24,     // starts or cancels jobs that move slots
 
   kSearchChange = 25,  // an FT.* write that a follower has forwarded (state/search_changes.h)
+  kProxySession = 26,  // adds replies to a proxy's session, or ends it (state/session_marks.h)
 
   kAcl = 100,
   kAclDeluser = 102,

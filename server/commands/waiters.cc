@@ -33,8 +33,32 @@ class Receiver {
   resp::Writer* client_;
 };
 
-Origin origin_of(const store::Waiter& waiter) {
-  return {waiter.id.node, waiter.id.connection, waiter.id.number};
+Origin origin_of(const store::WaiterId& id) {
+  return {id.node, id.connection, id.number};
+}
+
+// Ends a wait with the reply that `write` produces. Every node stores that reply for a proxy's session, and, if the
+// command has run, for its CLIENT ONCE id.
+template <class Write>
+void answer_waiter(Context& context, const store::WaiterId& id, bool has_run, Write write) {
+  Receiver receiver(context, origin_of(id));
+  store::IdempotencyTable& ids = context.store.idempotency_table();
+  store::SessionTable& sessions = context.store.session_table();
+  const auto asked = context.level >= kSecondLevel ? ids.end_wait(id) : std::nullopt;
+  const auto blocked = sessions.unblock(id);
+  if (!asked && !blocked) return write(receiver.writer());
+  const bool resp3 = asked ? asked->resp3 : blocked->resp3;
+  std::string text;
+  resp::Writer reply(text, resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
+  write(reply);
+  const std::uint64_t token = context.index + context.store.shards().token_base;
+  if (asked && has_run) ids.add(asked->id, token, resp3, text);
+  if (store::SessionTable::Session* const session =
+          blocked ? sessions.open({blocked->term, id.connection}, 0) : nullptr) {
+    sessions.add(*session, id.number, text);
+    session->token = token;
+  }
+  receiver.writer().raw(text);
 }
 
 // Whether the key now holds what the waiter waits for, so that its command will be answered. XREADGROUP also ends with
@@ -77,8 +101,7 @@ bool refuse(Context& context, const store::Waiter& waiter) {
   const Command* const command = find_command(static_cast<CommandId>(waiter.command));
   const std::string why = context.surroundings.refusal(*waiter.user, waiter.db, *command, arguments);
   if (why.empty()) return false;
-  Receiver(context, origin_of(waiter)).writer().error(why);
-  static_cast<void>(context.store.idempotency_table().end_wait(waiter.id));
+  answer_waiter(context, waiter.id, false, [&why](resp::Writer& reply) { reply.error(why); });
   return true;
 }
 
@@ -91,7 +114,7 @@ void serve(Context& context, const store::Waiter& waiter, resp::Writer& reply) {
   served.db = waiter.db;
   served.clock_ms = context.clock_ms;
   served.index = context.index;
-  served.origin = origin_of(waiter);
+  served.origin = origin_of(waiter.id);
   served.user = waiter.user.value_or(0);
   served.level = context.level;
   served.applying = true;
@@ -102,17 +125,7 @@ void serve(Context& context, const store::Waiter& waiter, resp::Writer& reply) {
 }
 
 void serve(Context& context, const store::Waiter& waiter) {
-  Receiver receiver(context, origin_of(waiter));
-  const bool may_have_id = context.level >= kSecondLevel;
-  const auto asked = may_have_id ? context.store.idempotency_table().end_wait(waiter.id) : std::nullopt;
-  if (!asked) return serve(context, waiter, receiver.writer());
-  // Every node keeps the same reply (CLIENT ONCE).
-  std::string text;
-  resp::Writer reply(text, asked->resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
-  serve(context, waiter, reply);
-  const std::uint64_t token = context.index + context.store.shards().token_base;
-  context.store.idempotency_table().add(asked->id, token, asked->resp3, text);
-  receiver.writer().raw(text);
+  answer_waiter(context, waiter.id, true, [&](resp::Writer& reply) { serve(context, waiter, reply); });
 }
 
 }  // namespace
@@ -189,13 +202,15 @@ bool unblock_waiter(Context& context, const Origin& origin, UnblockReason reason
   if (reason == UnblockReason::kClaimable) return serve_claimers(context, id);
   if (reason == UnblockReason::kTimeout && serve_at_the_end(context, id)) return true;
   if (!context.store.waiters().remove(id)) return false;
-  if (context.level >= kSecondLevel) static_cast<void>(context.store.idempotency_table().end_wait(id));
-  if (reason == UnblockReason::kClosed) return true;
-  resp::Writer* const client = context.surroundings.waiting_client(origin);
-  if (client == nullptr) return true;
-  // Redis answers the null array whatever the command, BLMOVE too.
-  reason == UnblockReason::kError ? client->error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-                                  : client->null_array();
+  if (reason == UnblockReason::kClosed) {
+    if (context.level >= kSecondLevel) static_cast<void>(context.store.idempotency_table().end_wait(id));
+    context.store.session_table().unblock(id);
+    return true;
+  }
+  answer_waiter(context, id, false, [reason](resp::Writer& reply) {
+    // Redis answers the null array whatever the command, BLMOVE too.
+    reason == UnblockReason::kError ? reply.error("UNBLOCKED client unblocked via CLIENT UNBLOCK") : reply.null_array();
+  });
   return true;
 }
 

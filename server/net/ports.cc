@@ -45,6 +45,7 @@ void Ports::share_settings() {
   shared_settings_.set({.tls = certificates_.shared(),
                         .client_auth = tls::client_auth_of(settings_),
                         .leaders_by_tls = tls::leaders_by_tls(settings_),
+                        .proxy_retries_writes = *settings_.find("proxy-retry-writes") == "yes",
                         .maxclients = settings_.values().maxclients,
                         .tcp_keepalive_s = settings_.values().tcp_keepalive_s});
 }

@@ -14,6 +14,7 @@ struct ConnectionSettings {
   std::shared_ptr<const tls::Context> tls = {};  // null if the node has no certificates
   tls::ClientAuth client_auth = tls::ClientAuth::kRequired;
   bool leaders_by_tls = false;  // the proxy connects to the leader's tls-port
+  bool proxy_retries_writes = true;
   std::uint32_t maxclients = 0;
   std::uint32_t tcp_keepalive_s = 0;
 };

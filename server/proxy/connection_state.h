@@ -31,6 +31,9 @@ class ConnectionState {
       kRequired,    // an error means that the client's connection cannot continue
       kMayFail,     // an error is ignored; the client learns of it from its next command or from EXEC
       kWatchCheck,  // the reply is 1 if a watched key has changed, and 2 if the leader also aborts the next EXEC
+      kOutcome,     // the reply has the replies that the previous leader has not delivered
+      kSession,     // it begins the session, as the last step
+      kRenewal,     // it begins another session at the same leader
     };
     std::string request;
     std::size_t replies = 1;
@@ -99,8 +102,11 @@ class ConnectionState {
   // Returns true if a watched key may have changed without the current leader's knowledge, so the next EXEC must run
   // nothing.
   [[nodiscard]] bool watch_broken() const { return watch_.broken; }
-  // Returns true if that EXEC is sent nevertheless, because the leader aborts it and stores that under its id.
-  [[nodiscard]] bool leader_stores_abort() const { return watch_.leader_aborts && has_id_; }
+  // Returns true if DISCARD is sent in place of that EXEC. An EXEC with an id is sent if the leader aborts it, which
+  // stores the abort under the id.
+  [[nodiscard]] bool discards_exec() const {
+    return transaction_.open && watch_.broken && !(watch_.leader_aborts && has_id_);
+  }
   // Returns true if the next command or transaction has an idempotency key (CLIENT ONCE) and can be resent unchanged.
   [[nodiscard]] bool has_id() const { return has_id_ && !watch_.active && !transaction_.aborted; }
   // Returns true if that id was made by the proxy and not by the client.

@@ -25,6 +25,20 @@ LeaderLink::LeaderLink(ShardId shard, const ClientOrigin& origin, Client& client
   now_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
 }
 
+LeaderLink::~LeaderLink() {
+  disconnect();
+}
+
+// The nodes can drop the session at once if they are told that the proxy will not ask about it.
+void LeaderLink::disconnect() {
+  if (leader_ == nullptr) return;
+  if (!leader_gone_ && proxied_.to_leader().empty()) {
+    proxied_.end_session();
+    leader_->write_last(proxied_.to_leader());
+  }
+  leader_.reset();
+}
+
 void LeaderLink::start() {
   connect(shard_ == kOwnShard && upstream_.leader ? upstream_.leader->address : "");
 }
@@ -54,7 +68,7 @@ void LeaderLink::follow_leader() {
     redirects_ = 0;
     mismatch_.clear();
   }
-  if (proxied_.over()) leader_.reset();
+  if (proxied_.over()) disconnect();
   if (!proxied_.wants_another() || leader_ == nullptr) return;
   leader_.reset();
   if (const std::optional<LinkProof>& proof = proxied_.handshake().proof();
@@ -101,6 +115,7 @@ void LeaderLink::connected(std::unique_ptr<Stream> stream) {
   leader_ = std::move(stream);
   trusted_ms_ = uv_now(upstream_.loop);
   proxied_.set_time(trusted_ms_);
+  proxied_.set_retries_writes(upstream_.settings.get().proxy_retries_writes);
   proxied_.connected(std::move(proof));
   client_.schedule();
 }
@@ -109,6 +124,7 @@ void LeaderLink::advance(std::uint64_t now_ms) {
   const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
   if (proxied_.over()) return;
   proxied_.set_time(now_ms);
+  proxied_.set_retries_writes(upstream_.settings.get().proxy_retries_writes);
   proxied_.use_own_connection();
   // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
   // This process's node may have become the leader and then busy before it could say so. It keeps the last leader of

@@ -27,6 +27,9 @@ class LeaderLink final : public Stream::Owner {
   };
 
   LeaderLink(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream, ReadPool& pool);
+  ~LeaderLink() override;
+  LeaderLink(const LeaderLink&) = delete;
+  LeaderLink& operator=(const LeaderLink&) = delete;
 
   [[nodiscard]] ProxiedConnection& proxied() { return proxied_; }
   [[nodiscard]] const ProxiedConnection& proxied() const { return proxied_; }
@@ -48,6 +51,7 @@ class LeaderLink final : public Stream::Owner {
 
   [[nodiscard]] std::optional<KnownLeader> known_leader() const;
   void watch_leader();
+  void disconnect();
   void connect(const std::string& leader);
   void connected(std::unique_ptr<Stream> stream);
 

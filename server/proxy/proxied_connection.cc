@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "resp/writer.h"
 #include "server/commands/scripts.h"
 #include "server/proxy/node_protocol.h"
 #include "server/proxy/request_kinds.h"
@@ -14,13 +13,8 @@ namespace {
 
 using commands::CommandId;
 
-constexpr std::string_view kInDoubt =
-    "-INDOUBT outcome unknown: the connection to the leader was lost, and the write may or may not take effect\r\n";
-constexpr std::string_view kOvertaken =
-    "-INDOUBT outcome unknown: the leader changed, and a later command of the pipeline may have run\r\n";
-// A request with an idempotency key is resent for this long to a leader that keeps answering INDOUBT.
+// A request with an idempotency key or a session is resent for this long to a leader that keeps answering INDOUBT.
 constexpr std::uint64_t kDoubtMax_ms = 5000;
-constexpr std::string_view kTooLate = "The command did not run: the leader changed after the client had disconnected";
 
 }  // namespace
 
@@ -38,8 +32,19 @@ void ProxiedConnection::from_client(std::string_view bytes) {
   send_requests();
 }
 
+void ProxiedConnection::set_retries_writes(bool retries) {
+  session_.set_wanted(retries);
+  if (session_.needs_begin()) send_requests();
+}
+
+void ProxiedConnection::end_session() {
+  session_.end();
+  if (ahead_ == 0 && !raw_) to_leader_ += session_.take_preface();
+}
+
 bool ProxiedConnection::sent_all() const {
-  const bool none_is_left = may_send() || (sent_is_stale_ && !settling() && parsed_ == requests_.size());
+  const bool none_is_left =
+      (may_send() && !held_back_) || (sent_is_stale_ && !settling() && parsed_ == requests_.size());
   return half_closed_ && none_is_left && to_leader_.empty();
 }
 
@@ -59,6 +64,7 @@ bool ProxiedConnection::unread() const {
 // No request of the client is sent before the leader has accepted its user and its database.
 bool ProxiedConnection::may_send() const {
   if (!queue_.empty() && is_unsupported_id(queue_.back())) return false;
+  if (session_.needs_begin() && handshake_.has_sessions() && ahead_ == 0) return false;
   return open_ && !over_ && steps_.empty() && !settling() && !sent_is_stale_ && !awaits_stream_ &&
          shared_reads_ == nullptr;
 }
@@ -74,7 +80,15 @@ void ProxiedConnection::send_requests() {
     leader_ = *successor_;
     return leave_leader();
   }
-  if (raw_ || !may_send()) return;
+  if (raw_) return;
+  if (session_.needs_begin() && handshake_.has_sessions() && open_ && steps_.empty() && queue_.empty() && ahead_ == 0) {
+    to_leader_ += session_.begin_request();
+    steps_.push_back({.request = {}, .kind = Step::Kind::kRenewal});
+  }
+  if (!may_send()) return;
+  // The session's preface goes before the first request of which the leader has nothing yet.
+  std::size_t preface_at = ahead_ == 0 ? to_leader_.size() : std::string::npos;
+  held_back_ = false;
   bool whole = true;
   while (whole && may_send()) {
     const std::string_view left = std::string_view(requests_).substr(parsed_);
@@ -84,15 +98,21 @@ void ProxiedConnection::send_requests() {
     const std::string_view taken = left.substr(0, parser_.consumed());
     whole = outcome == resp::RequestParser::Outcome::kRequest;
     if (whole) {
-      send(parser_.arguments(), taken);
+      held_back_ = !send(parser_.arguments(), taken);
+      if (held_back_) break;
     } else {  // empty lines
       if (ahead_ < taken.size()) to_leader_.append(taken.substr(ahead_));
       (queue_.empty() ? done_ : queue_.back().size) += taken.size();
     }
     parsed_ += taken.size();
     ahead_ -= std::min(ahead_, taken.size());
+    if (preface_at == std::string::npos && whole) {
+      session_.skip_preface();
+      preface_at = to_leader_.size();
+    }
   }
-  if (may_send()) send_unfinished();
+  if (preface_at != std::string::npos) to_leader_.insert(preface_at, session_.take_preface());
+  if (may_send() && !held_back_) send_unfinished();
   drop_answered();
 }
 
@@ -106,8 +126,13 @@ void ProxiedConnection::send_unfinished() {
   ahead_ = begun.size();
 }
 
-void ProxiedConnection::send(Arguments arguments, std::string_view raw) {
-  Request request = describe(arguments, raw.size());
+// Returns false if the request has to wait for the replies of earlier ones.
+bool ProxiedConnection::send(Arguments arguments, std::string_view raw) {
+  const commands::Command& command = command_of(arguments);
+  const WriteSession::Kind kind = session_.kind_of(command, sent_, routed_);
+  if (session_.active() && !session_.admit(kind, queue_.size())) return false;
+  Request request = describe(command, arguments, raw.size());
+  request.recorded = session_.active() && kind == WriteSession::Kind::kLogged;
   if (queue_.empty() && !oldest_.interrupted) oldest_.since_ms = now_ms_;
   std::string substitute;
   if (request.discards) {
@@ -120,37 +145,37 @@ void ProxiedConnection::send(Arguments arguments, std::string_view raw) {
   }
   if (!substitute.empty() && ahead_ > 0) {  // the leader already has a part of the original
     over_ = true;
-    return;
+    return true;
   }
   to_leader_.append(substitute.empty() ? raw.substr(ahead_) : substitute);
   awaits_stream_ = asks_for_stream(*request.command);
   queue_.push_back(std::move(request));
+  return true;
 }
 
 // Classifies the next request, on the assumption that all earlier ones succeed.
-ProxiedConnection::Request ProxiedConnection::describe(Arguments arguments, std::size_t size) {
-  const commands::Command* command = commands::find_command(arguments);
-  if (command == nullptr || !commands::arity_fits(*command, arguments.size())) command = &kUnknownCommand;
-  Request request{.command = command, .size = size};
-  request.queued = sent_.queues(*command);
-  if (command->id == CommandId::kExec) {
-    request.discards = sent_.in_transaction() && sent_.watch_broken() && !sent_.leader_stores_abort();
+ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& command, Arguments arguments,
+                                                       std::size_t size) {
+  Request request{.command = &command, .size = size};
+  request.queued = sent_.queues(command);
+  if (command.id == CommandId::kExec) {
+    request.discards = sent_.discards_exec();
     request.in_doubt = sent_.transaction_writes() && !request.discards;
   } else {
-    request.in_doubt = !request.queued && !is_repeatable(*command);
+    request.in_doubt = !request.queued && !is_repeatable(command);
   }
   request.has_id = request.in_doubt && sent_.has_id() && !handshake_.is_first_release();
   if (request.has_id) {
     // The leader does not run a resent request with an id of the proxy after a later one (CLIENT PROXIED RESENDS).
-    request.may_leave_id_unused = (commands::is_script_call(*command) && !sent_.id_is_of_proxy()) ||
-                                  commands::may_block(*command) || sent_.transaction_has_script();
+    request.may_leave_id_unused = (commands::is_script_call(command) && !sent_.id_is_of_proxy()) ||
+                                  commands::may_block(command) || sent_.transaction_has_script();
   }
-  if (sent_.concerns(*command)) {
+  if (sent_.concerns(command)) {
     request.has_parts =
-        ReplyMatcher::splits(sent_, *command) ? !request.discards : !request.queued && command->changes_subscriptions();
-    sent_.apply(*command, arguments);
+        ReplyMatcher::splits(sent_, command) ? !request.discards : !request.queued && command.changes_subscriptions();
+    sent_.apply(command, arguments);
   } else {
-    request.quick_read = is_quick_read(*command);
+    request.quick_read = is_quick_read(command);
   }
   return request;
 }
@@ -175,7 +200,7 @@ void ProxiedConnection::from_leader(std::string_view bytes) {
       partial_.append(part);
       if (scanner_.ended()) {
         take(std::exchange(partial_, {}));
-      } else if (partial_.size() > kWholeMax) {
+      } else if (partial_.size() > (session_.active() ? kWholeInSessionMax : kWholeMax)) {
         begin_passing();
       }
     }
@@ -256,7 +281,7 @@ bool ProxiedConnection::refuses(const Request& request, std::string_view reply) 
   if (!is_redirect(reply)) {
     const bool is_final =
         settled_ == 0 && oldest_.doubted_term == term() && now_ms_ > oldest_.doubted_ms + kDoubtMax_ms;
-    return request.has_id && reply.starts_with("-INDOUBT ") && !is_final;
+    return (request.has_id || (request.recorded && session_.active())) && reply.starts_with("-INDOUBT ") && !is_final;
   }
   return handshake_.is_first_release() || !commands::is_script_call(*request.command);
 }
@@ -286,6 +311,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   }
   if (matcher_.incomplete()) return verdict.shown;
   end_output(Output::Kind::kReply);
+  session_.answered(*request.command, reply);
   note_own_reply(request, reply);
   if (request.command->id == CommandId::kQuit && !verdict.failed) over_ = true;
   if (is_unsupported_id(request)) over_ = true;
@@ -338,7 +364,10 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
       open_ = true;
       searching_ = has_refused_ = defers_state_ = false;
       accepted_ms_ = now_ms_;
-      return rebuild();
+      if (in_doubt_.empty()) return rebuild();
+      if (!handshake_.has_sessions()) return on_outcome("-");
+      to_leader_ += session_.outcome_request();
+      return steps_.push_back({.request = {}, .kind = Step::Kind::kOutcome});
     case Handshake::Outcome::kSendNext:
       to_leader_ += handshake_.next_request();
       return;
@@ -346,9 +375,12 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
       note_leader(reply);
       return leave_leader();
     case Handshake::Outcome::kRejected:
+      answer_in_doubt();
       push(reply);
-      [[fallthrough]];
+      over_ = true;
+      return;
     case Handshake::Outcome::kClose:
+      answer_in_doubt();
       over_ = true;
   }
 }
@@ -368,6 +400,10 @@ void ProxiedConnection::rebuild() {
     to_leader_ += std::exchange(step.request, {});
     steps_.push_back(std::move(step));
   }
+  if (handshake_.has_sessions()) {
+    to_leader_ += session_.begin_request();
+    steps_.push_back({.request = {}, .kind = Step::Kind::kSession});
+  }
   if (steps_.empty()) finish_rebuild();
 }
 
@@ -378,8 +414,14 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
     return leave_leader();
   }
   Step& step = steps_.front();
+  if (step.kind == Step::Kind::kOutcome) {
+    steps_.pop_front();
+    return on_outcome(reply);
+  }
+  if (step.kind == Step::Kind::kSession || step.kind == Step::Kind::kRenewal) session_.on_begin_reply(reply);
+  if (step.kind == Step::Kind::kRenewal) return steps_.pop_front();
   // Close the client if its state cannot be restored: after a password change, it must not continue as another user.
-  if (reply.front() == '-' && step.kind != Step::Kind::kMayFail) over_ = true;
+  if (reply.front() == '-' && step.kind != Step::Kind::kMayFail && step.kind != Step::Kind::kSession) over_ = true;
   if (step.kind == Step::Kind::kWatchCheck && reply != ":0\r\n") answered_.break_watch();
   if (step.kind == Step::Kind::kWatchCheck && reply == ":2\r\n") answered_.note_leader_aborts();
   if (--step.replies == 0) steps_.pop_front();
@@ -402,6 +444,8 @@ void ProxiedConnection::on_note(const Note& note) {
     transferring_ = true;
   } else if (note.kind() == "moved") {
     successor_ = note.word(2);
+  } else if (note.kind() == "renew") {
+    session_.renew();
   } else if (note.kind() == "blocked" && about_oldest) {
     oldest_.blocked = true;
   } else if (note.kind() == "rank" && about_oldest) {
@@ -414,167 +458,6 @@ void ProxiedConnection::on_note(const Note& note) {
     answered_.receive_invalidations();
     if (std::exchange(missed_invalidations_, false)) push(answered_.cache_flush());
   }
-}
-
-// ---- Leaving a leader
-
-void ProxiedConnection::hang_up() {
-  half_closed_ = true;
-  gave_up_ = now_ms_ > input_ms_ + kImmediateClose_ms;
-  if (searching_ && too_late()) give_up(kTooLate);
-}
-
-// Records the outcome of a request that was refused, or that came after a refused one.
-void ProxiedConnection::settle(Request& request, std::string_view reply) {
-  if (refuses(request, reply)) {
-    note_leader(reply);
-    request.in_doubt = reply.starts_with("-INDOUBT ");
-    request.outcome = Outcome::kRefused;
-    if (request.in_doubt && settled_ == 0 && std::exchange(oldest_.doubted_term, term()) != term()) {
-      oldest_.doubted_ms = now_ms_;
-    }
-  } else {
-    over_ = request.has_parts && reply.front() != '-';  // only the oldest request's multi-part reply can be matched
-    const bool harmless = (request.queued ? reply == "+QUEUED\r\n" : !request.in_doubt) ||
-                          is_error_without_effect(*request.command, reply) || is_misrouted(reply);
-    request.outcome = harmless ? Outcome::kHarmless : Outcome::kMayHaveRun;
-    request.reply = reply;
-  }
-  if (++settled_ == queue_.size() && !over_) leave_leader();
-}
-
-void ProxiedConnection::note_leader(std::string_view refusal) {
-  leader_ = address_in_redirect(refusal).value_or(successor_.value_or(""));
-}
-
-// Returns true if losing the connection to the leader now would force the proxy to close the client's connection.
-bool ProxiedConnection::ends_with_leader() const {
-  const auto shuts_down = [](const Request& request) { return request.command->id == CommandId::kShutdown; };
-  const bool misjudged = sent_is_stale_ && !queue_.empty();  // a request that seemed queued by MULTI may have run
-  const bool reply_is_cut = passing_ || matcher_.incomplete();
-  return over_ || raw_ || reply_is_cut || sent_all() || misjudged || std::ranges::any_of(queue_, shuts_down);
-}
-
-bool ProxiedConnection::can_move() const {
-  return open_ && !ends_with_leader() && std::ranges::none_of(queue_, &Request::in_doubt);
-}
-
-void ProxiedConnection::closed() {
-  if (open_) handshake_.closed_by_leader();
-  last_input_ms_ = now_ms_;  // everything that the node sent has been received
-  lost();
-}
-
-void ProxiedConnection::lost() {
-  if (ends_with_leader()) {
-    over_ = true;
-    return;
-  }
-  if (open_ && !gap_began_ms_) gap_began_ms_ = last_input_ms_;
-  lost_ = lost_ || open_;
-  planned_ = transferring_ = false;
-  leader_.clear();
-  for (; settled_ < queue_.size(); ++settled_) {
-    Request& request = queue_[settled_];
-    request.outcome = request.in_doubt && !request.has_id ? Outcome::kMayHaveRun : Outcome::kRefused;
-    if (request.outcome == Outcome::kMayHaveRun) request.reply = kInDoubt;
-  }
-  leave_leader();
-}
-
-// Keeps a pipeline in order across a change of leader. A resent read could see the effect of a later CLIENT ONCE write
-// that may already have run, so such a write is answered with INDOUBT instead of being resent. The same holds
-// after a request that may have left its id unused, and would then run again.
-void ProxiedConnection::doubt_overtaken_writes() {
-  bool repeats = false;
-  for (Request& request : queue_) {
-    if (request.outcome == Outcome::kMayHaveRun || request.discards) continue;
-    const bool in_doubt = request.outcome == Outcome::kRefused && request.in_doubt;
-    if (repeats && in_doubt) {
-      request.outcome = Outcome::kMayHaveRun;
-      request.reply = kInDoubt;
-    }
-    repeats = repeats || request.may_leave_id_unused || !(in_doubt || request.queued || prepares(*request.command));
-  }
-}
-
-// Ends the connection to the node. Answers all requests up to the last one that may have changed data, and keeps the
-// later requests for the next leader.
-void ProxiedConnection::leave_leader() {
-  ensure(settled_ == queue_.size(), "every request that the node was sent has an outcome");
-  leave_shared_reads();
-  if (std::ranges::any_of(queue_, [](const Request& request) { return request.has_id && request.in_doubt; })) ++doubts_;
-  doubt_overtaken_writes();
-  bool blocks = oldest_.interrupted;
-  for (; !queue_.empty() && queue_.back().outcome != Outcome::kMayHaveRun; queue_.pop_back()) {
-    blocks = commands::may_block(*queue_.back().command) && !queue_.back().queued;
-  }
-  if (!queue_.empty()) blocks = false;  // a blocking command that follows unanswered requests has not begun to block
-  while (!queue_.empty()) {
-    if (queue_.front().outcome == Outcome::kRefused) {
-      answer_unsent(kOvertaken);
-    } else {
-      static_cast<void>(answer_front(std::exchange(queue_.front().reply, {})));
-    }
-    if (matcher_.incomplete()) {  // a command that seemed queued has run, and part of its reply is missing
-      over_ = true;
-      return;
-    }
-  }
-  oldest_.interrupted = blocks;
-  if (open_ && steps_.empty()) planned_ = transferring_;
-  if (open_ && !gap_began_ms_) gap_began_ms_ = now_ms_;
-  settled_ = ahead_ = 0;
-  parsed_ = done_;
-  drop_answered();
-  sent_ = answered_;
-  parser_ = resp::RequestParser::without_limits();
-  scanner_ = resp::ReplyScanner();
-  steps_.clear();
-  partial_.clear();
-  to_leader_.clear();
-  successor_.reset();
-  handshake_.abandon();
-  open_ = transferring_ = raw_ = awaits_stream_ = sent_is_stale_ = may_share_ = false;
-  wants_another_ = searching_ = true;
-  if (too_late()) give_up(kTooLate);
-}
-
-// Answers the oldest request without sending it. A CLIENT ONCE command gets INDOUBT: an earlier attempt may have run.
-// For the ids of the proxy, WriteIds knows whether there was such an attempt.
-void ProxiedConnection::answer_unsent(std::string_view refusal) {
-  Request& request = queue_.front();
-  const commands::Command& command = *request.command;
-  request.outcome = Outcome::kRefused;
-  std::string_view reply = request.has_id && !answered_.id_is_of_proxy() ? kInDoubt : refusal;
-  if (answered_.queues(command)) {
-    if (&command != &kUnknownCommand) reply = "+QUEUED\r\n";
-  } else if (prepares(command) && is_valid_in(answered_, command)) {
-    reply = "+OK\r\n";
-  }
-  const bool shown = answer_front(reply);
-  if (command.id == commands::CommandId::kWatch) answered_.break_watch();
-  if (reply.front() == '-' && (!shown || is_relied_on(command))) over_ = true;
-}
-
-void ProxiedConnection::give_up(std::string_view why) {
-  if (open_) return;
-  ensure(queue_.empty(), "no request is sent before a leader has accepted the handshake");
-  const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
-  auto parser = resp::RequestParser::without_limits();
-  const std::size_t end = half_closed_ ? SIZE_MAX : done_ + kLeaderlessMax;
-  while (!over_ && done_ < end && begins_with_request(parser, std::string_view(requests_).substr(done_))) {
-    const Request& request = queue_.emplace_back(describe(parser.arguments(), parser.consumed()));
-    // redis-cli --pipe ends its pipeline with an ECHO, and waits until it gets the echoed text.
-    const bool echoes = has_refused_ && request.command->id == CommandId::kEcho && !answered_.subscribed();
-    has_refused_ = true;
-    std::string echo;
-    if (echoes) resp::Writer(echo, resp::Writer::Protocol::kResp2).bulk(parser.arguments()[1]);
-    answer_unsent(echoes ? echo : refusal);
-  }
-  parsed_ = done_;
-  drop_answered();
-  over_ = over_ || half_closed_;
 }
 
 }  // namespace redraft::proxy

@@ -15,6 +15,7 @@
 #include "server/proxy/connection_state.h"
 #include "server/proxy/handshake.h"
 #include "server/proxy/reply_matcher.h"
+#include "server/proxy/write_session.h"
 
 namespace redraft::proxy {
 
@@ -31,12 +32,16 @@ class ReadCarrier {
 
 // The protocol logic for one client of the proxy and its connection to the leader. This class only consumes and
 // produces bytes, and has no sockets or clock. The leader may change at any time. Requests that the old leader
-// certainly did not run go to the next leader, after the connection's state has been restored there. Requests that may
-// have run are answered with INDOUBT. If the proxy cannot behave as a single Redis would, it closes the client's
-// connection (docs/internals/decisions/0018-proxy-connections.md).
+// certainly did not run go to the next leader, after the connection's state has been restored there. Which writes have
+// run, and with which replies, the next leader knows from the connection's session. Without a session they are answered
+// with INDOUBT. If the proxy cannot behave as a single Redis would, it closes the client's connection
+// (docs/internals/decisions/0018-proxy-connections.md).
 class ProxiedConnection {
  public:
   static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
+  // With a session this limit applies instead, because a failover must not cut a reply that the client has begun to
+  // get.
+  static constexpr std::size_t kWholeInSessionMax = std::size_t{64} << 20;
   static constexpr std::size_t kUnreadMax = std::size_t{1} << 20;
   // Without a leader, this many bytes of requests are read ahead, and refused in one call of `give_up`. Some clients,
   // such as redis-cli --pipe, need quadratic time for a large backlog of replies.
@@ -51,6 +56,8 @@ class ProxiedConnection {
 
   // Sets the monotonic time of the calls that follow.
   void set_time(std::uint64_t now_ms) { now_ms_ = now_ms; }
+  // Follows proxy-retry-writes.
+  void set_retries_writes(bool retries);
 
   // ---- The client's side
   void from_client(std::string_view bytes);
@@ -62,12 +69,15 @@ class ProxiedConnection {
   // Returns true if the client has half-closed and all its requests have been sent, so that the connection to the
   // leader can be half-closed too.
   [[nodiscard]] bool sent_all() const;
+  // Call this before closing the connection to the leader for good, and then send `to_leader`.
+  void end_session();
   [[nodiscard]] std::string& to_client() { return to_client_; }
   // Returns true if more than `bytes_max` bytes of requests are unanswered, so reading from the client has to pause.
   [[nodiscard]] bool full(std::size_t bytes_max, bool knows_leader = true) const;
   // Returns the number of bytes of requests and replies that this object buffers.
   [[nodiscard]] std::size_t held() const {
-    return requests_.size() + to_leader_.size() + to_client_.size() + sent_.memory() + answered_.memory();
+    return requests_.size() + to_leader_.size() + to_client_.size() + partial_.size() + sent_.memory() +
+           answered_.memory();
   }
   // Returns true if the client's connection must be closed once `to_client` has been written.
   [[nodiscard]] bool over() const { return over_; }
@@ -189,6 +199,7 @@ class ProxiedConnection {
     bool has_parts = false;   // the reply may have several parts (ReplyMatcher)
     bool has_id = false;      // the request has an idempotency key (CLIENT ONCE), so it may be resent
     bool may_leave_id_unused = false;  // a script may only read, and a blocking command may time out
+    bool recorded = false;             // the session tells whether the request has run
     bool in_doubt = true;              // without a reply, it is unknown whether the request has changed something
     std::string reply = {};            // the reply, buffered because an earlier request was refused
   };
@@ -206,8 +217,8 @@ class ProxiedConnection {
   [[nodiscard]] bool may_send() const;
   [[nodiscard]] bool is_unsupported_id(const Request& request) const;
   void send_unfinished();
-  void send(Arguments arguments, std::string_view raw);
-  [[nodiscard]] Request describe(Arguments arguments, std::size_t size);
+  [[nodiscard]] bool send(Arguments arguments, std::string_view raw);
+  [[nodiscard]] Request describe(const commands::Command& command, Arguments arguments, std::size_t size);
   [[nodiscard]] bool begin_reply(char type);
   void begin_passing();
   void take(std::string_view reply);
@@ -233,6 +244,10 @@ class ProxiedConnection {
   [[nodiscard]] bool ends_with_leader() const;
   void doubt_overtaken_writes();
   void leave_leader();
+  [[nodiscard]] bool answer_settled();
+  void on_outcome(std::string_view reply);
+  void answer_stored(std::string_view reply);
+  void answer_in_doubt();
   void answer_unsent(std::string_view refusal);
 
   std::uint64_t now_ms_ = 0;
@@ -270,6 +285,11 @@ class ProxiedConnection {
   // The number of requests at the front of `queue_` whose outcome is known. The first of them was refused.
   std::size_t settled_ = 0;
   Oldest oldest_;
+  WriteSession session_;
+  bool held_back_ = false;  // the session keeps the next complete request from being sent
+  // The previous leader's queue, until the next one has said which of its requests have run.
+  std::deque<Request> in_doubt_;
+  bool in_doubt_misjudged_ = false;  // a request that seemed queued by MULTI may have run
   resp::RequestParser parser_ = resp::RequestParser::without_limits();
   ConnectionState sent_;      // the connection's state if all sent requests succeed
   ConnectionState answered_;  // the connection's state after the answered requests

@@ -70,7 +70,7 @@ void ProxiedConnection::leave_shared_reads() {
 // ---- Several shards
 
 bool ProxiedConnection::can_hand_over() const {
-  return queue_.empty() && ahead_ == 0 && !raw_ && !passing_ && !over_ && !half_closed_;
+  return queue_.empty() && in_doubt_.empty() && ahead_ == 0 && !raw_ && !passing_ && !over_ && !half_closed_;
 }
 
 ProxiedConnection::Handover ProxiedConnection::hand_over() {

@@ -12,6 +12,11 @@
 
 namespace redraft::proxy {
 
+// Returns kUnknownCommand for a request that is not in the command table, or has a wrong number of arguments.
+[[nodiscard]] inline const commands::Command& command_of(std::span<const std::string_view> arguments) {
+  const commands::Command* const command = commands::find_command(arguments);
+  return command != nullptr && commands::arity_fits(*command, arguments.size()) ? *command : kUnknownCommand;
+}
 // Returns true for SYNC and PSYNC, after which the node sends a replication stream.
 [[nodiscard]] bool asks_for_stream(const commands::Command& command);
 // Returns true if running the command twice is harmless, because it only reads or only affects the connection.

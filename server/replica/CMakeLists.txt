@@ -25,7 +25,7 @@ add_library(state
   state/mixed_commit.cc state/part_runner.cc
   state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/fragments.cc state/logged_command.cc
   state/lookahead.cc state/skipped_commands.cc state/once.cc state/own_users.cc state/password_hash.cc state/state_machine.cc state/transactions.cc state/user_changes.cc
-  state/search_changes.cc state/catalog.cc state/move_jobs.cc)
+  state/search_changes.cc state/session_requests.cc state/catalog.cc state/move_jobs.cc)
 target_link_libraries(state PUBLIC settings commands store raft resp basics PRIVATE OpenSSL::Crypto fmt::fmt)
 
 # The data directory.

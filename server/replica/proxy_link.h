@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -55,6 +56,11 @@ struct ProxyLink {
 
   std::uint64_t blocked_rank = 0;  // the position of the client's newest blocking pop among this node's blocked clients
 
+  bool wants_session = false;  // the proxy asks for a session in each term
+  bool ends_session = false;   // the proxy will not ask what has run on this connection
+  // The newest term in which a request of this connection was logged in a session.
+  std::uint64_t recorded_term = 0;
+
   // The CLIENT ONCE ids of the requests that the proxy resends on this connection, in pipeline order.
   std::vector<store::IdempotencyTable::Id> resent_ids = {};
 
@@ -64,6 +70,27 @@ struct ProxyLink {
   // The keys of other shards that a script will delete although it has not declared them.
   std::vector<std::string> undeclared_keys = {};
   std::uint64_t prepared_request = 0;  // the number of the last request for which either was determined
+};
+
+// The leader's part of a proxy's session (docs/internals/decisions/0029-proxy-sessions.md). Requests are named by their
+// number on the connection.
+struct ProxySession {
+  struct Reply {
+    std::uint64_t number = 0;
+    std::string text;
+  };
+
+  std::uint64_t term = 0;
+  std::uint64_t confirmed = 0;     // the proxy has the replies up to this request
+  std::uint64_t writes_until = 0;  // a write follows the requests up to this one
+  std::uint64_t last_read = 0;     // the newest request that runs as a read
+  // Unconfirmed replies that were made without the log, in order. They are logged if a write follows.
+  std::deque<Reply> unlogged;
+
+  void keep(std::uint64_t number, std::string_view reply) {
+    if (number <= confirmed) return;
+    unlogged.insert(std::ranges::upper_bound(unlogged, number, {}, &Reply::number), {number, std::string(reply)});
+  }
 };
 
 // Says which client each request of a connection that multiplexes reads comes from (CLIENT PROXIED FOR).

@@ -53,6 +53,7 @@ enum class Hold : std::uint16_t {
   kNoUsers = 256,        // this node does not know its users yet, up to leaderless-wait
   kMemory = 512,         // a write waits for eviction, or for the writes in flight to be applied
   kShards = 1024,        // the request waits for a locked key, or for other shards
+  kOutcome = 2048,       // a proxy waits to learn which requests of an earlier connection have run
 };
 
 // A request whose reply is still to come, in the order of the connection's requests. Nothing overtakes the head.
@@ -74,6 +75,7 @@ struct Pending {
   bool has_id = false;      // CLIENT ONCE came before it
   bool refused = false;     // kRead: a refused write with an id; its only argument is the error
   bool simple = false;      // kRead: it was dispatched in a run, and can be executed in one
+  bool kept = false;        // kRead: a write of the proxy's session may follow, which needs this reply in the log
   bool prefetched = false;  // kRead: its keys are on their way into the cache
   const commands::Command* command = nullptr;
   std::uint64_t batch = 0;   // kWrite: its batch. kRead: runs at the apply of this batch (0: by its round)
@@ -94,6 +96,7 @@ struct Transaction {
   bool needs_memory = false;  // one of them is refused when there is none, and EXEC with it
   bool scripts = false;       // one of them is a script that may write, and is refused alone
   bool local = false;         // one of them is the node's own, and must run once
+  bool has_local_reply = false;  // only this node can produce the reply of one of them
   bool changes_data = false;  // one of them is a write command, which min-replicas-to-write may refuse
   std::uint32_t count = 0;    // of the commands queued, for CLIENT LIST
   // It may change the connection's database, user, protocol or subscriptions.
@@ -226,6 +229,14 @@ class Session {
   // Returns true if the session waits for no reply and can dispatch its next request.
   [[nodiscard]] bool idle() const { return pending.empty() && !held() && !closing; }
   [[nodiscard]] bool awaits_write() const { return !pending.empty() && pending.front().kind == Pending::Kind::kWrite; }
+  // Returns true if the proxy may send a write before it has the reply of the command that is being dispatched as a
+  // read. That write then waits for the reply.
+  [[nodiscard]] bool keeps_reply_of(const commands::Command& read) {
+    ProxySession* const own = proxy.session.get();
+    if (own == nullptr || (read.is(commands::kReadonly) && command_number > own->writes_until)) return false;
+    own->last_read = command_number;
+    return true;
+  }
   // No acknowledged write of this client is past that log index, on this node or at an earlier leader.
   [[nodiscard]] std::uint64_t writes_up_to() const {
     return std::max(writes.last_index, proxy.link != nullptr ? proxy.link->inherited_index : 0);

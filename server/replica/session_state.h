@@ -54,6 +54,7 @@ struct ProxyState {
   std::uint64_t proven_request = 0;
   std::unique_ptr<std::string> proof;  // this node's challenge, and after the proxy's proof this node's signature
   std::unique_ptr<ProxyLink> link;
+  std::unique_ptr<ProxySession> session;   // only with a link
   std::unique_ptr<SharedReaders> readers;  // only for a connection that multiplexes the reads of several clients
 };
 

@@ -67,7 +67,9 @@ Status Restorer::store_record(std::string_view body) {
     std::string_view name;
     std::string_view value;
     if (!take_bytes(body, name) || !take_bytes(body, value)) return malformed("setting");
-    if (!name.starts_with(IdempotencyTable::kPrefix)) {
+    if (name == SessionTable::kSetting) {
+      if (!store_->session_table_.decode(value)) return malformed("table of proxy sessions");
+    } else if (!name.starts_with(IdempotencyTable::kPrefix)) {
       store_->settings_.emplace(name, value);
     } else if (!store_->idempotency_table_.restore_setting(name, value)) {
       return malformed("CLIENT ONCE table");

@@ -27,6 +27,7 @@
 #include "server/store/long_string.h"
 #include "server/store/record_splitter.h"
 #include "server/store/scripts.h"
+#include "server/store/session_table.h"
 #include "server/store/set.h"
 #include "server/store/shard_state.h"
 #include "server/store/slot.h"
@@ -259,6 +260,8 @@ class Store {
   [[nodiscard]] Scripts& scripts() { return scripts_; }
   [[nodiscard]] const Scripts& scripts() const { return scripts_; }
   [[nodiscard]] IdempotencyTable& idempotency_table() { return idempotency_table_; }
+  [[nodiscard]] SessionTable& session_table() { return session_table_; }
+  [[nodiscard]] const SessionTable& session_table() const { return session_table_; }
 
   // What clients say and hear of absolute times is wall time, every time in here is the logical clock's. They differ by
   // a replicated number, 0 unless wall clocks were wrong (docs/internals/decisions/0012-clock-lag.md): a setting like
@@ -500,6 +503,7 @@ class Store {
   Waiters waiters_;
   Scripts scripts_;
   IdempotencyTable idempotency_table_;
+  SessionTable session_table_;
   std::string_view known_name_;  // see KnownKey
   KeyHashes known_hashes_;
   mutable Place known_place_{};  // its database is null unless the place was looked up since keys last moved

@@ -52,6 +52,7 @@ void ClientLayer::closed(Session& session) {
   monitors_.remove(session);
   blocked_.remove(session);
   cross_shard_.waits().end(session.id());
+  proxy_sessions_.closed(session);
   users_.forget(session);
   pause_.forget(session);
   read_waits_.remove(session.id());
@@ -118,6 +119,7 @@ void ClientLayer::end_waits() {
   blocked_.time_out();
   pause_.end_if_due();
   proxied_.turn();
+  proxy_sessions_.turn();
   identity_gate_.turn();
   startup_wait_.release();
   const bool is_sharded = state_.store()->shards().active();

@@ -25,6 +25,7 @@
 #include "server/replica/clients/leader_wait.h"
 #include "server/replica/clients/local_commands.h"
 #include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/proxy_sessions.h"
 #include "server/replica/clients/rdb_saver.h"
 #include "server/replica/clients/reads/reads.h"
 #include "server/replica/clients/reads/reply_order.h"
@@ -268,9 +269,11 @@ class ClientLayer final : public GroupClients {
 
   // Writes
   Proposer proposer_{services_};
+  ProxySessions proxy_sessions_{services_, proxied_, closer_, ready_, proposer_};
   ForwardedChanges forwarded_changes_{services_, ready_, redirects_, proposer_};
   MemoryAdmission memory_{services_, refusals_, proposer_};
-  Writes writes_{services_, backpressure_, redirects_, min_replicas_, idempotency_, refusals_, proposer_, memory_};
+  Writes writes_{services_, backpressure_, redirects_, min_replicas_,  idempotency_,
+                 refusals_, proposer_,     memory_,    proxy_sessions_};
   Migrations migrations_{services_, proposer_};
 
   // Reads and replies
@@ -303,8 +306,8 @@ class ClientLayer final : public GroupClients {
   RequestChecks checks_{services_, users_,     config_sync_, proxied_, closer_,       startup_wait_,
                         pause_,    redirects_, refusals_,    scripts_, identity_gate_};
   const Dispatcher::Handlers handlers_{writes_, reads_, local_commands_, transactions_, scripts_, search_dispatch_};
-  Dispatcher dispatcher_{services_, checks_, redirects_,    min_replicas_, idempotency_,
-                         refusals_, memory_, proxy_limits_, key_router_,   handlers_};
+  Dispatcher dispatcher_{services_, checks_,       redirects_,  min_replicas_,   idempotency_, refusals_,
+                         memory_,   proxy_limits_, key_router_, proxy_sessions_, handlers_};
   ClientInput input_{services_, closer_, ready_, leader_wait_, backpressure_, memory_, scripts_, dispatcher_};
 
   bool slots_have_left_ = false;  // since the blocked reads were last run

@@ -54,7 +54,8 @@ std::string_view try_loading_libraries(Group& group, const Session& session, con
 
 Dispatcher::Dispatcher(const ClientServices& services, RequestChecks& checks, Redirects& redirects,
                        MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory,
-                       ProxyLimits& proxy_limits, KeyRouter& key_router, const Handlers& handlers)
+                       ProxyLimits& proxy_limits, KeyRouter& key_router, ProxySessions& proxy_sessions,
+                       const Handlers& handlers)
     : settings_(services.settings),
       host_(services.host),
       group_(services.group),
@@ -69,9 +70,11 @@ Dispatcher::Dispatcher(const ClientServices& services, RequestChecks& checks, Re
       memory_(memory),
       proxy_limits_(proxy_limits),
       key_router_(key_router),
+      proxy_sessions_(proxy_sessions),
       handlers_(handlers) {}
 
 bool Dispatcher::dispatch(Session& session, Arguments arguments, Run& run) {
+  if (ProxySessions::is_own(session, arguments)) return proxy_sessions_.serve(session, arguments);
   session.silent = session.options.reply_mode != ReplyMode::kOn;
   const bool skip_once = session.options.reply_mode == ReplyMode::kSkip;
   ++session.command_number;
@@ -95,7 +98,9 @@ inline bool Dispatcher::route(Session& session, Arguments arguments, Run& run) {
     run = {};
     return pass_stages(session, command, arguments);
   }
-  if (command->is(commands::kWrite)) return handlers_.writes.propose(session, command->id, *command, arguments);
+  if (command->is(commands::kWrite) || (session.proxy.session != nullptr && proxy_sessions_.logs_read(session))) {
+    return handlers_.writes.propose(session, command->id, *command, arguments);
+  }
   handlers_.reads.add_simple(session, *command, arguments);
   return true;
 }
@@ -240,7 +245,7 @@ bool Dispatcher::dispatch_data(Session& session, const Command& command, Argumen
   };
   if (!group_.leading() && !answered_here()) return redirects_.redirect_or_hold(session, command, arguments);
   if (command.is(commands::kWrite) || (commands::changes_scripts(command) && !loads_here) ||
-      changes_count(session, command, arguments)) {
+      changes_count(session, command, arguments) || logs_read(session, command)) {
     return handlers_.writes.propose(session, command.id, command, arguments);
   }
   if (commands::is_script_call(command) && !command.is(commands::kReadonly)) {
@@ -250,6 +255,11 @@ bool Dispatcher::dispatch_data(Session& session, const Command& command, Argumen
   if (command.id == CommandId::kXread && commands::xread_blocks(arguments)) session.hold(Hold::kOrder);
   handlers_.reads.add(session, command, arguments);
   return true;
+}
+
+bool Dispatcher::logs_read(const Session& session, const Command& command) const {
+  return session.proxy.session != nullptr && commands::is_simple(command) && session.idempotency_key.empty() &&
+         proxy_sessions_.logs_read(session);
 }
 
 // Returns true if PFCOUNT must be logged because it will update the key's cached cardinality. A pending write on the

@@ -8,6 +8,7 @@
 #include "server/replica/clients/cross_shard/key_router.h"
 #include "server/replica/clients/cross_shard/proxy_limits.h"
 #include "server/replica/clients/local_commands.h"
+#include "server/replica/clients/proxy_sessions.h"
 #include "server/replica/clients/reads/reads.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/refusals.h"
@@ -47,7 +48,7 @@ class Dispatcher {
 
   Dispatcher(const ClientServices& services, RequestChecks& checks, Redirects& redirects, MinReplicas& min_replicas,
              Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory, ProxyLimits& proxy_limits,
-             KeyRouter& key_router, const Handlers& handlers);
+             KeyRouter& key_router, ProxySessions& proxy_sessions, const Handlers& handlers);
 
   // Returns true if the request is consumed: answered, queued or pending. Returns false if the session is held; the
   // request is then parsed and dispatched again when the hold is released.
@@ -67,6 +68,7 @@ class Dispatcher {
   bool pass_to_handler(Session& session, const commands::Command& command, Arguments arguments);
   bool dispatch_client_once(Session& session, const commands::Command& command, Arguments arguments);
   bool dispatch_data(Session& session, const commands::Command& command, Arguments arguments);
+  [[nodiscard]] bool logs_read(const Session& session, const commands::Command& command) const;
   [[nodiscard]] bool changes_count(const Session& session, const commands::Command& command, Arguments arguments) const;
   bool dispatch_migrate(Session& session, const commands::Command& command, Arguments arguments);
 
@@ -84,6 +86,7 @@ class Dispatcher {
   MemoryAdmission& memory_;
   ProxyLimits& proxy_limits_;
   KeyRouter& key_router_;
+  ProxySessions& proxy_sessions_;
   const Handlers handlers_;
 };
 

@@ -79,11 +79,16 @@ void Events::relay_ready(std::uint64_t node) {
 void Events::relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame) {
   if (other_shards_->receive_relayed(from, boot, frame.view())) return;
   const auto keep = [this](const Relay::Message& message) { keep_relayed(message); };
-  if (relay_.receive(from, boot, frame.view(), keep)) return;
+  const Relay::Loss loss = relay_.receive(from, boot, frame.view(), keep);
+  if (loss == Relay::Loss::kNone) return;
   host_.log(LogLevel::kNotice, fmt::format("Missed pub/sub messages that were published on node {}: disconnecting the "
                                            "subscribers of this node so that they notice",
                                            from));
-  miss_messages();
+  if (loss == Relay::Loss::kCertain) return miss_messages();
+  // A proxy port hides the crash of a node from its clients, so it must also hide the restart.
+  sessions_.for_each([this](Session& session) {
+    if (session.subscribed() && !session.closing && !session.proxy.active) closer_.close_after_replies(session);
+  });
 }
 
 void Events::keep_relayed(const Relay::Message& message) {

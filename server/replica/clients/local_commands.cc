@@ -106,8 +106,12 @@ void LocalCommands::call_handler(Session& session, const Command& command, Argum
 }
 
 void LocalCommands::run_queued(Session* session, const Command& command, Arguments arguments, resp::Writer& reply) {
-  if (session == nullptr) return reply.null();  // the reply is discarded on this node
   if (command.id == CommandId::kUnwatch) return reply.ok();
+  if (session == nullptr && !runs_on_any_node(command.id)) return reply.null();
+  if (session == nullptr) {
+    Session stand_in(kNoSession, {});
+    return call_handler(stand_in, command, arguments, reply, true);
+  }
   const std::vector<std::string> withheld = take_withheld(*session, command, arguments);
   const std::vector<std::string_view> restored(withheld.begin(), withheld.end());
   call_handler(*session, command, restored.empty() ? arguments : Arguments(restored), reply, true);

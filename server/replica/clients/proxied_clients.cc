@@ -109,8 +109,8 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
 
 // Handles the handshake CLIENT PROXIED LOCAL or REMOTE. `numbers` holds the client's id, the milliseconds for which it
 // has been blocked, and its rank among the blocked clients; each is 0 if it does not apply. An optional fourth number
-// is 1 if the client uses TLS. The last number of the reply says that this release has ADDRESS, SHARED and FOR. This
-// node's signature follows if the proxy has sent a proof.
+// is 1 if the client uses TLS. The last number of the reply says that this release has ADDRESS, SHARED, FOR and
+// sessions. This node's signature follows if the proxy has sent a proof.
 void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
   const std::uint64_t term = group_.raft()->term().value;
   ProxyLink link{.client_id = numbers[0], .handshake_us = now_.monotonic_us};
@@ -189,16 +189,18 @@ std::uint64_t ProxiedClients::new_client_id() {
 }
 
 // Handles CLIENT PROXIED SHARDS. The reply is null without other shards. Otherwise it is a line of words: this shard,
-// the home shard, proxy-pipeline-order, proxy-retry-writes, timeout and the number of shards; then each shard's number,
-// term and leader; then the last slot and the owner of each run of slots.
+// the home shard, proxy-pipeline-order, whether writes get ids, timeout and the number of shards; then each shard's
+// number, term and leader; then the last slot and the owner of each run of slots.
 void ProxiedClients::describe_shards(const Session& session, resp::Writer& reply) const {
   const store::Store* const store = group_.state().store();
   if (store == nullptr || !store->shards().several) return reply.null();
   const store::ShardState& state = store->shards();
   const std::vector<ShardId> shards = shard_network_.shards();
+  const bool lacks_sessions = group_.state().applied_level() < commands::kFourthLevel || proofs_.expects_old_proxies();
+  const bool gives_ids = lacks_sessions && *settings_.find("proxy-retry-writes") == "yes";
   std::string text =
       fmt::format("{} {} {} {} {} {}", state.self, shard_network_.home(), *settings_.find("proxy-pipeline-order"),
-                  *settings_.find("proxy-retry-writes"), settings_.values().timeout_s, shards.size());
+                  gives_ids ? "yes" : "no", settings_.values().timeout_s, shards.size());
   for (const ShardId shard : shards) {
     const ShardNetwork::Endpoint leader = shard_network_.leader_of(shard).value_or(ShardNetwork::Endpoint{});
     const std::uint16_t port = session.address().tls && leader.tls_port != 0 ? leader.tls_port : leader.port;

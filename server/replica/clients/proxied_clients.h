@@ -51,6 +51,7 @@ class ProxiedClients {
   void tracking_redirected(Session& receiver);
   void pop_blocked(Session& session);
   void report_blocked(Session& session);
+  void offer_session(Session& session) { note(session, {"renew"}); }
 
   void term_began();
   void turn();

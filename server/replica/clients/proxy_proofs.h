@@ -25,10 +25,10 @@ class ProxyProofs {
   // These serve the proxy port of this process: CLIENT PROXIED IDENTITIES and MISMATCH.
   void list_identities(resp::Writer& reply) const;
   void note_mismatch(std::string_view identity, std::string_view address, std::string_view reason);
+  [[nodiscard]] bool expects_old_proxies() const;
 
  private:
   [[nodiscard]] std::string_view check_proof(Session& session, Arguments proof) const;
-  [[nodiscard]] bool expects_old_proxies() const;
 
   const Settings& settings_;
   Host& host_;

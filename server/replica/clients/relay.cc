@@ -50,42 +50,42 @@ std::string Relay::greeting() const {
   return header_of(kGreeting, sent_);
 }
 
-bool Relay::receive(std::uint64_t node, std::uint64_t boot, std::string_view frame,
+Relay::Loss Relay::receive(std::uint64_t node, std::uint64_t boot, std::string_view frame,
                     const std::function<void(const Message&)>& deliver) {
-  if (frame.size() < kHeaderSize) return false;
+  if (frame.size() < kHeaderSize) return Loss::kCertain;
   const char kind = frame.front();
   const std::uint64_t number = load_little<std::uint64_t>(frame.data() + 1);
   const auto [found, first] = heard_.try_emplace(node);
   Heard& heard = found->second;
-  bool whole = true;
+  Loss loss = Loss::kNone;
   if (heard.boot != boot) {
     // Another life of that node. What its former one published after it was last heard, nobody can tell; where it never
     // published anything there is nothing to miss. What this one published before it was first heard is missed.
-    whole = first || heard.number == 0;
+    if (!first && heard.number != 0) loss = Loss::kPossible;
     heard = {boot, 0, {}};
   }
   if (kind == kGreeting) {
-    whole = whole && heard.number == number;
+    if (heard.number != number) loss = Loss::kCertain;
     heard.number = number;
     heard.pieces.clear();
-    return whole;
+    return loss;
   }
-  if (number <= heard.number) return whole;  // left over from a link that broke
+  if (number <= heard.number) return loss;  // left over from a link that broke
   if (number != heard.number + 1) {
-    whole = false;
+    loss = Loss::kCertain;
     heard.number = number - 1;
     heard.pieces.clear();
   }
   heard.pieces += frame.substr(kHeaderSize);
-  if (kind != kLastPiece) return whole;
+  if (kind != kLastPiece) return loss;
   heard.number = number;
   const std::string message = std::exchange(heard.pieces, {});
-  if (message.size() < kPrefixSize) return false;
+  if (message.size() < kPrefixSize) return Loss::kCertain;
   const std::uint64_t channel_size = load_little<std::uint32_t>(message.data() + 1);
-  if (channel_size > message.size() - kPrefixSize) return false;
+  if (channel_size > message.size() - kPrefixSize) return Loss::kCertain;
   const std::string_view rest = std::string_view(message).substr(kPrefixSize);
   deliver({message.front() == 1, rest.substr(0, channel_size), rest.substr(channel_size)});
-  return whole;
+  return loss;
 }
 
 }  // namespace redraft::replica

@@ -31,9 +31,14 @@ class Relay {
   // What to tell a node when a link to it comes up.
   [[nodiscard]] std::string greeting() const;
 
-  // A frame from a node in its present boot. `deliver` is called for a message that is whole. False when messages of
-  // that node are missing, or the frame is malformed.
-  [[nodiscard]] bool receive(std::uint64_t node, std::uint64_t boot, std::string_view frame,
+  // What a frame says about the earlier messages of its sender.
+  enum class Loss : std::uint8_t {
+    kNone,
+    kPossible,  // the sender has restarted, and may have published a last message that did not arrive
+    kCertain,   // there is a gap in the numbers, or the frame is malformed
+  };
+  // A frame from a node in its present boot. `deliver` is called for a message that is whole.
+  [[nodiscard]] Loss receive(std::uint64_t node, std::uint64_t boot, std::string_view frame,
                              const std::function<void(const Message&)>& deliver);
 
  private:

@@ -33,6 +33,7 @@ class Pieces {
   static constexpr std::size_t kSizeMax = kPayloadMax - 4096;  // leaves space for the header and the rest of the batch
   [[nodiscard]] Piece take();
   [[nodiscard]] bool empty() const { return offset_ == encoded_.size(); }  // all pieces have been taken
+  [[nodiscard]] std::uint64_t connection() const { return connection_; }
   [[nodiscard]] std::uint64_t number() const { return number_; }
 
  private:

@@ -46,6 +46,8 @@ class PoisonReads {
   void allow_all() { begin_generation(record_->generation + 1); }
   [[nodiscard]] std::uint64_t generation() const { return record_->generation; }
   [[nodiscard]] std::uint64_t count_refused() const;
+  // Returns false if no read is refused or suspected.
+  [[nodiscard]] bool is_watchful() const { return watchful_; }
 
   // DEBUG POISON ... READ: from now on, a read with `word` in an argument crashes this node. An empty word ends that.
   void set_trap(std::string_view word, CrashKind kind);

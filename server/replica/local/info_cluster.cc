@@ -92,6 +92,8 @@ void Info::raft() {
   number("raft_last_skipped_index", poison.last_skipped_index);
   number("raft_refused_commands", poison.refused);
   number("raft_refused_reads", poison.refused_reads);
+  number("raft_proxy_sessions", view_.proxy_sessions);
+  number("raft_proxy_session_bytes", view_.proxy_session_bytes);
   const std::uint64_t batches = statistics_.batches.now();
   number("raft_batches_per_sec", batches);
   field(

@@ -169,6 +169,8 @@ struct NodeView {
 
   // Conditions that keep the node from serving or voting: only after Actions::add_usage.
   WriteRefusal write_refusal = WriteRefusal::kNone;
+  std::uint64_t proxy_sessions = 0;  // in the replicated table
+  std::uint64_t proxy_session_bytes = 0;
   bool disk_stalled = false;                 // a sync of the Raft log is overdue
   bool repairing = false;                    // the node does not vote until its peers have restored its data
   std::string_view paused_actions = "none";  // CLIENT PAUSE: none, write or all

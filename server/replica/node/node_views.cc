@@ -148,6 +148,10 @@ void NodeViews::view_conditions(local::NodeView& view) const {
   } else if (group.lacks_memory()) {
     view.write_refusal = local::WriteRefusal::kMaxmemory;
   }
+  if (const store::Store* const store = node_.group().state().store()) {
+    view.proxy_sessions = store->session_table().size();
+    view.proxy_session_bytes = store->session_table().reply_bytes();
+  }
   view.disk_stalled = group.replicated_log().sync_wait_us(node_.now()) >= kSyncOverdue_us;
   view.repairing = !group.raft()->may_vote();
   if (const local::PauseMode mode = node_.clients().pause().mode(); mode != local::PauseMode::kNone) {

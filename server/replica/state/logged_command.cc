@@ -5,6 +5,7 @@
 #include "base/plain_text.h"
 #include "server/commands/command.h"
 #include "server/replica/state/once.h"
+#include "server/replica/state/session_marks.h"
 
 namespace redraft::replica {
 
@@ -16,6 +17,7 @@ std::optional<LoggedCommand> LoggedCommand::read(std::string_view commands, std:
   for (std::uint64_t i = 0; i <= position; ++i) {
     if (!reader.next(command.header, command.arguments)) return std::nullopt;
   }
+  static_cast<void>(take_mark(command.header));
   static_cast<void>(take_id(command.header, command.arguments));
   return command;
 }
@@ -71,6 +73,8 @@ std::string_view logged_name(CommandId id) {
       return "(cross-shard commit)";
     case CommandId::kFragment:
       return "(fragment)";
+    case CommandId::kProxySession:
+      return "(proxy session)";
     case CommandId::kEvict:
       return "(eviction)";
     case CommandId::kUnblockWaiter:

@@ -283,12 +283,7 @@ std::string first_refusal_in(const StateMachine& state, std::uint32_t user, cons
 std::string reply_or_defer(commands::Context& context, const CommitPlan& plan, const ReplyLayout& layout,
                            std::string_view replies, Ran& ran) {
   const PartReplies own{{plan.id.shard, replies}};
-  if (layout.needs_others(plan.id.shard)) {
-    if (!ran.id) return {};
-    ran.reply_follows = true;
-    const std::string encoded = encode_part_replies(own);
-    return store::encode(UnjoinedReply{*ran.id, plan.resp3, plan.reply_layout, encoded, plan.extension.id_shard});
-  }
+  if (layout.needs_others(plan.id.shard)) return defer_reply(plan, replies, ran);
   const std::size_t begin = context.reply.out().size();
   if (!layout.join(own, 0, context.reply, context.level)) context.reply.error(kUndeliveredError);
   std::string_view reply = std::string_view(context.reply.out()).substr(begin);

@@ -13,6 +13,7 @@
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/once.h"
 #include "server/store/idempotency_table.h"
+#include "server/store/session_table.h"
 #include "server/store/slot_set.h"
 
 namespace redraft::replica {
@@ -32,6 +33,7 @@ struct Applied {
   std::uint64_t clock_ms = 0;
   std::uint8_t level = 1;  // the entry's feature level (commands/feature_level.h)
   Once once = {};
+  const commands::Command* command = nullptr;  // may be null even if the table has the command
 
   [[nodiscard]] Caller caller() const { return {node, header.connection, header.number}; }
 };
@@ -46,6 +48,12 @@ struct Ran {
   std::uint64_t earlier_index = 0;  // if not 0, the command already ran in that entry and only its reply was repeated
   std::optional<store::IdempotencyTable::Id> id;  // the command's CLIENT ONCE id
   bool reply_follows = false;  // the command has committed, and its reply still needs those of other shards
+  std::optional<store::SessionTable::Request> request;  // set if the command belongs to a proxy's session
+  bool is_read = false;                                 // a read that was logged because a write of its session follows
+  bool is_misplaced = false;  // it was refused because its keys are locked, or belong to another shard
+
+  // Returns true if every node must store the reply.
+  [[nodiscard]] bool stores_reply() const { return id || request; }
 };
 
 // Receives the replies of applied commands and notifications of their effects. The state machine does not know which

@@ -85,6 +85,17 @@ bool borrow_parts(commands::Context& context, const CommitPlan& plan, BorrowedKe
   return true;
 }
 
+std::string defer_reply(const CommitPlan& plan, std::string_view own_replies, Ran& ran) {
+  ran.reply_follows = ran.stores_reply();
+  if (!ran.reply_follows) return {};
+  const std::string encoded = encode_part_replies({{plan.id.shard, own_replies}}, ran.request.has_value());
+  return store::encode(UnjoinedReply{ran.id.value_or(store::IdempotencyTable::Id{}),
+                                     plan.resp3,
+                                     plan.reply_layout,
+                                     encoded,
+                                     {plan.extension.id_shard, ran.request.value_or(store::SessionTable::Request{})}});
+}
+
 // The coordinator's own lock stands for its undecided attempt. Whatever has released it has aborted the attempt.
 void ShardEntries::apply_commit(commands::Context& context, Ran& ran) {
   const std::optional<CommitPlan> plan = store::decode<CommitPlan>(context.arguments[1]);
@@ -135,12 +146,7 @@ bool ShardEntries::commit_split(commands::Context& context, const CommitPlan& pl
     return false;
   }
   log.finish();
-  ran.reply_follows = ran.id && plan.form == CommitPlan::Form::kSplit;
-  if (ran.reply_follows) {
-    const std::string own_replies = encode_part_replies({{plan.id.shard, replies}});
-    decision.unjoined_reply =
-        store::encode(UnjoinedReply{*ran.id, plan.resp3, plan.reply_layout, own_replies, plan.extension.id_shard});
-  }
+  if (plan.form == CommitPlan::Form::kSplit) decision.unjoined_reply = defer_reply(plan, replies, ran);
   for (const auto& [shard, part] : plan.parts) {
     if (shard == plan.id.shard) continue;
     PartWork work = work_of(part);
@@ -157,14 +163,16 @@ bool ShardEntries::commit_split(commands::Context& context, const CommitPlan& pl
   return true;
 }
 
-// Applies kDone: all shards have run their parts, so a reply that CLIENT ONCE needs can be stored.
+// Applies kDone: all shards have run their parts, so the reply can be stored.
 void ShardEntries::end_decision(const ShardStep& step) {
   const auto ended = shards().decisions.extract(step.id);
   if (ended.empty() || ended.mapped().unjoined_reply.empty()) return;
   const store::Decision& decision = ended.mapped();
   const auto unjoined = store::Decoder(decision.unjoined_reply).read<UnjoinedReply>();
-  state_.store()->idempotency_table().add(unjoined.id, decision.token, unjoined.resp3,
-                                          unjoined.join(step.data, decision.token, state_.applied_level()));
+  const std::string reply = unjoined.join(step.data, decision.token, state_.applied_level());
+  if (unjoined.is_for_session()) state_.store()->session_table().complete(unjoined.keepers.request, reply);
+  if (unjoined.id == store::IdempotencyTable::Id{}) return;
+  state_.store()->idempotency_table().add(unjoined.id, decision.token, unjoined.resp3, reply);
 }
 
 // Stores the reply of a request that another shard has coordinated, if this shard keeps its CLIENT ONCE id.

@@ -15,5 +15,8 @@ namespace redraft::replica {
 [[nodiscard]] bool borrow_parts(commands::Context& context, const CommitPlan& plan, BorrowedKeys& borrowed);
 // Returns the error if the request, which has run on `borrowed`, must be undone.
 [[nodiscard]] std::string reason_to_undo(commands::Context& context, const CommitPlan& plan, BorrowedKeys& borrowed);
+// Returns the encoded UnjoinedReply of a request whose reply needs those of other shards, or an empty string if no node
+// stores that reply.
+[[nodiscard]] std::string defer_reply(const CommitPlan& plan, std::string_view own_replies, Ran& ran);
 
 }  // namespace redraft::replica

@@ -336,6 +336,7 @@ void ShardEntries::redirect_blocked_clients(commands::Context& context, const st
     steps.step();
     waiters.remove(id);
     static_cast<void>(context.store.idempotency_table().end_wait(id));
+    context.store.session_table().unblock(id);
     const Caller caller{id.node, id.connection, id.number};
     if (resp::Writer* const client = replies_.waiting_client(caller)) replies_.redirect_to_slot(caller, slot, *client);
   }

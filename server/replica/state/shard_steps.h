@@ -262,7 +262,7 @@ struct CommitPlan {
   commands::CommandId command = commands::CommandId::kNone;
   bool resp3 = false;
   std::map<ShardId, Part> parts = {};  // including the coordinator's
-  std::string reply_layout = {};       // in the split form with CLIENT ONCE: an encoded ReplyLayout
+  std::string reply_layout = {};       // in the split form, if the reply is stored: an encoded ReplyLayout
   bool drops_indexes = false;          // in the split form: each shard also drops all search indexes
   PlanExtension extension = {};
 

@@ -86,10 +86,11 @@ void merge_replies(const commands::Command& command, std::span<const ShardReply>
   reply.integer(sum);
 }
 
-std::string encode_part_replies(const PartReplies& replies) {
+std::string encode_part_replies(const PartReplies& replies, bool for_session) {
   std::size_t bytes = 0;
   for (const auto& [shard, array] : replies) bytes += array.size();
-  return bytes > store::IdempotencyTable::kReplyMax ? std::string() : store::encode(store::until_end(replies));
+  return bytes > store::IdempotencyTable::kReplyMax && !for_session ? std::string()
+                                                                    : store::encode(store::until_end(replies));
 }
 
 bool ReplyLayout::needs_others(store::ShardId coordinator) const {

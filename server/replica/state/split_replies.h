@@ -13,6 +13,7 @@
 #include "server/commands/command.h"
 #include "server/commands/feature_level.h"
 #include "server/store/idempotency_table.h"
+#include "server/store/session_table.h"
 #include "server/store/shard_state.h"
 
 namespace redraft::replica {
@@ -32,8 +33,8 @@ void merge_replies(const commands::Command& command, std::span<const ShardReply>
 // The array of replies of each shard's part of a split request.
 using PartReplies = std::map<store::ShardId, std::string_view>;
 
-// Leaves out the replies if they are too large to be stored for CLIENT ONCE.
-[[nodiscard]] std::string encode_part_replies(const PartReplies& replies);
+// Leaves out the replies if they are too large to be stored for CLIENT ONCE, unless they are `for_session`.
+[[nodiscard]] std::string encode_part_replies(const PartReplies& replies, bool for_session = false);
 
 // Tells where the replies of a split request's commands are among those of its parts.
 struct ReplyLayout {
@@ -57,17 +58,27 @@ struct ReplyLayout {
   void fields(auto& codec) { codec(is_transaction, store::until_end(sources)); }
 };
 
-// A split request with a CLIENT ONCE id that has committed. Its reply can be stored only when all shards have run their
-// parts, so this record is kept with the decision until then.
+// A split request that has committed, and has a CLIENT ONCE id or belongs to a proxy's session. Its reply can be stored
+// only when all shards have run their parts, so this record is kept with the decision until then.
 struct UnjoinedReply {
-  store::IdempotencyTable::Id id;
+  // The places other than this shard's CLIENT ONCE table at which the reply is stored.
+  struct Keepers {
+    // Another shard that keeps the id. It runs its part last, and gets the replies of the others.
+    store::ShardId id_shard = store::kNoShard;
+    store::SessionTable::Request request = {};  // its term is 0 without a session
+
+    friend bool operator==(const Keepers&, const Keepers&) = default;
+    void fields(auto& codec) { codec(id_shard, store::if_set(request)); }
+  };
+
+  store::IdempotencyTable::Id id;  // all zero if the request has none
   bool resp3 = false;
   std::string_view layout;       // an encoded ReplyLayout; empty if `own_replies` is the whole reply already
   std::string_view own_replies;  // encoded PartReplies
-  // Another shard that keeps the id. It runs its part last, and gets the replies of the others.
-  store::ShardId id_shard = store::kNoShard;
+  Keepers keepers = {};
 
-  void fields(auto& codec) { codec(id.made_ms, id.hash, resp3, layout, own_replies, store::if_set(id_shard)); }
+  void fields(auto& codec) { codec(id.made_ms, id.hash, resp3, layout, own_replies, store::if_set(keepers)); }
+  [[nodiscard]] bool is_for_session() const { return keepers.request.session.term != 0; }
   // Returns the reply, given the encoded PartReplies of the other shards. It is empty if a part's reply is missing.
   [[nodiscard]] std::string join(std::string_view other_replies, std::uint64_t random, std::uint8_t level) const;
 };

@@ -24,7 +24,6 @@
 #include "server/replica/state/once.h"
 #include "server/replica/state/password_hash.h"
 #include "server/replica/state/search_changes.h"
-#include "server/replica/state/split_replies.h"
 #include "server/replica/state/user_changes.h"
 #include "server/store/part.h"
 
@@ -100,7 +99,9 @@ StateMachine::Effects& StateMachine::apply(const raft::Entry& entry, const Paylo
     if (applied_level() >= commands::kSecondLevel) {
       store_->idempotency_table().forget(wall_ms(), id_policy());
     }
+    store_->session_table().expire(store_->clock_ms());
     if (entry.type == raft::EntryType::kTermStart) {
+      store_->session_table().begin_term(entry.term.value, store_->clock_ms());
       // Drop the blocked clients and incomplete fragments from earlier terms.
       store_->waiters().clear();
       if (applied_level() >= commands::kSecondLevel) store_->idempotency_table().end_all_waits();
@@ -124,6 +125,7 @@ void StateMachine::apply_commands(const Payload& payload, std::span<const SkipDe
     record_->begin_command();
     if (skips.empty()) lookahead_.prefetch(*store_);  // prefetching would inspect a command that must be skipped
     const std::string_view key = decoded->key_hashes.seed != 0 ? decoded->arguments[1] : std::string_view();
+    const SessionMark mark = take_mark(decoded->header);
     const Once once = take_id(decoded->header, decoded->arguments);
     const Applied command{payload.header.node,
                           decoded->header,
@@ -131,7 +133,8 @@ void StateMachine::apply_commands(const Payload& payload, std::span<const SkipDe
                           seed,
                           payload.header.clock_ms,
                           payload.header.feature_level,
-                          once};
+                          once,
+                          once.id.empty() ? decoded->command : nullptr};
     Ran ran;
     resp::Writer& reply = replies_.open(command);
     if (!skips.empty() && skips[skips_done].place.position == applied_commands_) [[unlikely]] {
@@ -139,7 +142,7 @@ void StateMachine::apply_commands(const Payload& payload, std::span<const SkipDe
       skips_done = std::min(skips_done + 1, skips.size() - 1);
     } else {
       const store::Store::KnownKey known(*store_, key, decoded->key_hashes);
-      execute(command, reply, ran);
+      mark.term != 0 ? execute_in_session(command, mark, reply, ran) : execute(command, reply, ran);
     }
     record_->end_command();
     ++applied_commands_;
@@ -236,13 +239,16 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
     case CommandId::kPoison:
       poison(context, context.arguments);
       break;
+    case CommandId::kProxySession:
+      end_session(context);
+      break;
     case CommandId::kFragment:
       return add_fragment(context, command, ran);
     default:
       if (store_->shards().active()) {
         context.sees_all_shards = (command.header.details[0] & kSeesAllShards) != 0;
         if (!shard_entries_.admit(context, command.header.id)) {
-          ran.refused = true;
+          ran.refused = ran.is_misplaced = true;
           break;
         }
         if (context.sees_all_shards && shard_entries_.run_proxied_scripts(context, command.header.id, ran)) break;
@@ -331,8 +337,10 @@ void StateMachine::add_fragment(commands::Context& context, const Applied& comma
     context.reply.error("TRYAGAIN only a part of the command arrived, and it was not executed");
     return;
   }
+  const SessionMark mark = take_mark(header);
   const Once once = take_id(header, arguments);
-  execute({command.node, header, arguments, command.seed, command.clock_ms, command.level, once}, context.reply, ran);
+  const Applied joined{command.node, header, arguments, command.seed, command.clock_ms, command.level, once};
+  mark.term != 0 ? execute_in_session(joined, mark, context.reply, ran) : execute(joined, context.reply, ran);
   ran.whole = std::move(whole);
 }
 
@@ -478,66 +486,6 @@ void StateMachine::judge(const commands::Context& context, std::uint64_t from) {
 void StateMachine::adopt_dispute() {
   const std::optional<std::string> words = store_->setting(kDisputed);
   disputed_ = words ? decode_words(*words) : std::nullopt;
-}
-
-// ---- CLIENT ONCE: a command that has already run gets its stored reply and does not run again
-
-std::uint64_t StateMachine::wall_ms() const {
-  return static_cast<std::uint64_t>(std::max<std::int64_t>(store_->to_wall_ms(store_->clock_ms()), 0));
-}
-
-store::IdempotencyTable::Policy StateMachine::id_policy() const {
-  return applied_level() >= commands::kThirdLevel ? store::IdempotencyTable::Policy::kSeparateLimits
-                                                  : store::IdempotencyTable::Policy::kOneLimit;
-}
-
-store::IdempotencyTable::Use StateMachine::look_up_id(const store::IdempotencyTable::Id& id,
-                                                      store::IdempotencyTable::Answer& answer) const {
-  using Use = store::IdempotencyTable::Use;
-  const store::IdempotencyTable& table = store_->idempotency_table();
-  const Use use = table.look_up(id, wall_ms(), answer, id_policy());
-  if (use == Use::kAnswered || !store_->shards().active()) return use;
-  if (table.look_up(commit_marker_of(id), wall_ms(), answer, id_policy()) != Use::kAnswered) return use;
-  // If the marker has come with a slot of another shard, the reply never follows.
-  if (awaits_parts(store_->shards(), id)) answer.reply = '-' + std::string(kUndeliveredError) + "\r\n";
-  return Use::kAnswered;
-}
-
-void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran& ran) {
-  store::IdempotencyTable& answers = store_->idempotency_table();
-  const std::optional<store::IdempotencyTable::Id> id = store::IdempotencyTable::read(command.once.id);
-  ensure(id.has_value(), "the leader validated the CLIENT ONCE id before logging the command");
-  ran.id = id;
-  store::IdempotencyTable::Answer answer;
-  switch (look_up_id(*id, answer)) {
-    case store::IdempotencyTable::Use::kAnswered:
-      ran.earlier_index = answer.index;
-      return repeat_reply(answer, reply);
-    case store::IdempotencyTable::Use::kForgotten:
-      return reply.error(kIdTooOldError);
-    case store::IdempotencyTable::Use::kTooNew:
-      return reply.error(kIdTooNewError);
-    case store::IdempotencyTable::Use::kNever:
-      break;
-  }
-  // If an earlier attempt with this id is still blocked, the client has given up on it. This attempt takes its place.
-  if (const std::optional<store::WaiterId> waiter = answers.waiter_of(*id)) {
-    Random random(command.seed);
-    commands::Context context = this->context(reply, random);
-    commands::unblock_waiter(context, {waiter->node, waiter->connection, waiter->number},
-                             commands::UnblockReason::kError);
-  }
-  std::string text;
-  resp::Writer writer(text, command.once.resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
-  Applied alone = command;
-  alone.once = {};
-  execute(alone, writer, ran);
-  if (ran.waits) {
-    const Caller caller = command.caller();
-    return answers.wait({caller.node, caller.connection, caller.number}, {*id, command.once.resp3});
-  }
-  if (!ran.refused) answers.add(ran.reply_follows ? commit_marker_of(*id) : *id, token(), command.once.resp3, text);
-  reply.raw(text);
 }
 
 // ---- REPLICAOF

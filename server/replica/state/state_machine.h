@@ -19,6 +19,7 @@
 #include "server/replica/state/fragments.h"
 #include "server/replica/state/lookahead.h"
 #include "server/replica/state/replies.h"
+#include "server/replica/state/session_marks.h"
 #include "server/replica/state/shard_entries.h"
 #include "server/replica/state/skipped_commands.h"
 #include "server/store/breather.h"
@@ -149,6 +150,8 @@ class StateMachine {
   [[nodiscard]] std::uint64_t wall_ms() const;
   [[nodiscard]] store::IdempotencyTable::Policy id_policy() const;
   void execute_once(const Applied& command, resp::Writer& reply, Ran& ran);
+  void execute_in_session(const Applied& command, const SessionMark& mark, resp::Writer& reply, Ran& ran);
+  void end_session(commands::Context& context);
   void execute_for_client(commands::Context& context, commands::CommandId id, Ran& ran);
   void run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);
   void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments);

@@ -319,7 +319,7 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
                   .command = is_transaction ? CommandId::kTransaction : command.id,
                   .resp3 = session.writer().resp3(),
                   .drops_indexes = request.plan.split && request.plan.split->flushes_indexes()};
-  if (plan.form == CommitPlan::Form::kSplit && !session.idempotency_key.empty()) {
+  if (plan.form == CommitPlan::Form::kSplit && (!session.idempotency_key.empty() || session.proxy.session != nullptr)) {
     plan.reply_layout = store::encode(request.plan.split->replies());
   }
   for (const auto& [shard, part] : attempts_.at(plan.id).parts) {

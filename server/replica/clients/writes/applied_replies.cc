@@ -100,6 +100,7 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
     const Command* const shown = monitors_.any() ? commands::find_command(command.header.id) : nullptr;
     if (shown != nullptr) output_.show(nullptr, command.node, command.header.db, *shown, command.arguments);
     serving_.unread.clear();
+    serving_.discard.set_protocol(resp::Writer::Protocol::kResp2);
     if (serving_.unread.capacity() > kUnreadKept) serving_.unread.shrink_to_fit();
     return serving_.discard;
   }
@@ -114,6 +115,7 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
 void AppliedReplies::close(const Applied& command, const Ran& ran) {
   if (commands::Effects* const effects = redis_replicas_.effects()) effects->flush();
   if (ran.id) idempotency_.applied(*ran.id);
+  if (ran.is_read) count_keyspace_lookups();
   if (serving_.session == nullptr) {
     blocked_.finish_served();
     // A disconnected client must not stay blocked. It is unblocked through a log entry, so that every node does the
@@ -150,10 +152,19 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
   pushes_.end_command();
   // The stored index of an earlier attempt is a fencing token, which may come from another shard's log.
   const std::uint64_t token = ran.earlier_index != 0 ? ran.earlier_index : state_.token();
-  const std::uint64_t index = std::min(token, state_.applied().value);
-  if (!ran.waits) session.writes.last_token = token;
+  const std::uint64_t index = ran.is_read ? session.writes.last_index : std::min(token, state_.applied().value);
+  if (!ran.waits && !ran.is_read) session.writes.last_token = token;
   ran.waits ? blocked_.begin(session, ran.timeout_ms) : reply_order_.answered_write(session, index);
   blocked_.finish_served();
+}
+
+// Only the client's own node counts the hits and misses of a logged read.
+void AppliedReplies::count_keyspace_lookups() {
+  const std::uint64_t hits = state_.store()->take_read_hits();
+  const std::uint64_t misses = state_.store()->take_read_misses();
+  if (serving_.session == nullptr) return;
+  statistics_.keyspace_hits += hits;
+  statistics_.keyspace_misses += misses;
 }
 
 void AppliedReplies::queued_ran(const commands::Context& transaction, const Command& command, Arguments arguments,

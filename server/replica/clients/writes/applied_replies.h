@@ -55,6 +55,8 @@ class AppliedReplies {
     resp::Writer discard{unread, resp::Writer::Protocol::kResp2};
   };
 
+  void count_keyspace_lookups();
+
   Host& host_;
   Group& group_;
   StateMachine& state_;

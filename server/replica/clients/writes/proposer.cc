@@ -1,5 +1,7 @@
 #include "server/replica/clients/writes/proposer.h"
 
+#include <algorithm>
+
 #include "server/replica/clients/writes/request_encoding.h"
 
 namespace redraft::replica {
@@ -75,6 +77,11 @@ void Proposer::propose_fragments() {
     }
     host_.pump();
   }
+}
+
+bool Proposer::is_fragmenting(std::uint64_t connection) const {
+  return std::ranges::any_of(
+      fragmenting_, [connection](const Fragmented& sending) { return sending.pieces.connection() == connection; });
 }
 
 std::uint64_t Proposer::unproposed_bytes() const {

@@ -49,6 +49,8 @@ class Proposer {
   void propose_fragments();
   // Returns the memory demand of the commands whose last fragment is not proposed yet.
   [[nodiscard]] std::uint64_t unproposed_bytes() const;
+  // Returns true if a command of the connection with that id in the log still has fragments to propose.
+  [[nodiscard]] bool is_fragmenting(std::uint64_t connection) const;
   // Stops proposing fragments, and returns the commands that were incomplete.
   [[nodiscard]] std::deque<Fragmented> abandon_fragments() { return std::exchange(fragmenting_, {}); }
 

@@ -161,6 +161,9 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
   transaction.data = transaction.data || command.where != commands::Where::kLocal;
   transaction.local =
       transaction.local || (command.where == commands::Where::kLocal && command.id != CommandId::kSelect);
+  const bool needs_own_node = command.where == commands::Where::kLocal && change.empty() &&
+                              command.id != CommandId::kSelect && !LocalCommands::runs_on_any_node(command.id);
+  transaction.has_local_reply = transaction.has_local_reply || needs_own_node || commands::scans_index(command.id);
   output_.answer(session, [](resp::Writer& reply) { reply.simple("QUEUED"); });
   return true;
 }

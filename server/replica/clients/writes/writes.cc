@@ -44,7 +44,7 @@ void note_sees_all_shards(const Group& group, const Command& command, CommandHea
 
 Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redirects& redirects,
                MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, Proposer& proposer,
-               MemoryAdmission& memory)
+               MemoryAdmission& memory, ProxySessions& proxy_sessions)
     : host_(services.host),
       group_(services.group),
       state_(services.state),
@@ -56,12 +56,15 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
       idempotency_(idempotency),
       refusals_(refusals),
       proposer_(proposer),
-      memory_(memory) {}
+      memory_(memory),
+      proxy_sessions_(proxy_sessions) {}
 
 bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments, Arguments commit) {
   // Wait if an earlier script may still turn into a write, an earlier search may need several slices, or the pending
   // requests are too many or may have large replies.
-  if (session.writes.undecided != 0 || expects_large_replies(session) || session.pending.size() >= kPendingMax) {
+  const bool in_session = session.proxy.session != nullptr;
+  if (session.writes.undecided != 0 || expects_large_replies(session) || session.pending.size() >= kPendingMax ||
+      (in_session && ProxySessions::awaits_read(session))) {
     session.hold(Hold::kOrder);
     return false;
   }
@@ -97,15 +100,15 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
   if (!commit.empty()) {
     header.id = CommandId::kShardCommit;
     arguments = commit;
-    size = encoded_size(header, arguments);
   }
+  if (in_session) proxy_sessions_.mark(session, header);
   std::vector<std::string_view> with_id;
   if (!session.idempotency_key.empty()) {
     arguments = append_id(session, pending, arguments, with_id);
     mark_id(header, session.writer().resp3());
-    size = encoded_size(header, arguments);
     idempotency_.proposed(session.idempotency_key.id());
   }
+  if (in_session || pending.has_id || !commit.empty()) size = encoded_size(header, arguments);
   pending.may_wait = commit.empty() && command.is(commands::kBlocking) &&
                      (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));
   if (pending.may_wait) {
@@ -171,6 +174,7 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
     add_id(once, header, with_id);
     logged = with_id;
   }
+  if (session.proxy.session != nullptr) proxy_sessions_.mark(session, header);
   if (!Pipeline::fits(encoded_size(header, logged))) {
     session.writer().error("ERR The script is too large for EVALSHA to be replicated: send it with EVAL");
     return true;

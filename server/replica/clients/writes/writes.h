@@ -5,6 +5,7 @@
 
 #include "server/replica/clients/backpressure.h"
 #include "server/replica/clients/client_services.h"
+#include "server/replica/clients/proxy_sessions.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/refusals.h"
 #include "server/replica/clients/writes/idempotency.h"
@@ -21,7 +22,8 @@ class Writes {
   using Arguments = std::span<const std::string_view>;
 
   Writes(const ClientServices& services, Backpressure& backpressure, Redirects& redirects, MinReplicas& min_replicas,
-         Idempotency& idempotency, Refusals& refusals, Proposer& proposer, MemoryAdmission& memory);
+         Idempotency& idempotency, Refusals& refusals, Proposer& proposer, MemoryAdmission& memory,
+         ProxySessions& proxy_sessions);
 
   // Proposes or refuses the write and returns true, or holds the session and returns false. `id` is the command that is
   // logged, which differs from `command` for EXEC and for some EVALSHA.
@@ -49,6 +51,7 @@ class Writes {
   Refusals& refusals_;
   Proposer& proposer_;
   MemoryAdmission& memory_;
+  ProxySessions& proxy_sessions_;
 };
 
 }  // namespace redraft::replica

@@ -18,9 +18,13 @@ constexpr std::uint64_t kAbortRepeat_us = 500'000;
 constexpr std::uint64_t kDoneInterval_us = 20'000;
 constexpr std::uint64_t kUnlockBytesPerUs = 10;  // a large part is repeated only after it could have been sent
 
+UnjoinedReply unjoined_reply_of(const store::Decision& decision) {
+  return store::decode<UnjoinedReply>(decision.unjoined_reply).value_or(UnjoinedReply{});
+}
+
 // Returns the participant that runs its part last, because it stores the whole reply for CLIENT ONCE, or kNoShard.
 ShardId id_shard_of(const store::Decision& decision) {
-  return store::decode<UnjoinedReply>(decision.unjoined_reply).value_or(UnjoinedReply{}).id_shard;
+  return unjoined_reply_of(decision).keepers.id_shard;
 }
 
 }  // namespace
@@ -127,7 +131,8 @@ void Coordinator::deliver(const AttemptId& id, const store::Decision& decision) 
   if (!missing.empty()) return;
   PartReplies replies;
   if (!decision.unjoined_reply.empty()) replies.insert(delivery.finished.begin(), delivery.finished.end());
-  channel_.log({.type = ShardStep::Type::kDone, .id = id, .data = encode_part_replies(replies)});
+  const bool for_session = unjoined_reply_of(decision).is_for_session();
+  channel_.log({.type = ShardStep::Type::kDone, .id = id, .data = encode_part_replies(replies, for_session)});
 }
 
 void Coordinator::reset() {

@@ -1,0 +1,126 @@
+#include "server/proxy/write_session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "resp/request.h"
+#include "server/proxy/node_protocol.h"
+#include "server/proxy/request_kinds.h"
+
+namespace redraft::proxy {
+namespace {
+
+// Every node stores a session's replies until they are confirmed. The requests in flight are therefore limited so that
+// their replies take about kStoredBytesMax, if they are as large as recent ones.
+constexpr std::size_t kStoredBytesMax = std::size_t{16} << 20;
+constexpr std::size_t kInFlightMax = 2048;
+constexpr std::size_t kFirstReplyBytes = std::size_t{64} << 10;  // assumed until there are replies
+// Replies are confirmed together with the next write, or alone once they exceed this size.
+constexpr std::size_t kUnconfirmedBytesMax = std::size_t{4} << 10;
+constexpr std::size_t kBytesPerReply = 32;
+
+}  // namespace
+
+// ---- Beginning and ending
+
+void WriteSession::set_wanted(bool wanted) {
+  if (!has_ended_ && std::exchange(wanted_, wanted) != wanted) needs_begin_ = true;
+}
+
+std::string WriteSession::begin_request() {
+  active_ = needs_begin_ = false;
+  return resp::encode_request(
+      {"CLIENT", "PROXIED", "SESSION", wanted_ ? "1" : "0", std::to_string(term_), std::to_string(connection_)});
+}
+
+void WriteSession::on_begin_reply(std::string_view reply) {
+  if (take_word(reply) != "+SESSION") return;
+  term_ = take_number(reply);
+  connection_ = take_number(reply);
+  answered_ = take_number(reply);
+  leader_renames_ = take_number(reply) != 0;
+  active_ = term_ != 0 && !has_ended_;
+  must_end_ = must_end_ || (term_ != 0 && has_ended_);
+  new_read_ = new_write_ = writes_until_ = unconfirmed_bytes_ = 0;
+  recent_reply_ = kFirstReplyBytes;
+}
+
+std::string WriteSession::outcome_request() const {
+  return resp::encode_request(
+      {"CLIENT", "PROXIED", "OUTCOME", std::to_string(term_), std::to_string(connection_), std::to_string(answered_)});
+}
+
+void WriteSession::end() {
+  must_end_ = must_end_ || active_;
+  has_ended_ = true;
+  wanted_ = active_ = needs_begin_ = false;
+}
+
+// ---- Requests
+
+WriteSession::Kind WriteSession::kind_of(const commands::Command& command, const ConnectionState& state,
+                                         bool routed) const {
+  using enum commands::CommandId;
+  if (state.in_transaction() && state.queues(command)) return Kind::kPredictable;
+  if (commands::is_simple(command)) {
+    if (command.is(commands::kWrite)) return Kind::kLogged;
+    // A read of several shards is never logged.
+    return routed && command.range.last != command.range.first ? Kind::kRepeatable : Kind::kRead;
+  }
+  if (command.id == kExec)
+    return state.transaction_writes() && !state.discards_exec() ? Kind::kLogged : Kind::kRepeatable;
+  if (prepares(command) && command.id != kWatch) return Kind::kPredictable;
+  // An unknown name may stand for any command, even SHUTDOWN, if the leader renames commands.
+  if (&command == &kUnknownCommand) return leader_renames_ ? Kind::kUnrecorded : Kind::kLogged;
+  if (command.id == kQuit) return Kind::kUnrecorded;  // the leader ends the session
+  if (is_repeatable(command)) return Kind::kRepeatable;
+  const bool is_logged = command.where == commands::Where::kLeader && !command.is(commands::kAdmin) &&
+                         command.id != kMigrate && command.id != kFtCursorRead &&
+                         !(routed && (command.categories & commands::kSearchCategory) != 0);
+  return is_logged ? Kind::kLogged : Kind::kUnrecorded;
+}
+
+// An unrecorded request is never in flight together with a logged one, whose outcome would say nothing about it.
+bool WriteSession::admit(Kind kind, std::size_t in_flight) {
+  if (in_flight == 0) unrecoverable_ = recorded_ = 0;  // a shared connection may have answered these numbers
+  const std::uint64_t number = answered_ + in_flight + 1;
+  if (kind == Kind::kLogged) {
+    if (unrecoverable_ > answered_) return false;
+    new_write_ = number;
+    if (in_flight > 0 && (in_flight >= kInFlightMax || in_flight * recent_reply_ > kStoredBytesMax)) return false;
+  } else if (kind == Kind::kRead) {
+    new_read_ = number;
+  } else if (kind != Kind::kPredictable) {
+    if (kind == Kind::kUnrecorded && recorded_ > answered_) return false;
+    unrecoverable_ = number;
+  }
+  if (kind != Kind::kUnrecorded) recorded_ = number;
+  return true;
+}
+
+void WriteSession::answered(const commands::Command& command, std::string_view reply) {
+  ++answered_;
+  const bool may_be_stored = !command.is(commands::kReadonly) || answered_ <= writes_until_ || reply.starts_with('-');
+  unconfirmed_bytes_ += kBytesPerReply + (may_be_stored ? reply.size() : 0);
+  recent_reply_ = std::max(reply.size(), recent_reply_ - recent_reply_ / 8);
+}
+
+std::string WriteSession::take_preface() {
+  if (std::exchange(must_end_, false)) return resp::encode_request({"CLIENT", "PROXIED", "END"});
+  if (!active_) return {};
+  const bool logs_reads = new_read_ != 0 && new_write_ != 0;
+  const bool confirms = unconfirmed_bytes_ > (new_write_ != 0 ? 0 : kUnconfirmedBytesMax);
+  const std::uint64_t writes_until = std::exchange(new_write_, 0);
+  writes_until_ = std::max(writes_until_, writes_until);
+  if (new_read_ < writes_until) new_read_ = 0;
+  skip_preface();
+  if (!logs_reads && !confirms) return {};
+  unconfirmed_bytes_ = 0;
+  return resp::encode_request({"CLIENT", "PROXIED", "SEEN", std::to_string(answered_), std::to_string(writes_until)});
+}
+
+void WriteSession::skip_preface() {
+  unrecoverable_ = std::max(unrecoverable_, std::exchange(new_read_, 0));
+}
+
+}  // namespace redraft::proxy

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "server/commands/command.h"
+#include "server/proxy/connection_state.h"
+
+namespace redraft::proxy {
+
+// The proxy's side of a session (docs/internals/decisions/0029-proxy-sessions.md). It numbers the requests of one
+// connection as the leader does, confirms their replies, and holds a write back while an earlier reply could not be
+// recovered after a failover. In all functions, `in_flight` is the number of requests that are sent and unanswered.
+class WriteSession {
+ public:
+  enum class Kind : std::uint8_t {
+    kLogged,       // it may write, and the session has its reply before a later write runs
+    kRead,         // a simple read, which the leader logs if it is told that a write follows
+    kPredictable,  // the reply is +OK or +QUEUED, unless the session has another
+    kRepeatable,   // its reply cannot be recovered, but it can run again if no later write has run
+    kUnrecorded,   // it has an effect of which the session knows nothing
+  };
+
+  // ---- Beginning and ending
+  void set_wanted(bool wanted);
+  // Call it when the leader has announced a new term or feature level.
+  void renew() { needs_begin_ = wanted_; }
+  [[nodiscard]] bool needs_begin() const { return needs_begin_; }
+  // Returns the request that begins a session at the current leader, and ends the previous one.
+  [[nodiscard]] std::string begin_request();
+  void on_begin_reply(std::string_view reply);
+  [[nodiscard]] bool active() const { return active_; }
+  // Call it when the connection to the leader ends.
+  void leave() { active_ = needs_begin_ = must_end_ = false; }
+  // Returns the request that asks the next leader for the replies that the last one has not delivered.
+  [[nodiscard]] std::string outcome_request() const;
+  // Gives the session up for good, because the client has gone.
+  void end();
+
+  // ---- Requests, while the session is active
+  // `state` is the connection's state before the request. `routed` is true with several shards.
+  [[nodiscard]] Kind kind_of(const commands::Command& command, const ConnectionState& state, bool routed) const;
+  // Returns false if the next request must wait for replies, and otherwise counts it as sent.
+  [[nodiscard]] bool admit(Kind kind, std::size_t in_flight);
+  void answered(const commands::Command& command, std::string_view reply);
+  // Returns what the leader must get before the requests that were admitted since the last call, or an empty string.
+  [[nodiscard]] std::string take_preface();
+  // Call it after admitting a request whose beginning the leader has already, so that no preface can precede it.
+  void skip_preface();
+
+ private:
+  bool wanted_ = true;
+  bool active_ = false;
+  bool needs_begin_ = false;
+  bool has_ended_ = false;
+  bool must_end_ = false;  // the leader has yet to be told
+  bool leader_renames_ = false;
+  std::uint64_t term_ = 0;  // of the active session, or else of the last one
+  std::uint64_t connection_ = 0;
+
+  // The numbers of requests.
+  std::uint64_t answered_ = 0;
+  std::uint64_t unrecoverable_ = 0;  // the newest whose reply the session would lack
+  std::uint64_t new_read_ = 0;       // the newest simple read since the last preface
+  std::uint64_t new_write_ = 0;      // the newest logged request since then
+  std::uint64_t writes_until_ = 0;   // the newest logged request before then
+  std::uint64_t recorded_ = 0;       // the newest that is not kUnrecorded
+
+  std::size_t unconfirmed_bytes_ = 0;  // an estimate of what the leader holds until the next preface
+  std::size_t recent_reply_ = 0;       // the size of the largest recent reply
+};
+
+}  // namespace redraft::proxy

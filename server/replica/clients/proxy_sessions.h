@@ -1,0 +1,89 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/closer.h"
+#include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/ready_queue.h"
+#include "server/replica/clients/writes/proposer.h"
+#include "server/store/session_table.h"
+
+namespace redraft::replica {
+
+// Implements the leader's side of proxies' sessions (docs/internals/decisions/0029-proxy-sessions.md): it marks their
+// requests in the log, and tells a proxy after a failover which of them have run.
+class ProxySessions {
+ public:
+  using Arguments = std::span<const std::string_view>;
+
+  ProxySessions(const ClientServices& services, ProxiedClients& proxied, Closer& closer, ReadyQueue& ready,
+                Proposer& proposer);
+
+  // Returns true for the forms of CLIENT PROXIED that `serve` handles. They have no number and wait for no check.
+  [[nodiscard]] static bool is_own(const Session& session, Arguments arguments) {
+    return session.proxy.link != nullptr && arguments.size() >= 3 && arguments[1] == "PROXIED" &&
+           is_form(session, arguments);
+  }
+  // Returns true if the request is consumed, and false if the session is held.
+  [[nodiscard]] bool serve(Session& session, Arguments arguments);
+
+  // The next three functions require that the connection has a session.
+  //
+  // Returns true if the next logged request must wait for the reply of an earlier read, which is logged before it.
+  [[nodiscard]] static bool awaits_read(const Session& session) {
+    return !session.pending.empty() && session.pending.front().number <= session.proxy.session->last_read;
+  }
+  // Returns true if the simple read that is being dispatched goes through the log, because a write follows it.
+  [[nodiscard]] bool logs_read(const Session& session) const;
+  // Logs the unconfirmed replies that precede the command, and then adds the session's mark to its header.
+  void mark(Session& session, CommandHeader& header);
+
+  void closed(const Session& session);
+  // Call it in each event loop iteration.
+  void turn();
+
+ private:
+  using Key = store::SessionTable::Key;
+  struct Ending {
+    Key key;
+    bool is_final = false;  // the proxy will not ask about the session
+  };
+  struct Question {
+    Key key;
+    std::uint64_t confirmed = 0;
+    std::uint64_t give_up_us = 0;
+  };
+
+  [[nodiscard]] static bool is_form(const Session& session, Arguments arguments);
+  [[nodiscard]] bool is_available() const;
+  void begin(Session& session, bool wanted, const Key& previous);
+  void confirm(Session& session, std::uint64_t confirmed, std::uint64_t writes_until);
+  void log_replies(Session& session, std::uint64_t before);
+  void ask(Session& session, const Key& key, std::uint64_t confirmed);
+  [[nodiscard]] bool answer(Session& session, const Question& question);
+  [[nodiscard]] bool awaits_shards(const store::SessionTable::Session& record) const;
+  void write_replies(Session& session, const store::SessionTable::Session& record, std::uint64_t confirmed);
+
+  const Settings& settings_;
+  Group& group_;
+  StateMachine& state_;
+  const Self& self_;
+  const Time& now_;
+  Sessions& sessions_;
+  ClientOutput& output_;
+  ProxiedClients& proxied_;
+  Closer& closer_;
+  ReadyQueue& ready_;
+  Proposer& proposer_;
+
+  std::vector<Ending> endings_;  // not logged yet
+  std::map<SessionId, Question> questions_;
+  std::uint64_t offered_term_ = 0;  // the last term in which the proxies were told to renew their sessions
+};
+
+}  // namespace redraft::replica

@@ -1,0 +1,76 @@
+// Applies the commands of proxies' sessions, and stores their replies
+// (docs/internals/decisions/0029-proxy-sessions.md).
+
+#include <string>
+
+#include "base/check.h"
+#include "base/planted.h"
+#include "resp/number.h"
+#include "server/commands/waiters.h"
+#include "server/replica/proxy_link.h"
+#include "server/replica/state/state_machine.h"
+
+namespace redraft::replica {
+
+using store::SessionTable;
+
+namespace {
+
+std::uint64_t logged_number(std::string_view word) {
+  const std::optional<std::uint64_t> number = resp::parse_uint64(word);
+  ensure(number.has_value(), "the leader has encoded the change of a session that it logged");
+  return *number;
+}
+
+}  // namespace
+
+// A session takes commands only in its own term and while it is open. After that its proxy may have asked what has run,
+// and may have sent the other commands again.
+void StateMachine::execute_in_session(const Applied& command, const SessionMark& mark, resp::Writer& reply, Ran& ran) {
+  SessionTable& table = store_->session_table();
+  const SessionTable::Request request{{mark.term, command.header.connection}, command.header.number};
+  SessionTable::Session* const session =
+      mark.term == applied_term_.value ? table.open(request.session, mark.confirmed) : nullptr;
+  if (session == nullptr) {
+    ran.refused = true;
+    reply.raw(kNodeSpeaks);
+    return reply.error("CLUSTERDOWN The session has ended");
+  }
+  if (command.header.id == commands::CommandId::kProxySession) {
+    for (std::size_t i = 1; i + 1 < command.arguments.size(); i += 2) {
+      table.add(*session, logged_number(command.arguments[i]), command.arguments[i + 1]);
+    }
+    return;
+  }
+  // The writer of a client on this node has the mark's protocol already.
+  reply.set_protocol(mark.resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
+  const std::size_t begin = reply.out().size();
+  ran.request = request;
+  ran.is_read =
+      command.command != nullptr && command.command->is(commands::kReadonly) && commands::is_simple(*command.command);
+  if (ran.is_read) store_->begin_read(command.clock_ms);
+  execute(command, reply, ran);
+  if (ran.is_read) static_cast<void>(store_->end_read());
+  if (ran.waits) return table.block(request, mark.resp3);
+  if (ran.is_misplaced) return;
+  const std::string_view text = std::string_view(reply.out()).substr(begin);
+  table.add(*session, request.number, mark.reply_is_local && !ran.refused ? SessionTable::kReplyLost : text);
+  if (ran.is_read || ran.refused) return;
+  session->token = ran.earlier_index != 0 ? ran.earlier_index : token();
+  if (command.header.id == commands::CommandId::kShardCommit) session->commit_token = token();
+}
+
+// A blocked command of the session must not be served after the proxy was told that it has not run.
+void StateMachine::end_session(commands::Context& context) {
+  ensure(context.arguments.size() == 2, "the end of a session names its term");
+  SessionTable& table = store_->session_table();
+  const SessionTable::Key key{logged_number(context.arguments[1]), context.origin.connection};
+  if (const std::optional<SessionTable::Blocked> blocked = table.blocked(key.connection);
+      blocked && blocked->term == key.term) {
+    commands::unblock_waiter(context, {context.origin.node, key.connection, blocked->number},
+                             commands::UnblockReason::kClosed);
+  }
+  context.arguments[0] == session_change::kEnd ? table.end(key) : table.close(key, context.clock_ms);
+}
+
+}  // namespace redraft::replica
