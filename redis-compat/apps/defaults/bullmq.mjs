@@ -1,0 +1,13 @@
+// BullMQ: the jobs have no ids of their own, so an `add` that ran twice would make two jobs.
+import { Queue, Worker } from 'bullmq';
+import { address, produce, watched } from './produce.mjs';
+
+const queue = new Queue('work', { connection: address }).on('error', console.error);
+const client = watched(await queue.client);
+const worker = new Worker('work', (job) => client.hincrby('runs:bullmq', job.data.number, 1), { connection: address });
+worker.on('error', console.error).on('failed', (job, error) => console.error(error));
+worker.on('stalled', (id) => console.error(`Error: job ${id} has stalled`));
+watched(await worker.client);
+watched(await worker.waitUntilReady());
+
+await produce((number) => queue.add('record', { number }));
