@@ -84,8 +84,11 @@ void Events::relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes fra
   host_.log(LogLevel::kNotice, fmt::format("Missed pub/sub messages that were published on node {}: disconnecting the "
                                            "subscribers of this node so that they notice",
                                            from));
-  if (loss == Relay::Loss::kCertain) return miss_messages();
-  // A proxy port hides the crash of a node from its clients, so it must also hide the restart.
+  loss == Relay::Loss::kCertain ? miss_messages() : disconnect_direct_subscribers();
+}
+
+// A proxy port hides the crash of a node from its clients, so it must also hide the restart.
+void Events::disconnect_direct_subscribers() {
   sessions_.for_each([this](Session& session) {
     if (session.subscribed() && !session.closing && !session.proxy.active) closer_.close_after_replies(session);
   });

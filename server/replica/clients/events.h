@@ -89,6 +89,8 @@ class Events final : public store::Observer {
   // Disconnects all subscribers, because this node may have missed published messages. The disconnect tells them of the
   // gap, and they subscribe again.
   void miss_messages();
+  // Called when a node has restarted whose last messages may be lost.
+  void disconnect_direct_subscribers();
   void heard(std::uint64_t node);
   // Disconnects subscribers and invalidates client-side caches once this node has reached neither a leader nor a
   // majority for leaderless-wait, because it may be missing events. Call it in each event loop iteration.

@@ -272,16 +272,12 @@ void ShardServices::missed(ShardId shard) {
   node_.clients().events().miss_messages();
 }
 
-// A proxied subscriber stays connected through a crash, as it does with one shard.
 void ShardServices::publisher_restarted(ShardId shard) {
   node_.host().log(LogLevel::kNotice,
                    fmt::format("A node of shard {} has restarted, and its last pub/sub messages may be lost: "
                                "disconnecting the subscribers of this node's main port so that they notice",
                                shard));
-  node_.clients().sessions().for_each([this](Session& session) {
-    if (session.subscribed() && !session.closing && !session.proxy.active)
-      node_.clients().closer().close_after_replies(session);
-  });
+  node_.clients().events().disconnect_direct_subscribers();
 }
 
 }  // namespace redraft::replica
