@@ -11,6 +11,8 @@ namespace {
 constexpr std::uint64_t kAttemptMax_ms = 1000;
 constexpr std::uint64_t kAttemptEvery_ms = 100;
 constexpr std::uint64_t kLeaderlessMax_ms = 5000;
+// With a long election timeout, a write in doubt waits longer than kLeaderlessMax_ms, so that a failover can end.
+constexpr std::uint64_t kElectionsAwaited = 3;
 // How long the proxy waits for a silent, deposed leader while a write depends on its reply. kSilenceOfLive_ms applies
 // if the node has announced a leadership transfer or has begun to refuse requests. Otherwise the node may be hung, and
 // kSilenceOfHung_ms applies.
@@ -124,7 +126,8 @@ void LeaderLink::advance(std::uint64_t now_ms) {
   const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
   if (proxied_.over()) return;
   proxied_.set_time(now_ms);
-  proxied_.set_retries_writes(upstream_.settings.get().proxy_retries_writes);
+  const net::ConnectionSettings settings = upstream_.settings.get();
+  proxied_.set_retries_writes(settings.proxy_retries_writes);
   proxied_.use_own_connection();
   // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
   // This process's node may have become the leader and then busy before it could say so. It keeps the last leader of
@@ -141,6 +144,7 @@ void LeaderLink::advance(std::uint64_t now_ms) {
   }
   if (proxied_.open()) leaderless_ms_ = now_ms;
   if (now_ms <= leaderless_ms_ + kLeaderlessMax_ms) return;
+  if (proxied_.awaits_outcome() && now_ms <= leaderless_ms_ + kElectionsAwaited * settings.election_timeout_ms) return;
   // A leader may have been elected since the last attempt, so a new attempt gets one tick to find it.
   awaits_attempt_ = attempt_ms_ == now_ms && !awaits_attempt_;
   if (awaits_attempt_) return;

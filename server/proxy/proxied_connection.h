@@ -103,6 +103,8 @@ class ProxiedConnection {
   [[nodiscard]] const std::string& leader() const { return leader_; }
   // `open` returns true if the node has accepted the handshake. `term` returns that leader's term, or 0 if unknown.
   [[nodiscard]] bool open() const { return open_; }
+  // Returns true while the next leader has yet to say which writes of the previous session have run.
+  [[nodiscard]] bool awaits_outcome() const { return !in_doubt_.empty(); }
   [[nodiscard]] std::uint64_t term() const { return open_ ? handshake_.term() : 0; }
   // Returns true if the node has said that it is no longer the leader, but has yet to answer some requests.
   [[nodiscard]] bool settling() const { return settled_ > 0 || successor_.has_value(); }

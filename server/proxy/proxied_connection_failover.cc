@@ -28,7 +28,8 @@ void ProxiedConnection::hang_up() {
   half_closed_ = true;
   gave_up_ = now_ms_ > input_ms_ + kImmediateClose_ms;
   session_.end();
-  searching_&& too_late() ? give_up(kTooLate) : send_requests();
+  if (searching_ && too_late()) return give_up(kTooLate);
+  send_requests();
 }
 
 // Records the outcome of a request that was refused, or that came after a refused one.

@@ -56,6 +56,10 @@ bool ProxySessions::serve(Session& session, Arguments arguments) {
   } else if (!session.pending.empty()) {
     session.hold(Hold::kOrder);
     return false;
+  } else if (arguments[2] == "SESSION" && level_is_rising()) {
+    awaiting_level_.push_back(session.id());
+    session.hold(Hold::kOutcome);
+    return false;
   } else if (arguments[2] == "SESSION") {
     begin(session, number(3) != 0, {number(4), number(5)});
   } else {
@@ -68,6 +72,23 @@ bool ProxySessions::serve(Session& session, Arguments arguments) {
 
 bool ProxySessions::is_available() const {
   return group_.leading() && state_.applied_level() >= commands::kFourthLevel;
+}
+
+// A new cluster may be bootstrapped before its members know each other's levels. Level 4 then begins with the next
+// entry, which must not be the first write of a proxied client.
+bool ProxySessions::level_is_rising() const {
+  return group_.leading() && state_.applied_level() < commands::kFourthLevel && !state_.replaying() &&
+         group_.takes_writes() && group_.feature_level() >= commands::kFourthLevel;
+}
+
+void ProxySessions::await_level() {
+  if (!level_is_rising()) {
+    for (const SessionId id : std::exchange(awaiting_level_, {})) {
+      if (Session* const session = sessions_.find(id)) ready_.resume(*session, Hold::kOutcome);
+    }
+  } else if (const std::uint64_t term = group_.raft()->term().value; std::exchange(raised_term_, term) != term) {
+    static_cast<void>(group_.want_entry(kNoSession));
+  }
 }
 
 // The reply has the term, or 0 without a session; the connection; the number of its last request; and 1 if this node
@@ -210,6 +231,7 @@ void ProxySessions::closed(const Session& session) {
 }
 
 void ProxySessions::turn() {
+  if (!sessions_.linked().empty()) await_level();
   if (!is_available()) {
     endings_.clear();  // the next term closes those sessions
   } else if (const std::uint64_t term = group_.raft()->term().value; std::exchange(offered_term_, term) != term) {

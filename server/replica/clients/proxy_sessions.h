@@ -61,6 +61,8 @@ class ProxySessions {
 
   [[nodiscard]] static bool is_form(const Session& session, Arguments arguments);
   [[nodiscard]] bool is_available() const;
+  [[nodiscard]] bool level_is_rising() const;
+  void await_level();
   void begin(Session& session, bool wanted, const Key& previous);
   void confirm(Session& session, std::uint64_t confirmed, std::uint64_t writes_until);
   void log_replies(Session& session, std::uint64_t before);
@@ -83,6 +85,8 @@ class ProxySessions {
 
   std::vector<Ending> endings_;  // not logged yet
   std::map<SessionId, Question> questions_;
+  std::vector<SessionId> awaiting_level_;
+  std::uint64_t raised_term_ = 0;   // the last term in which an entry was logged to raise the level
   std::uint64_t offered_term_ = 0;  // the last term in which the proxies were told to renew their sessions
 };
 

@@ -9,10 +9,11 @@ from shards.routing import Movable, new_id, pipeline, plain
 
 
 class WriteInFlight(unittest.TestCase):
-    def start(self, *options):
+    def start(self, *options, timeout=("--election-timeout", "2000")):
         # An isolated leader must stay long enough to accept a write.
-        self.cluster = self.enterContext(CuttableProxied([*LONG_ELECTION_TIMEOUT, *options]))
+        self.cluster = self.enterContext(CuttableProxied([*timeout, *options]))
         self.leader = other_leader(self.cluster.nodes, self.cluster.home)
+        wait_for(lambda: raft_info(self.leader)["raft_cluster_level"] == "4", "feature level with sessions")
         self.client = self.enterContext(Connection(self.cluster.port))
         self.assertEqual(self.client.ask("INCR", "n"), 1)
 
@@ -28,7 +29,7 @@ class WriteInFlight(unittest.TestCase):
 
     @unittest.skipIf(PLANNED, "it needs a crash")
     def test_it_is_resent_by_default(self):
-        self.start()
+        self.start(timeout=LONG_ELECTION_TIMEOUT)  # the failover takes longer than the proxy's usual wait
         self.crash_during_incr()
         self.assertEqual(plain(self.client.read()), 2)
         self.assertEqual(self.client.ask("GET", "n"), b"2")
