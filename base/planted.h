@@ -14,6 +14,7 @@ enum class Bug : std::uint8_t {
   kNone,
   kReadWithoutQuorum,       // pitfall C4
   kReadRoundReused,         // pitfall C2
+  kAskerWithoutQuorum,      // docs/internals/decisions/0029-follower-reads.md
   kOldTermByCounting,       // pitfall B1
   kDeadPeerStopsBroadcast,  // pitfall B2
   kApplyBeforeCommit,
@@ -75,6 +76,7 @@ struct Name {
 inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kReadWithoutQuorum, "read-without-quorum"},
     {Bug::kReadRoundReused, "read-round-reused"},
+    {Bug::kAskerWithoutQuorum, "asker-without-quorum"},
     {Bug::kOldTermByCounting, "old-term-by-counting"},
     {Bug::kDeadPeerStopsBroadcast, "dead-peer-stops-broadcast"},
     {Bug::kApplyBeforeCommit, "apply-before-commit"},

@@ -98,6 +98,9 @@ struct TimeoutNow {
 struct ReadIndexRequest {
   Term term;
   ReadId id;  // the asking core's own number, new for every request (pitfall C2)
+  // The sender counts toward quorum and its term is durable, so the request also acknowledges the leader, as the reply
+  // to a round would. Releases before 0.4.0 do not set it.
+  bool confirms_leader = false;
 };
 
 struct ReadIndexReply {

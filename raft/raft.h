@@ -218,6 +218,7 @@ class Raft {
   void finish_read(const WaitingRead& read, LogIndex index);
   void lose_reads();
   void forward_reads();
+  [[nodiscard]] bool is_quorum_with(const Progress& asker, Incarnation incarnation) const;
   void receive(const Envelope& envelope, ReadIndexRequest& request);
   void receive(const Envelope& envelope, ReadIndexReply& reply);
 

@@ -103,7 +103,13 @@ void Raft::forward_reads() {
   if (waiting_reads_.empty() || !may_begin_round() || leader_.value == 0) return;
   if (round_reads_.empty()) forwarded_elapsed_ = 0;
   begin_reads(++next_forwarded_id_, LogIndex{});
-  send(leader_, ReadIndexRequest{hard_state_.term, ReadId{next_forwarded_id_}});
+  send(leader_, ReadIndexRequest{hard_state_.term, ReadId{next_forwarded_id_}, may_vote_ && is_term_durable()});
+}
+
+bool Raft::is_quorum_with(const Progress& asker, Incarnation incarnation) const {
+  if (!asker.vouches || !configuration().is_recorded(asker.node, incarnation)) return false;
+  return is_quorum(configuration(), [&](NodeId id) { return id == config_.id || id == asker.node; }) ||
+         planted::is(planted::Bug::kAskerWithoutQuorum);
 }
 
 void Raft::receive(const Envelope& envelope, ReadIndexRequest& request) {
@@ -111,12 +117,18 @@ void Raft::receive(const Envelope& envelope, ReadIndexRequest& request) {
     send_when_term_is_durable(envelope.from, ReadIndexReply{hard_state_.term, request.id, false, LogIndex{}});
     return;
   }
-  waiting_reads_.push_back({envelope.from, request.id});
-  // Its log is wanted fresh: the reads there wait for their index.
-  if (Progress* progress = find_progress(envelope.from); progress != nullptr && !progress->needed) {
-    progress->needed = true;
-    replicate(*progress);
+  const WaitingRead read{envelope.from, request.id};
+  if (Progress* asker = find_progress(envelope.from); asker != nullptr) {
+    // Send held-back entries before the reply: the asker's reads wait until it has applied their index.
+    asker->needed = true;
+    replicate(*asker);
+    // The asker was in this term after its reads arrived, and this node still is. If the two are a quorum, no later
+    // leader existed at that time, and a round would prove nothing more.
+    if (request.confirms_leader && has_committed_in_term() && is_quorum_with(*asker, envelope.incarnation)) {
+      return finish_read(read, commit_index_);
+    }
   }
+  waiting_reads_.push_back(read);
   start_round();
 }
 

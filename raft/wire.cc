@@ -90,7 +90,9 @@ void write(const TimeoutNow& /*message*/, wire::Envelope& envelope, WireFrame& /
 }
 
 void write(const ReadIndexRequest& message, wire::Envelope& envelope, WireFrame& /*frame*/) {
-  envelope.mutable_read_index_request()->set_id(message.id.value);
+  wire::ReadIndexRequest& proto = *envelope.mutable_read_index_request();
+  proto.set_id(message.id.value);
+  proto.set_confirms_leader(message.confirms_leader);
 }
 
 void write(const ReadIndexReply& message, wire::Envelope& envelope, WireFrame& /*frame*/) {
@@ -222,7 +224,8 @@ Result<Message> read_message(const wire::Envelope& proto, const SharedBytes& pay
     case Case::kTimeoutNow:
       return Message{TimeoutNow{term}};
     case Case::kReadIndexRequest:
-      return Message{ReadIndexRequest{term, ReadId{proto.read_index_request().id()}}};
+      return Message{ReadIndexRequest{term, ReadId{proto.read_index_request().id()},
+                                      proto.read_index_request().confirms_leader()}};
     case Case::kReadIndexReply:
       return Message{ReadIndexReply{term, ReadId{proto.read_index_reply().id()}, proto.read_index_reply().ok(),
                                     LogIndex{proto.read_index_reply().index()}}};

@@ -287,6 +287,7 @@ std::vector<Envelope> samples() {
       InstallSnapshotReply{Term{9}, true, true, LogIndex{8}, LogIndex{7}},
       TimeoutNow{Term{3}},
       ReadIndexRequest{Term{3}, ReadId{4}},
+      ReadIndexRequest{Term{3}, ReadId{4}, true},
       ReadIndexReply{Term{3}, ReadId{4}, true, LogIndex{5}},
   };
   std::vector<Envelope> envelopes;

@@ -104,6 +104,35 @@ void World::figure_falls(std::uint64_t after_us) {
   });
 }
 
+// ---- Reads on a follower
+
+// The leader and one follower of five nodes are cut off, and the readers move to that follower. Until the leader's next
+// quorum check, both believe in the old term while the other three may already have a new leader.
+void World::strand_pair() {
+  const Node* leads = leader();
+  if (leads == nullptr || stranded_follower_ != 0) return;
+  std::vector<std::uint64_t> others;
+  for (const auto& node : nodes_) {
+    if (node.get() != leads) others.push_back(node->id());
+  }
+  std::swap(others[random_.below(others.size())], others.back());
+  stranded_follower_ = others.back();
+  others.pop_back();
+  divide({{leads->id(), stranded_follower_}, others});
+  schedule_.after(random_.between(3, 5) * plan_.election_timeout_ms * kMillisecond_us, [this] {
+    divide({});
+    stranded_follower_ = 0;
+  });
+}
+
+// The other writers are still waiting for the old leader. Reads that begin after this write must not be served there.
+void World::write_past_stranded_pair(const Node& elected) {
+  if (stranded_follower_ == 0 || operator_->busy()) return;
+  operator_->aim_at(elected.id());
+  operator_->run({{"SET", "stranded", std::to_string(elected.id())}}, {.patience_us = 500'000, .follow = false},
+                 [](const std::vector<Answer>&) {});
+}
+
 // ---- Leases
 
 // Who hands over goes on hearing nobody, so that it does not know when there is another leader (pitfall C5).

@@ -31,6 +31,7 @@ void World::begin_faults() {
   recur(FaultKind::kOldFile, plan_.old_file_ms, &World::bring_back_a_file);
   recur(FaultKind::kFreeze, plan_.freeze_ms, &World::freeze_leader);
   recur(FaultKind::kBridge, plan_.bridge_ms, &World::bridge_leader);
+  recur(FaultKind::kStrandedPair, plan_.strand_ms, &World::strand_pair);
   recur(FaultKind::kMembers, plan_.member_ms, &World::change_members);
   recur(FaultKind::kWipe, plan_.wipe_ms, &World::wipe_one);
   recur(FaultKind::kFigureEight, plan_.figure_ms, &World::figure_eight);

@@ -192,6 +192,11 @@ Plan draw_reads(std::uint64_t seed) {
     plan.terminate_ms = random.skewed(300, 2'000);
     plan.deaf_one_of = 1;
   }
+  if (plan.nodes == 5 && random.chance(3, 4)) {
+    plan.strand_ms = random.between(500, 2'000);
+    plan.follower_reads = true;
+    plan.freeze_ms *= 4;  // a pair is stranded only while there is a leader
+  }
   return plan;
 }
 
@@ -369,6 +374,7 @@ std::string Plan::describe() const {
   say("old file", old_file_ms);
   say("freeze", freeze_ms);
   say("bridge", bridge_ms);
+  say("stranded pair", strand_ms);
   say("fallen leader", fallen_leader);
   say("path delay", path_delay_max_us);
   say("readers", readers);

@@ -14,6 +14,7 @@ Aim aim_at(planted::Bug bug) {
   switch (bug) {
     case planted::Bug::kReadWithoutQuorum:
     case planted::Bug::kReadRoundReused:
+    case planted::Bug::kAskerWithoutQuorum:
     case planted::Bug::kLeaseAfterTimeoutNow:
     case planted::Bug::kRestartedVoterVotesAtOnce:
       return Aim::kReads;

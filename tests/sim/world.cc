@@ -28,7 +28,7 @@ std::uint64_t early_expiry_us(const Plan& plan) {
   const bool agree = plan.clock_jump_ms + plan.all_clocks_ms == 0 && 2 * plan.skew_max_ms < 2'000;
   const bool steady = !restarts && plan.nodes > 1 && (plan.clock_jump_ms == 0 || plan.early_faults_us == 0);
   const bool late = plan.slow_link_ms + plan.one_way_ms + plan.partition_ms + plan.pause_ms + plan.suspend_ms +
-                        plan.freeze_ms + plan.bridge_ms + plan.path_delay_max_us !=
+                        plan.freeze_ms + plan.bridge_ms + plan.strand_ms + plan.path_delay_max_us !=
                     0;
   return agree || steady ? (2 * plan.skew_max_ms + (late ? 1'000 : 100)) * 1000 : kNever / 2;
 }
@@ -150,6 +150,7 @@ void World::turn_over(Node& node) {
   true_time_.elected(node.replica().raft()->term(), std::exchange(node.knows_clock, true));
   if (Verdict broken = Observer::no_lease(node, running_nodes())) break_off(*broken);
   figure_elected(node);
+  write_past_stranded_pair(node);
   if (faults_on_ && plan_.fallen_leader != 0 && random_.chance(1, plan_.fallen_leader)) let_leader_fall(node);
 }
 
@@ -292,6 +293,7 @@ void World::next_round(Client& client) {
     if (!client.reads_only && client.random().chance(1, plan_.restless)) {
       client.aim_at(1 + client.random().below(nodes_.size()));
     }
+    if (client.reads_only && stranded_follower_ != 0) client.aim_at(stranded_follower_);
     Workload* chosen = nullptr;
     do {
       chosen = workloads_[client.random().below(workloads_.size())].get();

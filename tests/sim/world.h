@@ -42,15 +42,15 @@ inline constexpr std::array<std::string_view, 11> kAimNames{
     "all", "crashes", "elections", "reads", "rot", "members", "audits", "copies", "proxies", "threads", "poison"};
 
 // What happens again and again, by the words of the summary.
-inline constexpr std::array<std::string_view, 38> kFaultNames{
-    "kill",          "power",           "power of many", "pause",        "partition",
-    "one way",       "reset",           "slow link",     "disk stall",   "disk error",
-    "clock",         "hang up",         "terminate",     "suspend",      "disk full",
-    "bit flip",      "old file",        "freeze",        "bridge",       "members",
-    "wipe",          "figure 8",        "amnesia",       "memory",       "old copy",
-    "fallen leader", "aimed power cut", "deaf leader",   "all clocks",   "poison",
-    "archive",       "shard partition", "no quorum",     "shard clocks", "before a step",
-    "after a step",  "slow term start", "lasting cut"};
+inline constexpr std::array<std::string_view, 39> kFaultNames{
+    "kill",          "power",           "power of many",   "pause",      "partition",
+    "one way",       "reset",           "slow link",       "disk stall", "disk error",
+    "clock",         "hang up",         "terminate",       "suspend",    "disk full",
+    "bit flip",      "old file",        "freeze",          "bridge",     "members",
+    "wipe",          "figure 8",        "amnesia",         "memory",     "old copy",
+    "fallen leader", "aimed power cut", "deaf leader",     "all clocks", "poison",
+    "archive",       "stranded pair",   "shard partition", "no quorum",  "shard clocks",
+    "before a step", "after a step",    "slow term start", "lasting cut"};
 enum class FaultKind : std::uint8_t {
   kKill,
   kPower,
@@ -83,6 +83,7 @@ enum class FaultKind : std::uint8_t {
   kAllClocks,
   kPoison,
   kArchive,
+  kStrandedPair,
   // Only in sharded clusters
   kShardPartition,
   kNoQuorum,
@@ -152,6 +153,7 @@ struct Plan {
   std::uint64_t quiet_ms = 0;           // who writes waits for as long in between
   std::uint64_t freeze_ms = 0;          // a leader is cut off and stands still until there may be another one
   std::uint64_t bridge_ms = 0;          // a leader is heard by one node only, and that one starts again
+  std::uint64_t strand_ms = 0;          // a leader and one follower, which has the readers, are cut off; five nodes
   std::uint64_t path_delay_max_us = 0;  // each path has a delay of its own, up to this
 
   std::uint64_t skew_max_ms = 0;
@@ -299,6 +301,8 @@ class World final : public Node::Watcher {
   void figure_elected(Node& node);
   void figure_counted(const Node& node);
   void figure_falls(std::uint64_t after_us);
+  void strand_pair();
+  void write_past_stranded_pair(const Node& elected);
   void deafen(Node& node);
   void forget_everything();
   void rot_memory();
@@ -362,6 +366,7 @@ class World final : public Node::Watcher {
     std::vector<std::pair<std::uint64_t, std::uint64_t>> cuts;
   };
   Figure figure_;
+  std::uint64_t stranded_follower_ = 0;  // the machine that is cut off together with its leader; 0: none
   bool amnesia_ = false;
   bool copied_ = false;
   std::uint64_t on_a_copy_ = 0;  // the machine that runs on an old copy: its boot number was another process's
