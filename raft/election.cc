@@ -1,5 +1,6 @@
 // Paper 5.2, 5.4.1; thesis 3.10, 4.2.3, 6.4.1, 9.6.
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "raft/quorum.h"
@@ -8,9 +9,9 @@
 
 namespace redraft::raft {
 
-void Raft::reset_election_timer() {
+void Raft::reset_election_timer(std::uint32_t spread_ticks) {
   election_elapsed_ = 0;
-  election_timeout_ = config_.election_timeout_ticks + random_ticks(random_, config_.election_timeout_ticks);
+  election_timeout_ = config_.election_timeout_ticks + random_ticks(random_, spread_ticks);
   // Others go first, see DiskRoom and Drained.
   if (disk_full_ || is_drained(config_.id)) election_timeout_ += 2 * config_.election_timeout_ticks;
 }
@@ -127,6 +128,22 @@ bool Raft::outranks(NodeId rival, const RequestVote& request) const {
          request.last_log_index == log_.last_index() && request.last_log_term == log_.last_term();
 }
 
+// The first timeouts after a silent leader lie close together. To avoid a split vote, a node that grants a pre-vote
+// keeps out of that election. Retries are exempt, so a rival that cannot win delays the others only once.
+void Raft::stand_back_for(NodeId rival, const RequestVote& request) {
+  if (leader_.value != 0) {
+    const std::uint32_t half = config_.election_timeout_ticks / 2;
+    election_timeout_ =
+        std::max(election_timeout_, config_.election_timeout_ticks + half + random_ticks(random_, half));
+  } else if (std::exchange(first_pre_vote_, false)) {
+    // If two requests cross, only one of the two nodes withdraws.
+    const bool same_log = request.last_log_index == log_.last_index() && request.last_log_term == log_.last_term();
+    if (same_log && config_.id < rival) return;
+    become_follower(hard_state_.term, NodeId{});
+    election_timeout_ /= 2;  // one timeout has passed already, so it retries about when a postponed follower would
+  }
+}
+
 void Raft::receive(const Envelope& envelope, RequestVote& request) {
   // A voter that may have forgotten a promise is silent: a refusal would be as good as a vote for somebody else.
   if (!may_vote_) return;
@@ -147,6 +164,7 @@ void Raft::receive(const Envelope& envelope, RequestVote& request) {
     RequestVoteReply reply{granted ? request.term : hard_state_.term, true, granted};
     if (granted) {
       send(envelope.from, reply);
+      stand_back_for(envelope.from, request);
     } else {
       send_when_term_is_durable(envelope.from, reply);
     }

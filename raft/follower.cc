@@ -15,7 +15,8 @@ void Raft::follow(const Envelope& envelope, Term term) {
     ensure(leader_.value == 0, "one leader for each term (paper 5.2, election safety)");
     become_follower(term, envelope.from);  // also a pre-candidate (pitfall A6)
   }
-  reset_election_timer();
+  // A narrow range makes the first election after a silent leader prompt. Retries draw from the wide range.
+  reset_election_timer(config_.early_election_ticks);
   early_election_in_ = 0;
   std::erase(refused_, envelope.from);  // it speaks, so it is there
 }

@@ -235,6 +235,7 @@ void Raft::become_follower(Term term, NodeId leader) {
   self_vote_ticket_ = Ticket{};
   early_ = false;
   transfer_ = false;
+  first_pre_vote_ = false;
 }
 
 void Raft::forget_leadership() {
@@ -282,16 +283,20 @@ void Raft::tick_follower() {
     early_election_in_ = 1 + random_ticks(random_, config_.early_election_ticks);
     if (role_ != Role::kCandidate) campaign(true, false, true);
   }
-  // The bootstrapping node campaigns while the other nodes still dial it, so their first answers may be lost. It asks
-  // again at each heartbeat interval; otherwise a new cluster would wait for an election timeout.
-  const bool bootstraps = role_ == Role::kPreCandidate && log_.last_index().value == 1 && commit_index_.value == 0;
-  if (bootstraps && election_elapsed_ % config_.heartbeat_ticks == 0) send_vote_requests();
+  // Two kinds of pre-vote often go unanswered at first, and are repeated at each heartbeat interval instead of waiting
+  // for an election timeout. The bootstrapping node campaigns while the other nodes still dial it. After a leader has
+  // gone silent, a voter that heard it later than this node ignores requests until its own timeout has passed.
+  const bool bootstraps = log_.last_index().value == 1 && commit_index_.value == 0;
+  const bool repeats = role_ == Role::kPreCandidate && (bootstraps || first_pre_vote_);
+  if (repeats && election_elapsed_ % config_.heartbeat_ticks == 0) send_vote_requests();
   if (election_elapsed_ >= election_timeout_) {
     const bool early = early_;
+    const bool had_leader = leader_.value != 0;
     reset_election_timer();
     // Also who may not campaign hears no leader any more, and votes for others.
-    if (leader_.value != 0) become_follower(hard_state_.term, NodeId{});
+    if (had_leader) become_follower(hard_state_.term, NodeId{});
     campaign(true, false, early);
+    first_pre_vote_ = had_leader && role_ == Role::kPreCandidate;
   }
 }
 

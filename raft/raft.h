@@ -150,7 +150,8 @@ class Raft {
   void set_commit_index(LogIndex index);
 
   // election.cc
-  void reset_election_timer();
+  void reset_election_timer() { reset_election_timer(config_.election_timeout_ticks); }
+  void reset_election_timer(std::uint32_t spread_ticks);
   [[nodiscard]] bool may_campaign() const;
   void campaign(bool pre_vote, bool leader_transfer, bool early);
   void send_vote_requests();
@@ -159,6 +160,7 @@ class Raft {
   [[nodiscard]] bool is_lease_promised() const;
   [[nodiscard]] bool is_refused(NodeId node) const;
   [[nodiscard]] bool outranks(NodeId rival, const RequestVote& request) const;
+  void stand_back_for(NodeId rival, const RequestVote& request);
   void receive(const Envelope& envelope, RequestVote& request);
   void receive(const Envelope& envelope, RequestVoteReply& reply);
   void receive(const Envelope& envelope, TimeoutNow& request);
@@ -287,6 +289,7 @@ class Raft {
   Ticket self_vote_ticket_;  // 0: counted, or none
   bool early_ = false;
   bool transfer_ = false;
+  bool first_pre_vote_ = false;  // this pre-vote began because the leader went silent, and is not a retry
 
   // Leaders.
   std::vector<Progress> progress_;  // sorted by node

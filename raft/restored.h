@@ -18,9 +18,11 @@ struct Config {
   GroupId group;
   std::string cluster_id;                     // see ConfigurationHistory
   std::uint64_t boot = 0;                     // grows with each start of this incarnation
-  std::uint32_t election_timeout_ticks = 10;  // drawn anew each time from [this, twice this)
+  std::uint32_t election_timeout_ticks = 10;  // each timeout is drawn from [this, twice this)
   std::uint32_t heartbeat_ticks = 2;
-  std::uint32_t early_election_ticks = 2;  // largest delay of an early election
+  // The first election after the loss of a leader starts within this many ticks, counted from the refusal of the link
+  // to the leader, or else from `election_timeout_ticks` after its last message.
+  std::uint32_t early_election_ticks = 2;
   // A leader whose own disk has finished nothing for so long, work waiting, gives up (storage-faults row 18).
   std::uint32_t disk_stall_ticks_max = 40;
   // A large write gets more time than that: as long as it takes at this rate, for up to `uncommitted_bytes_max`.

@@ -100,6 +100,7 @@ class Interpreter {
       const std::uint64_t value = std::stoull(word.substr(equals + 1));
       Config& config = options.config;
       if (key == "election") config.election_timeout_ticks = static_cast<std::uint32_t>(value);
+      if (key == "spread") config.early_election_ticks = static_cast<std::uint32_t>(value);
       if (key == "heartbeat") config.heartbeat_ticks = static_cast<std::uint32_t>(value);
       if (key == "tail") config.catch_up_tail_entries = value;
       if (key == "cache") config.log_limits.cached_entries_max = value;

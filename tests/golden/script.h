@@ -35,7 +35,8 @@ namespace redraft::raft::testing {
 //   status · log ID · progress ID · messages on|off (print each message when it arrives)
 //   until leader|quiet                     ticks and settles, without printing messages
 //
-// Keys: election, heartbeat, tail, cache, inflight, batch, backlog, lease, seed.
+// Keys: election, spread, heartbeat, tail, cache, inflight, batch, backlog, lease, seed. `spread` is the range of the
+// first timeout. A wide one lets a script tick a node until it no longer hears its leader, but does not campaign yet.
 struct Block {
   std::vector<std::string> lines;  // comments and commands as written
   std::vector<std::string> expected;
