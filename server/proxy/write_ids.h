@@ -9,7 +9,7 @@ namespace redraft::proxy {
 
 // Takes the place of sessions while a shard is below feature level 4. It gives the writes of one client idempotency
 // keys (CLIENT ONCE), so that a write that was in flight when its leader crashed is resent instead of failing with
-// INDOUBT (docs/internals/decisions/0029-proxy-sessions.md). The client never sees an id, nor an error about one.
+// INDOUBT (docs/internals/decisions/0031-proxy-sessions.md). The client never sees an id, nor an error about one.
 class WriteIds {
  public:
   // `secret` is random, so that no other client can use an id first or read its reply. `wall_offset_ms` is the

@@ -10,7 +10,7 @@
 
 namespace redraft::proxy {
 
-// The proxy's side of a session (docs/internals/decisions/0029-proxy-sessions.md). It numbers the requests of one
+// The proxy's side of a session (docs/internals/decisions/0031-proxy-sessions.md). It numbers the requests of one
 // connection as the leader does, confirms their replies, and holds a write back while an earlier reply could not be
 // recovered after a failover. In all functions, `in_flight` is the number of requests that are sent and unanswered.
 class WriteSession {

@@ -72,7 +72,7 @@ struct ProxyLink {
   std::uint64_t prepared_request = 0;  // the number of the last request for which either was determined
 };
 
-// The leader's part of a proxy's session (docs/internals/decisions/0029-proxy-sessions.md). Requests are named by their
+// The leader's part of a proxy's session (docs/internals/decisions/0031-proxy-sessions.md). Requests are named by their
 // number on the connection.
 struct ProxySession {
   struct Reply {

@@ -15,7 +15,7 @@
 namespace redraft::store {
 
 // Records which requests of each proxied connection have run, with the replies that the proxy has not confirmed yet
-// (thesis 6.3; docs/internals/decisions/0029-proxy-sessions.md). This table is replicated state from feature level 4
+// (thesis 6.3; docs/internals/decisions/0031-proxy-sessions.md). This table is replicated state from feature level 4
 // on. A session is one connection to the leader of one term, and has a record from its first logged request on.
 class SessionTable {
  public:

@@ -15,7 +15,7 @@
 
 namespace redraft::replica {
 
-// Implements the leader's side of proxies' sessions (docs/internals/decisions/0029-proxy-sessions.md): it marks their
+// Implements the leader's side of proxies' sessions (docs/internals/decisions/0031-proxy-sessions.md): it marks their
 // requests in the log, and tells a proxy after a failover which of them have run.
 class ProxySessions {
  public:

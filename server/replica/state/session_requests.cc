@@ -1,5 +1,5 @@
 // Applies the commands of proxies' sessions, and stores their replies
-// (docs/internals/decisions/0029-proxy-sessions.md).
+// (docs/internals/decisions/0031-proxy-sessions.md).
 
 #include <string>
 
