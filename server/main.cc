@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstdio>
 #include <memory>
 #include <optional>
@@ -264,18 +265,24 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   if (archive != nullptr) archive_thread.emplace(*files, *archive, archiver_options(settings, **storage));
   const int status = server->run();
   apply_record.record().end_process();
-  archive_thread.reset();
   http_port->reset();
   proxy_port->reset();
-  say::warning("redraft is now ready to exit, bye bye...");
-  if (server->loading()) {
-    // Exit without waiting for the loading thread, which may need minutes. No write has been acknowledged yet.
+  const auto say_goodbye = [] { say::warning("redraft is now ready to exit, bye bye..."); };
+  const auto exit_without_joining_threads = [&] {
+    say_goodbye();
     pid_file.reset();
     _exit(status);
-  }
+  };
+  // The loading thread may need minutes. No write has been acknowledged yet.
+  if (server->loading()) exit_without_joining_threads();
   server->abandon_data();
   server.reset();
   if (const Status ended = (*storage)->end(); !ended.ok()) return refuse(ended.error(), ExitStatus::kDiskFailed);
+  if (archive_thread && status == static_cast<int>(ExitStatus::kClean)) {
+    const std::chrono::seconds timeout(archive->skips_last_pass() ? 0 : settings.values().shutdown_timeout_s);
+    if (!archive_thread->finish(timeout)) exit_without_joining_threads();
+  }
+  say_goodbye();
   return status;
 }
 

@@ -11,6 +11,8 @@ namespace redraft::net {
 namespace {
 
 constexpr std::chrono::milliseconds kPause{250};
+// An aborted pass that takes longer than this to return is taken to hang.
+constexpr std::chrono::seconds kAbortWait{1};
 
 }  // namespace
 
@@ -30,6 +32,21 @@ ArchiveThread::~ArchiveThread() {
   thread_.join();
 }
 
+bool ArchiveThread::finish(std::chrono::seconds timeout) {
+  const auto has_ended = [this] { return ended_; };
+  std::unique_lock lock(mutex_);
+  stopping_ = true;
+  wants_last_pass_ = timeout.count() != 0;
+  wake_.notify_one();
+  if (wants_last_pass_ && !wake_.wait_for(lock, timeout, has_ended)) {
+    say::warning(
+        "Archiving did not finish within shutdown-timeout: the archive may lack the newest writes until this "
+        "node runs again");
+  }
+  archiver_.stop();
+  return wake_.wait_for(lock, kAbortWait, has_ended);
+}
+
 void ArchiveThread::run() {
   std::unique_lock lock(mutex_);
   while (!stopping_) {
@@ -38,6 +55,13 @@ void ArchiveThread::run() {
     lock.lock();
     wake_.wait_for(lock, kPause, [this] { return stopping_; });
   }
+  if (wants_last_pass_) {
+    lock.unlock();
+    archiver_.force_pass(read_clocks().monotonic_us);
+    lock.lock();
+  }
+  ended_ = true;
+  wake_.notify_one();
 }
 
 }  // namespace redraft::net

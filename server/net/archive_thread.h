@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -11,7 +12,7 @@
 
 namespace redraft::net {
 
-// A thread that archives the node's Raft log and snapshots while this object exists. Only the destructor waits for it.
+// A thread that archives the node's Raft log and snapshots while this object exists.
 class ArchiveThread {
  public:
   // `files` and `feed` must outlive this object.
@@ -20,13 +21,20 @@ class ArchiveThread {
   ArchiveThread(const ArchiveThread&) = delete;
   ArchiveThread& operator=(const ArchiveThread&) = delete;
 
+  // Ends the thread after a last pass over everything that the feed offers now. The pass is aborted after `timeout`,
+  // and skipped if that is 0. Returns false if the thread hangs in a file operation, for which the destructor would
+  // wait.
+  [[nodiscard]] bool finish(std::chrono::seconds timeout);
+
  private:
   void run();
 
   replica::Archiver archiver_;
-  std::mutex mutex_;  // guards stopping_
+  std::mutex mutex_;  // guards the flags below
   std::condition_variable wake_;
   bool stopping_ = false;
+  bool wants_last_pass_ = false;
+  bool ended_ = false;
   std::thread thread_;
 };
 

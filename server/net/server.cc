@@ -136,6 +136,9 @@ int Server::run() {
   keepalive_.stop();
   clients_.close_all();
   handshakes_.close_all();
+  if (const raft::Raft* const raft = replica_->raft(); raft != nullptr && archive() != nullptr) {
+    archive()->set_committed({raft->commit_index(), raft->term_of(raft->commit_index()).value_or(raft::Term{})});
+  }
   return stopping_.value_or(static_cast<int>(ExitStatus::kClean));
 }
 
@@ -164,6 +167,7 @@ void Server::signalled(int signal_number) {
   if (terminating_ && (stopping_ || replica_->phase() == replica::Phase::kStopping)) {
     // As in Redis: who asks twice does not want to wait.
     say::warning("You insist... exiting now.");
+    if (archive() != nullptr) archive()->skip_last_pass();
     stop(static_cast<int>(ExitStatus::kClean));
     stop_deadline_us_ = now_.monotonic_us;
     farewell_us_ = 0;
@@ -177,8 +181,9 @@ void Server::signalled(int signal_number) {
   say::warning("Received {} scheduling shutdown...", signal_number == SIGINT ? "SIGINT" : "SIGTERM");
   replica_->terminate(static_cast<int>(ExitStatus::kClean));
   const std::string& flags = *settings_.find(signal_number == SIGINT ? "shutdown-on-sigint" : "shutdown-on-sigterm");
-  if (flags.find("now") != std::string::npos && flags.find("failover") == std::string::npos)
-    stop(static_cast<int>(ExitStatus::kClean));
+  if (flags.find("now") == std::string::npos || flags.find("failover") != std::string::npos) return;
+  if (archive() != nullptr) archive()->skip_last_pass();
+  stop(static_cast<int>(ExitStatus::kClean));
 }
 
 void Server::stop(int exit_status) {

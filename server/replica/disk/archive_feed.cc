@@ -65,6 +65,11 @@ void ArchiveFeed::set_shard(std::uint32_t shard) {
   offer_.shard = shard;
 }
 
+void ArchiveFeed::set_committed(EntryId committed) {
+  const Guard guard(*this);
+  offer_.committed = committed;
+}
+
 local::ArchiveView ArchiveFeed::view() const {
   const Guard guard(*this);
   local::ArchiveView view = view_;

@@ -55,6 +55,11 @@ class ArchiveFeed {
                                                              EntryId committed, const Confirmation& confirmed);
   // Tells the archive the number of this node's shard, or 0 without shards.
   void set_shard(std::uint32_t shard);
+  // Reports the commit index of a node that has stopped serving.
+  void set_committed(EntryId committed);
+  // Makes the shutdown skip its last archiving pass, as SHUTDOWN NOW asks.
+  void skip_last_pass() { skips_last_pass_ = true; }
+  [[nodiscard]] bool skips_last_pass() const { return skips_last_pass_; }
   [[nodiscard]] local::ArchiveView view() const;
 
   // ---- The archive thread
@@ -94,6 +99,7 @@ class ArchiveFeed {
   bool alive_ = true;  // the archive thread has called alive() since the last node_progress()
   std::uint64_t alive_us_ = 0;
   std::uint64_t silence_us_ = 0;
+  bool skips_last_pass_ = false;  // used by the main loop only
 };
 
 }  // namespace redraft::replica

@@ -49,6 +49,11 @@ void Archiver::step(std::uint64_t now_us) {
   report(Problem{.reason = explain_write_access(problem.error(), options_.archive).message, .failed = true});
 }
 
+void Archiver::force_pass(std::uint64_t now_us) {
+  retry_us_ = next_interval_us_ = 0;
+  step(now_us);
+}
+
 bool Archiver::pass_is_due(const Snapshots& snapshots) const {
   if (!session_ || view_.starting || !view_.error.empty()) return true;
   if (now_us_ >= std::min(next_interval_us_, next_survey_us_)) return true;

@@ -34,6 +34,8 @@ class Archiver {
 
   // Runs an archiving pass if one is due. Call it a few times a second, with the main loop's monotonic clock.
   void step(std::uint64_t now_us);
+  // Runs a pass even if none is due.
+  void force_pass(std::uint64_t now_us);
   // Aborts the current pass soon. May be called from any thread.
   void stop() { stopping_ = true; }
 

@@ -397,6 +397,7 @@ Status Storage::make_durable(const std::vector<DiskRequest>& requests) {
 Status Storage::end() {
   if (log_ == nullptr || !unsynced_) return Done{};
   if (Status synced = log_->sync(); !synced) return synced;
+  retention_.notify_archive();
   return unsynced_->clear();
 }
 

@@ -279,6 +279,7 @@ void Node::terminate(int exit_status) {
 
 void Node::shut_down(Session& session, bool now) {
   terminate(0);
+  if (now && host_.archive() != nullptr) host_.archive()->skip_last_pass();
   if (now) return stop_host(0);
   session.hold(Hold::kBlocked);
   shutting_down_.push_back(session.id());
