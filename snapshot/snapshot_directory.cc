@@ -23,15 +23,22 @@ Result<std::vector<SnapshotFile>> list_snapshots(FileSystem& files, const std::s
   return found;
 }
 
-Result<Selection> open_newest(FileSystem& files, const std::string& directory) {
+Result<Selection> open_newest(FileSystem& files, const std::string& directory,
+                              const std::function<Status(SnapshotReader&)>& load) {
   auto found = list_snapshots(files, directory);
   if (!found) return found.error();
   Selection selection;
   for (const SnapshotFile& file : *found) {
     auto reader = SnapshotReader::open(files, file.path);
-    Status verified = reader ? (*reader)->verify() : Status(reader.error());
+    Status verified = reader ? Status(Done{}) : Status(reader.error());
     if (verified && ((*reader)->key().index != file.index || (*reader)->key().term != file.term)) {
       verified = Error{ErrorCode::kCorrupt, file.path + ": the snapshot does not match its file name"};
+    }
+    if (verified) {
+      const Status loaded = load(**reader);
+      // If `load` has rejected a chunk, only the rest of the file tells whether corruption is the cause.
+      verified = loaded || (*reader)->failed() ? loaded : (*reader)->verify();
+      if (verified && !loaded) return loaded.error();
     }
     if (verified) {
       selection.reader = std::move(*reader);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -28,7 +29,11 @@ struct Selection {
 
 // Opens the newest snapshot whose every byte verifies, falling back to older ones (storage-faults row 9); whether the
 // log reaches back to it is for the caller to see. kUnsupported when the newest is of a later version (row 20).
-[[nodiscard]] Result<Selection> open_newest(FileSystem& files, const std::string& directory);
+// `load` reads all chunks of each snapshot that is tried, which verifies them. If it fails on an intact file, its error
+// is returned, and no older snapshot is tried.
+[[nodiscard]] Result<Selection> open_newest(
+    FileSystem& files, const std::string& directory,
+    const std::function<Status(SnapshotReader&)>& load = &SnapshotReader::verify);
 
 // Removes the finished snapshots that are newer than this one. They are damaged, or a start would have used them, and
 // must not be kept in its place.

@@ -84,6 +84,12 @@ Status SnapshotReader::verify() {
 }
 
 Result<std::optional<Chunk>> SnapshotReader::next_chunk() {
+  Result<std::optional<Chunk>> chunk = read_chunk();
+  failed_ = failed_ || !chunk;
+  return chunk;
+}
+
+Result<std::optional<Chunk>> SnapshotReader::read_chunk() {
   if (cursor_ == chunks_end_) {
     if (chunks_read_ != chunk_count_ || raw_read_ != raw_size_ || digest_.digest() != key_.digest) {
       return corrupt(cursor_, "the digest of the whole file does not match");

@@ -32,6 +32,8 @@ class SnapshotReader {
   // The next chunk, verified and decompressed; nothing after the last one. The end is reported only if the digest of
   // the whole file was right too: state built from the chunks may be served after that and not before (row 9).
   [[nodiscard]] Result<std::optional<Chunk>> next_chunk();
+  // Returns true if next_chunk() has ever returned an error.
+  [[nodiscard]] bool failed() const { return failed_; }
   // The next chunk is the first one again.
   void rewind();
   // Share of the file that next_chunk() has read, in bytes of key().size.
@@ -44,6 +46,7 @@ class SnapshotReader {
  private:
   SnapshotReader(std::string path, std::unique_ptr<File> file);
   [[nodiscard]] Status load();
+  [[nodiscard]] Result<std::optional<Chunk>> read_chunk();
   [[nodiscard]] Error corrupt(std::uint64_t offset, std::string_view what) const;
   [[nodiscard]] Status read_exactly(std::uint64_t offset, std::span<char> into);
 
@@ -59,6 +62,7 @@ class SnapshotReader {
   std::uint64_t cursor_ = 0;
   std::uint64_t chunks_read_ = 0;
   std::uint64_t raw_read_ = 0;
+  bool failed_ = false;
   DigestState digest_;
   std::vector<char> stored_;
   std::vector<char> raw_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -28,8 +29,8 @@ class FileWindow {
   [[nodiscard]] std::uint64_t unreadable_end() const { return unreadable_end_; }
 
  private:
-  [[nodiscard]] Result<std::size_t> fill(std::uint64_t offset);
-  [[nodiscard]] Result<std::size_t> fill_in_pieces(std::uint64_t offset);
+  [[nodiscard]] Result<std::size_t> fill(std::uint64_t offset, std::span<char> into);
+  [[nodiscard]] Result<std::size_t> fill_in_pieces(std::uint64_t offset, std::span<char> into);
 
   File& file_;
   std::size_t step_;

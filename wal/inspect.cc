@@ -7,7 +7,7 @@
 namespace redraft::wal {
 
 Result<Inspection> inspect(FileSystem& files, const std::string& directory, const Log::Visitor& visitor) {
-  auto recovered = recover(files, directory, Options{}.segment_size, {}, OpenMode::kRead);
+  auto recovered = recover(files, directory, Options{}.segment_size, {visitor, {}, {}}, OpenMode::kRead);
   if (!recovered) return recovered.error();
   Inspection inspection;
   inspection.recovery = std::move(recovered->recovery);
@@ -17,7 +17,6 @@ Result<Inspection> inspect(FileSystem& files, const std::string& directory, cons
     inspection.end_file = recovered->segments.back()->path();
     inspection.end_offset = recovered->segments.back()->end();
   }
-  if (Status done = replay(files, recovered->segments, visitor); !done) return done.error();
   return inspection;
 }
 

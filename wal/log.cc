@@ -53,18 +53,19 @@ Log::Log(FileSystem& files, std::string directory, Options options)
 Log::~Log() = default;
 
 Result<std::unique_ptr<Log>> Log::open(FileSystem& files, std::string directory, Options options,
-                                       const Visitor& visitor, const Watermark& watermark) {
+                                       const Visitor& visitor, const Watermark& watermark,
+                                       const Supersedes& supersedes) {
   if (options.segment_size < kSegmentSizeMin || options.segment_size % kSectorSize != 0) {
     return Error{ErrorCode::kInvalid, "the log segment size must be at least 4096 bytes and a multiple of 512"};
   }
   std::unique_ptr<Log> log(new Log(files, std::move(directory), options));
-  if (Status started = log->start(visitor, watermark); !started) return started.error();
+  if (Status started = log->start(visitor, watermark, supersedes); !started) return started.error();
   return log;
 }
 
-Status Log::start(const Visitor& visitor, const Watermark& watermark) {
+Status Log::start(const Visitor& visitor, const Watermark& watermark, const Supersedes& supersedes) {
   if (Status made = files_.make_directories(directory_); !made) return made;
-  auto recovered = recover(files_, directory_, options_.segment_size, watermark);
+  auto recovered = recover(files_, directory_, options_.segment_size, {visitor, watermark, supersedes});
   if (!recovered) return recovered.error();
   recovery_ = std::move(recovered->recovery);
   segments_ = std::move(recovered->segments);
@@ -90,7 +91,6 @@ Status Log::start(const Visitor& visitor, const Watermark& watermark) {
   }
   // Damage is not cut off: until the caller goes on behind it, a good copy of the file makes the log whole again.
   if (done && recovery_.cut && closed_) done = end_behind_cut();
-  if (done) done = replay(files_, segments_, visitor);
   return done;
 }
 
@@ -433,7 +433,7 @@ Result<File*> Log::open_to_read(Segment& segment) {
 }
 
 Result<RecordView> Log::read(Sequence sequence) {
-  if (sequence < first_sequence_ || sequence >= next_) {
+  if (sequence < std::max(first_sequence_, recovery_.skipped_before) || sequence >= next_) {
     return Error{ErrorCode::kNotFound, fmt::format("record {} is not in the log", sequence.value)};
   }
   const auto position = position_of(sequence);

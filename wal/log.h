@@ -61,6 +61,7 @@ struct Recovery {
   Sequence watermark;  // highest record that some valid record vouches for as durable
   std::vector<Damage> damaged;
   std::optional<Cut> cut;
+  Sequence skipped_before;  // the segments before this record were not read (Log::Supersedes); 0: all were read
 };
 
 // The write-ahead log of one group: numbered records of bytes in a directory of segment files;
@@ -77,12 +78,18 @@ class Log {
   // Sequence of 0 says nothing. It must never be above what was synced when that record was appended.
   using Watermark = std::function<Sequence(const RecordView&)>;
 
+  // Returns true if the caller needs none of the records before this one. It is asked about the first record of each
+  // segment, oldest first, and gets no payload. The segments before the newest such record stay in the log, but are
+  // neither read nor verified, and `read` does not find their records.
+  using Supersedes = std::function<bool(const RecordView&)>;
+
   // Opens or creates the log in `directory` and hands every readable record to `visitor`, in order; records missing in
   // between are in recovery().damaged, and it is for the caller to repair them before it vouches for this log. When
   // this returns everything that was visited is durable and a cut is too. Errors: kUnsupported (a version from the
   // future; nothing was touched, row 20), kNoSpace, kIo.
   [[nodiscard]] static Result<std::unique_ptr<Log>> open(FileSystem& files, std::string directory, Options options,
-                                                         const Visitor& visitor, const Watermark& watermark = {});
+                                                         const Visitor& visitor, const Watermark& watermark = {},
+                                                         const Supersedes& supersedes = {});
   ~Log();
   Log(const Log&) = delete;
   Log& operator=(const Log&) = delete;
@@ -150,7 +157,7 @@ class Log {
  private:
   Log(FileSystem& files, std::string directory, Options options);
 
-  [[nodiscard]] Status start(const Visitor& visitor, const Watermark& watermark);
+  [[nodiscard]] Status start(const Visitor& visitor, const Watermark& watermark, const Supersedes& supersedes);
   [[nodiscard]] Status make_durable(std::uint64_t unvouched_begin);
   [[nodiscard]] Status end_behind_cut();
   [[nodiscard]] Status enter_next_segment(std::uint64_t room);

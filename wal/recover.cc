@@ -1,15 +1,11 @@
 #include "wal/recover.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <array>
 #include <map>
 #include <utility>
 
-#include "base/crc32c.h"
 #include "base/planted.h"
-#include "wal/file_window.h"
 #include "wal/segment_scan.h"
 
 namespace redraft::wal {
@@ -21,20 +17,28 @@ struct Candidate {
   bool header_readable = false;
   std::string path;
   std::uint64_t file_size = 0;
+  SegmentHead head;
   SegmentScan scan;
+  bool has_records = false;  // `scan.records` is complete
+
+  void drop_records() {
+    scan.records = std::vector<ScannedRecord>();
+    has_records = false;
+  }
 };
 
 class Recoverer {
  public:
   Recoverer(FileSystem& files, const std::string& directory, std::uint64_t segment_size,
-            const Log::Watermark& watermark, OpenMode mode)
-      : files_(files), directory_(directory), segment_size_(segment_size), watermark_(watermark), mode_(mode) {}
+            const RecoveryCallbacks& callbacks, OpenMode mode)
+      : files_(files), directory_(directory), segment_size_(segment_size), callbacks_(callbacks), mode_(mode) {}
 
   Result<RecoveredLog> run() {
     if (Status collected = collect(); !collected) return collected.error();
-    if (Status scanned = scan(); !scanned) return scanned.error();
+    if (Status surveyed = survey(); !surveyed) return surveyed.error();
     sort_out();
-    assemble();
+    if (Status skipped = skip_superseded(); !skipped) return skipped.error();
+    if (Status assembled = assemble(); !assembled) return assembled.error();
     if (Status opened = open_newest(); !opened) return opened.error();
     return std::move(out_);
   }
@@ -50,7 +54,7 @@ class Recoverer {
       const auto number = segment_number_of(name);
       if (!number) continue;
       out_.highest_number = std::max(out_.highest_number, *number);
-      Candidate candidate{.name_number = *number, .header = {}, .path = path, .scan = {}};
+      Candidate candidate{.name_number = *number, .header = {}, .path = path, .head = {}, .scan = {}};
       auto file = files_.open(path, OpenMode::kRead);
       if (!file) return file.error();
       auto size = (*file)->size();
@@ -71,24 +75,49 @@ class Recoverer {
     return Done{};
   }
 
-  // Newest first: each segment's start says where the log begins, and what is older need not be read (row 14).
-  Status scan() {
+  // Finds out where the log begins and which segments are in use. It goes from the newest segment to the oldest,
+  // because segments before the log's beginning need not be opened (row 14). The head of a segment is enough if it is
+  // intact, and if a later start record has already covered the releases in that segment.
+  Status survey() {
     std::ranges::sort(candidates_, [](const Candidate& a, const Candidate& b) {
       return std::pair(a.header.number, a.name_number) < std::pair(b.header.number, b.name_number);
     });
+    bool beginning_is_known = false;
+    bool holds_records = false;
     for (auto candidate = candidates_.rbegin(); candidate != candidates_.rend(); ++candidate) {
       if (candidate->header.number < out_.first_segment) continue;
-      auto file = files_.open(candidate->path, OpenMode::kRead);
-      if (!file) return file.error();
-      auto scan = scan_segment(**file, candidate->header, watermark_);
-      if (!scan) return scan.error();
-      candidate->scan = std::move(*scan);
+      if (candidate->header_readable) {
+        auto file = files_.open(candidate->path, OpenMode::kRead);
+        if (!file) return file.error();
+        auto head = scan_head(**file, candidate->header);
+        if (!head) return head.error();
+        candidate->head = std::move(*head);
+      }
+      if (beginning_is_known && candidate->head.start) {
+        candidate->scan.used = true;
+        continue;
+      }
+      if (Status scanned = scan(*candidate); !scanned) return scanned;
       for (const ScannedRecord& record : candidate->scan.records) {
+        if (record.header.type == RecordType::kSegmentStart) candidate->head.start = record;
         if (record.header.type == RecordType::kCaller || record.body.first_segment < out_.first_segment) continue;
         out_.first_segment = record.body.first_segment;
         out_.first_sequence = record.body.first_sequence;
       }
+      beginning_is_known = beginning_is_known || candidate->head.start;
+      // Only the newest segment's records wait in memory, however many segments have a corrupt head.
+      if (candidate->scan.used && std::exchange(holds_records, true)) candidate->drop_records();
     }
+    return Done{};
+  }
+
+  Status scan(Candidate& candidate) {
+    auto file = files_.open(candidate.path, OpenMode::kRead);
+    if (!file) return file.error();
+    auto scanned = scan_segment(**file, candidate.header, callbacks_.watermark);
+    if (!scanned) return scanned.error();
+    candidate.scan = std::move(*scanned);
+    candidate.has_records = true;
     return Done{};
   }
 
@@ -120,13 +149,51 @@ class Recoverer {
     }
     candidates_ = std::move(used);
     for (const Candidate& candidate : candidates_) {
-      watermark_found_ = std::max(watermark_found_, candidate.scan.watermark);
-      for (const ScannedRecord& record : candidate.scan.records) {
-        if (record.header.type == RecordType::kSegmentStart) {
-          declared_ends_[record.body.previous_segment] = record.body.previous_end;
-        }
-      }
+      const std::optional<ScannedRecord>& start = candidate.head.start;
+      if (start) declared_ends_[start->body.previous_segment] = start->body.previous_end;
     }
+  }
+
+  // Returns the offset after which the segment's bytes do not belong to the log.
+  [[nodiscard]] std::uint64_t limit_of(const Candidate& candidate) const {
+    const auto declared = declared_ends_.find(candidate.header.number);
+    return declared == declared_ends_.end() ? candidate.header.records_end() : declared->second;
+  }
+
+  // Returns how many of the oldest segments need not be read. Their start records must be intact and name each other,
+  // because nothing else tells where their records begin and end.
+  Result<std::size_t> count_superseded() {
+    std::vector<std::size_t> superseding;
+    for (std::size_t i = 0; callbacks_.supersedes && i < candidates_.size(); ++i) {
+      const auto& [start, first] = candidates_[i].head;
+      if (!start || (i > 0 && start->body.previous_segment != candidates_[i - 1].header.number)) break;
+      if (!first || first->offset >= limit_of(candidates_[i])) continue;
+      if (callbacks_.supersedes(first->view(candidates_[i].header.number)) && i > 0) superseding.push_back(i);
+    }
+    // A torn or corrupt record supersedes nothing.
+    for (; !superseding.empty(); superseding.pop_back()) {
+      const Candidate& candidate = candidates_[superseding.back()];
+      auto file = files_.open(candidate.path, OpenMode::kRead);
+      if (!file) return file.error();
+      const Result<bool> intact = has_intact_payload(**file, *candidate.head.first);
+      if (!intact) return intact.error();
+      if (*intact) return superseding.back();
+    }
+    return std::size_t{0};
+  }
+
+  // Adds the superseded segments to the log without reading them.
+  Status skip_superseded() {
+    const Result<std::size_t> count = count_superseded();
+    if (!count) return count.error();
+    for (std::size_t i = 0; i < *count; ++i) {
+      const Candidate& candidate = candidates_[i];
+      const Sequence first = candidate.head.start->header.sequence;
+      out_.segments.push_back(std::make_unique<Segment>(candidate.header, candidate.path, nullptr, first));
+      out_.segments.back()->set_end(limit_of(candidate));
+    }
+    if (*count != 0) out_.recovery.skipped_before = candidates_[*count].head.start->header.sequence;
+    return Done{};
   }
 
   void damaged(const std::string& file, std::uint64_t offset, Sequence first, Sequence end) {
@@ -147,14 +214,17 @@ class Recoverer {
 
   // Damage is corruption in a finished segment, or below a number that some valid record says was durable. Otherwise
   // all that follows was never acknowledged (storage-faults rows 1 to 3).
-  void assemble() {
-    expected_ = out_.first_sequence;
-    for (std::size_t i = 0; i < candidates_.size(); ++i) {
+  Status assemble() {
+    expected_ = std::max(out_.first_sequence, out_.recovery.skipped_before);
+    for (std::size_t i = out_.segments.size(); i < candidates_.size(); ++i) {
       Candidate& candidate = candidates_[i];
+      if (Status scanned = candidate.has_records ? Status(Done{}) : scan(candidate); !scanned) return scanned;
+      watermark_found_ = std::max(watermark_found_, candidate.scan.watermark);
       auto segment = std::make_unique<Segment>(candidate.header, candidate.path, nullptr, expected_);
       if (!candidate.header_readable) damaged(candidate.path, 0, expected_, expected_);
       appendable_ = candidate.header_readable;
       take_records(candidate, *segment, i + 1 == candidates_.size());
+      candidate.drop_records();
       out_.segments.push_back(std::move(segment));
     }
     if (!candidates_.empty() && !out_.recovery.cut) finish_last(candidates_.back(), *out_.segments.back());
@@ -167,6 +237,7 @@ class Recoverer {
     out_.recovery.first = out_.first_sequence;
     out_.recovery.last = {expected_.value - 1};
     out_.recovery.watermark = watermark_found_;
+    return Done{};
   }
 
   // Those that will be written to.
@@ -182,8 +253,7 @@ class Recoverer {
   }
 
   void take_records(const Candidate& candidate, Segment& segment, bool is_last) {
-    const auto declared = declared_ends_.find(candidate.header.number);
-    const std::uint64_t limit = declared == declared_ends_.end() ? candidate.header.records_end() : declared->second;
+    const std::uint64_t limit = limit_of(candidate);
     std::uint64_t cursor = kRecordsBegin;
     out_.unvouched_begin = 0;
     for (const ScannedRecord& record : candidate.scan.records) {
@@ -210,6 +280,7 @@ class Recoverer {
       expected_ = record.header.sequence;
       if (record.header.type == RecordType::kCaller) {
         segment.add(expected_, record.offset);
+        callbacks_.visitor(record.view(segment.number()));
         ++expected_.value;
       }
       if (out_.unvouched_begin == 0 && record.header.sequence > watermark_found_) {
@@ -241,7 +312,7 @@ class Recoverer {
   FileSystem& files_;
   const std::string& directory_;
   const std::uint64_t segment_size_;
-  const Log::Watermark& watermark_;
+  const RecoveryCallbacks& callbacks_;
   const OpenMode mode_;
   std::vector<Candidate> candidates_;
   std::vector<std::pair<std::uint64_t, std::string>> unreadable_;  // number and path, unused as far as one can see
@@ -269,42 +340,9 @@ Result<std::optional<SegmentHeader>> read_segment_header(File& file) {
   return std::optional<SegmentHeader>();
 }
 
-Status replay(FileSystem& files, const std::vector<std::unique_ptr<Segment>>& segments, const Log::Visitor& visitor) {
-  for (const auto& segment : segments) {
-    auto file = files.open(segment->path(), OpenMode::kRead);
-    if (!file) return file.error();
-    FileWindow window(**file, segment->header().size, FileWindow::Unreadable::kIsDamage);
-    Status done = segment->for_each([&](Sequence sequence, std::uint64_t offset) -> Status {
-      auto fixed = window.at(offset, kRecordHeaderSize + kHeaderSizeMax);
-      if (!fixed) return fixed.error();
-      const auto header = decode_record_header(*fixed, offset);
-      const std::uint64_t payload_offset = header ? header->payload_offset() : 0;
-      auto whole = window.at(offset, payload_offset + (header ? header->payload_size : 0));
-      if (!whole) return whole.error();
-      const std::string_view payload = whole->substr(std::min<std::size_t>(payload_offset, whole->size()));
-      if (!header || header->sequence != sequence || payload.size() != header->payload_size ||
-          crc32c(payload) != header->payload_crc) {
-        return Error{
-            ErrorCode::kCorrupt,
-            fmt::format("{} at offset {}: two reads of a record returned different data; the disk may be faulty",
-                        segment->path(), offset)};
-      }
-      visitor({.sequence = sequence,
-               .kind = header->kind,
-               .header = whole->substr(kRecordHeaderSize, header->header_size),
-               .payload = SharedBytes::copy_of(payload),
-               .payload_crc = header->payload_crc,
-               .position = {segment->number(), offset}});
-      return Done{};
-    });
-    if (!done) return done;
-  }
-  return Done{};
-}
-
 Result<RecoveredLog> recover(FileSystem& files, const std::string& directory, std::uint64_t segment_size,
-                             const Log::Watermark& watermark, OpenMode mode) {
-  return Recoverer(files, directory, segment_size, watermark, mode).run();
+                             const RecoveryCallbacks& callbacks, OpenMode mode) {
+  return Recoverer(files, directory, segment_size, callbacks, mode).run();
 }
 
 }  // namespace redraft::wal

@@ -30,12 +30,16 @@ struct RecoveredLog {
   std::uint64_t unvouched_begin = 0;
 };
 
-[[nodiscard]] Result<RecoveredLog> recover(FileSystem& files, const std::string& directory, std::uint64_t segment_size,
-                                           const Log::Watermark& watermark, OpenMode mode = OpenMode::kReadWrite);
+struct RecoveryCallbacks {
+  Log::Visitor visitor;
+  Log::Watermark watermark;    // may be empty
+  Log::Supersedes supersedes;  // may be empty
+};
 
-// Hands the records of those segments to the visitor, in order, each verified again.
-[[nodiscard]] Status replay(FileSystem& files, const std::vector<std::unique_ptr<Segment>>& segments,
-                            const Log::Visitor& visitor);
+// Passes the log's records to the visitor, in order. An intact segment is read at most once, and the records of at most
+// two segments are in memory at a time.
+[[nodiscard]] Result<RecoveredLog> recover(FileSystem& files, const std::string& directory, std::uint64_t segment_size,
+                                           const RecoveryCallbacks& callbacks, OpenMode mode = OpenMode::kReadWrite);
 
 // A segment's file with its header: the first copy that verifies. Both damaged: nothing. kUnsupported as decoded.
 [[nodiscard]] Result<std::optional<SegmentHeader>> read_segment_header(File& file);

@@ -53,17 +53,6 @@ class Segment {
     }
     return std::nullopt;
   }
-  // Calls visit(sequence, offset) for each of the caller's records, in order.
-  template <class Visit>
-  [[nodiscard]] Status for_each(const Visit& visit) const {
-    for (const Run& run : runs_) {
-      for (std::size_t i = 0; i < run.places.size(); ++i) {
-        Status visited = visit(Sequence{run.first.value + i}, std::uint64_t{run.places[i]} * kRecordAlignment);
-        if (!visited) return visited;
-      }
-    }
-    return Done{};
-  }
 
  private:
   // Records with numbers in a row; there is more than one run only around damage.

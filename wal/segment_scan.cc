@@ -1,6 +1,7 @@
 #include "wal/segment_scan.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/crc32c.h"
 #include "wal/file_window.h"
@@ -26,6 +27,18 @@ Result<std::uint64_t> find_salt(File& file, std::uint64_t end, std::uint64_t& un
   }
   unreadable_end = window.unreadable_end();
   return salt;
+}
+
+// `bytes` begins with the record.
+ScannedRecord without_payload(std::uint64_t offset, const RecordHeader& header, std::string_view bytes) {
+  ScannedRecord record{.offset = offset, .header = header, .body = {}};
+  const std::string_view header_bytes = bytes.substr(kRecordHeaderSize, header.header_size);
+  if (header.type == RecordType::kCaller) {
+    record.header_bytes = header_bytes;
+  } else {
+    record.body = decode_internal_body(header_bytes.data());
+  }
+  return record;
 }
 
 class Scanner {
@@ -77,20 +90,12 @@ class Scanner {
     if (whole->size() < header.payload_offset() + header.payload_size) return Done{};
     const std::string_view payload = whole->substr(header.payload_offset());
     if (crc32c(payload) != header.payload_crc) return Done{};
-    ScannedRecord record{.offset = offset, .header = header, .body = {}};
-    const std::string_view header_bytes = whole->substr(kRecordHeaderSize, header.header_size);
-    if (header.type != RecordType::kCaller) {
-      record.body = decode_internal_body(header_bytes.data());
-    } else if (watermark_) {
-      const RecordView view{.sequence = header.sequence,
-                            .kind = header.kind,
-                            .header = header_bytes,
-                            .payload = SharedBytes::copy_of(payload),
-                            .payload_crc = header.payload_crc,
-                            .position = {segment_.number, offset}};
-      scan_.watermark = std::max(scan_.watermark, watermark_(view));
+    ScannedRecord record = without_payload(offset, header, *whole);
+    if (header.type == RecordType::kCaller) {
+      record.payload = SharedBytes::copy_of(payload);
+      if (watermark_) scan_.watermark = std::max(scan_.watermark, watermark_(record.view(segment_.number)));
     }
-    scan_.records.push_back(record);
+    scan_.records.push_back(std::move(record));
     return Done{};
   }
 
@@ -111,6 +116,34 @@ Result<SegmentScan> scan_segment(File& file, SegmentHeader& header, const Log::W
     header.salt = *salt;
   }
   return Scanner(file, header, watermark).run();
+}
+
+Result<SegmentHead> scan_head(File& file, const SegmentHeader& header) {
+  constexpr std::size_t kLongestHeader = kRecordHeaderSize + kHeaderSizeMax;
+  FileWindow window(file, kLongestHeader, FileWindow::Unreadable::kIsDamage);
+  SegmentHead head;
+  std::optional<RecordHeader> previous;
+  for (std::uint64_t offset = kRecordsBegin; !head.first; offset += previous->size()) {
+    const auto bytes = window.at(offset, kLongestHeader);
+    if (!bytes) return bytes.error();
+    const auto found = bytes->size() < kRecordHeaderSize ? std::nullopt : decode_record_header(*bytes, offset);
+    if (!found || found->salt != header.salt || offset + found->size() > header.records_end()) break;
+    const bool in_order = previous
+                              ? found->previous_crc == previous->header_crc && found->sequence == previous->sequence
+                              : found->type == RecordType::kSegmentStart;
+    if (!in_order) break;
+    if (!previous) head.start = without_payload(offset, *found, *bytes);
+    if (found->type == RecordType::kCaller) head.first = without_payload(offset, *found, *bytes);
+    previous = found;
+  }
+  return head;
+}
+
+Result<bool> has_intact_payload(File& file, const ScannedRecord& record) {
+  FileWindow window(file, record.header.payload_size, FileWindow::Unreadable::kIsDamage);
+  const auto payload = window.at(record.offset + record.header.payload_offset(), record.header.payload_size);
+  if (!payload) return payload.error();
+  return payload->size() == record.header.payload_size && crc32c(*payload) == record.header.payload_crc;
 }
 
 }  // namespace redraft::wal

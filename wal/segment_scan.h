@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "base/file_system.h"
@@ -16,7 +17,13 @@ struct ScannedRecord {
   std::uint64_t offset = 0;
   RecordHeader header;
   InternalBody body;  // of the log's own records
+  std::string header_bytes = {};  // of a caller's record
+  SharedBytes payload = {};
   [[nodiscard]] std::uint64_t end() const { return offset + header.size(); }
+  // The view lasts as long as this object.
+  [[nodiscard]] RecordView view(std::uint64_t segment) const {
+    return {header.sequence, header.kind, header_bytes, payload, header.payload_crc, {segment, offset}};
+  }
 };
 
 // All that one segment file can tell by itself. Nothing is decided here about what belongs to the log.
@@ -33,5 +40,15 @@ struct SegmentScan {
 // Reads the whole file; looks for records behind a damaged one at every aligned offset. `header.salt` may be 0 when the
 // segment's header is unreadable: then it is found from the records, the newest of which decides.
 [[nodiscard]] Result<SegmentScan> scan_segment(File& file, SegmentHeader& header, const Log::Watermark& watermark);
+
+// The records at the beginning of a segment. Each is unset if it is missing, corrupt or out of order.
+struct SegmentHead {
+  std::optional<ScannedRecord> start;
+  std::optional<ScannedRecord> first;  // the caller's first record; its payload is neither read nor verified
+};
+
+// Reads only a few KB. `header` must have its salt.
+[[nodiscard]] Result<SegmentHead> scan_head(File& file, const SegmentHeader& header);
+[[nodiscard]] Result<bool> has_intact_payload(File& file, const ScannedRecord& record);
 
 }  // namespace redraft::wal

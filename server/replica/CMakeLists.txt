@@ -34,7 +34,8 @@ add_library(disk
   disk/archive_manifest.cc disk/archive_restore.cc disk/archiver.cc disk/commit_filter.cc
   disk/committed_entry_reader.cc disk/directory_report.cc disk/disk_reserve.cc disk/legacy_archive.cc
   disk/incoming_directory.cc disk/write_access.cc disk/log_bounds.cc disk/log_contents.cc disk/long_log.cc disk/log_retention.cc
-  disk/new_cluster.cc disk/repair_mark.cc disk/skipped_command_file.cc disk/snapshot_dump.cc disk/snapshot_files.cc disk/storage.cc disk/storage_reset.cc disk/unsynced_mark.cc)
+  disk/new_cluster.cc disk/repair_mark.cc disk/skipped_command_file.cc disk/snapshot_dump.cc disk/snapshot_files.cc
+  disk/storage.cc disk/storage_recovery.cc disk/storage_reset.cc disk/unsynced_mark.cc)
 target_link_libraries(disk PUBLIC state wal snapshot raft basics PRIVATE fmt::fmt)
 
 # Links to the other nodes, and who is a member.

@@ -104,6 +104,7 @@ class FaultFileSystem::MemoryFile final : public File {
     const std::size_t count = std::min<std::size_t>(into.size(), content.size() - offset);
     if (!inode_->readable(offset, offset + count)) return error_of(Fault::kIo, Operation::kRead, path_);
     if (count > 0) std::memcpy(into.data(), content.data() + offset, count);
+    files_.bytes_read_[path_] += count;
     return count;
   }
 
@@ -395,6 +396,12 @@ std::uint64_t FaultFileSystem::changes() const {
 void FaultFileSystem::reset_counts() {
   counts_.fill(0);
   bytes_written_ = 0;
+  bytes_read_.clear();
+}
+
+std::uint64_t FaultFileSystem::bytes_read(const std::string& path) const {
+  const auto found = bytes_read_.find(path);
+  return found == bytes_read_.end() ? 0 : found->second;
 }
 
 std::string FaultFileSystem::content(const std::string& path) const {

@@ -92,6 +92,7 @@ class FaultFileSystem final : public FileSystem {
   // All operations that change the disk so far.
   [[nodiscard]] std::uint64_t changes() const;
   [[nodiscard]] std::uint64_t bytes_written() const { return bytes_written_; }
+  [[nodiscard]] std::uint64_t bytes_read(const std::string& path) const;
   void reset_counts();
   // Open now.
   [[nodiscard]] std::size_t open_files() const { return *open_files_; }
@@ -129,6 +130,7 @@ class FaultFileSystem final : public FileSystem {
   bool lying_directory_syncs_ = false;
   std::array<std::uint64_t, kOperationCount> counts_{};
   std::uint64_t bytes_written_ = 0;
+  std::map<std::string, std::uint64_t> bytes_read_;  // by path
   std::shared_ptr<std::size_t> open_files_ = std::make_shared<std::size_t>(0);
 };
 

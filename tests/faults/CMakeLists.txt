@@ -1,6 +1,6 @@
 # Faults of the disk, whole directories and whole nodes. The tests with real processes are in ./run.
 redraft_test(storage_faults_test io_faults_test.cc damage_test.cc group_change_test.cc log_bounds_test.cc lost_log_test.cc unsynced_test.cc
-  LINK replica fault_file_system)
+  restart_reads_test.cc LINK replica fault_file_system)
 redraft_test(archive_test archive_test.cc incoming_directory_test.cc LINK disk fault_file_system)
 redraft_test(repair_test repair_test.cc LINK sim)
 add_executable(alter_snapshot alter_snapshot.cc)  # for test_audit.py

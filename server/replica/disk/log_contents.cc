@@ -49,6 +49,7 @@ void EntryPlaces::remember(raft::LogIndex index, wal::Sequence sequence) {
 
 void EntryPlaces::restart_after(raft::LogIndex index, bool keep_later) {
   if (!keep_later) sequences_.clear();
+  unread_.clear();
   forget_below(index + 1);
 }
 
@@ -77,7 +78,10 @@ std::optional<wal::Sequence> EntryPlaces::find(raft::LogIndex index) const {
 
 std::optional<wal::Sequence> EntryPlaces::first_from(raft::LogIndex index) const {
   if (sequences_.empty()) return std::nullopt;
-  return find(std::max(index, first_));
+  if (index >= first_ || unread_.empty()) return find(std::max(index, first_));
+  const auto landmark =
+      std::find_if(unread_.rbegin(), unread_.rend(), [index](const Landmark& one) { return one.index <= index; });
+  return landmark == unread_.rend() ? wal::Sequence{1} : landmark->sequence;
 }
 
 // ---- LogContents
@@ -146,6 +150,14 @@ void LogContents::add(const wal::RecordView& record) {
     default:
       malformed_ = true;
   }
+}
+
+bool LogContents::supersedes_earlier(const wal::RecordView& record) {
+  if (record.kind != kEntryRecord) return false;
+  const Result<raft::EntryHeader> header = raft::decode_entry_header(record.header);
+  if (!header || header->payload_crc != record.payload_crc || header->index > snapshot_) return false;
+  landmarks_.push_back({header->index, record.sequence});
+  return true;
 }
 
 void LogContents::add_entry(const wal::RecordView& record) {
@@ -236,6 +248,7 @@ void LogContents::finish(const wal::Recovery& recovery) {
     if (at_end || (at_start && !anchored_)) begin_hole({});
   }
   if (hole_ && lost != nullptr) hole_->where = lost->describe();
+  if (recovery.skipped_before != none) places.set_unread(std::move(landmarks_));
   leads_to_snapshot_ = agrees_with_snapshot();
   if (!leads_to_snapshot_) {
     entries.clear();

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "raft/configuration.h"
 #include "raft/types.h"
@@ -38,13 +39,22 @@ class EntryPlaces {
   // Those whose records are gone.
   void forget_before(wal::Sequence sequence);
   void clear() { sequences_.clear(); }
+  // The first entry of a segment.
+  struct Landmark {
+    raft::LogIndex index;
+    wal::Sequence sequence;
+  };
+  // Notes that the log also has older entries, in segments that were not read. `landmarks` are in log order.
+  void set_unread(std::vector<Landmark> landmarks) { unread_ = std::move(landmarks); }
   [[nodiscard]] std::optional<wal::Sequence> find(raft::LogIndex index) const;
-  // Of the first entry at or behind `index` that has one.
+  // Of the first entry at or behind `index` that has one. For an entry in an unread segment, it returns a record at or
+  // before the beginning of that segment.
   [[nodiscard]] std::optional<wal::Sequence> first_from(raft::LogIndex index) const;
 
  private:
   std::deque<wal::Sequence> sequences_;
   raft::LogIndex first_{1};  // of sequences_.front()
+  std::vector<Landmark> unread_;
 };
 
 // What the records of a log say, read in order with some of them perhaps missing. Entries behind a hole do not count:
@@ -59,6 +69,9 @@ class LogContents {
 
   // A record from wal::Log::Visitor, in order.
   void add(const wal::RecordView& record);
+  // Implements wal::Log::Supersedes. An entry replaces all earlier ones from its index on, so after an entry that the
+  // snapshot covers, no earlier record has an entry that counts.
+  [[nodiscard]] bool supersedes_earlier(const wal::RecordView& record);
   // After the last one, with what opening the log found.
   void finish(const wal::Recovery& recovery);
   // The newest files of the log are gone.
@@ -113,6 +126,7 @@ class LogContents {
   wal::Sequence first_seen_;
   wal::Sequence expected_;  // 0: no record yet
   std::optional<Hole> hole_;
+  std::vector<EntryPlaces::Landmark> landmarks_;
 };
 
 }  // namespace redraft::replica

@@ -148,6 +148,7 @@ class Storage {
   [[nodiscard]] Status load_snapshot_into(Recovered& recovered, const Progress& progress);
   [[nodiscard]] Status mark_lost_log(const raft::SnapshotMetadata& snapshot);
   [[nodiscard]] Result<LogContents> open_log(const raft::SnapshotMetadata& snapshot);
+  [[nodiscard]] bool vote_file_reaches(raft::Term term);
   // Term and vote out of the vote file and the log, each standing in for the other. False: both lost them.
   [[nodiscard]] Result<bool> recover_vote(const LogContents& contents, std::vector<std::string>& warnings);
   [[nodiscard]] bool has_peers(const Recovered& recovered, const LogContents& contents) const;
