@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <optional>
 #include <random>
 #include <vector>
 
@@ -10,6 +11,7 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kPieces = 1000;
+constexpr std::uint64_t kPiece = TransferWindow::kPieceBytes;
 
 struct Link {
   std::uint64_t loss_percent = 0;
@@ -17,7 +19,15 @@ struct Link {
   std::uint64_t received_before = 0;
 };
 
-// Sends a file in pieces of one byte over a link with a round trip of 20 ms. Returns the number of round trips.
+// Returns the offsets of all reads that the window allows now.
+std::vector<std::uint64_t> begin_reads(TransferWindow& window, std::uint32_t window_max = TransferWindow::kPiecesMax,
+                                       std::uint64_t unsent_bytes = 0) {
+  std::vector<std::uint64_t> offsets;
+  while (const auto offset = window.begin_read(window_max, unsent_bytes)) offsets.push_back(*offset);
+  return offsets;
+}
+
+// Sends a file over a link with a round trip of 20 ms. Returns the number of round trips.
 int round_trips(const Link& link, std::uint64_t seed) {
   std::mt19937_64 random(seed);
   TransferWindow window;
@@ -27,9 +37,9 @@ int round_trips(const Link& link, std::uint64_t seed) {
   for (; received < kPieces && trips < 100'000; ++trips) {
     window.check_timeout(now_us);
     std::vector<std::uint64_t> in_flight;
-    while (window.has_room(link.window_max)) {
-      in_flight.push_back(window.next_offset());
-      window.sent(1, kPieces, now_us);
+    for (const std::uint64_t offset : begin_reads(window, link.window_max)) {
+      EXPECT_TRUE(window.end_read(offset, kPieces * kPiece, now_us));
+      in_flight.push_back(offset / kPiece);
     }
     EXPECT_LE(in_flight.size(), link.window_max);
     now_us += 20'000;
@@ -37,7 +47,7 @@ int round_trips(const Link& link, std::uint64_t seed) {
       EXPECT_LT(offset, kPieces);
       if (random() % 100 < link.loss_percent) continue;
       if (offset == received) ++received;
-      if (random() % 100 >= link.loss_percent) window.answered(received, now_us);
+      if (random() % 100 >= link.loss_percent) window.answered(received * kPiece, now_us);
     }
   }
   EXPECT_EQ(received, kPieces) << "seed " << seed;
@@ -46,6 +56,37 @@ int round_trips(const Link& link, std::uint64_t seed) {
 
 TEST(TransferWindow, GrowsToItsLimit) {
   EXPECT_LE(round_trips({}, 1), kPieces / TransferWindow::kPiecesMax + 6);
+}
+
+// Returns a window after 64 pieces, each of which the link took `piece_us` to deliver.
+TransferWindow after_deliveries(std::uint64_t piece_us) {
+  TransferWindow window;
+  for (std::uint64_t i = 0; i < 64; ++i) {
+    EXPECT_TRUE(window.end_read(window.begin_read(1, 0).value(), kPieces * kPiece, i * piece_us));
+    window.answered((i + 1) * kPiece, (i + 1) * piece_us);
+  }
+  return window;
+}
+
+TEST(TransferWindow, ReadsTheWholeWindowAheadForAFastLink) {
+  TransferWindow window = after_deliveries(1000);
+  EXPECT_EQ(begin_reads(window).size(), TransferWindow::kPiecesMax);
+}
+
+TEST(TransferWindow, QueuesTwoPiecesForASlowLink) {
+  TransferWindow window = after_deliveries(200'000);
+  EXPECT_EQ(begin_reads(window, TransferWindow::kPiecesMax, 2 * kPiece).size(), 0U);
+  EXPECT_EQ(begin_reads(window).size(), 2U);
+}
+
+TEST(TransferWindow, DropsTheReadsThatARewindHasOvertaken) {
+  TransferWindow window = after_deliveries(1000);
+  const std::vector<std::uint64_t> offsets = begin_reads(window);
+  ASSERT_TRUE(window.end_read(offsets[0], kPieces * kPiece, 70'000));
+  window.answered(offsets[0], 71'000);  // the piece was corrupt
+  EXPECT_EQ(begin_reads(window), std::vector{offsets[0]});
+  for (std::size_t i = 1; i < offsets.size(); ++i) EXPECT_FALSE(window.end_read(offsets[i], kPieces * kPiece, 72'000));
+  EXPECT_TRUE(window.end_read(offsets[0], kPieces * kPiece, 73'000));
 }
 
 TEST(TransferWindow, SendsOnePieceAtATimeToEarlierReleases) {

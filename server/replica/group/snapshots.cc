@@ -14,7 +14,7 @@
 namespace redraft::replica {
 namespace {
 
-constexpr std::size_t kPieceSize = std::size_t{512} << 10;
+constexpr std::size_t kPieceSize = TransferWindow::kPieceBytes;
 constexpr std::size_t kChunkSize = std::size_t{256} << 10;
 constexpr std::size_t kUnwrittenMax = std::size_t{16} << 20;
 constexpr std::size_t kAheadPerTurn = std::size_t{2} << 20;
@@ -349,26 +349,25 @@ void Snapshots::end_sending(std::uint64_t to) {
 }
 
 void Snapshots::send(std::uint64_t to, Sending& sending) {
-  // A slow link must not queue many pieces, since published messages wait behind them.
-  if (sending.reading || peers_.unsent_bulk(to) > kPieceSize) return;
-  sending.window.check_timeout(now_.monotonic_us);
+  // Pieces that still wait for a slow link are not lost.
+  const std::uint64_t unsent = peers_.unsent_bulk(to);
+  if (unsent <= kPieceSize) sending.window.check_timeout(now_.monotonic_us);
   // Earlier releases drop a piece that arrives while they store another.
-  const bool takes_many = peers_.view(to).features >= commands::kThirdLevel;
-  if (!sending.window.has_room(takes_many ? TransferWindow::kPiecesMax : 1)) return;
-  BulkRequest request{.kind = BulkRequest::Kind::kRead};
-  request.node = to;
-  request.index = sending.metadata.index.value;
-  request.offset = sending.window.next_offset();
-  request.size = kPieceSize;
-  sending.reading = true;
-  host_.submit(std::move(request));
+  const std::uint32_t pieces_max = peers_.view(to).features >= commands::kThirdLevel ? TransferWindow::kPiecesMax : 1;
+  while (const std::optional<std::uint64_t> offset = sending.window.begin_read(pieces_max, unsent)) {
+    BulkRequest request{.kind = BulkRequest::Kind::kRead};
+    request.node = to;
+    request.index = sending.metadata.index.value;
+    request.offset = *offset;
+    request.size = kPieceSize;
+    host_.submit(std::move(request));
+  }
 }
 
 void Snapshots::read(BulkDone done) {
   const auto found = sending_.find(done.node);
   if (found == sending_.end() || found->second.metadata.index.value != done.index) return;
   Sending& sending = found->second;
-  sending.reading = false;
   if (done.error) {
     host_.log(LogLevel::kWarning, fmt::format("Cannot send the snapshot at index {} to node {}: {}", done.index,
                                               done.node, done.error->message));
@@ -376,8 +375,7 @@ void Snapshots::read(BulkDone done) {
     node_.queue_raft_input(raft::SnapshotFailed{raft::NodeId{done.node}});
     return;
   }
-  if (done.offset == sending.window.next_offset()) {
-    sending.window.sent(done.bytes.size(), done.key.size, now_.monotonic_us);
+  if (sending.window.end_read(done.offset, done.key.size, now_.monotonic_us)) {
     node_.send_bulk(done.node, encode_frame(kPiece, done.key, done.offset), std::move(done.bytes));
   }
   send(done.node, sending);

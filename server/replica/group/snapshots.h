@@ -106,7 +106,6 @@ class Snapshots {
   struct Sending {
     raft::SnapshotMetadata metadata;
     TransferWindow window;
-    bool reading = false;
     bool fetched = false;        // the receiver requested the transfer, not Raft
     std::uint64_t heard_us = 0;  // when the receiver last answered
   };
