@@ -1,7 +1,9 @@
 #include "server/store/watch_table.h"
 
 #include <algorithm>
+#include <array>
 
+#include "base/varint.h"
 #include "server/store/part.h"
 
 namespace redraft::store {
@@ -13,11 +15,16 @@ void WatchTable::touch_all(std::uint64_t index) {
 // Runs of the same index, as most places of a young cluster have none.
 void WatchTable::encode(std::string& to) const {
   put_number(to, places_.size());
+  // A snapshot begins with this in one turn. Appending each of the many numbers to `to` would take milliseconds.
+  std::array<char, 4096> buffer{};
+  char* filled = buffer.data();
   for (auto run = places_.begin(); run != places_.end();) {
     const auto end = std::find_if(run, places_.end(), [&](std::uint64_t index) { return index != *run; });
-    put_number(to, static_cast<std::uint64_t>(end - run));
-    put_number(to, *run);
+    filled = put_varint(put_varint(filled, static_cast<std::uint64_t>(end - run)), *run);
     run = end;
+    if (run != places_.end() && filled + 2 * kVarintMax <= buffer.data() + buffer.size()) continue;
+    to.append(buffer.data(), filled);
+    filled = buffer.data();
   }
   for (const std::uint64_t index : databases_) put_number(to, index);
 }
