@@ -6,7 +6,7 @@ FROM debian:12 AS build
 ARG REDRAFT_COMMIT
 WORKDIR /redraft
 COPY . .
-RUN ./quickstart packages && cmake/build release package && mv build/release/redraft-server_*.deb /redraft.deb
+RUN ./quickstart packages && packaging/build_optimized package && mv build/optimized/redraft-server_*.deb /redraft.deb
 
 FROM debian:12-slim
 # The entry point relies on these ids, and they own the files in a volume.
