@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <chrono>
 #include <cstdio>
 #include <memory>
 #include <optional>
@@ -279,8 +278,8 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   server.reset();
   if (const Status ended = (*storage)->end(); !ended.ok()) return refuse(ended.error(), ExitStatus::kDiskFailed);
   if (archive_thread && status == static_cast<int>(ExitStatus::kClean)) {
-    const std::chrono::seconds timeout(archive->skips_last_pass() ? 0 : settings.values().shutdown_timeout_s);
-    if (!archive_thread->finish(timeout)) exit_without_joining_threads();
+    const std::uint32_t timeout_s = archive->skips_last_pass() ? 0 : settings.values().shutdown_timeout_s;
+    if (!archive_thread->finish(timeout_s)) exit_without_joining_threads();
   }
   say_goodbye();
   return status;

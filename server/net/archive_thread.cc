@@ -32,13 +32,13 @@ ArchiveThread::~ArchiveThread() {
   thread_.join();
 }
 
-bool ArchiveThread::finish(std::chrono::seconds timeout) {
+bool ArchiveThread::finish(std::uint32_t timeout_s) {
   const auto has_ended = [this] { return ended_; };
   std::unique_lock lock(mutex_);
   stopping_ = true;
-  wants_last_pass_ = timeout.count() != 0;
+  wants_last_pass_ = timeout_s != 0;
   wake_.notify_one();
-  if (wants_last_pass_ && !wake_.wait_for(lock, timeout, has_ended)) {
+  if (wants_last_pass_ && !wake_.wait_for(lock, std::chrono::seconds(timeout_s), has_ended)) {
     say::warning(
         "Archiving did not finish within shutdown-timeout: the archive may lack the newest writes until this "
         "node runs again");

@@ -1,7 +1,7 @@
 #pragma once
 
-#include <chrono>
 #include <condition_variable>
+#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <thread>
@@ -21,10 +21,10 @@ class ArchiveThread {
   ArchiveThread(const ArchiveThread&) = delete;
   ArchiveThread& operator=(const ArchiveThread&) = delete;
 
-  // Ends the thread after a last pass over everything that the feed offers now. The pass is aborted after `timeout`,
-  // and skipped if that is 0. Returns false if the thread hangs in a file operation, for which the destructor would
-  // wait.
-  [[nodiscard]] bool finish(std::chrono::seconds timeout);
+  // Ends the thread after a last pass over everything that the feed offers now. The pass is aborted after
+  // `timeout_s`, and skipped if that is 0. Returns false if the thread hangs in a file operation, for which the
+  // destructor would wait.
+  [[nodiscard]] bool finish(std::uint32_t timeout_s);
 
  private:
   void run();
